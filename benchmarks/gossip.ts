@@ -5,7 +5,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import type { Status } from '../src/cluster/gossip/message.ts'
+import type { SwimStatus } from '../src/cluster/gossip/swim-message.ts'
 import { SwimNetwork } from '../test/support/fakes/swim-network.ts'
 import { drawBars } from './bars.ts'
 import { figure } from './figure-text.ts'
@@ -36,7 +36,7 @@ const QUANTITIES = Object.keys(TITLES) as (keyof Result)[]
 function measure(members: number, loss: number, seed: number): Result {
   const network = new SwimNetwork(members, seed)
   const buried = new Set<number>()
-  const statusOf = (observer: number, id: number): Status | undefined =>
+  const statusOf = (observer: number, id: number): SwimStatus | undefined =>
     network.members.get(observer)!.find(id)?.status
   network.onChange = (observer, id) => id !== HUNG && statusOf(observer, id) === 'dead' && buried.add(id)
   network.loss = loss

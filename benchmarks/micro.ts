@@ -8,7 +8,7 @@ import { Fetch } from '../src/protocol/messages/fetch.ts'
 import { Produce } from '../src/protocol/messages/produce.ts'
 import { buildBatch } from '../src/protocol/record.ts'
 import { stampBatch } from '../src/protocol/record-batch.ts'
-import { checkBatch, RecordWalk } from '../src/protocol/record-batch-check.ts'
+import { checkBatch, RecordValidator } from '../src/protocol/record-batch-check.ts'
 import { median } from './finding.ts'
 
 const sampleMs = 100
@@ -64,7 +64,7 @@ for (const [records, valueBytes] of [
   )
   print(
     `${name}: walk the records`,
-    time(() => new RecordWalk().open(batch, 0).step(rules, nowMs)),
+    time(() => new RecordValidator().open(batch, 0).step(rules, nowMs)),
   )
   print(
     `${name}: stamp`,

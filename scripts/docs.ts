@@ -5,15 +5,15 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Handler } from '../src/broker/dispatch/handler.ts'
+import type { KafkaHandler } from '../src/broker/dispatch/handler.ts'
 import { handlers } from '../src/broker/handlers/index.ts'
 import { rightOf } from '../src/broker/requests/rights.ts'
 import { ACCEPTED_LOSS } from '../src/cluster/partitions/loss-record.ts'
 import { apis } from '../src/protocol/messages/index.ts'
-import { Operation } from '../src/security/acl.ts'
+import { AclOperation } from '../src/security/acl.ts'
 import { allSettings } from '../src/services/catalogue.ts'
 import { OPERATIONS } from '../src/services/objects/s3/operations/index.ts'
-import type { TableEntry } from '../src/settings/broker-settings.ts'
+import type { SettingsTableEntry } from '../src/settings/broker-settings.ts'
 import { clientMetricsSettings } from '../src/settings/client-metrics-settings.ts'
 import { findGroupDefault, groupSettings } from '../src/settings/group-settings.ts'
 import { schemaSettings } from '../src/settings/schema-settings.ts'
@@ -64,7 +64,7 @@ const advertised = new Map<number, readonly [number, number]>([
   [22, [0, 5]],
 ])
 
-function apisPage(served: readonly Handler[]): string {
+function apisPage(served: readonly KafkaHandler[]): string {
   const byKey = new Map(served.map(entry => [entry.api.key, entry]))
   const forClients = apis.filter(({ key }) => !internalKeys.has(key))
   const rows = forClients.map(({ key, name, versions }) => {
@@ -106,13 +106,13 @@ function rightText(api: string): string {
 }
 
 function operationName(operation: number): string {
-  return Object.entries(Operation).find(([, code]) => code === operation)![0]
+  return Object.entries(AclOperation).find(([, code]) => code === operation)![0]
 }
 
 function configurationPage(): string {
   const all = [...allSettings().values()]
-  const ignoredAs = (reason: TableEntry['ignored']) => all.filter(({ ignored }) => ignored === reason)
-  const isOwn = ({ name }: TableEntry) => name.startsWith('loggerhead.')
+  const ignoredAs = (reason: SettingsTableEntry['ignored']) => all.filter(({ ignored }) => ignored === reason)
+  const isOwn = ({ name }: SettingsTableEntry) => name.startsWith('loggerhead.')
   return `${generated}# Configuration
 
 Settings have Kafka's names and, except for the differences listed below, Kafka's defaults. They can be set in these places, where later ones
@@ -209,12 +209,12 @@ ${names(ignoredAs('unneeded'))}
 
 const generated = '<!-- Written by `npm run docs`; change the source instead. -->\n\n'
 
-function differenceRow({ name, setting, ignored }: TableEntry): string {
+function differenceRow({ name, setting, ignored }: SettingsTableEntry): string {
   const note = ignored ? 'no effect yet' : ''
   return `| \`${name}\` | ${code(setting.kafkaDefault ?? null)} | ${code(setting.default)} | ${note} |`
 }
 
-function settingTable(entries: readonly TableEntry[]): string {
+function settingTable(entries: readonly SettingsTableEntry[]): string {
   const rows = entries.map(({ name, setting }) => {
     const marks = [setting.dynamic && 'running', setting.mustAgree && 'must agree'].filter(Boolean)
     return `| \`${name}\` | ${code(setting.default)} | ${cell(setting.allowed)} | ${marks.join(', ')} | ${cell(setting.doc ?? '')} |`
@@ -250,7 +250,7 @@ function clientMetricsRows(): string[] {
   )
 }
 
-function names(entries: readonly TableEntry[]): string {
+function names(entries: readonly SettingsTableEntry[]): string {
   return entries.map(({ name }) => `\`${name}\``).join(', ')
 }
 

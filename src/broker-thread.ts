@@ -6,10 +6,10 @@ import { NodeClock } from './base/node/node-clock.ts'
 import { NodeNetwork } from './base/node/node-network.ts'
 import { NodeRandom } from './base/node/node-random.ts'
 import { parentChannel } from './base/node/threads/blocking-channel.ts'
-import { CallServer, failureOf, type Root } from './embedded/remote/call-server.ts'
+import { CallServer, type ControlRoot, failureResponseOf } from './embedded/remote/call-server.ts'
 import type { ControlAddress } from './embedded/remote/control-address.ts'
 import { connectToControlPort, openControlPort } from './embedded/remote/control-port.ts'
-import { ROOT } from './embedded/remote/protocol.ts'
+import { ROOT_HANDLE } from './embedded/remote/protocol.ts'
 import type { ThreadJob } from './embedded/remote/remote-brokers.ts'
 import { decodeValue } from './embedded/remote/values.ts'
 import { type BrokerOptions, createBroker, createCluster } from './index.ts'
@@ -18,9 +18,12 @@ const parent = parentChannel()
 const job = parent.job as ThreadJob
 const work =
   'connect' in job ? relay(job.connect) : start(job.start, decodeValue(job.options) as BrokerOptions)
-work.catch(error => parent.send(failureOf(ROOT, error)))
+work.catch(error => parent.send(failureResponseOf(ROOT_HANDLE, error)))
 
-async function start(type: Root['type'], { thread: _, control, ...options }: BrokerOptions): Promise<void> {
+async function start(
+  type: ControlRoot['type'],
+  { thread: _, control, ...options }: BrokerOptions,
+): Promise<void> {
   const object = await (type === 'broker' ? createBroker : createCluster)(options)
   const world = { network: new NodeNetwork(), clock: new NodeClock(), random: new NodeRandom() }
   const root = control ? await openControlPort({ type, object }, world) : { type, object }

@@ -15,10 +15,10 @@ import {
   AbstractValueIterator,
 } from 'abstract-level'
 import { bytes } from './store/encodings.ts'
-import { type LevelRange, RangeReader } from './store/level/range-reader.ts'
+import { type IteratorRange, RangeReader } from './store/level/range-reader.ts'
 import type { EngineName, StoreOptions } from './store/open.ts'
 import type { Store, StoreOperation, StoreSnapshot } from './store/store.ts'
-import type { Results, ReadOptions as StoreReadOptions } from './store/view.ts'
+import type { Results, ReadOptions as StoreReadOptions } from './store/store-view.ts'
 import { openStore, StoreError, type StoreErrorCode } from './store.ts'
 
 /** The options of `open`, besides those of `abstract-level`. */
@@ -39,7 +39,7 @@ type Bytes = Buffer
 const ENCODINGS = { keys: bytes, values: bytes }
 type View = Pick<Store<Bytes, Bytes>, 'get' | 'getMany' | 'entries' | 'keys' | 'values'>
 
-interface ReadOptions extends LevelRange {
+interface ReadOptions extends IteratorRange {
   snapshot?: LevelSnapshot
 }
 

@@ -2,7 +2,7 @@
  * The entry point `loggerhead/queue`: a topic as a queue of jobs. It is a Kafka client for share groups
  * (KIP-932), loads no broker code, and works with Apache Kafka too.
  */
-import { isObject, refuse, requireOptions } from './base/arguments.ts'
+import { isObject, rejectArgument, requireOptions } from './base/arguments.ts'
 import { isError } from './base/built-ins.ts'
 import { NodeClock } from './base/node/node-clock.ts'
 import { NodeNetwork } from './base/node/node-network.ts'
@@ -57,10 +57,10 @@ const WORKER_OPTIONS = [
  */
 export async function work(options: ConnectOptions & WorkerOptions, handler: Handler): Promise<Worker> {
   if (!isObject(options))
-    refuse('the first argument of work', options, 'an object with brokers, group and topics')
+    rejectArgument('the first argument of work', options, 'an object with brokers, group and topics')
   requireOptions(options, [...CONNECT_OPTIONS, ...WORKER_OPTIONS], 'work')
   const { onError = print } = options
-  if (typeof onError !== 'function') refuse('onError', onError, 'a function')
+  if (typeof onError !== 'function') rejectArgument('onError', onError, 'a function')
   const report = async (error: Error) => onError(error)
   return startWorker(
     connect(options),
@@ -83,7 +83,7 @@ export async function work(options: ConnectOptions & WorkerOptions, handler: Han
  */
 export async function openQueue(options: ConnectOptions & QueueOptions): Promise<Queue> {
   requireOptions(options, [...CONNECT_OPTIONS, 'topic'], 'openQueue')
-  if (typeof options.topic !== 'string') refuse('topic', options.topic, 'the name of a topic')
+  if (typeof options.topic !== 'string') rejectArgument('topic', options.topic, 'the name of a topic')
   return startQueue(connect(options), options.topic)
 }
 

@@ -1,5 +1,5 @@
 /** The entry point `loggerhead/store`: an embedded key-value store. */
-import { refuse, requireOptions } from './base/arguments.ts'
+import { rejectArgument, requireOptions } from './base/arguments.ts'
 import { NodeClock } from './base/node/node-clock.ts'
 import { NodeDisk } from './base/node/node-disk.ts'
 import { type Encoding, requireEncoding, text } from './store/encodings.ts'
@@ -11,7 +11,7 @@ export { bytes, type Encoding, json, number, type PrefixOf, text, tuple } from '
 export type { EngineName, StoreOptions } from './store/open.ts'
 export type { Store, StoreOperation, StoreSnapshot, WriteOptions } from './store/store.ts'
 export { StoreError, type StoreErrorCode } from './store/store-error.ts'
-export type { Range, ReadOptions, Results } from './store/view.ts'
+export type { Range, ReadOptions, Results } from './store/store-view.ts'
 
 /** The option of `openStore` for keys. Without it, keys are text. */
 export interface KeysOption<K> {
@@ -58,6 +58,6 @@ export async function openStore(
   const { keys = text, values = text, ...rest } = options
   for (const [name, encoding] of Object.entries({ keys, values })) requireEncoding(name, encoding)
   if (folder === undefined) return openStoreInMemory({ keys, values }, rest)
-  if (typeof folder !== 'string' || folder === '') refuse('the folder', folder, 'a path')
+  if (typeof folder !== 'string' || folder === '') rejectArgument('the folder', folder, 'a path')
   return openStoreIn({ disk: new NodeDisk(), clock: new NodeClock(), folder }, { keys, values }, rest)
 }

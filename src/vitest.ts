@@ -104,10 +104,10 @@ function testWith<Name extends 'broker' | 'cluster', Started extends EmbeddedBro
     if (per === 'file') await started.reset({ keepClients })
     await use(started)
   }
-  const sharing: Fixture = ({ started }, use) => use(started)
+  const shareGroups: Fixture = ({ started }, use) => use(started)
   // A test may use a running application without naming the broker, so its reset is automatic.
   const fixtures = keepClients
-    ? { [name]: [sharing, { scope: per }], reset: [resetting, { auto: true }] }
+    ? { [name]: [shareGroups, { scope: per }], reset: [resetting, { auto: true }] }
     : { [name]: resetting }
   const extended = vitest.extend({ started: [starting, { scope: per }], ...fixtures } as never)
   return extended as unknown as TestAPI<Record<Name, Started>>

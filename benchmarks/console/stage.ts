@@ -86,9 +86,9 @@ export class Stage implements AsyncDisposable {
 
   /** Runs a search to its end. Throws unless it finds this number of records. */
   async search(input: object, expected: number, signal?: AbortSignal): Promise<void> {
-    const lines = (await (await this.post('records/search', JSON.stringify(input), signal)).text()).split(
-      '\n',
-    )
+    const lines = (
+      await (await this.post('records/record-search', JSON.stringify(input), signal)).text()
+    ).split('\n')
     const found = lines.filter(line => line.startsWith('{"record"')).length
     if (found !== expected)
       throw new Error(`void: ${found} records instead of ${expected}, and then ${lines.at(-2)}`)

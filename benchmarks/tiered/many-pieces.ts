@@ -11,9 +11,9 @@ import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { FolderObjectStore } from '../../src/base/objects/folder-object-store.ts'
-import { Archive, ArchiveCache } from '../../src/tiering/format/archive.ts'
-import { Draft } from '../../src/tiering/format/draft.ts'
-import { TOPICS } from '../../src/tiering/format/names.ts'
+import { ManifestBuilder } from '../../src/tiering/format/manifest-builder.ts'
+import { TOPICS_PREFIX } from '../../src/tiering/format/names.ts'
+import { RemoteMetadataCache, RemotePartition } from '../../src/tiering/format/remote-partition.ts'
 import { sleep } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { figure } from '../figure-text.ts'
@@ -59,13 +59,18 @@ export async function manyPieces(bench: Bench): Promise<Finding[]> {
 }
 
 async function splitManifest(folder: string, pieces: number): Promise<void> {
-  const [topic] = await readdir(join(folder, TOPICS))
+  const [topic] = await readdir(join(folder, TOPICS_PREFIX))
   const world = { clock: new NodeClock(), disk: new NodeDisk(), random: new NodeRandom() }
   const store = new FolderObjectStore(world, folder, { timeoutMs: 30_000, isUnused: () => false })
-  const archive = new Archive(store, `${TOPICS}${topic}/`, 0, new ArchiveCache())
+  const archive = new RemotePartition(store, `${TOPICS_PREFIX}${topic}/`, 0, new RemoteMetadataCache())
   const manifest = await archive.manifest(await archive.newestMark())
   const { id, endOffset: end, writtenAtMs } = manifest
-  const draft = new Draft(archive, { ...manifest, pages: [], pieces: [], dropped: [] }, id, Date.now)
+  const draft = new ManifestBuilder(
+    archive,
+    { ...manifest, pages: [], pieces: [], dropped: [] },
+    id,
+    Date.now,
+  )
   const facts = {
     id,
     bytes: PIECE_BYTES,

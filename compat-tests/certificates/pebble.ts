@@ -15,7 +15,7 @@ import { createServer, type RequestOptions, request, type Server } from 'node:ht
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { Authority } from '../../src/base/certificates/authority.ts'
+import { CertificateAuthority } from '../../src/base/certificates/certificate-authority.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { freePort, type Launched, launch, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
@@ -67,7 +67,7 @@ export class Pebble {
   root = ''
   readonly #folder: string
   readonly #ports: Ports
-  readonly #identity = Authority.create('Pebble', Date.now(), new NodeRandom()).issue(
+  readonly #identity = CertificateAuthority.create('Pebble', Date.now(), new NodeRandom()).issue(
     ['127.0.0.1'],
     2,
     Date.now(),

@@ -16,9 +16,9 @@ const called = <Result = unknown>(call: (done: (error: unknown, result?: Result)
   )
 
 const configOf = ({ bootstrap }: Scene) => ({ 'bootstrap.servers': bootstrap, log_level: 0 })
-const consumerConfigOf = (scene: Scene) => ({
-  ...configOf(scene),
-  'group.id': scene.name(),
+const consumerConfigOf = (fixture: Scene) => ({
+  ...configOf(fixture),
+  'group.id': fixture.name(),
   'enable.auto.commit': false,
   'fetch.wait.max.ms': 50,
 })
@@ -31,22 +31,22 @@ async function connected<Client extends Confluent.Producer | Confluent.KafkaCons
   return client
 }
 
-function adminOf(scene: Scene): Confluent.IAdminClient {
-  const admin = confluent.AdminClient.create(configOf(scene))
+function adminOf(fixture: Scene): Confluent.IAdminClient {
+  const admin = confluent.AdminClient.create(configOf(fixture))
   onTestFinished(() => admin.disconnect())
   return admin
 }
 
 /** Returns a producer, and a function that resolves with the delivery reports of the values that it sends. */
-async function producerOf(scene: Scene, config: Confluent.ProducerGlobalConfig = {}, acks = -1) {
+async function producerOf(fixture: Scene, config: Confluent.ProducerGlobalConfig = {}, acks = -1) {
   const producer = await connected(
-    new confluent.Producer({ ...configOf(scene), dr_cb: true, ...config }, { acks }),
+    new confluent.Producer({ ...configOf(fixture), dr_cb: true, ...config }, { acks }),
   )
   producer.setPollInterval(10)
   const reports: (number | string)[] = []
   producer.on('delivery-report', (error, { offset }) => reports.push(error ? nameOf(error) : offset))
   const send = async (values: string[]) => {
-    for (const value of values) producer.produce(scene.name(), 0, Buffer.from(value))
+    for (const value of values) producer.produce(fixture.name(), 0, Buffer.from(value))
     await until('the delivery reports', () => reports.length === values.length)
     return reports.splice(0)
   }
@@ -54,11 +54,11 @@ async function producerOf(scene: Scene, config: Confluent.ProducerGlobalConfig =
 }
 
 /** Returns a member of the scenario's group, and a function that reads the next records of its topic. */
-async function join(scene: Scene, config: Confluent.ConsumerGlobalConfig = {}) {
-  const consumer = new confluent.KafkaConsumer({ ...consumerConfigOf(scene), ...config }, fromBeginning)
+async function join(fixture: Scene, config: Confluent.ConsumerGlobalConfig = {}) {
+  const consumer = new confluent.KafkaConsumer({ ...consumerConfigOf(fixture), ...config }, fromBeginning)
   await connected(consumer)
   consumer.setDefaultConsumeTimeout(50)
-  consumer.subscribe([scene.name()])
+  consumer.subscribe([fixture.name()])
   const read = async (count: number) => {
     const messages: Confluent.Message[] = []
     await until(`${count} records`, async () => {
@@ -70,7 +70,7 @@ async function join(scene: Scene, config: Confluent.ConsumerGlobalConfig = {}) {
     return messages
   }
   const committed = async () => {
-    const partitions = [{ topic: scene.name(), partition: 0 }]
+    const partitions = [{ topic: fixture.name(), partition: 0 }]
     const offsets = await called<Confluent.TopicPartitionOffset[]>(done =>
       consumer.committed(partitions, timeoutMs, done),
     )
@@ -82,8 +82,8 @@ async function join(scene: Scene, config: Confluent.ConsumerGlobalConfig = {}) {
 const shown = (messages: Confluent.Message[]) => messages.map(({ offset, value }) => `${offset}: ${value}`)
 
 /** Creates the topic of a scenario, and waits until it has a leader. Apache Kafka responds before that. */
-async function createTopic(scene: Scene, config: Record<string, string> = {}): Promise<string> {
-  const [admin, topic] = [adminOf(scene), scene.name()]
+async function createTopic(fixture: Scene, config: Record<string, string> = {}): Promise<string> {
+  const [admin, topic] = [adminOf(fixture), fixture.name()]
   await called(done => admin.createTopic({ topic, num_partitions: 1, replication_factor: 1, config }, done))
   const end = [{ topic, partition: 0, offset: confluent.OffsetSpec.LATEST }]
   await until(
@@ -96,8 +96,8 @@ async function createTopic(scene: Scene, config: Record<string, string> = {}): P
 suite(
   'confluent-callbacks',
   scenario => {
-    scenario('extends a topic, and reports errors of the admin client', async scene => {
-      const [admin, topic] = [adminOf(scene), await createTopic(scene)]
+    scenario('extends a topic, and reports errors of the admin client', async fixture => {
+      const [admin, topic] = [adminOf(fixture), await createTopic(fixture)]
       const create = (fields: Partial<Confluent.NewTopic>) =>
         errorOf(
           called(done =>
@@ -109,31 +109,31 @@ suite(
         extended: await extend(3),
         shrunk: await extend(2),
         again: await create({}),
-        tooManyReplicas: await create({ topic: scene.name('replicas'), replication_factor: 9 }),
-        unknownSetting: await create({ topic: scene.name('setting'), config: { colour: 'blue' } }),
+        tooManyReplicas: await create({ topic: fixture.name('replicas'), replication_factor: 9 }),
+        unknownSetting: await create({ topic: fixture.name('setting'), config: { colour: 'blue' } }),
         deleted: await errorOf(called(done => admin.deleteTopic(topic, done))),
       }
     })
 
     for (const acks of [0, 1, -1])
-      scenario(`gets delivery reports with acks ${acks < 0 ? 'all' : acks}`, async scene => {
-        await createTopic(scene)
-        const reports = await (await producerOf(scene, {}, acks)).send(numbered(5))
+      scenario(`gets delivery reports with acks ${acks < 0 ? 'all' : acks}`, async fixture => {
+        await createTopic(fixture)
+        const reports = await (await producerOf(fixture, {}, acks)).send(numbered(5))
         // Without a response, the client knows no offsets.
         const offsets = acks === 0 ? reports.map(report => typeof report) : reports
-        return { offsets, records: shown(await (await join(scene)).read(5)) }
+        return { offsets, records: shown(await (await join(fixture)).read(5)) }
       })
 
-    scenario('gets a delivery report for a record that the topic refuses', async scene => {
-      await createTopic(scene, { 'cleanup.policy': 'compact', 'max.message.bytes': '1000' })
-      const { send } = await producerOf(scene)
+    scenario('gets a delivery report for a record that the topic refuses', async fixture => {
+      await createTopic(fixture, { 'cleanup.policy': 'compact', 'max.message.bytes': '1000' })
+      const { send } = await producerOf(fixture)
       return { withoutKey: await send(['v']), tooLarge: await send(['x'.repeat(2_000)]) }
     })
 
-    scenario('commits with a call that blocks, and with one that does not', async scene => {
-      await createTopic(scene)
-      await (await producerOf(scene)).send(numbered(5))
-      const { consumer, read, committed } = await join(scene)
+    scenario('commits with a call that blocks, and with one that does not', async fixture => {
+      await createTopic(fixture)
+      await (await producerOf(fixture)).send(numbered(5))
+      const { consumer, read, committed } = await join(fixture)
       const messages = await read(5)
       consumer.commitMessageSync(messages[1]!)
       const afterSync = await committed()
@@ -142,10 +142,10 @@ suite(
       return { afterSync, afterAsync: await committed() }
     })
 
-    scenario('reports the end of a partition, and its watermarks', async scene => {
-      const topic = await createTopic(scene)
-      await (await producerOf(scene)).send(numbered(3))
-      const { consumer } = await join(scene, { 'enable.partition.eof': true })
+    scenario('reports the end of a partition, and its watermarks', async fixture => {
+      const topic = await createTopic(fixture)
+      await (await producerOf(fixture)).send(numbered(3))
+      const { consumer } = await join(fixture, { 'enable.partition.eof': true })
       let end: Confluent.EofEvent | undefined
       consumer.on('partition.eof', event => (end = event))
       await until('the end', () => called(done => consumer.consume(10, done)).then(() => end))
@@ -155,22 +155,22 @@ suite(
       }
     })
 
-    scenario('writes and reads with streams', async scene => {
-      const topic = await createTopic(scene)
-      const sink = confluent.createWriteStream(configOf(scene), {}, { topic })
+    scenario('writes and reads with streams', async fixture => {
+      const topic = await createTopic(fixture)
+      const sink = confluent.createWriteStream(configOf(fixture), {}, { topic })
       await pipeline(Readable.from(numbered(5)), sink)
-      const source = confluent.createReadStream(consumerConfigOf(scene), fromBeginning, { topics: [topic] })
+      const source = confluent.createReadStream(consumerConfigOf(fixture), fromBeginning, { topics: [topic] })
       return shown(await source.take(5).toArray())
     })
 
-    scenario('aborts and commits transactions with offsets', async scene => {
-      const topic = await createTopic(scene)
-      const { producer, send } = await producerOf(scene, { 'transactional.id': topic })
+    scenario('aborts and commits transactions with offsets', async fixture => {
+      const topic = await createTopic(fixture)
+      const { producer, send } = await producerOf(fixture, { 'transactional.id': topic })
       await called(done => producer.initTransactions(timeoutMs, done))
       await called(done => producer.beginTransaction(done))
       await send(['first'])
       await called(done => producer.commitTransaction(timeoutMs, done))
-      const { consumer, read, committed } = await join(scene)
+      const { consumer, read, committed } = await join(fixture)
       const records = await read(1)
       const offsets = []
       for (const end of ['abortTransaction', 'commitTransaction'] as const) {

@@ -11,13 +11,13 @@ import {
 } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { describeServices } from '../../src/services/etcd/grpc/descriptors.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
-import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
+import type { KvServingNode } from '../../src/services/etcd/grpc/kv-serving-node.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
 /** The procedures are only described, not called, so they need no store. */
 const clock = new ManualClock()
-const services = etcdServices({ store: {} } as StoreNode, {
+const services = etcdServices({ store: {} } as KvServingNode, {
   clock,
   random: new SeededRandom(1),
   progressMs: 1,

@@ -20,7 +20,7 @@ interface Scene {
   restart(): Promise<void>
 }
 
-const scripts: Record<string, (scene: Scene) => Promise<void>> = {
+const scripts: Record<string, (fixture: Scene) => Promise<void>> = {
   'values are text, numbers, JSON and bytes': async ({ client, note }) => {
     note(await client.put('value/text').value('schön'))
     await client.put('value/number').value(42.5)

@@ -80,7 +80,7 @@ class Objects {
     let isOver = false
     const write = async () => {
       // While there is no leader, a write fails, and may have been carried out all the same.
-      while (!isOver) await this.#change().then(() => sleep(pauseMs), noteFailure)
+      while (!isOver) await this.#change().then(() => sleep(pauseMs), recordFailure)
     }
     const writeAll = async () => {
       const writing = Array.from({ length: writers }, write)
@@ -134,7 +134,7 @@ class Objects {
 const failures: string[] = []
 let isMemberMissing = false
 
-async function noteFailure(error: Error): Promise<void> {
+async function recordFailure(error: Error): Promise<void> {
   failures.push(`${isMemberMissing ? 'after a kill' : 'without a reason'}: ${error.message}`)
   await sleep(100)
 }

@@ -12,7 +12,7 @@ import {
   type ProtobufFields,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
-import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
+import type { KvServingNode } from '../../src/services/etcd/grpc/kv-serving-node.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
@@ -20,7 +20,7 @@ type Message = EncodableMessage<ProtobufFields>
 
 /** The procedures are only read here, not called, so they need no store. */
 const clock = new ManualClock()
-const services = etcdServices({ store: {} } as StoreNode, {
+const services = etcdServices({ store: {} } as KvServingNode, {
   clock,
   random: new SeededRandom(1),
   progressMs: 1,

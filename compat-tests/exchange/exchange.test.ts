@@ -94,16 +94,16 @@ suite('exchange', scenario => {
   for (const [writer, write] of Object.entries(writers))
     scenario(
       `what ${writer} writes can be read by every client`,
-      async scene => {
-        const topics = codecs.map(codec => scene.name(codec))
+      async fixture => {
+        const topics = codecs.map(codec => fixture.name(codec))
         for (const [index, topic] of topics.entries()) {
-          await createTopic(connectClient(scene.bootstrap), topic)
-          await write(scene, topic, codecs[index]!)
-          expect(await codecOnTheWire(scene, topic)).toBe(codecs[index])
+          await createTopic(connectClient(fixture.bootstrap), topic)
+          await write(fixture, topic, codecs[index]!)
+          expect(await codecOnTheWire(fixture, topic)).toBe(codecs[index])
         }
         const expected = topics.flatMap(lines).sort()
         for (const [reader, read] of Object.entries(readers)) {
-          const values = await read(scene, topics, scene.name(reader))
+          const values = await read(fixture, topics, fixture.name(reader))
           expect(values.sort(), `read by ${reader}`).toEqual(expected)
         }
       },

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Consumer, stringDeserializers } from '@platformatic/kafka'
 import { readBounds } from '../../src/client/offsets.ts'
-import { Reader } from '../../src/client/reader.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { launchLines } from '../../test/support/harness/process.ts'
 import { connectClient } from '../kafkajs/client.ts'
@@ -117,7 +117,7 @@ async function startOwn({ stage, topics, note }: Reading, { id, isolation, bytes
     client,
     topics.map(topic => ({ topic, partition: 0 })),
   )
-  const reader = new Reader(
+  const reader = new PartitionFetcher(
     client,
     bounds.map(({ topic, partition, start }) => ({ topic, partition, offset: start, endOffset: Infinity })),
     {

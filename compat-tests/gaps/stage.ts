@@ -14,7 +14,7 @@ import { type Broker, startBroker } from '../../src/broker/broker.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
-import { configOf } from '../../src/embedded/broker-options.ts'
+import { brokerConfigOf } from '../../src/embedded/broker-options.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { until } from '../../test/support/harness/process.ts'
 
@@ -50,7 +50,7 @@ export class Stage {
       'log.retention.check.interval.ms': 100,
       'log.cleaner.backoff.ms': 100,
     }
-    const config = configOf({ host: '127.0.0.1', dataDir: this.dataDir, config: settings })
+    const config = brokerConfigOf({ host: '127.0.0.1', dataDir: this.dataDir, config: settings })
     this.broker = await startBroker({ ...this.world, config, logger: silentLogger })
   }
 

@@ -29,7 +29,7 @@ interface Sharing {
 }
 
 /** Returns a scenario in which a second consumer joins, and then the first one leaves. */
-const sharing =
+const shareGroups =
   (client: Client, { settingsOf, topicOf, repeats }: Sharing = {}) =>
   async (admin: Admin) => {
     const group = await prepare(admin)
@@ -90,12 +90,12 @@ const strategy = (name: string) => ({
 })
 
 groupSuite('consumer protocol', scenario => {
-  scenario('Java consumers share a topic', sharing(java))
-  scenario('Java consumers share a topic with the range assignor', sharing(java, range))
-  scenario('Java consumers subscribe to a pattern', sharing(java, pattern))
+  scenario('Java consumers share a topic', shareGroups(java))
+  scenario('Java consumers share a topic with the range assignor', shareGroups(java, range))
+  scenario('Java consumers subscribe to a pattern', shareGroups(java, pattern))
   scenario(
     'Java consumers commit their offsets in transactions',
-    sharing(java, { settingsOf: (admin, name) => ({ 'transactional.id': admin.name(name) }) }),
+    shareGroups(java, { settingsOf: (admin, name) => ({ 'transactional.id': admin.name(name) }) }),
   )
   scenario('a static Java consumer restarts without a rebalance', restarting(java))
   scenario('eager Java consumers are upgraded and downgraded', rolling(java, strategy('RangeAssignor'), java))
@@ -103,18 +103,18 @@ groupSuite('consumer protocol', scenario => {
     'cooperative Java consumers are upgraded and downgraded',
     rolling(java, strategy('CooperativeStickyAssignor'), java),
   )
-  scenario('confluent-kafka consumers share a topic', sharing(python, range), pythonMissing)
-  scenario('confluent-kafka consumers subscribe to a pattern', sharing(python, pattern), pythonMissing)
+  scenario('confluent-kafka consumers share a topic', shareGroups(python, range), pythonMissing)
+  scenario('confluent-kafka consumers subscribe to a pattern', shareGroups(python, pattern), pythonMissing)
   scenario(
     'a static confluent-kafka consumer restarts without a rebalance',
     restarting(python),
     pythonMissing,
   )
-  scenario('franz-go consumers share a topic', sharing(franzGo), goMissing)
-  scenario('platformatic consumers share a topic', sharing(platformatic, { repeats: true }))
+  scenario('franz-go consumers share a topic', shareGroups(franzGo), goMissing)
+  scenario('platformatic consumers share a topic', shareGroups(platformatic, { repeats: true }))
   scenario(
     "consumers of Confluent's client for Node share a topic",
-    sharing(confluentNode, { repeats: true }),
+    shareGroups(confluentNode, { repeats: true }),
     confluentMissing,
   )
   scenario(

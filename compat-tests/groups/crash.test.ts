@@ -100,17 +100,17 @@ class Writer {
   }
 }
 
-async function crashAndReturn(scene: Scene, client: Client): Promise<void> {
+async function crashAndReturn(fixture: Scene, client: Client): Promise<void> {
   await ensureKafkaJars()
-  const [topic, group] = [scene.name(), scene.name('group')]
-  const kafkajs = connectClient(scene.bootstrap)
+  const [topic, group] = [fixture.name(), fixture.name('group')]
+  const kafkajs = connectClient(fixture.bootstrap)
   await createTopic(kafkajs, topic, partitions)
   const witness = new Witness()
   const writer = new Writer(kafkajs, topic)
   const members: Member[] = []
   function join(): Member {
     const state = { isKilled: false, seen: 0 }
-    const [command, args] = client.command(scene, group, topic)
+    const [command, args] = client.command(fixture, group, topic)
     const process = launchLines(command, args, '/dev/null', line => {
       const sighting = client.read(line)
       if (!sighting) return
@@ -130,12 +130,12 @@ async function crashAndReturn(scene: Scene, client: Client): Promise<void> {
     first.state.isKilled = true
     first.process.kill('SIGKILL')
     await first.process.ended
-    witness.committed(await committedOffsets(scene, group, topic))
+    witness.committed(await committedOffsets(fixture, group, topic))
     await sleep(1_000)
     await writer.stop()
     await until('the second member to read all', () => witness.count === writer.written, 40_000)
 
-    witness.committed(await committedOffsets(scene, group, topic))
+    witness.committed(await committedOffsets(fixture, group, topic))
     writer.start()
     const returned = join()
     await until('the member that came back to read', () => returned.state.seen > 20, 40_000)
@@ -153,7 +153,7 @@ suite('groups', scenario => {
   for (const [name, client] of Object.entries(clients))
     scenario(
       `a crashed member of ${name} loses no record and repeats only uncommitted ones`,
-      scene => crashAndReturn(scene, client),
+      fixture => crashAndReturn(fixture, client),
       { timeoutMs: 150_000 },
     )
 })

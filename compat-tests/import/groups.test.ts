@@ -6,7 +6,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { GroupMember } from '../../src/client/group-member.ts'
+import { GroupMembership } from '../../src/client/group-membership.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { deleteGroup, describeGroup, listGroups } from '../../src/client/groups.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
@@ -97,7 +97,7 @@ async function moveTo(client: KafkaClient, members: readonly HeartbeatMember[]):
 
 /** Starts a classic group, and converts it. Returns the member that has converted it. */
 async function upgrade(client: KafkaClient, group: string): Promise<ConsumerMember> {
-  await new GroupMember(client, { group, topics: ORDERS, sessionTimeoutMs: 60_000 }).join()
+  await new GroupMembership(client, { group, topics: ORDERS, sessionTimeoutMs: 60_000 }).join()
   const member = new ConsumerMember(client, group, 'new', ORDERS)
   await member.heartbeat()
   return member
@@ -113,7 +113,11 @@ async function convertGroups(client: KafkaClient): Promise<Record<string, string
   ]
   for (const member of former) {
     await (await member.settle(4)).leave()
-    await new GroupMember(client, { group: member.groupId, topics: ORDERS, sessionTimeoutMs: 60_000 }).join()
+    await new GroupMembership(client, {
+      group: member.groupId,
+      topics: ORDERS,
+      sessionTimeoutMs: 60_000,
+    }).join()
   }
   await commitOffsets(client, 'was-classic', OFFSETS)
   await new StreamsMember(client, 'was-classic', 'zoe', ORDERS).settle(4)

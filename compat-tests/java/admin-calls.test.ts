@@ -53,5 +53,5 @@ const scenarios = [
 const timeoutMs = 200_000
 
 suite('java admin', scenario => {
-  for (const title of scenarios) scenario(title, scene => answerOf(scene, title), { timeoutMs })
+  for (const title of scenarios) scenario(title, fixture => answerOf(fixture, title), { timeoutMs })
 })

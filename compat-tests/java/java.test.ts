@@ -69,5 +69,5 @@ const scenarios = [
 const timeoutMs = 300_000
 
 suite('java', scenario => {
-  for (const title of scenarios) scenario(title, scene => answerOf(scene, title), { timeoutMs })
+  for (const title of scenarios) scenario(title, fixture => answerOf(fixture, title), { timeoutMs })
 })

@@ -36,7 +36,7 @@ async function start(kind: BrokerKind): Promise<void> {
 beforeAll(() => Promise.all([start('loggerhead'), isLive && start('kafka')]), 300_000)
 afterAll(() => Promise.all([...brokers.values()].map(stopAndRemove)))
 
-/** A topic and a share group, which both have the name of the scene. */
+/** A topic and a share group, which both have the name of the fixture. */
 class Scene {
   readonly name: string
   readonly brokers: string[]
@@ -48,7 +48,7 @@ class Scene {
     this.brokers = [bootstrap]
   }
 
-  /** Runs a command that must succeed, and returns its lines. `$` is the name of the scene. */
+  /** Runs a command that must succeed, and returns its lines. `$` is the name of the fixture. */
   async cli(line: string, input?: string): Promise<unknown[]> {
     const { code, lines, errors } = await cliFor(this.brokers[0]!)(
       line.replaceAll('$', this.name).split(' '),
@@ -90,10 +90,10 @@ class Scene {
   }
 }
 
-function scenario(title: string, name: string, play: (scene: Scene) => Promise<unknown>): void {
+function scenario(title: string, name: string, play: (fixture: Scene) => Promise<unknown>): void {
   const against = async (kind: BrokerKind) => {
-    const scene = new Scene(name, brokers.get(kind)!.bootstrap)
-    return { result: await play(scene), errors: scene.errors }
+    const fixture = new Scene(name, brokers.get(kind)!.bootstrap)
+    return { result: await play(fixture), errors: fixture.errors }
   }
   test.concurrent(title, { timeout: 120_000 }, async () => {
     const [kafka, loggerhead] = await Promise.allSettled([
@@ -105,9 +105,9 @@ function scenario(title: string, name: string, play: (scene: Scene) => Promise<u
   })
 }
 
-scenario('a worker runs each job of three partitions once, seven at a time', 'many', async scene => {
-  await scene.cli('topic create $ -p 3')
-  await scene.add(...Array.from({ length: 300 }, (_, index) => String(index)))
+scenario('a worker runs each job of three partitions once, seven at a time', 'many', async fixture => {
+  await fixture.cli('topic create $ -p 3')
+  await fixture.add(...Array.from({ length: 300 }, (_, index) => String(index)))
   const values = new Set<string>()
   let [running, most] = [0, 0]
   const handler: Handler = async ({ value }) => {
@@ -116,13 +116,13 @@ scenario('a worker runs each job of three partitions once, seven at a time', 'ma
     await sleep(5)
     running--
   }
-  await scene.work(300, handler, { concurrency: 7 })
-  await scene.reachLag(0)
+  await fixture.work(300, handler, { concurrency: 7 })
+  await fixture.reachLag(0)
   return { values: values.size, most }
 })
 
-scenario('a job is delivered again after an error, a release and a timeout', 'again', async scene => {
-  await scene.add('mail')
+scenario('a job is delivered again after an error, a release and a timeout', 'again', async fixture => {
+  await fixture.add('mail')
   const attempts: number[] = []
   const handler: Handler = async job => {
     attempts.push(job.attempt)
@@ -130,72 +130,76 @@ scenario('a job is delivered again after an error, a release and a timeout', 'ag
     if (job.attempt === 2) job.release()
     if (job.attempt === 3) await sleep(60_000, null, { signal: job.signal })
   }
-  await scene.work(4, handler, { jobTimeoutMs: 300 })
-  await scene.reachLag(0)
+  await fixture.work(4, handler, { jobTimeoutMs: 300 })
+  await fixture.reachLag(0)
   return attempts
 })
 
-scenario('a job keeps its lock for longer than the lock lasts', 'slow', async scene => {
-  await scene.cli('config set group $ share.record.lock.duration.ms=3000')
-  await scene.add('mail')
+scenario('a job keeps its lock for longer than the lock lasts', 'slow', async fixture => {
+  await fixture.cli('config set group $ share.record.lock.duration.ms=3000')
+  await fixture.add('mail')
   const seen: unknown[] = []
   const handler: Handler = async ({ attempt, signal }) => {
     await sleep(4_000)
     seen.push({ attempt, isAborted: signal.aborted })
   }
-  await scene.work(1, handler, { concurrency: 2 })
-  await scene.reachLag(0)
+  await fixture.work(1, handler, { concurrency: 2 })
+  await fixture.reachLag(0)
   return seen
 })
 
 scenario(
   'a worker reads compressed batches, and passes the markers of transactions',
   'mixed',
-  async scene => {
-    await scene.cli('topic create $')
+  async fixture => {
+    await fixture.cli('topic create $')
     for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'])
-      await scene.cli(`produce $ -z ${codec} -k key -H codec=${codec}`, 'a\nb\nc\n')
-    const kafka = new Kafka({ brokers: scene.brokers, logLevel: logLevel.NOTHING })
-    const producer = kafka.producer({ transactionalId: scene.name, idempotent: true, maxInFlightRequests: 1 })
+      await fixture.cli(`produce $ -z ${codec} -k key -H codec=${codec}`, 'a\nb\nc\n')
+    const kafka = new Kafka({ brokers: fixture.brokers, logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({
+      transactionalId: fixture.name,
+      idempotent: true,
+      maxInFlightRequests: 1,
+    })
     await producer.connect()
     for (const end of ['abort', 'commit'] as const) {
       const transaction = await producer.transaction()
-      await transaction.send({ topic: scene.name, messages: [{ value: end }] })
+      await transaction.send({ topic: fixture.name, messages: [{ value: end }] })
       await transaction[end]()
     }
     await producer.disconnect()
-    await scene.cli('config set group $ share.isolation.level=read_committed')
-    await scene.add('last')
+    await fixture.cli('config set group $ share.isolation.level=read_committed')
+    await fixture.add('last')
     const jobs: string[] = []
-    await scene.work(14, ({ key, value, headers }) => jobs.push(`${key} ${value} ${headers.codec}`), {
+    await fixture.work(14, ({ key, value, headers }) => jobs.push(`${key} ${value} ${headers.codec}`), {
       concurrency: 2,
     })
     return jobs.sort()
   },
 )
 
-scenario('redrive sends rejected jobs back once, with their headers', 'letters', async scene => {
-  await scene.cli('topic create dlq.$ -c errors.deadletterqueue.group.enable=true')
-  await scene.cli('config set group $ errors.deadletterqueue.topic.name=dlq.$')
-  await scene.add('good', 'bad')
-  await scene.work(2, job => (String(job.value) === 'bad' ? job.reject() : undefined))
+scenario('redrive sends rejected jobs back once, with their headers', 'letters', async fixture => {
+  await fixture.cli('topic create dlq.$ -c errors.deadletterqueue.group.enable=true')
+  await fixture.cli('config set group $ errors.deadletterqueue.topic.name=dlq.$')
+  await fixture.add('good', 'bad')
+  await fixture.work(2, job => (String(job.value) === 'bad' ? job.reject() : undefined))
   return {
-    letter: await scene.cli('consume dlq.$ -n 1 -f %v|%h{%k=%v\\n}').then(lines => lines.filter(isKafkas)),
-    redriven: [await scene.cli('group redrive $ --json'), await scene.cli('group redrive $ --json')],
-    jobs: await scene.cli('consume $ --share $ -n 1 -f %o,%c,%v,%h{%k=%v;}\\n'),
+    letter: await fixture.cli('consume dlq.$ -n 1 -f %v|%h{%k=%v\\n}').then(lines => lines.filter(isKafkas)),
+    redriven: [await fixture.cli('group redrive $ --json'), await fixture.cli('group redrive $ --json')],
+    jobs: await fixture.cli('consume $ --share $ -n 1 -f %o,%c,%v,%h{%k=%v;}\\n'),
   }
 })
 
 const isKafkas = (line: unknown) => String(line).includes('__dlq.errors.')
 
-scenario('the commands consume, describe, move and delete a share group', 'commands', async scene => {
-  await scene.add('a', 'b', 'c')
-  const released = await scene.cli('consume $ --share $ -n 1 --release -f %v,%c\\n')
-  const accepted = await scene.cli('consume $ --share $ -n 2 -f %v,%c\\n')
-  await scene.reachLag(1)
-  await scene.cli('group seek $ --to 1')
-  const described = await scene.cli('group describe $')
-  const moved = await scene.cli('consume $ --share $ -n 2 -f %v,%c\\n')
-  const forgotten = await scene.cli('group delete-offsets $ --topics $')
-  return { released, accepted, described, moved, forgotten, deleted: await scene.cli('group delete $') }
+scenario('the commands consume, describe, move and delete a share group', 'commands', async fixture => {
+  await fixture.add('a', 'b', 'c')
+  const released = await fixture.cli('consume $ --share $ -n 1 --release -f %v,%c\\n')
+  const accepted = await fixture.cli('consume $ --share $ -n 2 -f %v,%c\\n')
+  await fixture.reachLag(1)
+  await fixture.cli('group seek $ --to 1')
+  const described = await fixture.cli('group describe $')
+  const moved = await fixture.cli('consume $ --share $ -n 2 -f %v,%c\\n')
+  const forgotten = await fixture.cli('group delete-offsets $ --topics $')
+  return { released, accepted, described, moved, forgotten, deleted: await fixture.cli('group delete $') }
 })

@@ -72,46 +72,49 @@ async function apiVersions(
 }
 
 suite('raw frames', scenario => {
-  scenario('offers the same versions of each API', async scene => {
+  scenario('offers the same versions of each API', async fixture => {
     const answers: Record<string, unknown> = {}
     for (const version of [0, 1, 2, 3, 4]) {
-      const { errorCode, ranges } = await apiVersions(scene, version)
+      const { errorCode, ranges } = await apiVersions(fixture, version)
       const served = ranges.filter(({ key }) => servedApis.includes(key)).sort((a, b) => a.key - b.key)
       answers[`v${version}`] = { errorCode, served }
     }
     return answers
   })
 
-  scenario('answers an unknown version of ApiVersions in version 0 with an error', async scene => {
-    const { errorCode, ranges } = await apiVersions({ ...scene }, 127)
+  scenario('answers an unknown version of ApiVersions in version 0 with an error', async fixture => {
+    const { errorCode, ranges } = await apiVersions({ ...fixture }, 127)
     return { errorCode, itself: ranges.find(({ key }) => key === apiKey.apiVersions) }
   })
 
-  scenario('refuses old versions of Produce although it advertises them', async scene => {
+  scenario('refuses old versions of Produce although it advertises them', async fixture => {
     const answers: Record<string, string> = {}
     for (const version of [0, 1, 2]) {
       const body = header(apiKey.produce, version).int16(-1).int32(1_000).int32(0)
-      answers[`v${version}`] = await outcome(scene, framed(body))
+      answers[`v${version}`] = await outcome(fixture, framed(body))
     }
     return answers
   })
 
-  scenario('closes the connection after malformed requests', async scene => ({
-    unknownApi: await outcome(scene, framed(header(9_999, 0))),
-    unknownVersion: await outcome(scene, framed(header(apiKey.metadata, 99))),
-    negativeVersion: await outcome(scene, framed(header(apiKey.metadata, -1))),
-    negativeLength: await outcome(scene, new Writer().int32(-1).done()),
-    hugeLength: await outcome(scene, new Writer().int32(0x7fffffff).raw(Buffer.alloc(100)).done()),
-    http: await outcome(scene, Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')),
-    tls: await outcome(scene, Buffer.from('160301020001000200030301000102030405060708090a0b0c0d0e0f', 'hex')),
-    shortHeader: await outcome(scene, framed(new Writer().int16(3))),
-    countBeyondFrame: await outcome(scene, framed(header(apiKey.metadata, 1).int32(1_000_000))),
-    negativeString: await outcome(scene, framed(header(apiKey.findCoordinator, 0).int16(-2))),
-    interBrokerApi: await outcome(scene, framed(header(4, 7))),
+  scenario('closes the connection after malformed requests', async fixture => ({
+    unknownApi: await outcome(fixture, framed(header(9_999, 0))),
+    unknownVersion: await outcome(fixture, framed(header(apiKey.metadata, 99))),
+    negativeVersion: await outcome(fixture, framed(header(apiKey.metadata, -1))),
+    negativeLength: await outcome(fixture, new Writer().int32(-1).done()),
+    hugeLength: await outcome(fixture, new Writer().int32(0x7fffffff).raw(Buffer.alloc(100)).done()),
+    http: await outcome(fixture, Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')),
+    tls: await outcome(
+      fixture,
+      Buffer.from('160301020001000200030301000102030405060708090a0b0c0d0e0f', 'hex'),
+    ),
+    shortHeader: await outcome(fixture, framed(new Writer().int16(3))),
+    countBeyondFrame: await outcome(fixture, framed(header(apiKey.metadata, 1).int32(1_000_000))),
+    negativeString: await outcome(fixture, framed(header(apiKey.findCoordinator, 0).int16(-2))),
+    interBrokerApi: await outcome(fixture, framed(header(4, 7))),
   }))
 
-  scenario('ignores bytes after a request', async scene =>
-    withConnection(scene, async connection => {
+  scenario('ignores bytes after a request', async fixture =>
+    withConnection(fixture, async connection => {
       const codeOf = async (key: number, version: number, body: string, skipped: number) => {
         connection.sendFrame(header(key, version).raw(Buffer.from(body, 'hex')).done())
         const answer = new Reader(await connection.nextFrame())
@@ -134,8 +137,8 @@ suite('raw frames', scenario => {
     }),
   )
 
-  scenario('answers a request that arrives byte by byte', async scene =>
-    withConnection(scene, async connection => {
+  scenario('answers a request that arrives byte by byte', async fixture =>
+    withConnection(fixture, async connection => {
       for (const byte of framed(header(apiKey.apiVersions, 0))) {
         connection.send(Buffer.from([byte]))
         await sleep(1)
@@ -145,9 +148,9 @@ suite('raw frames', scenario => {
     }),
   )
 
-  scenario('answers requests in order when they arrive together', async scene =>
-    withConnection(scene, async connection => {
-      const topic = scene.name()
+  scenario('answers requests in order when they arrive together', async fixture =>
+    withConnection(fixture, async connection => {
+      const topic = fixture.name()
       await createTopic(connection, topic, 1)
       const target = { topic, partition: 0 }
       // `Connection` checks that the responses arrive in the order of the requests.
@@ -161,16 +164,16 @@ suite('raw frames', scenario => {
     }),
   )
 
-  scenario('accepts a request without a client id', async scene =>
-    withConnection(scene, async connection => {
+  scenario('accepts a request without a client id', async fixture =>
+    withConnection(fixture, async connection => {
       connection.sendFrame(new Writer().int16(apiKey.apiVersions).int16(0).int32(1).string(null).done())
       const answer = new Reader(await connection.nextFrame())
       return { correlationId: answer.int32(), errorCode: answer.int16() }
     }),
   )
 
-  scenario('returns errors for missing and invalid topic names', async scene =>
-    withConnection(scene, async connection => {
+  scenario('returns errors for missing and invalid topic names', async fixture =>
+    withConnection(fixture, async connection => {
       const ask = async (topic: string, mayCreate: boolean) => {
         const body = new Writer()
           .int32(1)
@@ -185,7 +188,7 @@ suite('raw frames', scenario => {
         return answer.int16()
       }
       return {
-        unknown: await ask(scene.name('unknown'), false),
+        unknown: await ask(fixture.name('unknown'), false),
         slash: await ask('a/b', true),
         slashLookedUp: await ask('a/b', false),
         dots: await ask('..', true),

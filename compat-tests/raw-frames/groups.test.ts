@@ -112,9 +112,9 @@ async function withConnection<T>(
 const outline = ({ memberId, ...joined }: Joined) => ({ ...joined, hasMemberId: memberId !== '' })
 
 suite('raw groups', scenario => {
-  scenario('refuses invalid groups and members', scene =>
-    withConnection(scene, async connection => {
-      const group = scene.name()
+  scenario('refuses invalid groups and members', fixture =>
+    withConnection(fixture, async connection => {
+      const group = fixture.name()
       return {
         emptyGroup: outline(await join(connection, '')),
         shortSession: outline(await join(connection, group, { sessionMs: 1 })),
@@ -132,10 +132,10 @@ suite('raw groups', scenario => {
     }),
   )
 
-  scenario('joins, keeps and removes a single member', scene =>
-    withConnection(scene, async connection => {
-      const group = scene.name()
-      const topic = scene.name('topic')
+  scenario('joins, keeps and removes a single member', fixture =>
+    withConnection(fixture, async connection => {
+      const group = fixture.name()
+      const topic = fixture.name('topic')
       await createTopic(connection, topic, 1)
       const first = await join(connection, group, { version: 4 })
       const joined = await join(connection, group, { version: 4, memberId: first.memberId })
@@ -164,10 +164,10 @@ suite('raw groups', scenario => {
     }),
   )
 
-  scenario('rebalances when a second member joins', scene =>
-    withConnection(scene, async first =>
-      withConnection(scene, async second => {
-        const group = scene.name()
+  scenario('rebalances when a second member joins', fixture =>
+    withConnection(fixture, async first =>
+      withConnection(fixture, async second => {
+        const group = fixture.name()
         const a = await join(first, group)
         await sync(first, group, a.generation, a.memberId)
         const joining = join(second, group)
@@ -197,9 +197,9 @@ suite('raw groups', scenario => {
     ),
   )
 
-  scenario('recognizes a static member, and fences a second one with its name', scene =>
-    withConnection(scene, async connection => {
-      const group = scene.name()
+  scenario('recognizes a static member, and fences a second one with its name', fixture =>
+    withConnection(fixture, async connection => {
+      const group = fixture.name()
       const options = { version: 5, instanceId: 'one' }
       const first = await join(connection, group, options)
       const synced = await sync(connection, group, first.generation, first.memberId)
@@ -217,10 +217,10 @@ suite('raw groups', scenario => {
 
   scenario(
     'removes a member without heartbeats',
-    scene =>
-      withConnection(scene, async first =>
-        withConnection(scene, async second => {
-          const group = scene.name()
+    fixture =>
+      withConnection(fixture, async first =>
+        withConnection(fixture, async second => {
+          const group = fixture.name()
           const a = await join(first, group, { sessionMs: 6_000 })
           await sync(first, group, a.generation, a.memberId)
           const began = performance.now()

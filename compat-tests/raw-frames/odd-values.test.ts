@@ -3,7 +3,7 @@
  * brokers.
  */
 
-import type { Handler } from '../../src/broker/dispatch/handler.ts'
+import type { KafkaHandler } from '../../src/broker/dispatch/handler.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { shareRequests } from '../security/share-requests.ts'
 import { outline } from '../support/answers.ts'
@@ -69,7 +69,7 @@ const requests: typeof rightRequests = {
 
 suite('odd values', scenario => {
   for (const handler of handlers.filter(({ api }) => requests[api.name])) {
-    scenario(handler.api.name, scene => askAll(scene, handler), { timeoutMs: 120_000 })
+    scenario(handler.api.name, fixture => askAll(fixture, handler), { timeoutMs: 120_000 })
   }
 })
 
@@ -77,8 +77,8 @@ suite('odd values', scenario => {
  * Sends all unusual requests of an API in all versions. Returns the responses, and combines consecutive
  * versions with the same response.
  */
-async function askAll(scene: Scene, { api, refusedBelow, versions }: Handler) {
-  const stage = await setStage(scene)
+async function askAll(fixture: Scene, { api, refusedBelow, versions }: KafkaHandler) {
+  const stage = await setStage(fixture)
   const answers = new Map<string, { from: number; to: number; answer: string }[]>()
   const right = requests[api.name]!
   for (let version = refusedBelow; version <= versions[1]; version++) {

@@ -27,12 +27,12 @@ import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 
 async function withTopic<T>(
-  scene: Endpoint & { name(): string },
+  fixture: Endpoint & { name(): string },
   use: (connection: Connection, target: { topic: string; partition: number }) => Promise<T>,
   settings: Record<string, string> = {},
 ): Promise<T> {
-  const connection = await Connection.open(scene.host, scene.port)
-  const target = { topic: scene.name(), partition: 0 }
+  const connection = await Connection.open(fixture.host, fixture.port)
+  const target = { topic: fixture.name(), partition: 0 }
   try {
     await createTopic(connection, target.topic, 1, settings)
     // Apache Kafka may not know a new topic for a moment.
@@ -77,8 +77,8 @@ function withCount(batch: Buffer, count: number): Buffer {
 const at = { length: 8, magic: 16, crc: 17 }
 
 suite('raw records', scenario => {
-  scenario('refuses inconsistent batches', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('refuses inconsistent batches', fixture =>
+    withTopic(fixture, async (connection, target) => {
       const send = async (batch: Buffer) => (await produce(connection, target, batch)).errorCode
       const good = batchOf(3)
       const codes = {
@@ -100,8 +100,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('checks the records of compressed batches', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('checks the records of compressed batches', fixture =>
+    withTopic(fixture, async (connection, target) => {
       const { topic, partition } = target
       const good = Object.values(Compression).map(codec => recompressed(batchOf(3), codec))
       const codes: Record<string, number> = {}
@@ -119,8 +119,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('checks acks', scene =>
-    withTopic(scene, async (connection, target) => ({
+  scenario('checks acks', fixture =>
+    withTopic(fixture, async (connection, target) => ({
       two: (await produce(connection, target, batchOf(1), { acks: 2 })).errorCode,
       minusTwo: (await produce(connection, target, batchOf(1), { acks: -2 })).errorCode,
       unknownTopic: (await produce(connection, { topic: 'none', partition: 0 }, batchOf(1))).errorCode,
@@ -128,8 +128,8 @@ suite('raw records', scenario => {
     })),
   )
 
-  scenario('checks the sequence numbers of idempotent producers', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('checks the sequence numbers of idempotent producers', fixture =>
+    withTopic(fixture, async (connection, target) => {
       const producerId = await newProducerId(connection)
       const send = async (baseSequence: number, count = 2, producerEpoch = 0, id = producerId) => {
         const batch = batchOf(count, { producerId: id, producerEpoch, baseSequence })
@@ -157,8 +157,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('wraps sequence numbers', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('wraps sequence numbers', fixture =>
+    withTopic(fixture, async (connection, target) => {
       const producerId = await newProducerId(connection)
       const send = async (baseSequence: number, count: number) => {
         const options = { producerId, producerEpoch: 0, baseSequence }
@@ -168,8 +168,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('returns whole batches for an offset within one', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('returns whole batches for an offset within one', fixture =>
+    withTopic(fixture, async (connection, target) => {
       for (let batch = 0; batch < 3; batch++) await produce(connection, target, batchOf(10))
       const offsets = async (offset: number, maxBytes?: number) => {
         const { errorCode, highWatermark, bytes } = await fetch(connection, target, offset, {
@@ -194,8 +194,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('waits for records as long as requested', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('waits for records as long as requested', fixture =>
+    withTopic(fixture, async (connection, target) => {
       const timed = async (options: { maxWaitMs: number; minBytes: number }) => {
         const began = performance.now()
         const { errorCode, bytes } = await fetch(connection, target, 0, options)
@@ -203,7 +203,7 @@ suite('raw records', scenario => {
       }
       const atOnce = await timed({ maxWaitMs: 5_000, minBytes: 0 })
       const inVain = await timed({ maxWaitMs: 500, minBytes: 1 })
-      const producer = await Connection.open(scene.host, scene.port)
+      const producer = await Connection.open(fixture.host, fixture.port)
       const waiting = timed({ maxWaitMs: 10_000, minBytes: 1 })
       await produce(producer, target, batchOf(1))
       const woken = await waiting
@@ -215,8 +215,8 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('returns errors for unknown topics and partitions', scene =>
-    withTopic(scene, async (connection, target) => ({
+  scenario('returns errors for unknown topics and partitions', fixture =>
+    withTopic(fixture, async (connection, target) => ({
       fetchTopic: (await fetch(connection, { topic: 'none', partition: 0 }, 0)).errorCode,
       fetchPartition: (await fetch(connection, { ...target, partition: 3 }, 0)).errorCode,
       listTopic: (await listOffset(connection, { topic: 'none', partition: 0 }, -1)).errorCode,
@@ -224,8 +224,8 @@ suite('raw records', scenario => {
     })),
   )
 
-  scenario('returns the end offset of a leader epoch', scene =>
-    withTopic(scene, async (connection, target) => {
+  scenario('returns the end offset of a leader epoch', fixture =>
+    withTopic(fixture, async (connection, target) => {
       await produce(connection, target, batchOf(5))
       const ask = async (epoch: number, currentEpoch = -1) => {
         const body = new Writer()
@@ -251,12 +251,12 @@ suite('raw records', scenario => {
     }),
   )
 
-  scenario('fetches from an offset above 2^53', scene =>
-    withTopic(scene, async connection => {
+  scenario('fetches from an offset above 2^53', fixture =>
+    withTopic(fixture, async connection => {
       const body = new Writer().int32(-1).int32(0).int32(0).int32(1_000).int8(0).int32(0).int32(-1)
       body
         .int32(1)
-        .string(scene.name())
+        .string(fixture.name())
         .int32(1)
         .int32(0)
         .int32(-1)

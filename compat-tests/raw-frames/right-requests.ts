@@ -254,9 +254,9 @@ export const rightRequests: Readonly<Record<string, MakeBody>> = {
   }),
 }
 
-export async function setStage(scene: Scene): Promise<Stage> {
-  const caller = new Caller(scene)
-  const topic = scene.name()
+export async function setStage(fixture: Scene): Promise<Stage> {
+  const caller = new Caller(fixture)
+  const topic = fixture.name()
   await caller.ask(CreateTopics, 7, {
     topics: [{ name: topic, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
   })
@@ -277,8 +277,8 @@ export async function setStage(scene: Scene): Promise<Stage> {
   const dirs = await caller.ask(DescribeLogDirs, 2, { topics: [] })
   const { logDir } = (dirs!.results as { logDir: string }[])[0]!
   let count = 0
-  const fresh = () => scene.name(`${++count}`)
-  return { caller, topic, topicId, logDir, fresh, ...(await joined(caller, scene.name('group'))) }
+  const fresh = () => fixture.name(`${++count}`)
+  return { caller, topic, topicId, logDir, fresh, ...(await joined(caller, fixture.name('group'))) }
 }
 
 async function findTopicId(caller: Caller, topic: string): Promise<string | undefined> {

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { fromBinary } from '@bufbuild/protobuf'
 import { type FileDescriptorProto, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Budget, type Dependency } from '../../src/schemas/format.ts'
+import { SchemaBudget, type SchemaDependency } from '../../src/schemas/format.ts'
 import { builtInFiles } from '../../src/schemas/protobuf/built-in-files.ts'
 import { DescriptorBuilder } from '../../src/schemas/protobuf/descriptor-builder.ts'
 import { importsOf, protobuf } from '../../src/schemas/protobuf/protobuf.ts'
@@ -60,9 +60,9 @@ async function compile(files: Map<string, string>): Promise<Map<string, FileDesc
 }
 
 function parse(text: string) {
-  const dependenciesOf = (text: string): Dependency[] =>
+  const dependenciesOf = (text: string): SchemaDependency[] =>
     importsOf(text).flatMap(name => [...dependenciesOf(texts.get(name)!), { name, text: texts.get(name)! }])
-  return protobuf.parse({ text, dependencies: dependenciesOf(text) }, new Budget())
+  return protobuf.parse({ text, dependencies: dependenciesOf(text) }, new SchemaBudget())
 }
 
 /** Returns a descriptor without the properties in `omitted`, and with sorted fields and nested messages. */
@@ -83,7 +83,7 @@ function comparable(descriptor: FileDescriptorProto | undefined, ...omitted: str
 test('our descriptor is that of buf, but for the custom options, which a registry drops', () => {
   for (const [path, text] of texts) {
     const { file, symbols } = parse(text)
-    const ours = new DescriptorBuilder(symbols, 'protoc', new Budget()).build(file, path, () => true)
+    const ours = new DescriptorBuilder(symbols, 'protoc', new SchemaBudget()).build(file, path, () => true)
     expect(comparable(ours), path).toEqual(comparable(compiled.get(path), '$unknown'))
   }
 })
@@ -99,7 +99,7 @@ test("the built-in files of google/type have the types of Google's files", () =>
   const files = [...builtInFiles()].filter(([path]) => path.startsWith('google/type/'))
   expect(files).toHaveLength(16)
   for (const [path, file] of files) {
-    const ours = new DescriptorBuilder(symbols, 'protoc', new Budget()).build(file, path, () => true)
+    const ours = new DescriptorBuilder(symbols, 'protoc', new SchemaBudget()).build(file, path, () => true)
     const omitted = ['options', 'dependency']
     expect(comparable(ours, ...omitted), path).toEqual(comparable(compiled.get(path), ...omitted))
   }

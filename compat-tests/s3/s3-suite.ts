@@ -34,7 +34,7 @@ export interface Client {
   readonly outcome: Outcome
   /** The reason why the client cannot run on this machine. */
   readonly missing?: string | undefined
-  play(scene: Scene): Promise<Outcome>
+  play(fixture: Scene): Promise<Outcome>
 }
 
 async function startLoggerhead(nodes: 1 | 3): Promise<Server[]> {

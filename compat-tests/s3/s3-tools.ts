@@ -43,20 +43,20 @@ export const awsCommand: Client = {
   name: 'aws s3',
   missing: pythonMissing,
   outcome: { secondSync: ['delete:', 'upload:'], listed: filesAfterChange, differences: '' },
-  async play(scene) {
-    const [command, url] = [await python('awscli-requirements.txt'), `s3://${scene.bucket}`]
+  async play(fixture) {
+    const [command, url] = [await python('awscli-requirements.txt'), `s3://${fixture.bucket}`]
     const aws = async (...args: string[]) =>
-      (await scene.run([...command, '-m', 'awscli', 's3', ...args])).split('\n')
-    await writeFiles(scene)
+      (await fixture.run([...command, '-m', 'awscli', 's3', ...args])).split('\n')
+    await writeFiles(fixture)
     await aws('mb', url)
     await aws('sync', 'in', `${url}/first`)
-    await changeFiles(scene)
+    await changeFiles(fixture)
     const changes = await aws('sync', '--delete', '--size-only', '--no-progress', 'in', `${url}/first`)
     await aws('cp', '--recursive', `${url}/first`, `${url}/second`)
     await aws('rm', '--recursive', `${url}/first`)
     const listed = (await aws('ls', '--recursive', url)).map(line => line.split(' second/')[1])
     await aws('sync', `${url}/second`, 'out')
-    const differences = await scene.run(['diff', '-r', 'in', 'out'])
+    const differences = await fixture.run(['diff', '-r', 'in', 'out'])
     await aws('rb', '--force', url)
     return { secondSync: changes.map(line => line.split(' ')[0]).sort(), listed, differences }
   },
@@ -66,21 +66,21 @@ export const rclone: Client = {
   name: 'rclone',
   missing: condaMissing,
   outcome: { checked: filesAfterChange.map(name => `= ${name}`), differences: '' },
-  async play(scene) {
-    const [program, remote] = [join(await conda('rclone=1.73.3'), 'bin/rclone'), `:s3:${scene.bucket}`]
-    const flags = ['--s3-provider=Other', '--s3-env-auth', `--s3-endpoint=${scene.endpoint}`]
+  async play(fixture) {
+    const [program, remote] = [join(await conda('rclone=1.73.3'), 'bin/rclone'), `:s3:${fixture.bucket}`]
+    const flags = ['--s3-provider=Other', '--s3-env-auth', `--s3-endpoint=${fixture.endpoint}`]
     // Without retries, rclone hides no error of the server.
     flags.push('--s3-upload-cutoff=5M', '--s3-copy-cutoff=5M', '--retries=1', '--low-level-retries=1')
-    const run = (...args: string[]) => scene.run([program, ...flags, ...args])
-    await writeFiles(scene)
+    const run = (...args: string[]) => fixture.run([program, ...flags, ...args])
+    await writeFiles(fixture)
     await run('sync', 'in', `${remote}/first`)
-    await changeFiles(scene)
+    await changeFiles(fixture)
     await run('sync', 'in', `${remote}/first`)
     await run('move', `${remote}/first`, `${remote}/second`)
     const checked = (await run('check', '--combined=-', 'in', `${remote}/second`)).split('\n').sort()
     await run('copy', `${remote}/second`, 'out')
     await run('purge', remote)
-    return { checked, differences: await scene.run(['diff', '-r', 'in', 'out']) }
+    return { checked, differences: await fixture.run(['diff', '-r', 'in', 'out']) }
   },
 }
 
@@ -88,21 +88,21 @@ export const restic: Client = {
   name: 'restic',
   missing: condaMissing,
   outcome: { snapshots: 1, check: 'no errors were found', differences: '' },
-  async play(scene) {
+  async play(fixture) {
     const program = join(await conda('restic=0.18.1'), 'bin/restic')
-    const env = { RESTIC_REPOSITORY: `s3:${scene.endpoint}/${scene.bucket}`, RESTIC_PASSWORD: 'password' }
-    const run = (...args: string[]) => scene.run([program, '--no-cache', ...args], env)
-    await writeFiles(scene)
+    const env = { RESTIC_REPOSITORY: `s3:${fixture.endpoint}/${fixture.bucket}`, RESTIC_PASSWORD: 'password' }
+    const run = (...args: string[]) => fixture.run([program, '--no-cache', ...args], env)
+    await writeFiles(fixture)
     await run('init')
     await run('backup', 'in')
-    await changeFiles(scene)
+    await changeFiles(fixture)
     await run('backup', 'in')
     await run('forget', '--keep-last=1', '--prune', '--max-unused=0')
     await run('restore', 'latest', '--target=out')
     return {
       snapshots: JSON.parse(await run('snapshots', '--json')).length,
       check: (await run('check', '--read-data')).split('\n').at(-1),
-      differences: await scene.run(['diff', '-r', 'in', 'out/in']),
+      differences: await fixture.run(['diff', '-r', 'in', 'out/in']),
     }
   },
 }

@@ -142,15 +142,15 @@ securedSuite(
   scenario => {
     for (const { api, versions } of handlers) {
       const [request, transactional] = [requests[api.name], transactionalRequests[api.name]]
-      if (request) scenario(`of ${api.name}`, scene => askAsEveryone(scene, api, versions[1], request))
+      if (request) scenario(`of ${api.name}`, fixture => askAsEveryone(fixture, api, versions[1], request))
       if (transactional)
-        scenario(`of ${api.name} for a transaction`, scene =>
-          askAsEveryone(scene, api, versions[1], transactional),
+        scenario(`of ${api.name} for a transaction`, fixture =>
+          askAsEveryone(fixture, api, versions[1], transactional),
         )
     }
 
-    scenario('of FindCoordinator for a share partition', scene =>
-      askAsEveryone(scene, FindCoordinator, 6, ({ group, topicId }) => ({
+    scenario('of FindCoordinator for a share partition', fixture =>
+      askAsEveryone(fixture, FindCoordinator, 6, ({ group, topicId }) => ({
         keyType: 2,
         coordinatorKeys: [`${group}:${topicId}:0`],
       })),
@@ -163,16 +163,16 @@ securedSuite(
 )
 
 async function askAsEveryone(
-  scene: SecuredScene,
+  fixture: SecuredScene,
   api: AnyApi,
   version: number,
   request: (typeof rightRequests)[string],
 ) {
-  const stage = await setStage(scene)
-  await grant(stage.caller, scene.name())
+  const stage = await setStage(fixture)
+  await grant(stage.caller, fixture.name())
   const answers: Record<string, string> = {}
   for (const user of Object.keys(users)) {
-    const caller = await scene.login(user)
+    const caller = await fixture.login(user)
     const body = await request(stage, version)
     answers[user] = codesOf(outline(api, version, await caller.ask(api, version, body)))
     await caller.close()
@@ -187,12 +187,12 @@ async function askAsEveryone(
  */
 const codesOf = (answer: string) => [...new Set(answer.replaceAll(/top |!/g, '').split(' '))].join(' ')
 
-async function tellRights(scene: SecuredScene) {
-  const { topic, group, caller: admin } = await setStage(scene)
-  await grant(admin, scene.name())
+async function tellRights(fixture: SecuredScene) {
+  const { topic, group, caller: admin } = await setStage(fixture)
+  await grant(admin, fixture.name())
   const answers: Record<string, unknown> = {}
   for (const user of Object.keys(users)) {
-    const caller = await scene.login(user)
+    const caller = await fixture.login(user)
     const cluster = await caller.ask(DescribeCluster, 1, { includeClusterAuthorizedOperations: true })
     const metadata = await caller.ask(Metadata, 12, {
       topics: [{ name: topic }],
@@ -212,9 +212,9 @@ async function tellRights(scene: SecuredScene) {
 }
 
 /** Asks for everything that exists, as a user without rights. */
-async function seeNames(scene: SecuredScene) {
-  const { topic, topicId, group, caller: admin } = await setStage(scene)
-  const caller = await scene.login('nobody')
+async function seeNames(fixture: SecuredScene) {
+  const { topic, topicId, group, caller: admin } = await setStage(fixture)
+  const caller = await fixture.login('nobody')
   const answers = {
     topics: (await caller.ask(Metadata, 12, { topics: null }))!.topics,
     byId: (await caller.ask(Metadata, 12, { topics: [{ topicId, name: null }] }))!.topics,
@@ -227,15 +227,15 @@ async function seeNames(scene: SecuredScene) {
 }
 
 /** Tries to change a topic and to create another one, as a user without rights. */
-async function changeNothing(scene: SecuredScene) {
-  const stage = await setStage(scene)
+async function changeNothing(fixture: SecuredScene) {
+  const stage = await setStage(fixture)
   const { topic, caller: admin } = stage
-  const caller = await scene.login('nobody')
+  const caller = await fixture.login('nobody')
   const ask = async (api: AnyApi, version: number, body: Body) =>
     outline(api, version, await caller.ask(api, version, body))
   const partitions = [{ partitionIndex: 0, offset: 2 }]
   const config = { name: 'retention.ms', configOperation: 0, value: '77000' }
-  const other = scene.name('other')
+  const other = fixture.name('other')
   const answers = [
     await ask(Produce, 9, (await rightRequests.Produce!(stage, 9)) as Body),
     await ask(DeleteRecords, 2, { topics: [{ name: topic, partitions }], timeoutMs: 5_000 }),

@@ -28,16 +28,16 @@ const operations = {
 
 securedSuite('access rules', scenario => scenario('decide', decide), ['bob', 'carol'])
 
-async function decide(scene: SecuredScene) {
-  const admin = await scene.login('alice')
-  const topics = Array.from({ length: sets }, (_, index) => scene.name(`${index}-topic`))
+async function decide(fixture: SecuredScene) {
+  const admin = await fixture.login('alice')
+  const topics = Array.from({ length: sets }, (_, index) => fixture.name(`${index}-topic`))
   await createTopics(admin, topics)
   const random = new SeededRandom(18)
   const rules = topics.map(topic =>
     Array.from({ length: 1 + random.below(4) }, () => randomRule(random, topic)),
   )
   await addRules(admin, rules.flat())
-  const bob = await scene.login('bob')
+  const bob = await fixture.login('bob')
   const answers = await askAbout(bob, topics)
   await Promise.all([admin.close(), bob.close()])
   return Object.fromEntries(topics.map((_, index) => [rules[index]!.map(shown).join(', '), answers[index]]))

@@ -32,7 +32,7 @@ export interface SecuredScene extends Scene {
   login(user: string): Promise<Caller>
 }
 
-type Play = (scene: SecuredScene) => Promise<unknown>
+type Play = (fixture: SecuredScene) => Promise<unknown>
 
 /** Starts the brokers before the tests of a suite, and removes them after it. */
 export function useSecuredBrokers(users?: readonly string[]): {

@@ -35,9 +35,9 @@ async function canLogIn(bootstrap: string, username: string, password: string): 
 }
 
 securedSuite('security tools', scenario => {
-  scenario('kafka-acls adds, lists and removes rules', async scene => {
-    const acls = (...args: string[]) => run(scene, 'kafka-acls', ...args)
-    const [topic, group] = ['--topic', '--group'].map(option => [option, scene.name()])
+  scenario('kafka-acls adds, lists and removes rules', async fixture => {
+    const acls = (...args: string[]) => run(fixture, 'kafka-acls', ...args)
+    const [topic, group] = ['--topic', '--group'].map(option => [option, fixture.name()])
     const bob = ['--allow-principal', 'User:bob']
     const prefixed = ['--resource-pattern-type', 'prefixed']
     const matching = ['--resource-pattern-type', 'match']
@@ -56,7 +56,7 @@ securedSuite('security tools', scenario => {
       consumer: await acls('--add', ...bob, '--consumer', ...topic!, ...group!, ...prefixed),
       cluster: await acls('--add', '--allow-principal', 'User:carol', '--operation', 'Create', '--cluster'),
       literal: await acls('--list', ...topic!),
-      matching: await acls('--list', ...matching, '--topic', scene.name('more')),
+      matching: await acls('--list', ...matching, '--topic', fixture.name('more')),
       ofBob: await acls('--list', '--principal', 'User:bob'),
       all: await acls('--list'),
       removed: await acls('--remove', '--force', ...bob, '--operation', 'Read', ...topic!),
@@ -65,10 +65,10 @@ securedSuite('security tools', scenario => {
     }
   })
 
-  scenario('kafka-configs creates, describes and deletes users', async scene => {
+  scenario('kafka-configs creates, describes and deletes users', async fixture => {
     const user = ['--entity-type', 'users', '--entity-name', 'dora']
-    const configs = (...args: string[]) => run(scene, 'kafka-configs', ...args, ...user)
-    const isKnown = () => canLogIn(scene.broker.address('SASL_PLAINTEXT'), 'dora', 'dora-secret')
+    const configs = (...args: string[]) => run(fixture, 'kafka-configs', ...args, ...user)
+    const isKnown = () => canLogIn(fixture.broker.address('SASL_PLAINTEXT'), 'dora', 'dora-secret')
     const password = 'SCRAM-SHA-512=[iterations=4096,password=dora-secret]'
     const before = await isKnown()
     const created = await configs('--alter', '--add-config', password)

@@ -34,14 +34,15 @@ export function programSuite(
   suite(
     client,
     scenario => {
-      for (const title of scenarios) scenario(title, scene => program.answerOf(scene, title), { timeoutMs })
+      for (const title of scenarios)
+        scenario(title, fixture => program.answerOf(fixture, title), { timeoutMs })
 
-      scenario('has no scenario without a test', async scene => {
-        expect((await program.played(scene)).toSorted()).toEqual(scenarios.toSorted())
+      scenario('has no scenario without a test', async fixture => {
+        expect((await program.played(fixture)).toSorted()).toEqual(scenarios.toSorted())
       })
 
-      scenario('writes batches with the configured compression', async scene => {
-        const stored = await storedCodecs(scene, client, codecs)
+      scenario('writes batches with the configured compression', async fixture => {
+        const stored = await storedCodecs(fixture, client, codecs)
         expect(stored).toEqual(Object.fromEntries(codecs.map(codec => [codec, [codec]])))
       })
     },

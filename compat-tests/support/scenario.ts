@@ -27,7 +27,7 @@ export interface Scene extends Endpoint {
   name(suffix?: string): string
 }
 
-type Play = (scene: Scene) => Promise<unknown>
+type Play = (fixture: Scene) => Promise<unknown>
 
 export interface ScenarioOptions {
   timeoutMs?: number
@@ -110,7 +110,7 @@ function declareScenario(client: string, title: string, play: Play, options: Sce
   const isCompared = !isCluster || !aboutOneBroker.has(title)
   test.skipIf(isCluster && onlyOneBroker.has(title))(heading, { timeout: timeoutMs }, async () => {
     const playAgainst = async (kind: BrokerKind) =>
-      play(scene(client, title, kind === 'kafka' ? inject('kafka') : nodes[0]!))
+      play(fixture(client, title, kind === 'kafka' ? inject('kafka') : nodes[0]!))
     const plays = new Map<BrokerKind, Promise<unknown>>()
     if (!only)
       plays.set(
@@ -124,7 +124,7 @@ function declareScenario(client: string, title: string, play: Play, options: Sce
   })
 }
 
-function scene(client: string, title: string, { kind, host, port, bootstrap }: Endpoint): Scene {
+function fixture(client: string, title: string, { kind, host, port, bootstrap }: Endpoint): Scene {
   const slug = `${client}-${title}`
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')

@@ -13,8 +13,8 @@ suite('epochs of a producer', scenario => {
   for (const [protocol, versions] of Object.entries(protocols)) {
     scenario(
       `are followed by another producer id, in the ${protocol} protocol`,
-      scene =>
-        onStage(scene, async ({ client, topic, producer }) => {
+      fixture =>
+        onStage(fixture, async ({ client, topic, producer }) => {
           const one = producer({ versions })
           const steps: unknown[] = [await one.init()]
           const first = one.producerId

@@ -23,5 +23,5 @@ const scenarios = [
 
 suite('java transactions', scenario => {
   for (const title of scenarios)
-    scenario(title, scene => program.answerOf(scene, title), { timeoutMs: 300_000 })
+    scenario(title, fixture => program.answerOf(fixture, title), { timeoutMs: 300_000 })
 })

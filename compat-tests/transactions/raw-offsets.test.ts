@@ -101,11 +101,11 @@ type Play = (stage: Stage, producer: RawProducer, group: string) => Promise<unkn
 suite('raw transactional offsets', scenario => {
   for (const [protocol, versions] of Object.entries(protocols)) {
     const play = (title: string, run: Play) =>
-      scenario(`${title}, in the ${protocol} protocol`, (scene: Scene) =>
-        onStage(scene, async stage => {
+      scenario(`${title}, in the ${protocol} protocol`, (fixture: Scene) =>
+        onStage(fixture, async stage => {
           const producer = stage.producer({ versions })
           await producer.init()
-          return run(stage, producer, scene.name('group'))
+          return run(stage, producer, fixture.name('group'))
         }),
       )
 
@@ -171,13 +171,13 @@ suite('raw transactional offsets', scenario => {
     })
   }
 
-  scenario('names errors as each version of TxnOffsetCommit knows them', scene =>
-    onStage(scene, async ({ topic, producer }) => {
+  scenario('names errors as each version of TxnOffsetCommit knows them', fixture =>
+    onStage(fixture, async ({ topic, producer }) => {
       const zombie = producer({ versions: protocols.old })
       await zombie.init()
       const present = producer({ versions: protocols.old, id: zombie.id })
       await present.init()
-      const member = { group: scene.name('group') }
+      const member = { group: fixture.name('group') }
       const answers: Record<string, unknown> = {}
       for (let version = 0; version <= TxnOffsetCommit.versions[1]; version++) {
         const versions = { ...protocols.old, commitOffsets: version }

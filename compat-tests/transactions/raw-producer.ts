@@ -225,12 +225,12 @@ export interface Stage {
 }
 
 /** Creates a topic, and calls `play` with a connection. The scenario must need only one broker. */
-export async function onStage<T>(scene: Scene, play: (stage: Stage) => Promise<T>): Promise<T> {
-  const topic = scene.name()
-  await createTopic(scene, topic)
-  const client = await RawClient.connect(scene.port, scene.host)
+export async function onStage<T>(fixture: Scene, play: (stage: Stage) => Promise<T>): Promise<T> {
+  const topic = fixture.name()
+  await createTopic(fixture, topic)
+  const client = await RawClient.connect(fixture.port, fixture.host)
   let producers = 0
-  const producer: Stage['producer'] = ({ id = scene.name(`producer-${++producers}`), ...options } = {}) =>
+  const producer: Stage['producer'] = ({ id = fixture.name(`producer-${++producers}`), ...options } = {}) =>
     new RawProducer(client, id, options)
   try {
     await lasting(

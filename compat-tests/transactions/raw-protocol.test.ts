@@ -37,8 +37,8 @@ suite('raw transactions', scenario => {
   for (const [protocol, versions] of Object.entries(protocols)) {
     const title = (text: string) => `${text}, in the ${protocol} protocol`
 
-    scenario(title('commits and aborts'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('commits and aborts'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const one = producer({ versions })
         const steps = [await one.init(), one.producerEpoch]
         const duringTransaction = []
@@ -53,8 +53,8 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('ends transactions twice, late, and when there is none'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('ends transactions twice, late, and when there is none'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const one = producer({ versions })
         await one.init()
         const steps: unknown[] = ['commit nothing', await one.commit(), one.producerEpoch]
@@ -75,8 +75,8 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('fences the producer before'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('fences the producer before'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const zombie = producer({ versions })
         await zombie.init()
         await write(zombie, topic, 'a')
@@ -100,8 +100,8 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('continues after an error with the next epoch'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('continues after an error with the next epoch'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const one = producer({ versions })
         await one.init()
         await write(one, topic, 'a')
@@ -114,8 +114,8 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('writes without adding the partition'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('writes without adding the partition'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const one = producer({ versions })
         await one.init()
         const steps = [await one.write(topic, 'a'), await one.abort(), one.producerEpoch]
@@ -123,8 +123,8 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('aborts after the timeout'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
+    scenario(title('aborts after the timeout'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
         const slow = producer({ versions, timeoutMs: 1_000 })
         await slow.init()
         await write(slow, topic, 'a')
@@ -143,10 +143,10 @@ suite('raw transactions', scenario => {
       }),
     )
 
-    scenario(title('writes to a topic that is deleted'), scene =>
-      onStage(scene, async ({ client, topic, producer }) => {
-        const gone = scene.name('gone')
-        await createTopic(scene, gone)
+    scenario(title('writes to a topic that is deleted'), fixture =>
+      onStage(fixture, async ({ client, topic, producer }) => {
+        const gone = fixture.name('gone')
+        await createTopic(fixture, gone)
         const one = producer({ versions })
         await one.init()
         const steps = [...(await write(one, topic, 'a')), ...(await write(one, gone, 'a'))]
@@ -160,8 +160,8 @@ suite('raw transactions', scenario => {
     )
   }
 
-  scenario('refuses invalid registrations', scene =>
-    onStage(scene, async ({ client, producer }) => {
+  scenario('refuses invalid registrations', fixture =>
+    onStage(fixture, async ({ client, producer }) => {
       const one = producer()
       const answers: Record<string, unknown> = {}
       for (const timeoutMs of [-1, 0, 1, 900_000, 900_001]) answers[timeoutMs] = await one.init({ timeoutMs })
@@ -190,8 +190,8 @@ suite('raw transactions', scenario => {
     }),
   )
 
-  scenario('names errors as each version of a request knows them', scene =>
-    onStage(scene, async ({ topic, producer }) => {
+  scenario('names errors as each version of a request knows them', fixture =>
+    onStage(fixture, async ({ topic, producer }) => {
       const zombie = producer({ versions: protocols.old })
       await zombie.init()
       const present = producer({ versions: protocols.old, id: zombie.id })

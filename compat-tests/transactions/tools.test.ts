@@ -41,15 +41,15 @@ type Play = (
 ) => Promise<unknown>
 
 /** Plays a scenario in which one transaction is open, with a record that was written an hour ago. */
-function withOpenTransaction(scene: Scene, play: Play): Promise<unknown> {
-  return onStage(scene, async stage => {
+function withOpenTransaction(fixture: Scene, play: Play): Promise<unknown> {
+  return onStage(fixture, async stage => {
     const open = stage.producer()
     await open.init()
     await open.write(stage.topic, 'a')
     await open.commit()
     await settledEnd(stage.client, stage.topic)
     await open.write(stage.topic, 'b', Date.now() - HOUR_MS)
-    const ask = (...args: string[]) => tool('kafka-transactions', scene.bootstrap, args)
+    const ask = (...args: string[]) => tool('kafka-transactions', fixture.bootstrap, args)
     return play({ ...stage, ask }, open)
   })
 }
@@ -59,12 +59,12 @@ const timeoutMs = 200_000
 suite('kafka-transactions', scenario => {
   scenario(
     'lists and describes transactions',
-    scene =>
-      withOpenTransaction(scene, async ({ ask, topic }, open) => {
-        const list = async (...args: string[]) => table(await ask('list', ...args), scene.name())
+    fixture =>
+      withOpenTransaction(fixture, async ({ ask, topic }, open) => {
+        const list = async (...args: string[]) => table(await ask('list', ...args), fixture.name())
         return {
           listed: await list(),
-          matching: await list('--transactional-id-pattern', `${scene.name()}.*`),
+          matching: await list('--transactional-id-pattern', `${fixture.name()}.*`),
           long: await list('--duration-filter', '3600000'),
           described: table(await ask('describe', '--transactional-id', open.id)),
           producers: table(await ask('describe-producers', '--topic', topic, '--partition', '0')),
@@ -77,8 +77,8 @@ suite('kafka-transactions', scenario => {
 
   scenario(
     'ends transactions',
-    scene =>
-      withOpenTransaction(scene, async ({ ask, client, topic, producer }, open) => {
+    fixture =>
+      withOpenTransaction(fixture, async ({ ask, client, topic, producer }, open) => {
         const abort = async (offset: number) => {
           const where = ['--topic', topic, '--partition', '0', '--start-offset', String(offset)]
           return (await ask('abort', ...where)).code
@@ -97,7 +97,7 @@ suite('kafka-transactions', scenario => {
           terminated: (await ask('forceTerminateTransaction', '--transactionalId', open.id)).code,
           laterCommit: await next.commit(),
           log: await settledEnd(client, topic).then(() => fetched(client, topic, true)),
-          unknown: (await ask('forceTerminateTransaction', '--transactionalId', scene.name('nobody'))).code,
+          unknown: (await ask('forceTerminateTransaction', '--transactionalId', fixture.name('nobody'))).code,
         }
       }),
     { timeoutMs },

@@ -11,7 +11,7 @@
  *
  * A pause lasts for two round trips. It ends by itself if the broker that has asked for it fails.
  */
-import { type Clock, nextTurn, type Timer, withinTime } from '../base/clock.ts'
+import { type Clock, nextTurn, type Timer, withTimeout } from '../base/clock.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import type { Peers } from '../cluster/links/peers.ts'
 import type { MetadataLog } from '../cluster/metadata/metadata-log.ts'
@@ -61,7 +61,7 @@ export interface PausingNode {
 }
 
 /** The parts of a node that asks for a pause. */
-export interface AskingNode {
+export interface PauseRequester {
   readonly peers: Peers
   /** The nodes that can be reached, with this one. */
   readonly nodes: readonly { readonly nodeId: number }[]
@@ -77,8 +77,8 @@ interface Pause {
  * of them knows. Resolves with the ends of the partitions at that time. A partition is missing if it had no
  * leader, or if its leader has not answered in time. `pauseId` must be unique in the cluster.
  */
-export async function findEnds(
-  { peers, nodes }: AskingNode,
+export async function findConsistentEnds(
+  { peers, nodes }: PauseRequester,
   pauseId: string,
   atMoment: (metadataEnd: number) => Promise<void>,
 ): Promise<PartitionEnd[]> {
@@ -102,7 +102,7 @@ async function ask(peers: Peers, nodeId: number, pauseId: string, isResume: bool
   return decode(PauseResponse, 0, await peers.call(nodeId, PeerMethod.PAUSE_APPENDS, request, timeoutMs))
 }
 
-/** Pauses the appends of this broker when one calls `findEnds`. */
+/** Pauses the appends of this broker when one calls `findConsistentEnds`. */
 export class AppendPauses {
   readonly #node: PausingNode
   readonly #clock: Clock
@@ -182,5 +182,5 @@ export class AppendPauses {
 
 /** Rejects if `work` takes longer than a pause may. */
 export function withinPause<T>(clock: Clock, work: Promise<T>): Promise<T> {
-  return withinTime(clock, PAUSE_MS_MAX, work, () => new KafkaError('REQUEST_TIMED_OUT'), 'append-pause')
+  return withTimeout(clock, PAUSE_MS_MAX, work, () => new KafkaError('REQUEST_TIMED_OUT'), 'append-pause')
 }

@@ -11,21 +11,21 @@ import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { KeyValueStore } from '../kv/node/key-value-store.ts'
+import type { LazyKvNode } from '../kv/node/lazy-kv-node.ts'
 import { KV_REGIONS_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { AppendPauses } from './append-pauses.ts'
-import { type CutOptions, completeCut, findMoment } from './consistent-cut.ts'
+import { type CutOptions, completeCut, findCutPoint } from './consistent-cut.ts'
 import {
+  type ConsistentCut,
   CUT_FILE,
-  type Cut,
+  CUT_REQUEST_FILE,
   PIN_MS,
-  REQUEST_FILE,
   removeCutFile,
   SNAPSHOT_FILE,
   SNAPSHOT_PREFIX,
-  writeAnswer,
+  writeCutResponse,
 } from './cut-files.ts'
 
 export interface BackupRequestsOptions {
@@ -45,7 +45,7 @@ const POLL_MS = 100
 
 export class BackupRequests {
   /** Set once the broker has it. */
-  store: Pick<KeyValueStore, 'open'> | undefined
+  store: Pick<LazyKvNode, 'open'> | undefined
   /** Lets this broker take part in the cuts of all brokers of its cluster. */
   readonly #pauses: AppendPauses
   readonly #options: BackupRequestsOptions
@@ -61,7 +61,7 @@ export class BackupRequests {
   static async open(options: BackupRequestsOptions): Promise<BackupRequests> {
     const { disk, directories } = options
     for (const { root } of directories.filter(({ isOffline }) => !isOffline))
-      for (const name of [CUT_FILE, SNAPSHOT_FILE, REQUEST_FILE])
+      for (const name of [CUT_FILE, SNAPSHOT_FILE, CUT_REQUEST_FILE])
         if (await disk.exists(`${root}/${name}`)) await removeCutFile(disk, root, name)
     return new BackupRequests(options)
   }
@@ -81,7 +81,7 @@ export class BackupRequests {
 
   async #check(root: string): Promise<void> {
     const { disk } = this.#options
-    if (!(await disk.exists(`${root}/${REQUEST_FILE}`)) || this.#isServing || this.#isClosed) return
+    if (!(await disk.exists(`${root}/${CUT_REQUEST_FILE}`)) || this.#isServing || this.#isClosed) return
     this.#isServing = true
     const pinned = new Set<PartitionLog>()
     try {
@@ -98,7 +98,7 @@ export class BackupRequests {
   /** Answers a request. Resolves when the command has withdrawn it, or when its time is up. */
   async #serve(root: string, pinned: Set<PartitionLog>): Promise<void> {
     const { disk, clock } = this.#options
-    const readRequest = async () => (await readIfExists(disk, `${root}/${REQUEST_FILE}`))?.toString()
+    const readRequest = async () => (await readIfExists(disk, `${root}/${CUT_REQUEST_FILE}`))?.toString()
     const requestId = await readRequest()
     if (requestId === undefined) return
     const isWanted = async () => !this.#isClosed && (await readRequest()) === requestId
@@ -110,17 +110,17 @@ export class BackupRequests {
     }))
     await nextTurn(clock) // encoding thousands of replicas takes a turn of its own
     if (this.#isClosed) return
-    await writeAnswer(disk, root, { requestId, ...answer })
+    await writeCutResponse(disk, root, { requestId, ...answer })
     const deadline = clock.mono() + PIN_MS
     while (await isWanted()) {
-      if (clock.mono() >= deadline) return removeCutFile(disk, root, REQUEST_FILE)
+      if (clock.mono() >= deadline) return removeCutFile(disk, root, CUT_REQUEST_FILE)
       await pause(clock, POLL_MS, 'backup-pin')
     }
   }
 
   async #saveSnapshot(root: string, isWanted: () => Promise<boolean>): Promise<void> {
     const { disk } = this.#options
-    const { sendSnapshot } = await import('../kv/backup/store-moment.ts')
+    const { sendSnapshot } = await import('../kv/backup/send-snapshot.ts')
     const file = await disk.open(`${root}/${SNAPSHOT_FILE}`, { mode: 'create' })
     let position = 0
     const write = async (blob: Buffer, remainingBytes: number) => {
@@ -133,7 +133,7 @@ export class BackupRequests {
     await sendSnapshot(await this.store!.open(), { term: 1, send: write }).finally(() => file.close())
   }
 
-  async #takeCut(pinned: Set<PartitionLog>): Promise<Cut> {
+  async #takeCut(pinned: Set<PartitionLog>): Promise<ConsistentCut> {
     const { cluster, directories, clock, time, random } = this.#options
     const hasRegions = cluster.hasOthers && cluster.metadata.findTopic(KV_REGIONS_TOPIC) !== undefined
     const options: CutOptions = {
@@ -146,7 +146,7 @@ export class BackupRequests {
         log.pin()
         pinned.add(log)
       }
-      const moment = await findMoment(options)
+      const moment = await findCutPoint(options)
       // Its newest records are only in its journal, which the command copies if it gets no cut.
       const offline = directories.find(({ isOffline }) => isOffline)
       if (offline) throw new Error(`${offline.root} is offline`)

@@ -18,9 +18,9 @@ import { SeededRandom } from '../base/random.ts'
 import { checkDirectory } from '../storage/directory/check.ts'
 import { openDataFolders, requireIdentity, writeIdentity } from '../storage/directory/data-folder.ts'
 import { repairCopy } from '../storage/directory/restore-copy.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../storage/log/log-start.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../storage/log/log-start.ts'
 import { segmentName } from '../storage/log/segment-names.ts'
-import { type BackedUp, backUp } from './backup.ts'
+import { type BackupResult, backUp } from './backup.ts'
 
 const COPY = '/copy'
 
@@ -34,7 +34,7 @@ async function openFolder(topic = 'events'): Promise<OneLog> {
 function backUpOf(
   { disk, clock }: OneLog,
   more: { to?: string; onBytes?: () => void; onCheck?: () => void } = {},
-): Promise<BackedUp> {
+): Promise<BackupResult> {
   return backUp({ disk, clock, from: [ROOT], to: COPY, onBytes() {}, onCheck() {}, ...more })
 }
 
@@ -195,7 +195,7 @@ test('a backup has the state of the key-value store that has replaced the beginn
     await log.moveStart(2)
     log.markDirty()
     await directory.checkpoint()
-    await setSegmentsAside(log, directory.environment, segmentsBelowStart(log))
+    await markSegmentsDeleted(log, directory.environment, segmentsBelowStart(log))
     return disk.open(path, options)
   }
   await backUpOf(one)

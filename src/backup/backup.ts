@@ -30,11 +30,11 @@ import {
   UnlockableError,
 } from '../base/disk.ts'
 import { GROUP_TOPIC, METADATA_TOPIC, SHARE_STATE_TOPIC } from '../protocol/internal/topic-names.ts'
-import { Catalogue } from '../storage/directory/catalogue.ts'
 import { CHECKPOINT_FILE, readCheckpoint, writeCheckpoint } from '../storage/directory/checkpoint.ts'
 import { readCopiedJournal } from '../storage/directory/copied-directory.ts'
 import { DataFolderError, INCOMPLETE_FILE, requireIdentity } from '../storage/directory/data-folder.ts'
 import { type FolderIdentity, META_FILE } from '../storage/directory/folder-identity.ts'
+import { ReplicaCatalogue } from '../storage/directory/replica-catalogue.ts'
 import { type RestoredPartition, restoreCopy } from '../storage/directory/restore-copy.ts'
 import { REMAINS_FOLDER } from '../storage/directory/settled-copy.ts'
 import { listJournalFiles } from '../storage/journal/journal-files.ts'
@@ -67,7 +67,7 @@ export interface BackupOptions {
   onCheck(partition: string): void
 }
 
-export interface BackedUp {
+export interface BackupResult {
   /** The folders of the copy, in the order of `from`. */
   directories: string[]
   partitions: RestoredPartition[]
@@ -89,7 +89,7 @@ export interface BackedUp {
   elsewhere?: number
 }
 
-type Copied = Pick<BackedUp, 'flaws' | 'snapshot' | 'elsewhere'>
+type Copied = Pick<BackupResult, 'flaws' | 'snapshot' | 'elsewhere'>
 
 /** The logs of the key-value store. */
 const STORE_FOLDERS = /^__kv(_regions)?-\d+$/
@@ -105,7 +105,7 @@ const ROUNDS_MAX = 10
  */
 const JOURNAL_TRIES = 5
 
-export async function backUp(options: BackupOptions): Promise<BackedUp> {
+export async function backUp(options: BackupOptions): Promise<BackupResult> {
   const { disk, clock } = options
   let bytes = 0
   const work: CopyWork = {
@@ -119,7 +119,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const directories = await begin(options)
   const wasRunning = await isInUse(disk, directories[0]!.from)
   const copied = await (wasRunning ? copyRunning : copyStopped)(work, directories)
-  const done: BackedUp = {
+  const done: BackupResult = {
     directories: directories.map(({ to }) => to),
     partitions: [],
     damaged: [],
@@ -291,7 +291,7 @@ async function copyPartitions(work: CopyWork, directories: readonly CopiedDirect
 async function finish(
   { disk, clock, onCheck }: BackupOptions,
   { from, to: root, identity }: CopiedDirectory,
-  done: BackedUp,
+  done: BackupResult,
 ): Promise<void> {
   await forgetDeleted(disk, root, identity, done.flaws.length > 0)
   const partitions = await restoreCopy(
@@ -336,7 +336,7 @@ async function forgetDeleted(
 ): Promise<void> {
   const checkpoint = (await readCheckpoint(disk, root))!
   const names = new Set(await disk.list(root))
-  const catalogue = new Catalogue(
+  const catalogue = new ReplicaCatalogue(
     checkpoint,
     (await readCopiedJournal(disk, root, identity, checkpoint)).entries,
   )

@@ -7,20 +7,20 @@
  */
 import { type Clock, nextTurn, pause } from '../base/clock.ts'
 import { forEachConcurrently } from '../base/semaphore.ts'
-import { type Metadata, nodesOf } from '../cluster/metadata/metadata.ts'
+import { type MetadataImage, nodesOf } from '../cluster/metadata/metadata-image.ts'
 import type { MetadataLog } from '../cluster/metadata/metadata-log.ts'
 import type { Partitions } from '../cluster/partitions/partitions.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
-import { type AskingNode, findEnds, withinPause } from './append-pauses.ts'
-import type { Cut, CutLog } from './cut-files.ts'
+import { findConsistentEnds, type PauseRequester, withinPause } from './append-pauses.ts'
+import type { ConsistentCut, CutLog } from './cut-files.ts'
 
 /** The parts of a node that a cut reads. */
-export interface CutNode extends AskingNode {
+export interface CutNode extends PauseRequester {
   readonly nodeId: number
   readonly hasOthers: boolean
-  readonly metadata: Metadata
+  readonly metadata: MetadataImage
   readonly metadataLog: MetadataLog
   readonly partitions: Pick<Partitions, typeof Symbol.iterator | 'isListed'>
 }
@@ -58,11 +58,11 @@ const CONCURRENT_WRITES = 16
 const names = new WeakMap<PartitionLog, string>()
 
 /** Returns the ends of all logs at one moment. If the result has flaws, another call may have none. */
-export async function findMoment(options: CutOptions): Promise<Moment> {
+export async function findCutPoint(options: CutOptions): Promise<Moment> {
   const { cluster, clock, newId } = options
   if (!cluster.hasOthers) return ownMoment(options)
   let moment: Moment | undefined
-  const ends = await findEnds(cluster, newId(), async metadataEnd => {
+  const ends = await findConsistentEnds(cluster, newId(), async metadataEnd => {
     await withinPause(clock, cluster.metadataLog.whenReplayed(metadataEnd))
     moment = ownMoment(options)
   }).catch(() => [])
@@ -115,7 +115,10 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
 }
 
 /** Waits until the segments' files of this broker have all records of a moment, and describes them. */
-export async function completeCut(moment: Moment, options: CutOptions): Promise<Omit<Cut, 'timeMs'>> {
+export async function completeCut(
+  moment: Moment,
+  options: CutOptions,
+): Promise<Omit<ConsistentCut, 'timeMs'>> {
   const { directories, clock, newId } = options
   const { entries, flaws } = moment
   const isBehind = ({ log, replica, needsLeader }: Entry) =>

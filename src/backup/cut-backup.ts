@@ -14,7 +14,7 @@ import { type FolderIdentity, META_FILE } from '../storage/directory/folder-iden
 import { identityKey } from '../storage/journal/journal-entry.ts'
 import { readPartitionMetadata } from '../storage/log/partition-metadata.ts'
 import { folderName } from '../storage/log/segment-names.ts'
-import { type Cut, type CutLog, NoCutError, requestCut } from './cut-files.ts'
+import { type ConsistentCut, type CutLog, NoCutError, requestCut } from './cut-files.ts'
 import { type CopyWork, copyFile, PartitionBackup } from './partition-backup.ts'
 
 /** A log directory, and the folder for its copy. */
@@ -40,7 +40,7 @@ const ROUNDS_MAX = 20
 export async function copyCut(
   work: CopyWork,
   directories: readonly CopiedDirectory[],
-): Promise<Pick<Cut, 'flaws' | 'hasRegions' | 'elsewhere'>> {
+): Promise<Pick<ConsistentCut, 'flaws' | 'hasRegions' | 'elsewhere'>> {
   const { disk, clock } = work
   /** The copies of partitions, by their path. */
   const copies = new Map<string, Copy>()
@@ -65,7 +65,7 @@ export async function copyCut(
 async function copyLogs(
   work: CopyWork,
   directories: readonly CopiedDirectory[],
-  cut: Cut,
+  cut: ConsistentCut,
   copies: Map<string, Copy>,
 ): Promise<boolean> {
   const wanted = new Map<string, { from: string; log: CutLog }>()
@@ -108,14 +108,17 @@ function keyOf({ replica, lineage, isDamaged }: CutLog): string {
   return `${identityKey(replica)} ${lineage} ${isDamaged}`
 }
 
-function partOf(cut: Cut, { from, identity }: CopiedDirectory): Cut['directories'][number] {
+function partOf(
+  cut: ConsistentCut,
+  { from, identity }: CopiedDirectory,
+): ConsistentCut['directories'][number] {
   const part = cut.directories.find(({ directoryId }) => directoryId === identity.directoryId)
   if (!part) throw new NoCutError(`the running broker does not use ${from}`)
   return part
 }
 
 /** Writes the identity of a directory, and a checkpoint that describes its logs at the cut. */
-async function writeDirectory(work: CopyWork, directory: CopiedDirectory, cut: Cut): Promise<void> {
+async function writeDirectory(work: CopyWork, directory: CopiedDirectory, cut: ConsistentCut): Promise<void> {
   const { from, to } = directory
   const { followedTo, logs } = partOf(cut, directory)
   await copyFile(work, `${from}/${META_FILE}`, `${to}/${META_FILE}`)

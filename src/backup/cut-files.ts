@@ -17,7 +17,7 @@ import { type Disk, hasCode, readIfExists, removeIfExists, replaceFile } from '.
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../storage/sealed-file.ts'
 
-export const REQUEST_FILE = 'backup-request'
+export const CUT_REQUEST_FILE = 'backup-request'
 export const CUT_FILE = 'backup-cut'
 export const SNAPSHOT_FILE = 'backup-snapshot'
 /** The id of a request for a snapshot begins with this. */
@@ -29,7 +29,7 @@ const VERSION = 1
 const ANSWER_MS = 30_000
 const POLL_MS = 50
 
-export interface Cut {
+export interface ConsistentCut {
   /** Time of the `RetentionClock` at the cut. */
   timeMs: number
   directories: CutDirectory[]
@@ -60,7 +60,7 @@ export interface CutLog {
 }
 
 /** A cut whose logs are pinned. */
-export interface PinnedCut extends Cut {
+export interface PinnedCut extends ConsistentCut {
   /** Lets the broker unpin its logs. Resolves with false if it has done so before. */
   release(): Promise<boolean>
 }
@@ -72,12 +72,12 @@ export class NoCutError extends Error {
 
 interface CutResponse {
   requestId: string
-  cut?: Cut
+  cut?: ConsistentCut
   error?: string
 }
 
 /** Writes the broker's answer to a request. */
-export async function writeAnswer(disk: Disk, root: string, answer: CutResponse): Promise<void> {
+export async function writeCutResponse(disk: Disk, root: string, answer: CutResponse): Promise<void> {
   const json = JSON.stringify(answer, (key, value) =>
     key === 'replica' ? { ...value, topicId: value.topicId.toString('base64url') } : value,
   )
@@ -131,7 +131,7 @@ async function request(
   requestId: string,
   isWorking = async () => false,
 ) {
-  const path = `${root}/${REQUEST_FILE}`
+  const path = `${root}/${CUT_REQUEST_FILE}`
   // Another backup may be in progress.
   await poll(clock, PIN_MS + ANSWER_MS, async () => !(await disk.exists(path)) || undefined)
   const ask = () =>
@@ -142,7 +142,8 @@ async function request(
     })
   await ask()
   const withdraw = async () => {
-    if (String(await readIfExists(disk, path)) === requestId) await removeCutFile(disk, root, REQUEST_FILE)
+    if (String(await readIfExists(disk, path)) === requestId)
+      await removeCutFile(disk, root, CUT_REQUEST_FILE)
   }
   let askedAt = clock.mono()
   const answer = await poll(clock, Infinity, async () => {

@@ -2,13 +2,13 @@
  * Checks the arguments of programs that use the package, because TypeScript does not check all of them. An
  * error names the argument, and says what it must be.
  */
-import { suggestion } from './did-you-mean.ts'
+import { didYouMean } from './did-you-mean.ts'
 
 /** Text, which is encoded as UTF-8, or bytes. */
 export type Bytes = string | Uint8Array
 
 /** Throws an error about an argument. `expected` follows the words "must be". */
-export function refuse(name: string, value: unknown, expected: string): never {
+export function rejectArgument(name: string, value: unknown, expected: string): never {
   throw new TypeError(`${name} is ${shown(value)}, but must be ${expected}`)
 }
 
@@ -24,17 +24,21 @@ export function isObject(value: unknown): value is object {
 }
 
 /** Returns text or bytes as a buffer, which shares the memory of the bytes. */
-export function bytesOf(bytes: Bytes, name: string, expected = 'a string or a Uint8Array'): Buffer {
+export function requireBytes(bytes: Bytes, name: string, expected = 'a string or a Uint8Array'): Buffer {
   if (typeof bytes === 'string') return Buffer.from(bytes)
   // A test runner such as jest may have a class `Uint8Array` of its own.
   if ((bytes as Uint8Array | null | undefined)?.[Symbol.toStringTag] !== 'Uint8Array')
-    refuse(name, bytes, expected)
+    rejectArgument(name, bytes, expected)
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-export function requireWhole(name: string, value: number, min = 0, max = Number.MAX_SAFE_INTEGER): void {
+export function requireInteger(name: string, value: number, min = 0, max = Number.MAX_SAFE_INTEGER): void {
   if (Number.isInteger(value) && value >= min && value <= max) return
-  refuse(name, value, `a whole number from ${min}${max < Number.MAX_SAFE_INTEGER ? ` to ${max}` : ''}`)
+  rejectArgument(
+    name,
+    value,
+    `a whole number from ${min}${max < Number.MAX_SAFE_INTEGER ? ` to ${max}` : ''}`,
+  )
 }
 
 /** Throws if `options` is no object, or has an option that `caller` does not know. */
@@ -43,14 +47,15 @@ export function requireOptions<T extends object>(
   known: readonly (keyof T & string)[],
   caller: string,
 ): void {
-  if (!isObject(options)) refuse(`the last argument of ${caller}`, options, `an object with ${list(known)}`)
+  if (!isObject(options))
+    rejectArgument(`the last argument of ${caller}`, options, `an object with ${formatChoices(known)}`)
   for (const name of Object.keys(options)) {
     if (known.some(one => one === name)) continue
-    throw new TypeError(`${name} is no option of ${caller}${suggestion(name, known)}`)
+    throw new TypeError(`${name} is no option of ${caller}${didYouMean(name, known)}`)
   }
 }
 
 /** Returns names as they are written in a sentence: `a`, `a or b`, `a, b or c`. */
-export function list(names: readonly string[]): string {
+export function formatChoices(names: readonly string[]): string {
   return [names.slice(0, -1).join(', '), ...names.slice(-1)].filter(part => part !== '').join(' or ')
 }

@@ -30,7 +30,7 @@ export interface Clock {
  * Resolves or rejects as `work` does. Rejects with `lateError()` if that takes longer than `limitMs`
  * milliseconds; the work itself goes on. The tag describes the purpose of the timer.
  */
-export async function withinTime<T>(
+export async function withTimeout<T>(
   clock: Clock,
   limitMs: number,
   work: Promise<T>,
@@ -46,7 +46,7 @@ export async function withinTime<T>(
   }
 }
 
-/** Like `withinTime`, but resolves with undefined if the work is late. */
+/** Like `withTimeout`, but resolves with undefined if the work is late. */
 export function waitAtMost<T>(
   clock: Clock,
   limitMs: number,

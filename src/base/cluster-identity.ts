@@ -8,6 +8,6 @@ export interface ClusterIdentity {
 }
 
 /** Returns the names of a cluster for a message. */
-export function describeCluster({ clusterId, clusterUuid }: ClusterIdentity): string {
+export function formatClusterIdentity({ clusterId, clusterUuid }: ClusterIdentity): string {
   return `cluster ${clusterId} (${clusterUuid === undefined ? 'no UUID' : `UUID ${clusterUuid}`})`
 }

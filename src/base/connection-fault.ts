@@ -9,9 +9,9 @@
 import { InvariantError } from './assert.ts'
 import { isError } from './built-ins.ts'
 import type { Clock, Timer } from './clock.ts'
+import { FifoQueue } from './fifo-queue.ts'
 import type { Logger } from './logger.ts'
 import type { Connection, ConnectionEvents } from './network.ts'
-import { Queue } from './queue.ts'
 
 export type OnFault = (error: unknown) => void
 
@@ -86,7 +86,7 @@ export function guardScheduler(
   schedule: (run: () => void) => void,
   onFault: OnFault,
 ): (run: () => void) => void {
-  const due = new Queue<() => void>()
+  const due = new FifoQueue<() => void>()
   const runNext = () => runGuarded(due.shift()!, onFault)
   return run => {
     due.push(run)

@@ -3,7 +3,7 @@
 const SUGGESTIONS_MAX = 3
 
 /** Returns the names that are similar to `typed`, the most similar first. */
-export function closeNames(typed: string, names: Iterable<string>): string[] {
+export function similarNames(typed: string, names: Iterable<string>): string[] {
   const limit = Math.max(1, Math.floor(typed.length / 3))
   return [...names]
     .map(name => ({ name, distance: distanceOf(typed.toLowerCase(), name.toLowerCase()) }))
@@ -17,8 +17,8 @@ export function closeNames(typed: string, names: Iterable<string>): string[] {
  * Returns a question with the similar names, such as `, did you mean a or b?`, to be added to an error
  * message. Returns an empty string if no name is similar.
  */
-export function suggestion(typed: string, names: Iterable<string>): string {
-  const close = closeNames(typed, names)
+export function didYouMean(typed: string, names: Iterable<string>): string {
+  const close = similarNames(typed, names)
   return close.length === 0 ? '' : `, did you mean ${close.join(' or ')}?`
 }
 

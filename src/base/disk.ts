@@ -47,7 +47,7 @@ export interface File {
   close(): Promise<void>
 }
 
-export interface OpenOptions {
+export interface FileOpenOptions {
   /**
    * The modes `read` and `write` require that the file exists. The modes `create` and `replace` create the
    * file if it does not exist. If it exists, `replace` empties it, and `create` keeps its contents. The mode
@@ -77,11 +77,13 @@ export interface Disk {
    * other files.
    */
   readonly isSyncing: boolean
-  /** Whether changes must wait for a `Guard`. `writeNow` cannot wait, so callers use `write` meanwhile. */
+  /**
+   * Whether changes must wait for a `WriteGuard`. `writeNow` cannot wait, so callers use `write` meanwhile.
+   */
   readonly isHeld?: boolean
   /** Converts a path relative to the current working directory to an absolute path. */
   absolute(path: string): string
-  open(path: string, options: OpenOptions): Promise<File>
+  open(path: string, options: FileOpenOptions): Promise<File>
   /** Renames a file or folder. If a file with the new name exists, it is replaced atomically. */
   rename(from: string, to: string): Promise<void>
   /** Removes a file. Rejects with code ENOENT if it does not exist. */
@@ -103,7 +105,7 @@ export interface Disk {
    * time stays the same when the file is written or renamed. A copy of the file has a different creation
    * time.
    */
-  birthOf(path: string): Promise<string | undefined>
+  birthTimeOf(path: string): Promise<string | undefined>
   syncDirectory(path: string): Promise<void>
   space(path: string): Promise<DiskSpace>
   /**
@@ -121,12 +123,12 @@ export interface Disk {
     task: DiskTask<Input, Output>,
     input: Input,
     signal: AbortSignal,
-    guard?: Guard,
+    guard?: WriteGuard,
   ): Promise<Output>
 }
 
 /** Says whether files may still be changed. */
-export interface Guard {
+export interface WriteGuard {
   /** Returns a promise if the answer of `require` may be out of date. It resolves when it is up to date. */
   settle(): Promise<void> | undefined
   /** Throws if nothing may be changed. */
@@ -278,7 +280,7 @@ export async function replaceFile(
    * which is still empty.
    */
   content: Uint8Array | ((aside: string) => Promise<Uint8Array>),
-  options?: Pick<OpenOptions, 'isPublic'>,
+  options?: Pick<FileOpenOptions, 'isPublic'>,
 ): Promise<void> {
   const aside = `${path}.tmp`
   const file = await disk.open(aside, { ...options, mode: 'replace' })
@@ -313,7 +315,7 @@ const CLUTTER = new Set([
   ...['lost+found', '.snapshot', '.zfs'],
 ])
 
-export function isClutter(name: string): boolean {
+export function isIgnoredFile(name: string): boolean {
   return CLUTTER.has(name) || /^(\._|\.nfs[0-9a-f]+$|\.Trash-)/.test(name)
 }
 

@@ -3,7 +3,7 @@
  * without a transport. A broker that logs nothing does not load this file.
  */
 import pino, { type Logger as Pino } from 'pino'
-import { list, refuse } from './arguments.ts'
+import { formatChoices, rejectArgument } from './arguments.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
 import { nodeClock } from './node/node-clock.ts'
 
@@ -19,7 +19,7 @@ const CAUSES_MAX = 1_000
 const LEVELS: LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
 
 export function createLogger({ level, pretty, write = writeToStdout }: LoggerOptions): Logger {
-  if (!LEVELS.includes(level)) refuse('logLevel', level, list(LEVELS))
+  if (!LEVELS.includes(level)) rejectArgument('logLevel', level, formatChoices(LEVELS))
   return new JsonLogger(level, pretty ? line => write(prettyLine(line)) : write)
 }
 

@@ -13,10 +13,10 @@
  */
 import type { Metric, Registry } from '@prometheus-io/client'
 
-export type Labels = Readonly<Record<string, string>>
+export type MetricLabels = Readonly<Record<string, string>>
 
-export interface Sample {
-  labels: Labels
+export interface MetricSample {
+  labels: MetricLabels
   value: number
 }
 
@@ -24,14 +24,14 @@ export interface Sample {
  * Returns the current value of a metric: one number, or one number for each set of labels. Called each time
  * the metrics are requested.
  */
-export type Reading = () => number | Iterable<Sample>
+export type MetricReader = () => number | Iterable<MetricSample>
 
 /** A metric whose name is known only when the metrics are requested. */
-export interface Family {
+export interface MetricFamily {
   name: string
   kind: 'counter' | 'gauge'
   help: string
-  samples: Iterable<Sample>
+  samples: Iterable<MetricSample>
 }
 
 /**
@@ -40,11 +40,15 @@ export interface Family {
  */
 export interface Metrics {
   /** Registers a metric whose value never decreases while the broker runs. */
-  counter(name: string, help: string, read: Reading): void
+  counter(name: string, help: string, read: MetricReader): void
   /** Registers a metric whose value can increase and decrease. */
-  gauge(name: string, help: string, read: Reading): void
-  histogram(name: string, help: string, read: () => Iterable<{ labels: Labels; histogram: Histogram }>): void
-  families(read: () => Iterable<Family>): void
+  gauge(name: string, help: string, read: MetricReader): void
+  histogram(
+    name: string,
+    help: string,
+    read: () => Iterable<{ labels: MetricLabels; histogram: Histogram }>,
+  ): void
+  families(read: () => Iterable<MetricFamily>): void
   /**
    * Calls `prepare` each time before the metrics are read, so that several metrics can describe the same
    * moment.
@@ -108,7 +112,7 @@ const SLICE_SAMPLES = 500
 type Kind = 'counter' | 'gauge' | 'histogram'
 
 interface Value {
-  labels: Labels
+  labels: MetricLabels
   value: number
   metricName?: string
 }
@@ -120,7 +124,7 @@ interface Entry {
   read: () => Value[]
 }
 
-export interface RegistryOptions {
+export interface MetricRegistryOptions {
   /** Largest number of samples that are written for each metric. */
   samplesMax?: number
   /**
@@ -134,35 +138,35 @@ export class MetricRegistry implements Metrics {
   readonly #samplesMax: number
   readonly #pause: () => Promise<void>
   readonly #entries = new Map<string, Entry>()
-  readonly #families: (() => Iterable<Family>)[] = []
+  readonly #families: (() => Iterable<MetricFamily>)[] = []
   readonly #prepare: (() => void | Promise<void>)[] = []
   #writing: Promise<string> | undefined
   /** Number of samples of each metric that are missing in the latest metrics text because of `samplesMax`. */
   leftOut: ReadonlyMap<string, number> = new Map()
 
-  constructor({ samplesMax = Number.POSITIVE_INFINITY, pause = async () => {} }: RegistryOptions = {}) {
+  constructor({ samplesMax = Number.POSITIVE_INFINITY, pause = async () => {} }: MetricRegistryOptions = {}) {
     this.#samplesMax = samplesMax
     this.#pause = pause
   }
 
-  counter(name: string, help: string, read: Reading): void {
+  counter(name: string, help: string, read: MetricReader): void {
     this.#add({ name, kind: 'counter', help, read: () => samplesOf(read()) })
   }
 
-  gauge(name: string, help: string, read: Reading): void {
+  gauge(name: string, help: string, read: MetricReader): void {
     this.#add({ name, kind: 'gauge', help, read: () => samplesOf(read()) })
   }
 
   histogram(
     name: string,
     help: string,
-    read: () => Iterable<{ labels: Labels; histogram: Histogram }>,
+    read: () => Iterable<{ labels: MetricLabels; histogram: Histogram }>,
   ): void {
     const values = () => [...read()].flatMap(({ labels, histogram }) => bucketsOf(name, labels, histogram))
     this.#add({ name, kind: 'histogram', help, read: values })
   }
 
-  families(read: () => Iterable<Family>): void {
+  families(read: () => Iterable<MetricFamily>): void {
     this.#families.push(read)
   }
 
@@ -242,7 +246,7 @@ function withoutHead(text: string): string {
   return text.slice(text.indexOf('\n', text.indexOf('\n') + 1) + 1)
 }
 
-function samplesOf(reading: number | Iterable<Sample>): Value[] {
+function samplesOf(reading: number | Iterable<MetricSample>): Value[] {
   return typeof reading === 'number' ? [{ labels: {}, value: reading }] : [...reading]
 }
 
@@ -250,7 +254,7 @@ function samplesOf(reading: number | Iterable<Sample>): Value[] {
  * Returns the samples of a histogram. In the format of Prometheus, the count of a bucket includes the counts
  * of all lower buckets.
  */
-function bucketsOf(name: string, labels: Labels, { bounds, counts, sum }: Histogram): Value[] {
+function bucketsOf(name: string, labels: MetricLabels, { bounds, counts, sum }: Histogram): Value[] {
   let total = 0
   const buckets = counts.map((count, i) => {
     total += count

@@ -24,8 +24,8 @@ export function canonicalName(name: string): string {
 }
 
 /** The size of the first read from an accepted connection, and that of later ones unless they are limited. */
-export const READ_BYTES_MIN = 8 << 10
-export const READ_BYTES_MAX = 256 << 10
+export const SOCKET_READ_BYTES_MIN = 8 << 10
+export const SOCKET_READ_BYTES_MAX = 256 << 10
 
 export interface Connection {
   readonly local: Address

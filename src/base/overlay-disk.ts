@@ -9,7 +9,7 @@
  *
  * Nobody may change the files of the lower disk meanwhile.
  */
-import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from './disk.ts'
+import type { DirectoryLock, Disk, DiskSpace, File, FileOpenOptions, LockOptions } from './disk.ts'
 import { systemError } from './memory/disk-faults.ts'
 
 const PAGE_BYTES = 4_096
@@ -44,7 +44,7 @@ export class OverlayDisk implements Disk {
     return this.#lower.absolute(path)
   }
 
-  async open(path: string, { mode }: OpenOptions): Promise<File> {
+  async open(path: string, { mode }: FileOpenOptions): Promise<File> {
     let layers = this.#upper.get(path)
     const isMissing = layers === null || (!layers && !(await this.#lower.exists(path)))
     if (isMissing && (mode === 'read' || mode === 'write')) throw systemError('ENOENT', 'open', path)
@@ -101,8 +101,8 @@ export class OverlayDisk implements Disk {
     return layers === undefined ? this.#lower.exists(path) : layers !== null
   }
 
-  async birthOf(path: string): Promise<string | undefined> {
-    return this.#upper.has(path) ? undefined : this.#lower.birthOf(path)
+  async birthTimeOf(path: string): Promise<string | undefined> {
+    return this.#upper.has(path) ? undefined : this.#lower.birthTimeOf(path)
   }
 
   async syncDirectory(): Promise<void> {}

@@ -12,7 +12,7 @@
 import { LongKeyMap } from './collections/long-key-map.ts'
 
 /** A user's name. Undefined for clients without a login, and for state whose creator is unknown. */
-export type Owner = string | undefined
+export type QuotaOwner = string | undefined
 
 const HELD_PER_FREE = 4
 /** With this factor, a user gets a tenth of what is left if state without an owner has filled a limit. */
@@ -32,7 +32,7 @@ export class OwnerQuota {
     return this.#owned
   }
 
-  heldBy(owner: Owner): number {
+  heldBy(owner: QuotaOwner): number {
     return owner === undefined ? 0 : (this.#held.get(owner) ?? 0)
   }
 
@@ -41,13 +41,13 @@ export class OwnerQuota {
    * from before a failover, so it counts too, in proportion to what the user is known to hold. Otherwise the
    * same user could take 80% of the rest after each failover.
    */
-  presumedHeldBy(owner: Owner, total = this.#used): number {
+  presumedHeldBy(owner: QuotaOwner, total = this.#used): number {
     const held = this.heldBy(owner)
     return held + Math.min(PRESUMED_PER_HELD * held, Math.max(0, total - this.#owned))
   }
 
   /** Returns whether an owner's state may grow. State without an owner is bound only by the limit itself. */
-  allows(owner: Owner, growth: number, limit: number): boolean {
+  allows(owner: QuotaOwner, growth: number, limit: number): boolean {
     if (growth <= 0) return true
     return isFairShare(owner === undefined ? 0 : this.heldBy(owner) + growth, limit - this.#used - growth)
   }
@@ -55,14 +55,14 @@ export class OwnerQuota {
   /**
    * Takes one unit, such as a slot for a download. Returns the function that frees it, unless it is refused.
    */
-  tryTake(owner: Owner, limit: number): (() => void) | undefined {
+  tryTake(owner: QuotaOwner, limit: number): (() => void) | undefined {
     if (!this.allows(owner, 1, limit)) return undefined
     this.add(owner, 1)
     return () => this.add(owner, -1)
   }
 
   /** Records that an owner's state has grown, or has shrunk if `amount` is negative. */
-  add(owner: Owner, amount: number): void {
+  add(owner: QuotaOwner, amount: number): void {
     this.#used += amount
     if (owner === undefined || amount === 0) return
     this.#owned += amount
@@ -80,6 +80,6 @@ export function isFairShare(held: number, free: number): boolean {
 /**
  * Returns whether an owner may add one item to a short list, of which `holders` has the user of each item.
  */
-export function hasRoomAmong(holders: readonly string[], owner: Owner, limit: number): boolean {
+export function hasRoomAmong(holders: readonly string[], owner: QuotaOwner, limit: number): boolean {
   return isFairShare(holders.filter(holder => holder === owner).length + 1, limit - holders.length - 1)
 }

@@ -51,7 +51,7 @@ export interface StreamedBytes {
 export type RpcMessage = Buffer | StreamedBytes
 
 /** Returns a whole response, for a caller in this process. */
-export async function bytesOf(message: RpcMessage): Promise<Buffer> {
+export async function collectRpcMessage(message: RpcMessage): Promise<Buffer> {
   if (Buffer.isBuffer(message)) return message
   try {
     const length = await message.measure(Infinity)
@@ -86,7 +86,7 @@ export interface RpcCaller {
 }
 
 /** Describes the client of a stream or of an HTTP request. */
-export function callerOf({ signal }: { readonly signal: AbortSignal }): RpcCaller {
+export function rpcCallerOf({ signal }: { readonly signal: AbortSignal }): RpcCaller {
   return {
     get hasGone() {
       return signal.aborted

@@ -1,5 +1,5 @@
 /** Runs asynchronous work with limited concurrency. */
-import { Queue } from './queue.ts'
+import { FifoQueue } from './fifo-queue.ts'
 
 /**
  * Calls `run` for each item. At most `concurrency` calls run at the same time. If a call fails, no further
@@ -32,7 +32,7 @@ export async function forEachConcurrently<T>(
 export class Semaphore {
   readonly #count: number
   #taken = 0
-  readonly #waiting = new Queue<{ readonly permits: number; readonly resolve: () => void }>()
+  readonly #waiting = new FifoQueue<{ readonly permits: number; readonly resolve: () => void }>()
 
   constructor(permits: number) {
     this.#count = permits

@@ -4,7 +4,7 @@
  */
 
 /** A pure computation. Its input and output are plain data and buffers. */
-export interface Task<Input, Output> {
+export interface ThreadTask<Input, Output> {
   /** Name by which the thread finds the task. `src/schema-worker.ts` lists all tasks. */
   readonly name: string
   run(input: Input): Promise<Output>
@@ -12,7 +12,7 @@ export interface Task<Input, Output> {
 
 /** A thread starts with its first task, ends when it is idle, and never keeps the process alive by itself. */
 export interface Thread {
-  run<Input, Output>(task: Task<Input, Output>, input: Input): Promise<Output>
+  run<Input, Output>(task: ThreadTask<Input, Output>, input: Input): Promise<Output>
   close(): void
 }
 

@@ -12,7 +12,7 @@
  * Invariant: callers that wait go on in the order of their calls.
  */
 import { type Clock, TurnBudget } from './clock.ts'
-import { Queue } from './queue.ts'
+import { FifoQueue } from './fifo-queue.ts'
 
 /** Time of a turn for the callers that have waited. */
 const SHARE_MS_MAX = 5
@@ -27,7 +27,7 @@ const BURST_MAX = 8
 
 export class TurnQueue extends TurnBudget {
   readonly #clock: Clock
-  readonly #waiting = new Queue<() => void>()
+  readonly #waiting = new FifoQueue<() => void>()
   #shareMs = SHARE_MS_MAX
   #burst = 0
   #isScheduled = false

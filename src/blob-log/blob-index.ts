@@ -16,13 +16,13 @@ import type { Semaphore } from '../base/semaphore.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { isEnd, type LoggedRecord } from '../protocol/logged-entry.ts'
-import { readCommitted } from '../state-machines/committed-records.ts'
+import { isTransactionMarker, type LoggedRecord } from '../protocol/logged-entry.ts'
+import { readCommittedRecords } from '../state-machines/committed-records.ts'
 import type { CommittedPart } from '../state-machines/replicated-log.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
-import { type KeyRange, NO_VALUE, type Operation, type Snapshot } from '../storage/engine.ts'
+import { type EngineOperation, type EngineRange, type EngineSnapshot, NO_VALUE } from '../storage/engine.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
-import type { BlobEntry, View } from './blob-log.ts'
+import type { BlobEntry, BlobView } from './blob-log.ts'
 import { LiveBytes } from './live-bytes.ts'
 
 const [KEY, LIVE, EPOCH] = Buffer.from('kle') as unknown as [number, number, number]
@@ -65,8 +65,8 @@ export class BlobIndex {
     this.current = new IndexView(options)
   }
 
-  /** `noteLoss` commits a `LOSS_RECORD`. */
-  static async open(options: BlobIndexOptions, noteLoss: () => Promise<unknown>): Promise<BlobIndex> {
+  /** `recordLoss` commits a `LOSS_RECORD`. */
+  static async open(options: BlobIndexOptions, recordLoss: () => Promise<unknown>): Promise<BlobIndex> {
     const { state, partition } = options
     const index = new BlobIndex(options)
     // A repair, or a crash of a log that is not synced, can remove records that the index has applied.
@@ -74,7 +74,7 @@ export class BlobIndex {
     const epoch = (await state.get(state.frontKey(EPOCH)))?.readInt32BE()
     if (index.applied > endOffset || (state.applied && epoch !== epochs.epochAt(index.applied - 1))) {
       // Other replicas send these records again. Without those, this index is the only witness.
-      if (!partition.replica.isReplicated) await noteLoss()
+      if (!partition.replica.isReplicated) await recordLoss()
       await state.clear()
     }
     const loss = await state.get(state.key(KEY, LOSS_RECORD.key))
@@ -105,7 +105,7 @@ export class BlobIndex {
     const { state, partition, turnBudget } = this.#options
     const change: Change = { operations: [], entries: new Map(), liveBytes: new Map() }
     for (const [i, record] of entries.entries()) {
-      if (isEnd(record)) continue
+      if (isTransactionMarker(record)) continue
       if (record.key[0] === 0 && record.key.equals(LOSS_RECORD.key)) partition.lossOffset = record.offset
       const key = state.key(KEY, record.key)
       const name = key.toString('latin1')
@@ -164,7 +164,7 @@ export class BlobIndex {
 
 /** The effect of one part of the log, while it is put together. */
 interface Change {
-  readonly operations: Operation[]
+  readonly operations: EngineOperation[]
   readonly entries: Map<string, Buffer | undefined>
   readonly liveBytes: Map<number, number>
 }
@@ -174,12 +174,12 @@ interface Pointer extends Record<'index' | 'offset' | 'size', number> {
   readonly key: Buffer
 }
 
-export class IndexView implements View {
+export class IndexView implements BlobView {
   readonly #options: BlobIndexOptions
-  readonly #snapshot: Snapshot | undefined
+  readonly #snapshot: EngineSnapshot | undefined
   #isReleased = false
 
-  constructor(options: BlobIndexOptions, snapshot?: Snapshot) {
+  constructor(options: BlobIndexOptions, snapshot?: EngineSnapshot) {
     this.#options = options
     this.#snapshot = snapshot
   }
@@ -233,7 +233,7 @@ export class IndexView implements View {
     }
   }
 
-  async scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]> {
+  async scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]> {
     const { state, turnBudget } = this.#options
     await turnBudget.pause()
     this.#requireOpen()
@@ -268,7 +268,7 @@ export class IndexView implements View {
     const waiting = readSlots.acquire()
     if (waiting) await waiting
     try {
-      for await (const { entries, end } of readCommitted(partition, run[0]!.offset, bytes)) {
+      for await (const { entries, end } of readCommittedRecords(partition, run[0]!.offset, bytes)) {
         for (const { offset, key, value } of entries as LoggedRecord[])
           while (run[done]?.offset === offset && value && key.equals(run[done]!.key))
             take(value, run[done++]!.index)

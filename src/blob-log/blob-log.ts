@@ -8,16 +8,16 @@
  *
  * Invariants:
  * - Commands run one at a time, and each sees the effects of all earlier ones. A command is one batch.
- * - Writes and reads are linearizable, also those that end with a `Refusal`.
+ * - Writes and reads are linearizable, also those that end with a `CommandError`.
  * - A view never changes, and the log keeps its data for as long as it is open.
  */
 import type { Logger } from '../base/logger.ts'
-import type { Owner } from '../base/owner-quota.ts'
+import type { QuotaOwner } from '../base/owner-quota.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { Entry, KeyRange } from '../storage/engine.ts'
+import type { EngineEntry, EngineRange } from '../storage/engine.ts'
 
 /** The records of a blob log at one moment. Keys are ordered as unsigned bytes. */
-export interface View {
+export interface BlobView {
   /** Returns the value of a key. That of a data record comes from the log. The caller must not change it. */
   get(key: Buffer): Promise<Buffer | undefined>
   /**
@@ -28,16 +28,16 @@ export interface View {
   /** Returns whether a key has a value, and reads no data. */
   has(key: Buffer): Promise<boolean>
   /** Returns the first entries of a range, at most `limit`. The value of a data record is empty here. */
-  scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]>
+  scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]>
 }
 
-export interface BlobEntry extends Entry {
+export interface BlobEntry extends EngineEntry {
   /** The size of the value, also for a data record. */
   readonly valueBytes: number
 }
 
 /** The view of a command. All methods but `scan` see the command's own changes. */
-export interface Transaction extends View {
+export interface BlobTransaction extends BlobView {
   /** The leader's wall clock. It may be wrong, so nothing is deleted by it. */
   readonly nowMs: number
   /** Returns the age of a timestamp in milliseconds, by the leader's `RetentionClock`. */
@@ -60,8 +60,8 @@ export interface Transaction extends View {
  * The answer "no" of a command or a query. It reaches the caller on any broker, and the command changes
  * nothing.
  */
-export class Refusal extends Error {
-  override name = 'Refusal'
+export class CommandError extends Error {
+  override name = 'CommandError'
   readonly code: string
   readonly details: Readonly<Record<string, string>>
 
@@ -73,7 +73,7 @@ export class Refusal extends Error {
 }
 
 /** Returns whether a command or a query has failed because a data record is damaged. */
-export function isDamage(error: unknown): boolean {
+export function isBlobCorruption(error: unknown): boolean {
   return error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE'
 }
 
@@ -91,12 +91,12 @@ type Operations<Source> = Readonly<Record<string, (source: Source, input: never)
 export interface BlobMachine {
   /** Returns whether the value of a key is data. The index has only the position of such a value. */
   isData(key: Buffer): boolean
-  readonly commands: Operations<Transaction>
+  readonly commands: Operations<BlobTransaction>
   /** The commands that may run twice. They need no receipt. */
   readonly idempotent: ReadonlySet<string>
   /** The commands that their caller fences and repeats if their outcome is unknown. They need none either. */
   readonly fenced?: ReadonlySet<string>
-  readonly queries: Operations<View>
+  readonly queries: Operations<BlobView>
   /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
   readonly listings?: ReadonlySet<string>
   /** The commands and queries that touch no content, and so still run in a log that lacks records. */
@@ -120,8 +120,8 @@ export interface BlobReader<Machine extends BlobMachine> {
 
 /**
  * A blob log as any broker can use it, also one without a replica. While there is no leader, its methods try
- * for five seconds, or for twenty to learn the outcome of a command. They reject with a `Refusal`, or with
- * one of these `KafkaError`s:
+ * for five seconds, or for twenty to learn the outcome of a command. They reject with a `CommandError`, or
+ * with one of these `KafkaError`s:
  *
  *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
  *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed
@@ -168,13 +168,13 @@ export interface BlobLogs<Machine extends BlobMachine> {
   /** Asks the controller before it returns undefined, or if `isFresh` is set. */
   find(name: string, isFresh?: boolean): Promise<BlobLog<Machine> | undefined>
   /** Creates an empty one. Rejects like CreateTopics, for example with TOPIC_ALREADY_EXISTS. */
-  create(name: string, owner?: Owner): Promise<BlobLog<Machine>>
+  create(name: string, owner?: QuotaOwner): Promise<BlobLog<Machine>>
   /** Returns the size of each one that has a replica on this broker. */
   usages(): Iterable<BlobUsage & { readonly name: string }>
 }
 
 /** The time for which this broker leads a blob log. Background work on the log belongs here. */
-export interface Leadership<Machine extends BlobMachine> {
+export interface BlobLeadership<Machine extends BlobMachine> {
   readonly log: BlobLog<Machine>
   readonly logger: Logger
   /** Aborted when the leadership ends. */

@@ -16,20 +16,20 @@ import type { Subscribers } from '../base/subscribers.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { PartitionReplicatedLog } from '../state-machines/partition-replicated-log.ts'
-import type { Replay } from '../state-machines/replicated-log.ts'
+import type { ReplayHandle } from '../state-machines/replicated-log.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
+import { BlobGarbageCollector, type BlobGarbageCollectorOptions } from './blob-garbage-collector.ts'
 import { BlobIndex, type IndexView } from './blob-index.ts'
-import type { BlobMachine, BlobUsage, Transaction, View } from './blob-log.ts'
-import { CommandRunner, type Room } from './command-runner.ts'
-import { GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts'
+import type { BlobMachine, BlobTransaction, BlobUsage, BlobView } from './blob-log.ts'
+import { type BlobDiskSpace, CommandRunner } from './command-runner.ts'
 import { OpenViews } from './open-views.ts'
-import { forgetReceipts, type Ticket } from './receipts.ts'
+import { type CommandTicket, forgetReceipts } from './receipts.ts'
 
-export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'cleaner'> {
+export interface BlobReplicaOptions extends Pick<BlobGarbageCollectorOptions, 'cleaner'> {
   readonly log: PartitionReplicatedLog
   readonly state: PartitionState
   readonly machine: BlobMachine
-  readonly room: Room
+  readonly room: BlobDiskSpace
   readonly pool: BufferPool
   readonly clock: Clock
   readonly time: RetentionClock
@@ -49,10 +49,10 @@ export class BlobReplica {
   readonly index: BlobIndex
   readonly #machine: BlobMachine
   readonly #log: PartitionReplicatedLog
-  readonly #replay: Replay
+  readonly #replay: ReplayHandle
   readonly #views: OpenViews
   readonly #runner: CommandRunner
-  readonly #collector: GarbageCollector
+  readonly #collector: BlobGarbageCollector
   readonly #runListing: BlobReplicaOptions['runListing']
   #applying: Promise<void> | undefined
 
@@ -64,13 +64,13 @@ export class BlobReplica {
     this.#log = log
     this.#runListing = options.runListing
     this.#views = new OpenViews(clock)
-    this.#collector = new GarbageCollector({ ...parts, views: this.#views })
+    this.#collector = new BlobGarbageCollector({ ...parts, views: this.#views })
     const applyPart: BlobIndex['apply'] = async part => {
       const liveBytes = index.live.total
       this.#applying = index.apply(part)
       await this.#applying
       this.#runner.trim()
-      this.#collector.noteChange(index.live.total - liveBytes)
+      this.#collector.recordChange(index.live.total - liveBytes)
     }
     const replay = log.replay({ applyPart }, index.applied)
     this.#replay = { reach: offset => replay.reach(offset).catch(rethrowDamage) }
@@ -99,8 +99,8 @@ export class BlobReplica {
   }
 
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
-  write(name: string, input: unknown, ticket?: Ticket): Promise<unknown> {
-    const command = (transaction: Transaction) => {
+  write(name: string, input: unknown, ticket?: CommandTicket): Promise<unknown> {
+    const command = (transaction: BlobTransaction) => {
       this.#requireWhole(name)
       return find(this.#machine.commands, name)(transaction, input as never)
     }
@@ -139,7 +139,7 @@ export class BlobReplica {
       const run = async () => {
         if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has gone')
         this.#requireWhole(name)
-        return find<View>(this.#machine.queries, name)(view, input as never)
+        return find<BlobView>(this.#machine.queries, name)(view, input as never)
       }
       return this.#machine.listings?.has(name) ? this.#runListing(run) : run()
     }

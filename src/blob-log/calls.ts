@@ -5,12 +5,12 @@
  */
 import { packJson, unpackJson } from '../base/json/json-frame.ts'
 import { errorName, KafkaError } from '../protocol/errors.ts'
-import { Refusal } from './blob-log.ts'
-import type { Ticket } from './receipts.ts'
+import { CommandError } from './blob-log.ts'
+import type { CommandTicket } from './receipts.ts'
 
 /** `reader` is a random id that the caller has chosen. A query without one gets a view of its own. */
 export type BlobRequest =
-  | { readonly type: 'write'; readonly name: string; readonly ticket?: Ticket | undefined }
+  | { readonly type: 'write'; readonly name: string; readonly ticket?: CommandTicket | undefined }
   | { readonly type: 'read'; readonly name: string; readonly reader?: string }
   | { readonly type: 'open' | 'close'; readonly reader: string }
   | { readonly type: 'usage' | 'free' }
@@ -18,32 +18,35 @@ export type BlobRequest =
 
 /** An error keeps its message, which the link between brokers would drop. */
 interface ResponseHead {
-  readonly refusal?: Pick<Refusal, 'code' | 'message' | 'details'>
+  readonly refusal?: Pick<CommandError, 'code' | 'message' | 'details'>
   readonly error?: Pick<KafkaError, 'code' | 'message'>
 }
 
-export function encodeRequest(topicId: string, request: BlobRequest, input: unknown): Buffer {
+export function encodeBlobRequest(topicId: string, request: BlobRequest, input: unknown): Buffer {
   return encode({ ...request, topicId }, input)
 }
 
-export function decodeRequest(bytes: Buffer): { head: BlobRequest & { topicId: string }; value: unknown } {
+export function decodeBlobRequest(bytes: Buffer): {
+  head: BlobRequest & { topicId: string }
+  value: unknown
+} {
   return decode(bytes)
 }
 
-export async function encodeResponse(outcome: Promise<unknown>): Promise<Buffer> {
+export async function encodeBlobResponse(outcome: Promise<unknown>): Promise<Buffer> {
   try {
     return encode({}, await outcome)
   } catch (error) {
     if (error instanceof KafkaError) return encode({ error: { code: error.code, message: error.message } })
-    if (!(error instanceof Refusal)) throw error
+    if (!(error instanceof CommandError)) throw error
     return encode({ refusal: { code: error.code, message: error.message, details: error.details } })
   }
 }
 
 /** Returns the output of a call, or throws its error. */
-export function decodeResponse(bytes: Buffer): unknown {
+export function decodeBlobResponse(bytes: Buffer): unknown {
   const { head, value } = decode<ResponseHead>(bytes)
-  if (head.refusal) throw new Refusal(head.refusal.code, head.refusal.message, head.refusal.details)
+  if (head.refusal) throw new CommandError(head.refusal.code, head.refusal.message, head.refusal.details)
   if (head.error)
     throw new KafkaError(errorName(head.error.code) ?? 'UNKNOWN_SERVER_ERROR', head.error.message)
   return value

@@ -9,8 +9,8 @@
  */
 
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
-import { type Clock, type TurnBudget, withinTime } from '../base/clock.ts'
-import { Queue } from '../base/queue.ts'
+import { type Clock, type TurnBudget, withTimeout } from '../base/clock.ts'
+import { FifoQueue } from '../base/fifo-queue.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { Subscribers } from '../base/subscribers.ts'
@@ -19,18 +19,18 @@ import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { KeyedRecord } from '../protocol/logged-entry.ts'
 import { buildBatch } from '../protocol/record.ts'
-import type { Replay } from '../state-machines/replicated-log.ts'
-import type { KeyRange } from '../storage/engine.ts'
+import type { ReplayHandle } from '../state-machines/replicated-log.ts'
+import type { EngineRange } from '../storage/engine.ts'
 import type { BlobIndex } from './blob-index.ts'
 import {
   type BlobEntry,
   type BlobMachine,
-  isDamage,
-  Refusal,
-  type Transaction,
-  type View,
+  type BlobTransaction,
+  type BlobView,
+  CommandError,
+  isBlobCorruption,
 } from './blob-log.ts'
-import { decideOnce, type Ticket } from './receipts.ts'
+import { type CommandTicket, decideOnce } from './receipts.ts'
 
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
 const UNAPPLIED_BYTES_MAX = 8 << 20
@@ -40,7 +40,7 @@ const TIMEOUT_MS = 10_000
 const timedOut = () => new KafkaError('REQUEST_TIMED_OUT', 'the replicas store nothing')
 
 /** The free space of the disk on which a log is. */
-export interface Room {
+export interface BlobDiskSpace {
   isFull(): boolean
   /** Returns whether the disk of another replica is full. */
   hasFullPeer(): boolean
@@ -51,16 +51,16 @@ export interface Room {
   /** Returns how many bytes even a full disk can do without. */
   spareBytes(): number
   /** Returns why new data is refused now, if it is. The disks of the followers count too. */
-  findRefusal(): string | undefined
-  noteWritten(bytes: number): void
+  validateSpace(): string | undefined
+  recordWritten(bytes: number): void
 }
 
 export interface CommandRunnerOptions {
   readonly partition: Partition
   readonly index: BlobIndex
-  readonly replay: Replay
+  readonly replay: ReplayHandle
   readonly machine: Pick<BlobMachine, 'isData'>
-  readonly room: Room
+  readonly room: BlobDiskSpace
   readonly pool: BufferPool
   readonly clock: Clock
   readonly time: RetentionClock
@@ -74,7 +74,7 @@ const IN_LOG = Buffer.alloc(0)
 type Records = Map<string, KeyedRecord>
 
 /** A command is late when its caller has been told of a timeout. */
-type Attempt = { readonly isLate: boolean; readonly ticket: Ticket | undefined }
+type Attempt = { readonly isLate: boolean; readonly ticket: CommandTicket | undefined }
 
 export class CommandRunner {
   /** Notified with the key of each value that a command has put, when it is committed. */
@@ -83,7 +83,7 @@ export class CommandRunner {
   readonly #turn = new Semaphore(1)
   /** The newest record of each key that is appended, and not yet in the index. */
   readonly #unapplied: Records = new Map()
-  readonly #batches = new Queue<{ end: number; bytes: number; records: Records }>()
+  readonly #batches = new FifoQueue<{ end: number; bytes: number; records: Records }>()
   #unappliedBytes = 0
   /** The term and the end of the log after the last command. */
   #term = -1
@@ -95,23 +95,26 @@ export class CommandRunner {
   }
 
   /** Runs a command, once for each ticket. Rejects with NOT_COORDINATOR only if it has changed nothing. */
-  run<Output>(command: (transaction: Transaction) => Promise<Output>, ticket?: Ticket): Promise<Output> {
+  run<Output>(
+    command: (transaction: BlobTransaction) => Promise<Output>,
+    ticket?: CommandTicket,
+  ): Promise<Output> {
     const attempt = { isLate: false, ticket }
     const abandon = () => {
       attempt.isLate = true
       return timedOut()
     }
-    return withinTime(this.#options.clock, TIMEOUT_MS, this.#run(command, attempt), abandon, 'blob-command')
+    return withTimeout(this.#options.clock, TIMEOUT_MS, this.#run(command, attempt), abandon, 'blob-command')
   }
 
   async #run<Output>(
-    command: (transaction: Transaction) => Promise<Output>,
+    command: (transaction: BlobTransaction) => Promise<Output>,
     attempt: Attempt,
   ): Promise<Output> {
     const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command, attempt))
     await committed
     for (const { key, value } of records.values()) if (value) this.onPut.notify(key)
-    if (outcome instanceof Refusal) throw outcome
+    if (outcome instanceof CommandError) throw outcome
     return outcome
   }
 
@@ -126,7 +129,7 @@ export class CommandRunner {
     }
   }
 
-  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>, attempt: Attempt) {
+  async #decide<Output>(command: (transaction: BlobTransaction) => Promise<Output>, attempt: Attempt) {
     const { index, room, clock, turnBudget } = this.#options
     await turnBudget.pause()
     if (attempt.isLate) throw timedOut()
@@ -137,12 +140,14 @@ export class CommandRunner {
     const transaction = new WriteSet(index.current, this.#unapplied, () => this.#reach(end), room, moment)
     const decide = () =>
       command(transaction).catch(error => {
-        if (!(error instanceof Refusal)) throw error
+        if (!(error instanceof CommandError)) throw error
         transaction.discard()
         return error
       })
     const { ticket } = attempt
-    const outcome = (await (ticket ? decideOnce(transaction, ticket, decide) : decide())) as Output | Refusal
+    const outcome = (await (ticket ? decideOnce(transaction, ticket, decide) : decide())) as
+      | Output
+      | CommandError
     // The caller has got an error by now, and may have put other bytes into the buffer of `data`.
     if (attempt.isLate) throw timedOut()
     const { records } = transaction
@@ -171,7 +176,7 @@ export class CommandRunner {
         record.value = readNames.has(name) ? Buffer.from(record.value) : IN_LOG
     const appended = await partition.appendAt(batch, term, offset, ref).finally(() => ref!.release())
     if (!appended) throw new KafkaError('NOT_COORDINATOR')
-    room.noteWritten(batch.length)
+    room.recordWritten(batch.length)
     this.#end = offset + records.size
     this.#batches.push({ end: this.#end, bytes: batch.length, records })
     this.#unappliedBytes += batch.length
@@ -207,10 +212,10 @@ export class CommandRunner {
     const { partition, replay, clock } = this.#options
     try {
       // This fails at once when the leadership ends.
-      await withinTime(clock, TIMEOUT_MS, partition.log.whenCommitted(end), timedOut, 'blob-command')
+      await withTimeout(clock, TIMEOUT_MS, partition.log.whenCommitted(end), timedOut, 'blob-command')
       await replay.reach(end)
     } catch (error) {
-      throw isDamage(error) ? error : new KafkaError('NOT_COORDINATOR')
+      throw isBlobCorruption(error) ? error : new KafkaError('NOT_COORDINATOR')
     }
   }
 
@@ -223,25 +228,25 @@ export class CommandRunner {
 }
 
 /** Collects the records of one command, on top of those that are not applied yet, on top of the index. */
-class WriteSet implements Transaction {
+class WriteSet implements BlobTransaction {
   readonly records: Records = new Map()
   /** The keys whose values the command has asked for, in Latin-1. */
   readonly readNames = new Set<string>()
   readonly nowMs: number
-  readonly ageOf: Transaction['ageOf']
+  readonly ageOf: BlobTransaction['ageOf']
   readonly offset: number
-  readonly tenure: Transaction['tenure']
-  readonly #index: View
+  readonly tenure: BlobTransaction['tenure']
+  readonly #index: BlobView
   readonly #unapplied: Records
   readonly #applyAll: () => Promise<void>
-  readonly #room: Room
+  readonly #room: BlobDiskSpace
 
   constructor(
-    index: View,
+    index: BlobView,
     unapplied: Records,
     applyAll: () => Promise<void>,
-    room: Room,
-    { nowMs, ageOf, offset, tenure }: Pick<Transaction, 'nowMs' | 'ageOf' | 'offset' | 'tenure'>,
+    room: BlobDiskSpace,
+    { nowMs, ageOf, offset, tenure }: Pick<BlobTransaction, 'nowMs' | 'ageOf' | 'offset' | 'tenure'>,
   ) {
     this.#index = index
     this.#unapplied = unapplied
@@ -258,7 +263,7 @@ class WriteSet implements Transaction {
   }
 
   get hasRoom(): boolean {
-    return this.#room.findRefusal() === undefined
+    return this.#room.validateSpace() === undefined
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
@@ -283,14 +288,14 @@ class WriteSet implements Transaction {
   }
 
   /** Few commands scan, and fewer meet an unapplied record. Those wait for the index instead of merging. */
-  async scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]> {
+  async scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]> {
     const [from, to] = [range.from.toString('latin1'), range.to.toString('latin1')]
     if (this.#unapplied.keys().some(name => name >= from && name < to)) await this.#applyAll()
     return this.#index.scan(range, limit)
   }
 
   requireRoom(): void {
-    const refusal = this.#room.findRefusal()
+    const refusal = this.#room.validateSpace()
     if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
   }
 

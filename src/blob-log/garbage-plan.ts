@@ -39,7 +39,7 @@ export interface GarbagePlan<Segment> {
   readonly isFullPass: boolean
 }
 
-export interface PlanLimits {
+export interface GarbagePlanLimits {
   readonly segmentBytes: number
   readonly indexBytesMax: number
   /** Bytes of data that the disk still takes. It is full at 0. */
@@ -52,7 +52,7 @@ export interface PlanLimits {
   readonly mustShrink?: boolean
 }
 
-export function isWorthRewriting(segment: WeighedSegment, limits: PlanLimits): boolean {
+export function isWorthRewriting(segment: WeighedSegment, limits: GarbagePlanLimits): boolean {
   const { freeBytes, garbageBytes, hasFullPeer, mustShrink } = limits
   if (freeBytes === 0 || mustShrink) return deadShareOf(segment) >= LAST_DEAD_SHARE
   return deadShareOf(segment) >= (hasFullPeer || garbageBytes > freeBytes ? SCARCE_DEAD_SHARE : DEAD_SHARE)
@@ -61,7 +61,7 @@ export function isWorthRewriting(segment: WeighedSegment, limits: PlanLimits): b
 /** `segments` are those that may be rewritten, from the first one of the log on. */
 export function planCollection<Segment extends WeighedSegment>(
   segments: readonly Segment[],
-  limits: PlanLimits,
+  limits: GarbagePlanLimits,
 ): GarbagePlan<Segment> | undefined {
   const whole = segments.filter(({ isDamaged }) => !isDamaged)
   const groups =
@@ -81,7 +81,7 @@ export function planCollection<Segment extends WeighedSegment>(
 /** Returns the segments to rewrite on a full disk. */
 function urgentOf<Segment extends WeighedSegment>(
   segments: readonly Segment[],
-  limits: PlanLimits,
+  limits: GarbagePlanLimits,
 ): Segment[] {
   return segments
     .filter(segment => isWorthRewriting(segment, limits))
@@ -92,7 +92,7 @@ function urgentOf<Segment extends WeighedSegment>(
 /** Returns the rows of adjacent segments that are half dead or small. */
 function runsOf<Segment extends WeighedSegment>(
   segments: readonly Segment[],
-  limits: PlanLimits,
+  limits: GarbagePlanLimits,
 ): Segment[][] {
   const runs: Segment[][] = [[]]
   for (const segment of segments) {
@@ -103,7 +103,10 @@ function runsOf<Segment extends WeighedSegment>(
   return runs
 }
 
-function groupsOf<Segment extends WeighedSegment>(run: readonly Segment[], limits: PlanLimits): Segment[][] {
+function groupsOf<Segment extends WeighedSegment>(
+  run: readonly Segment[],
+  limits: GarbagePlanLimits,
+): Segment[][] {
   const rewritten = run.map(segment => ({ ...segment, sizeBytes: restOf(segment), segment }))
   // A merge needs room for the live records of all its segments, before it frees any of them.
   const segmentBytes = Math.min(limits.segmentBytes, limits.freeBytes / 4)

@@ -14,16 +14,16 @@
 import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
-import { type BlobMachine, Refusal, type Transaction } from './blob-log.ts'
-import { parseJson, putJson, readJson } from './records.ts'
-import type { Job } from './upkeep.ts'
+import { type BlobMachine, type BlobTransaction, CommandError } from './blob-log.ts'
+import type { LeaderJob } from './leader-job.ts'
+import { parseJsonValue, putJson, readJson } from './records.ts'
 
 const PREFIX = '\0r'
 const RECEIPT_MS = 5 * 60_000
 const PAGE = 500
 
 /** Names one command in all its copies. */
-export interface Ticket {
+export interface CommandTicket {
   readonly slot: string
   /** Grows with each command of the slot. */
   readonly sequence: number
@@ -31,13 +31,13 @@ export interface Ticket {
   isRepeated: boolean
 }
 
-interface Receipt extends Pick<Ticket, 'sequence'>, Pick<Transaction, 'tenure'> {
+interface Receipt extends Pick<CommandTicket, 'sequence'>, Pick<BlobTransaction, 'tenure'> {
   readonly output?: unknown
-  readonly refusal?: ConstructorParameters<typeof Refusal>
+  readonly refusal?: ConstructorParameters<typeof CommandError>
 }
 
 /** The slots of one broker, from its start to its stop. */
-export class Tickets {
+export class CommandTickets {
   readonly #random: Random
   readonly #freeSlots: string[] = []
   #sequence = 0
@@ -47,7 +47,7 @@ export class Tickets {
   }
 
   /** Lends a ticket until `send` has settled. */
-  async use<Output>(send: (ticket: Ticket) => Promise<Output>): Promise<Output> {
+  async use<Output>(send: (ticket: CommandTicket) => Promise<Output>): Promise<Output> {
     const slot = this.#freeSlots.pop() ?? this.#random.bytes(12).toString('base64url')
     try {
       return await send({ slot, sequence: ++this.#sequence, isRepeated: false })
@@ -57,19 +57,19 @@ export class Tickets {
   }
 }
 
-/** Calls `decide`, unless a copy of the command has run. Both return the output, or a `Refusal`. */
+/** Calls `decide`, unless a copy of the command has run. Both return the output, or a `CommandError`. */
 export async function decideOnce(
-  transaction: Transaction & { readonly hasChanges: boolean },
-  { slot, sequence, isRepeated }: Ticket,
+  transaction: BlobTransaction & { readonly hasChanges: boolean },
+  { slot, sequence, isRepeated }: CommandTicket,
   decide: () => Promise<unknown>,
 ): Promise<unknown> {
   const key = Buffer.from(PREFIX + slot)
   const last = await readJson<Receipt>(transaction, key)
-  if (last?.sequence === sequence) return last.refusal ? new Refusal(...last.refusal) : last.output
+  if (last?.sequence === sequence) return last.refusal ? new CommandError(...last.refusal) : last.output
   if (last && last.sequence > sequence) throw new KafkaError('REQUEST_TIMED_OUT', 'its sender has gone on')
   const output = await decide()
   const outcome =
-    output instanceof Refusal ? { refusal: [output.code, output.message, output.details] } : { output }
+    output instanceof CommandError ? { refusal: [output.code, output.message, output.details] } : { output }
   if (transaction.hasChanges || isRepeated)
     putJson(transaction, key, { sequence, tenure: transaction.tenure, ...outcome })
   return output
@@ -77,7 +77,7 @@ export async function decideOnce(
 
 /** Deletes the old receipts of a page. `next` is missing after the last page. */
 export async function forgetReceipts(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { from = PREFIX }: { from?: string | undefined },
 ) {
   const { term, ms } = transaction.tenure
@@ -86,7 +86,7 @@ export async function forgetReceipts(
     PAGE + 1,
   )
   for (const { key, value } of page.slice(0, PAGE)) {
-    const { tenure } = parseJson<Receipt>(value)
+    const { tenure } = parseJsonValue<Receipt>(value)
     if (ms - (tenure.term === term ? tenure.ms : 0) >= RECEIPT_MS) transaction.delete(key)
   }
   return { isEmpty: page.length === 0, next: page[PAGE]?.key.toString() }
@@ -96,7 +96,7 @@ interface ReceiptMachine extends BlobMachine {
   readonly commands: { forgetReceipts: typeof forgetReceipts }
 }
 
-export const forgettingReceipts: Job<ReceiptMachine> = {
+export const receiptExpiryJob: LeaderJob<ReceiptMachine> = {
   name: 'the deletion of old receipts',
   delayAfter: key => (key[0] === 0 ? RECEIPT_MS : undefined),
   async run(log) {

@@ -1,25 +1,25 @@
 /** Helps state machines whose keys begin with a letter, and whose small values are JSON. */
 import { prefixRange } from '../storage/engine/prefix-range.ts'
-import type { Transaction, View } from './blob-log.ts'
+import type { BlobTransaction, BlobView } from './blob-log.ts'
 
 export function hasLetter(key: Buffer, letter: string): boolean {
   return key[0] === letter.charCodeAt(0)
 }
 
 /** Returns the range of all keys with a letter. */
-export function rangeOf(letter: string) {
+export function letterRange(letter: string) {
   return prefixRange(Buffer.from(letter))
 }
 
-export function parseJson<Value>(value: Buffer): Value {
+export function parseJsonValue<Value>(value: Buffer): Value {
   return JSON.parse(value.toString())
 }
 
-export async function readJson<Value>(view: View, key: Buffer): Promise<Value | undefined> {
+export async function readJson<Value>(view: BlobView, key: Buffer): Promise<Value | undefined> {
   const value = await view.get(key)
-  return value && parseJson<Value>(value)
+  return value && parseJsonValue<Value>(value)
 }
 
-export function putJson(transaction: Transaction, key: Buffer, value: unknown): void {
+export function putJson(transaction: BlobTransaction, key: Buffer, value: unknown): void {
   transaction.put(key, Buffer.from(JSON.stringify(value)))
 }

@@ -17,16 +17,16 @@ import {
   snapshotOf,
 } from '../../test/support/fixtures/simulated-restore.ts'
 import { restoreSnapshot, takeSnapshot } from '../../test/support/harness/simulation/operator.ts'
-import { findEnds } from '../backup/append-pauses.ts'
-import { findMoment } from '../backup/consistent-cut.ts'
-import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../backup/cut-files.ts'
+import { findConsistentEnds } from '../backup/append-pauses.ts'
+import { findCutPoint } from '../backup/consistent-cut.ts'
+import { CUT_FILE, CUT_REQUEST_FILE, PIN_MS } from '../backup/cut-files.ts'
 import { JUMPED_MIN } from '../base/counter-jump.ts'
 import { replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
 import { electLeaders } from '../client/admin/elections.ts'
 import { reassignPartitions } from '../client/admin/reassignments.ts'
+import { PartitionFetcher } from '../client/partition-fetcher.ts'
 import { Producer } from '../client/producer.ts'
-import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
 import { ElectionType } from '../protocol/messages/elect-leaders.ts'
 import { loadConfig } from '../settings/load.ts'
@@ -125,7 +125,7 @@ async function write({ client }: SimulatedCluster, topic: string, key: string, v
 async function read({ client, brokers }: SimulatedCluster, topic: string) {
   const { log } = brokers.get(1)!.context.cluster.partitions.require(topic, 0)
   const positions = [{ topic, partition: 0, offset: log.startOffset, endOffset: log.endOffset }]
-  const batches = await Array.fromAsync(new Reader(client, positions).batches())
+  const batches = await Array.fromAsync(new PartitionFetcher(client, positions).batches())
   return batches.flatMap(({ records }) => records)
 }
 
@@ -231,7 +231,7 @@ describe('a broker alone', () => {
     playAlone(async cluster => {
       const { disk } = cluster.hosts.get(1)!
       const { log } = cluster.brokers.get(1)!.context.cluster.metadataLog.replica
-      await replaceFile(disk, `${ROOTS[0]}/${REQUEST_FILE}`, Buffer.from('killed'))
+      await replaceFile(disk, `${ROOTS[0]}/${CUT_REQUEST_FILE}`, Buffer.from('killed'))
       await cluster.until(() => log.isPinned)
       await cluster.until(() => !log.isPinned, PIN_MS + 1_000)
       expect(await disk.list(ROOTS[0]!)).not.toContain(CUT_FILE)
@@ -416,7 +416,7 @@ describe('a cluster', () => {
       const alone = { metadata, metadataLog, partitions, nodeId, peers, nodes, hasOthers: false }
       const moved = reassignPartitions(cluster.client, [{ topic: 't', partition: 0, nodes: [2, 3, 1] }])
       while (!partitions.find('t', 0)) await cluster.pause(0.1)
-      const { flaws } = await findMoment({
+      const { flaws } = await findCutPoint({
         ...context,
         cluster: alone,
         newId: () => '',
@@ -430,11 +430,11 @@ describe('a cluster', () => {
     playAlone(async cluster => {
       const { context } = cluster.brokers.get(1)!
       const options = { ...context, newId: () => '', isPinned: () => true }
-      const moments: ReturnType<typeof findMoment>[] = []
-      context.cluster.metadata.onPartitionChange.subscribe(() => void moments.push(findMoment(options)))
+      const moments: ReturnType<typeof findCutPoint>[] = []
+      context.cluster.metadata.onPartitionChange.subscribe(() => void moments.push(findCutPoint(options)))
       await cluster.createTopic('t', [[1]])
       expect((await moments[0]!).flaws).toEqual(['this broker has not opened 1 of its replicas yet'])
-      expect((await findMoment(options)).flaws).toEqual([])
+      expect((await findCutPoint(options)).flaws).toEqual([])
     }))
 
   test('a backup names the partitions that have no leader', () =>
@@ -451,7 +451,9 @@ describe('a cluster', () => {
       await cluster.createTopic('events', [[2, 3]])
       await cluster.client.requireTopic('events')
       const caller = cluster.brokers.get(1)!.context.cluster
-      await new Promise(paused => void findEnds(caller, 'id', () => new Promise(() => paused(undefined))))
+      await new Promise(
+        paused => void findConsistentEnds(caller, 'id', () => new Promise(() => paused(undefined))),
+      )
       const begun = cluster.client.clock.mono()
       await write(cluster, 'events', 'a', '1')
       expect(cluster.client.clock.mono() - begun).toBeGreaterThan(900)

@@ -27,29 +27,33 @@ import { TurnQueue } from '../base/turn-queue.ts'
 import type { World } from '../base/world.ts'
 import { Certificates } from '../certificates/certificates.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
-import { Leaders } from '../cluster/broker-request.ts'
 import { Cluster } from '../cluster/cluster.ts'
+import { InterBrokerClient } from '../cluster/inter-broker-client.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
-import { Metadata } from '../cluster/metadata/metadata.ts'
+import { MetadataImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { Readiness } from '../cluster/readiness.ts'
-import { KeyValueStore } from '../kv/node/key-value-store.ts'
+import { LazyKvNode } from '../kv/node/lazy-kv-node.ts'
 import { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { SettingsAgreement } from '../settings/agreement.ts'
-import { ConfigAlterations } from '../settings/alter.ts'
-import { followSettings, PartitionSettings, type RecordChecks } from '../settings/followers.ts'
-import { IgnoredSettings, SettingsInForce } from '../settings/in-force.ts'
+import { ConfigAlterations } from '../settings/config-alterations.ts'
+import { EffectiveSettings, IgnoredSettings } from '../settings/effective-settings.ts'
 import { LimitHits } from '../settings/limit-hits.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
 import { LogLevels } from '../settings/log-levels.ts'
-import { findIdleUsers } from '../settings/security/idle-settings.ts'
-import { findStoreInLogs } from '../settings/tiering/store-checks.ts'
+import { PartitionSettings, propagateSettings, type RecordChecks } from '../settings/reconfigurables.ts'
+import { validateUsersHaveLogin } from '../settings/security/unused-settings.ts'
+import { validateObjectStorePath } from '../settings/tiering/object-store-checks.ts'
 import type { InternalTopic } from '../state-machines/internal-topic.ts'
+import {
+  clusterTopicsOf,
+  type InternalTopicTable,
+  topicTableOf,
+} from '../state-machines/internal-topic-table.ts'
 import { InternalTopics } from '../state-machines/internal-topics.ts'
 import { TopicProtection } from '../state-machines/protection.ts'
 import { StateMachines } from '../state-machines/state-machines.ts'
-import { clusterTopicsOf, type TopicTable, topicTableOf } from '../state-machines/topic-table.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import { DEFAULT_LOG_SETTINGS } from '../storage/log/log-settings.ts'
@@ -58,16 +62,16 @@ import { ProducerLimit } from '../storage/log/producers/producer-limit.ts'
 import { TailCache } from '../storage/log/tail-cache.ts'
 import type { SubscriptionStates } from '../tiering/subscription-states.ts'
 import { Tiering } from '../tiering/tiering.ts'
-import { openAuthorizer } from './access-rules.ts'
 import { openDiskSpace, openHousekeeping } from './admin/housekeeping.ts'
-import { KeyCounter } from './admin/key-counter.ts'
 import { reportAssignment } from './admin/replica-assignment.ts'
 import { type AskController, TopicCreation } from './admin/topic-creation.ts'
 import { TopicEncoder } from './admin/topic-encoder.ts'
-import { createFirstUsers } from './authentication/first-users.ts'
+import { TopicKeyCounter } from './admin/topic-key-counter.ts'
+import { createBootstrapUsers } from './authentication/bootstrap-users.ts'
+import { DelegationTokenIssuer } from './authentication/delegation-token-issuer.ts'
 import { openSignedLogins } from './authentication/login-recorder.ts'
-import { TokenIssuer } from './authentication/token-issuer.ts'
 import { Users } from './authentication/users.ts'
+import { openAuthorizer } from './authorizer.ts'
 import {
   balanceOf,
   controllerOf,
@@ -76,10 +80,10 @@ import {
   registrationOf,
   type ServiceListeners,
 } from './cluster-options.ts'
+import { BrokerAuthenticator } from './connections/broker-authenticator.ts'
 import { ConnectionLimiter } from './connections/connection-limiter.ts'
-import { Descriptors, openFilesMaxOf, unopenedFilesOf } from './connections/descriptors.ts'
-import { Logins } from './connections/logins.ts'
-import { Server } from './connections/server.ts'
+import { DescriptorBudget, openFilesMaxOf, unopenedFilesOf } from './connections/descriptor-budget.ts'
+import { SocketServer } from './connections/socket-server.ts'
 import { openCoordinators } from './coordinators.ts'
 import type { BrokerContext } from './dispatch/broker-context.ts'
 import { advertisedApis, Dispatcher } from './dispatch/dispatch.ts'
@@ -87,13 +91,13 @@ import { serveAsBroker, serveOtherBrokers } from './dispatch/forwarded-request.t
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
-import { Insight } from './introspection/insight.ts'
+import { Introspection } from './introspection/introspection.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { healthOf, reasonsOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
-import { LoopWatch } from './metrics/loop-watch.ts'
+import { LoopMonitor } from './metrics/loop-monitor.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
 import { RecentLosses } from './metrics/recent-losses.ts'
 import { registerRemoteMetrics } from './metrics/remote-metrics.ts'
@@ -103,14 +107,14 @@ import { AppendTraces } from './requests/append-traces.ts'
 import { askController } from './requests/forward.ts'
 import { RequestResources } from './requests/request-resources.ts'
 import { RequestScheduler } from './requests/request-scheduler.ts'
+import { INTERNAL_PRINCIPAL } from './requests/request-sender.ts'
 import { ResponseMemory } from './requests/response-memory.ts'
-import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
 import type { ServiceClientOptions } from './service-clients/service-clients.ts'
 import { openTelemetry } from './telemetry/open-telemetry.ts'
 
 /** The parts that the server around a broker adds to it, for its services. */
-export interface Extensions {
+export interface BrokerExtensions {
   readonly topics: readonly InternalTopic[]
   /** The settings whose hits `LimitHits` reports besides its own. */
   readonly limits: readonly string[]
@@ -129,12 +133,12 @@ export interface Extensions {
   health(): readonly HealthCheck[]
 }
 
-export interface StartOptions extends World {
+export interface BrokerStartOptions extends World {
   config: Config
   logger: Logger
   /** The network between the brokers of a cluster, if it is not the one for clients. */
   peerNetwork?: Network
-  extensions?: Extensions
+  extensions?: BrokerExtensions
   /** Whether the broker runs inside a program, which is usually a test. */
   isEmbedded?: boolean
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
@@ -160,11 +164,11 @@ export interface Broker {
   /** The place where services register their metrics. */
   readonly registry: Metrics
   /** Checks the bearer tokens that clients send to a service. */
-  readonly logins: Pick<Logins, 'checkToken'>
+  readonly logins: Pick<BrokerAuthenticator, 'checkToken'>
   readonly tiering: Tiering
   readonly losses: RecentLosses
   /** Asks this broker and the others for the views that the console shows. */
-  readonly insight: Insight
+  readonly introspection: Introspection
   /** Whether the console may inject faults: in development mode, and in an embedded broker. */
   readonly allowsFaults: boolean
   /** Returns all metrics in the Prometheus text format. */
@@ -205,14 +209,14 @@ const PARKED_MS = 100
 type Stop = () => Promise<void> | void
 
 /** The options with which the broker is started, and the objects that all stages of the start share. */
-interface Start extends StartOptions {
+interface Start extends BrokerStartOptions {
   serviceListeners: ServiceListeners
   /** Functions that close the parts started so far. They run in reverse order. */
   stops: Stop[]
   /** The certificates of the listeners with TLS. */
   certificates: Certificates
   reportFailure: (error: Error) => void
-  topicTable: TopicTable
+  topicTable: InternalTopicTable
   limitHits: LimitHits
   losses: RecentLosses
   tasks: BackgroundTasks
@@ -230,10 +234,10 @@ type OpenGroups = ReturnType<typeof openGroups>
 type OpenStateMachines = ReturnType<typeof openStateMachines>
 type OpenServer = Awaited<ReturnType<typeof listen>>
 
-export async function startBroker(options: StartOptions): Promise<Broker> {
+export async function startBroker(options: BrokerStartOptions): Promise<Broker> {
   // Only a start checks this: other commands may see the users in the environment, but not the listeners.
-  const idleUsers = findIdleUsers(options.config)
-  const problem = idleUsers ?? findStoreInLogs(options.config, path => options.disk.absolute(path))
+  const idleUsers = validateUsersHaveLogin(options.config)
+  const problem = idleUsers ?? validateObjectStorePath(options.config, path => options.disk.absolute(path))
   if (problem) throw new ConfigError([problem])
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
   const certificates = await Certificates.open(options)
@@ -302,7 +306,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
-  const overtaken = new OvertakenGroups(context, new Leaders(context.cluster, serveOwn))
+  const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster, serveOwn))
   start.stops.push(() => overtaken.close())
   const forClients = config.listeners.length > 0 ? server : undefined
   const health = () =>
@@ -314,9 +318,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
       losses: start.losses,
       ...context,
     }).concat(...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []))
-  const insight = new Insight({ context, health, allowsFaults, server, engines, housekeeping })
+  const introspection = new Introspection({ context, health, allowsFaults, server, engines, housekeeping })
   context.health = () => reasonsOf(health())
-  context.problemsOf = nodeId => insight.problemsOf(nodeId)
+  context.problemsOf = nodeId => introspection.problemsOf(nodeId)
   return {
     listeners: server.addresses,
     clusterId: context.cluster.clusterId,
@@ -328,7 +332,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     tiering,
     losses: start.losses,
     allowsFaults,
-    insight,
+    introspection,
     metrics: () => metrics.text(),
     health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
@@ -367,8 +371,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
   stops.push(() => engines.close())
   await engines.prepare()
   const space = await openDiskSpace(start, directories)
-  const metadata = new Metadata()
-  const settings = new SettingsInForce(config, metadata)
+  const metadata = new MetadataImage()
+  const settings = new EffectiveSettings(config, metadata)
   const agreement = new SettingsAgreement(settings, metadata)
   const topics = new PartitionSettings(agreement, logger, start.extensions?.recordChecks)
   const protection = new TopicProtection(topicTable, config)
@@ -416,7 +420,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   stops.push(() => housekeeping.close())
   await certificates.start(cluster, settings)
   start.limiter.follow(settings)
-  followSettings(settings, agreement, {
+  propagateSettings(settings, agreement, {
     cluster,
     topics,
     cleaner: housekeeping.cleaner,
@@ -477,12 +481,12 @@ function openStateMachines(
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
-  const store = new KeyValueStore({ ...shared, agreement, directories, space, users, signedLogins })
+  const store = new LazyKvNode({ ...shared, agreement, directories, space, users, signedLogins })
   stops.push(() => store.close())
   start.backups!.store = store
   const refusesAppends = ({ log }: Partition) => {
     const refusal = space.refusalOf(log.root)
-    if (refusal) limitHits.note('loggerhead.disk.reserve.bytes')
+    if (refusal) limitHits.record('loggerhead.disk.reserve.bytes')
     return refusal
   }
   const machines = new StateMachines({ internalTopics, cluster, logger, refusesAppends })
@@ -509,9 +513,9 @@ function contextOf(
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, tasks, random, logger, limitHits, stops } = start
-  const keys = KeyCounter.open(start, cluster, owners.internalTopics)
+  const keys = TopicKeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
-  const tokens = new TokenIssuer({ config, cluster, users, clock, tasks, time, random, logger })
+  const tokens = new DelegationTokenIssuer({ config, cluster, users, clock, tasks, time, random, logger })
   stops.push(() => tokens.close())
   const logLevels = new LogLevels(logger)
   const audit = new AuditLog(logLevels.unmuted, clock)
@@ -585,8 +589,8 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     readDocument,
     onClose,
   }
-  const logins = new Logins({ config, clock, logger, dispatcher, ...forMechanisms })
-  const server = new Server({
+  const logins = new BrokerAuthenticator({ config, clock, logger, dispatcher, ...forMechanisms })
+  const server = new SocketServer({
     config,
     clock,
     logger,
@@ -605,10 +609,10 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   })
   const serviceClients = new LazyServiceClients(context, server)
   stops.push(() => serviceClients.close())
-  await createFirstUsers(context)
+  await createBootstrapUsers(context)
   await server.listen()
   stops.push(async () => {
-    context.sharing.sessions.stop()
+    context.shareGroups.sessions.stop()
     const parked = clock.after(PARKED_MS, () => context.groups.close(), 'close-parked')
     await server.close(DRAIN_MS)
     parked.cancel()
@@ -631,7 +635,7 @@ function registerMetrics(
   open: OpenServer,
 ): MetricRegistry {
   const { config, clock, logger, host, stops } = start
-  const loop = new LoopWatch({ clock, logger, blockMs: config.value('loggerhead.request.block.ms') })
+  const loop = new LoopMonitor({ clock, logger, blockMs: config.value('loggerhead.request.block.ms') })
   loop.start()
   stops.push(() => loop.close())
   const { quorum, partitions } = context.cluster
@@ -670,13 +674,13 @@ function reportBroken({ logger, reportFailure }: Start, error: Error): void {
 }
 
 function descriptorsOf(
-  { config, host }: StartOptions,
+  { config, host }: BrokerStartOptions,
   directories: () => readonly LogDirectory[] | undefined,
-): Descriptors {
+): DescriptorBudget {
   const max = host.openFilesMax
   const folders = config.logDirs.length
   const filesMax = folders * openFilesMaxOf(config.value('loggerhead.open.files.max'), max, folders)
-  return new Descriptors({
+  return new DescriptorBudget({
     max,
     filesMax,
     reserve: config.value('loggerhead.open.files.reserve'),

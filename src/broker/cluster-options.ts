@@ -11,21 +11,21 @@ import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Certificates } from '../certificates/certificates.ts'
 import type { BalanceSettings } from '../cluster/balance/goal.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { ClusterOptions } from '../cluster/cluster-options.ts'
-import type { Metadata } from '../cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../cluster/metadata/metadata-image.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
+import type { OpenClusterOptions } from '../cluster/open-cluster-options.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import { registeredSettingsOf } from '../settings/agreement.ts'
-import type { SettingsInForce } from '../settings/in-force.ts'
+import type { EffectiveSettings } from '../settings/effective-settings.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
 import { superUsersOf } from '../settings/security/super-users.ts'
-import { storeLocationOf } from '../settings/tiering/store-checks.ts'
+import { objectStoreLocationOf } from '../settings/tiering/object-store-checks.ts'
 
 /**
  * The addresses of services that a broker registers. Their names are in lower case, unlike those for Kafka.
  */
-export type ServiceListeners = ClusterOptions['registration']['listeners']
+export type ServiceListeners = OpenClusterOptions['registration']['listeners']
 
 interface QuorumParts {
   readonly config: Config
@@ -45,7 +45,7 @@ export function quorumOf(
   start: QuorumParts,
   pool: BufferPool,
   time: RetentionClock,
-): ClusterOptions['quorum'] {
+): OpenClusterOptions['quorum'] {
   const { config, network } = start
   if (!config.quorum) return undefined
   return {
@@ -60,7 +60,7 @@ export function quorumOf(
 }
 
 /** Returns the defaults and limits with which this broker decides while it is the controller. */
-export function controllerOf(config: Config): ClusterOptions['controller'] {
+export function controllerOf(config: Config): OpenClusterOptions['controller'] {
   // Without ACLs, any user can delete the topics of others, so shares would protect nobody.
   const hasAcls = config.value('authorizer.class.name') !== ''
   return {
@@ -74,7 +74,7 @@ export function controllerOf(config: Config): ClusterOptions['controller'] {
 }
 
 /** Returns the present settings of the balancer. */
-export function balanceOf(settings: SettingsInForce, metadata: Metadata): BalanceSettings {
+export function balanceOf(settings: EffectiveSettings, metadata: MetadataImage): BalanceSettings {
   const mode = settings.value('loggerhead.balance') ?? (metadata.predatesBalancer ? 'leaders' : 'all')
   const delayMs = settings.value('loggerhead.balance.delay.ms')
   const returns = mode !== 'off' && settings.value('auto.leader.rebalance.enable')
@@ -92,7 +92,7 @@ export function balanceOf(settings: SettingsInForce, metadata: Metadata): Balanc
 /** Begins to watch when this broker has caught up with the others. */
 export function readinessOf(
   { config, clock, logger }: { config: Config; clock: Clock; logger: Logger },
-  { cluster, settings }: { cluster: Cluster; settings: SettingsInForce },
+  { cluster, settings }: { cluster: Cluster; settings: EffectiveSettings },
 ): Readiness {
   const timeoutMs = config.value('controller.quorum.election.timeout.ms')
   return new Readiness({ cluster, clock, logger, timeoutMs, ignoresLost: () => settings.value(IGNORE_LOST) })
@@ -105,7 +105,7 @@ export function readinessOf(
 export function registrationOf(
   { config, serviceListeners, host: { machineName } }: RegistrationParts,
   ports: readonly number[] = [],
-): ClusterOptions['registration'] {
+): OpenClusterOptions['registration'] {
   const listeners = config.listeners.map((listener, index) => {
     const { host, port } = listener
     const address = announcedAddress(listener, config, { host, port: ports[index] ?? port })
@@ -118,7 +118,7 @@ export function registrationOf(
     roles: rolesOf(config),
     name: config.value('loggerhead.node.name') ?? '',
     settings: registeredSettingsOf(config),
-    store: storeLocationOf(config),
+    store: objectStoreLocationOf(config),
   }
 }
 

@@ -10,11 +10,11 @@ import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { withEvent } from './groups/event-logger.ts'
 import type { StateEngines } from './groups/state-engines.ts'
 import type { RebalanceTimes } from './metrics/group-metrics.ts'
-import { openSharing, type SharingParts } from './share-groups/open-sharing.ts'
+import { openShareGroups, type ShareGroupParts } from './share-groups/open-share-groups.ts'
 import { openTransactions, type TransactionParts } from './transactions/open-transactions.ts'
 
 export interface CoordinatorParts
-  extends Omit<SharingParts, 'confirmMetadata'>,
+  extends Omit<ShareGroupParts, 'confirmMetadata'>,
     Omit<TransactionParts, 'confirmMetadata' | 'groups'> {
   readonly random: Random
   readonly engines: StateEngines
@@ -25,7 +25,7 @@ export function openCoordinators(parts: CoordinatorParts) {
   const { config, clock, time, random, logger, cluster, engines, internalTopics } = parts
   const { metadata } = cluster
   const confirmMetadata = () => whenMetadataIsCurrent(parts)
-  const sharing = openSharing({ ...parts, confirmMetadata })
+  const shareGroups = openShareGroups({ ...parts, confirmMetadata })
   const groups = new GroupCoordinator({
     // `__consumer_offsets` keeps the number of partitions with which it was created, even if the setting is
     // changed later.
@@ -36,7 +36,7 @@ export function openCoordinators(parts: CoordinatorParts) {
     random,
     logger: withEvent(logger, 'groups'),
     topics: new ClusterTopics(metadata),
-    shareCalls: sharing.groupCalls,
+    shareCalls: shareGroups.groupCalls,
     settings: coordinatorSettingsOf({ ...parts, metadata }),
   })
   const { participants, transactions, hanging } = openTransactions(
@@ -46,12 +46,12 @@ export function openCoordinators(parts: CoordinatorParts) {
   const owners = new CoordinatorOwners({ internalTopics, engines, clock, logger })
   owners.add(offsetsTopic, groups.runtime)
   owners.add(transactionsTopic, transactions.runtime)
-  owners.add(shareStateTopic, sharing.coordinator.runtime)
+  owners.add(shareStateTopic, shareGroups.coordinator.runtime)
   cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
   const close = () => {
-    for (const part of [hanging, transactions, groups, sharing]) part.close()
+    for (const part of [hanging, transactions, groups, shareGroups]) part.close()
   }
-  return { groups, transactions, participants, sharing, close }
+  return { groups, transactions, participants, shareGroups, close }
 }
 
 /** Resolves when this broker knows all topics that exist. Rejects while the cluster has no controller. */

@@ -1,12 +1,12 @@
 /** Opens the directories that `log.dirs` names. */
 import { GuardedDisk } from '../base/disks/guarded-disk.ts'
-import { LockWatch } from '../base/lock-watch.ts'
+import { LockMonitor } from '../base/lock-monitor.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
 import { inspectFolders } from '../cluster/folder-inspection.ts'
 import { ClusterId } from '../cluster/links/cluster-id.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
-import { inflateLimitsOf } from '../settings/inflate-limits.ts'
+import { decompressionLimitsOf } from '../settings/decompression-limits.ts'
 import type { Config } from '../settings/load.ts'
 import { derivedClusterId } from '../settings/quorum.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
@@ -14,7 +14,7 @@ import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log
 import { restoreIfCopied, warnOfLiveCopy } from '../storage/directory/restore-copy.ts'
 import { syncCopy } from '../storage/directory/sync-copy.ts'
 import { rolesOf } from './cluster-options.ts'
-import { openFilesMaxOf } from './connections/descriptors.ts'
+import { openFilesMaxOf } from './connections/descriptor-budget.ts'
 
 interface DirectoryOptions extends World {
   config: Config
@@ -88,11 +88,11 @@ export async function openDirectories(
     host.openFilesMax,
     folders.length,
   )
-  const inflateLimits = inflateLimitsOf(config)
+  const decompressionLimits = decompressionLimitsOf(config)
   const directories: LogDirectory[] = []
   for (const folder of folders) {
     const { root, identity, lock } = folder
-    const watch = new LockWatch(clock, lock, error => {
+    const watch = new LockMonitor(clock, lock, error => {
       const directory = directories.find(one => one.root === root)
       if (directory && !directory.isOffline) directory.environment.fail(error)
     })
@@ -123,7 +123,7 @@ export async function openDirectories(
         toleratesDamage: Boolean(config.quorum),
         journalBytes,
         openFilesMax,
-        inflateLimits,
+        decompressionLimits,
         onOffline,
       }),
     )

@@ -2,7 +2,7 @@
  * The one certificate that a cluster gets by ACME, for all its listeners (decision 0090). Every broker uses
  * it and answers the challenges. The controller alone talks to the authority: its Raft term is the lock.
  */
-import { selfSigned } from '../base/certificates/authority.ts'
+import { selfSigned } from '../base/certificates/certificate-authority.ts'
 import type { DnsRecords } from '../base/certificates/dns-records.ts'
 import { HttpClient } from '../base/http/http-client.ts'
 import { canonicalIp } from '../base/ip-address.ts'
@@ -12,14 +12,21 @@ import type { KeyAndCertificate } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { fingerprint } from '../security/hashes.ts'
-import { type Identity, parseIdentity } from '../security/key-store/key-store.ts'
+import { type KeyStoreIdentity, parseIdentity } from '../security/key-store/key-store.ts'
 import type { Config } from '../settings/load.ts'
 import { ACME_NAMES_MAX } from '../settings/security/certificate-settings.ts'
 import { certificateSourceOf } from '../settings/security/certificate-sources.ts'
 import { AcmeClient } from './acme/client.ts'
 import { renewalIdOf } from './acme/issued.ts'
-import { ariWaitMs, isDue, mayAttempt, namesToOrder, renewalTimeOf, type Wish } from './acme/schedule.ts'
-import { AcmeOrder, isUnderWay } from './acme-order.ts'
+import {
+  ariWaitMs,
+  type DesiredCertificate,
+  isRenewalDue,
+  mayAttempt,
+  namesToOrder,
+  renewalTimeOf,
+} from './acme/schedule.ts'
+import { AcmeOrder, isOrderInProgress } from './acme-order.ts'
 import type { AcmeRecord, CertificateRecords } from './certificate-records.ts'
 
 export interface AcmeCertificateOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
@@ -37,7 +44,7 @@ const RESPONSE_BYTES_MAX = 256 << 10
 
 export class AcmeCertificate {
   /** Undefined until the cluster has a certificate. */
-  identity: Identity | undefined
+  identity: KeyStoreIdentity | undefined
   readonly #options: AcmeCertificateOptions
   readonly #stopping = new AbortController()
   #chain: string | undefined
@@ -112,7 +119,7 @@ export class AcmeCertificate {
     const isSettled = this.#isSettled(record, wish)
     const names = namesToOrder(record, wish, clock.wall())
     const mayBegin = mayAttempt(record, wish, clock.wall(), config.value('loggerhead.acme.retry.ms'))
-    if (isUnderWay(record, wish) || (names.length > 0 && isSettled && mayBegin)) {
+    if (isOrderInProgress(record, wish) || (names.length > 0 && isSettled && mayBegin)) {
       const { signal } = this.#stopping
       this.#ordering = this.#connect(open =>
         new AcmeOrder({ ...this.#options, ...open, wish, signal }).run(names),
@@ -120,7 +127,7 @@ export class AcmeCertificate {
         this.#ordering = undefined
       })
       await this.#ordering
-    } else if (!isDue(record, wish, clock.wall())) await this.#askWhenToRenew(record)
+    } else if (!isRenewalDue(record, wish, clock.wall())) await this.#askWhenToRenew(record)
   }
 
   /** Makes the certificate due, and ends the wait for the next attempt. Only the controller calls this. */
@@ -128,9 +135,14 @@ export class AcmeCertificate {
     const { records, clock } = this.#options
     const chain = this.record.certificate?.chain
     // A commit would make a running attempt lose its order. One that only adds a name may bring nothing.
-    if (!isDue(this.record, this.#wish(), clock.wall())) await this.#ordering
+    if (!isRenewalDue(this.record, this.#wish(), clock.wall())) await this.#ordering
     const record = records.read(RECORD)
-    if (!record || record.certificate?.chain !== chain || this.#ordering || isUnderWay(record, this.#wish()))
+    if (
+      !record ||
+      record.certificate?.chain !== chain ||
+      this.#ordering ||
+      isOrderInProgress(record, this.#wish())
+    )
       return
     const { certificate, attempt } = record
     await records.replace(RECORD, record, {
@@ -145,7 +157,7 @@ export class AcmeCertificate {
     this.#disconnect()
   }
 
-  #wish(): Wish {
+  #wish(): DesiredCertificate {
     const { config } = this.#options
     const names = this.names.slice(0, ACME_NAMES_MAX)
     const issuer = `${config.value('loggerhead.acme.directory')} ${config.value('loggerhead.acme.profile') ?? ''}`
@@ -155,11 +167,11 @@ export class AcmeCertificate {
   }
 
   /** Returns false for a while after a node has joined, so that ten new ones cause one order. */
-  #isSettled(record: AcmeRecord, wish: Wish): boolean {
+  #isSettled(record: AcmeRecord, wish: DesiredCertificate): boolean {
     const { config, clock, cluster } = this.#options
     const text = `${wish.names} ${cluster.metadata.registrations.size}`
     if (text !== this.#members.text) this.#members = { text, since: clock.mono() }
-    if (!cluster.hasOthers || (record.certificate && isDue(record, wish, clock.wall()))) return true
+    if (!cluster.hasOthers || (record.certificate && isRenewalDue(record, wish, clock.wall()))) return true
     // Without a certificate, clients wait too.
     const waitMs = config.value('loggerhead.acme.retry.ms') / (record.certificate ? 1 : 6)
     return clock.mono() - this.#members.since >= waitMs

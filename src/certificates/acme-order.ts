@@ -10,7 +10,7 @@
  *
  * A crash between `newOrder` and the next commit loses an order, which has cost no certificate yet.
  */
-import { newPrivateKey, signingRequestFor } from '../base/certificates/authority.ts'
+import { newPrivateKey, signingRequestFor } from '../base/certificates/certificate-authority.ts'
 import type { DnsRecord, DnsRecords } from '../base/certificates/dns-records.ts'
 import type { Clock } from '../base/clock.ts'
 import { canonicalIp } from '../base/ip-address.ts'
@@ -21,18 +21,24 @@ import { hash } from '../security/hashes.ts'
 import { PassphraseError } from '../security/sealed-key.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import {
-  type Account,
+  type AcmeAccount,
+  type AcmeAuthorization,
   type AcmeClient,
   AcmeError,
-  type Authorization,
+  type AcmeOrderResource,
+  type AcmeProblem,
   describeProblem,
   keyAuthorizationOf,
-  type Order,
-  type Problem,
 } from './acme/client.ts'
-import { findChainFault, renewalIdOf, validityOf } from './acme/issued.ts'
-import { afterFailure, afterIssue, mayContinue, nextAttempt, type Wish } from './acme/schedule.ts'
-import type { AcmeRecord, CertificateRecords, Challenge, OrderRecord } from './certificate-records.ts'
+import { renewalIdOf, validateChain, validityOf } from './acme/issued.ts'
+import {
+  afterFailure,
+  afterIssue,
+  type DesiredCertificate,
+  mayContinue,
+  nextAttempt,
+} from './acme/schedule.ts'
+import type { AcmeRecord, CertificateRecords, ChallengeRecord, OrderRecord } from './certificate-records.ts'
 
 export interface AcmeOrderOptions {
   readonly config: SettingsReader
@@ -43,7 +49,7 @@ export interface AcmeOrderOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly wish: Wish
+  readonly wish: DesiredCertificate
   /** Aborted when the broker stops. */
   readonly signal: AbortSignal
 }
@@ -100,7 +106,7 @@ export class AcmeOrder {
     const { config, records, clock, random, wish } = this.#options
     const record = this.#record ?? { refused: {}, failures: 0 }
     const { order, attempt } = record
-    if (isUnderWay(record, wish)) return
+    if (isOrderInProgress(record, wish)) return
     const now = clock.wall()
     const isKept =
       order?.url && attempt?.settingsHash === wish.settingsHash && mayContinue(record, order.createdAt, now)
@@ -123,7 +129,7 @@ export class AcmeOrder {
   }
 
   /** Registers the account if necessary. Its key is committed first, because a binding may work only once. */
-  async #openAccount(): Promise<Account> {
+  async #openAccount(): Promise<AcmeAccount> {
     const { config, records, client, random } = this.#options
     const name = this.#accountName
     const stored =
@@ -150,7 +156,7 @@ export class AcmeOrder {
     return `acme ${this.#options.config.value('loggerhead.acme.directory')}`
   }
 
-  async #create(account: Account): Promise<void> {
+  async #create(account: AcmeAccount): Promise<void> {
     const { config, client, logger } = this.#options
     const { names, issuer } = this.#order
     const present = this.#record!.certificate
@@ -166,13 +172,13 @@ export class AcmeOrder {
   }
 
   /** Takes the order from any status to its certificate, and returns the chain. */
-  async #complete(account: Account): Promise<string> {
+  async #complete(account: AcmeAccount): Promise<string> {
     const { records, client } = this.#options
     const { url, names, key } = this.#order
-    let order = await client.read<Order>(account, url!)
+    let order = await client.read<AcmeOrderResource>(account, url!)
     if (order.status === 'pending' || order.status === 'invalid') {
       await this.#authorize(account, order)
-      order = await client.read<Order>(account, url!, 'pending')
+      order = await client.read<AcmeOrderResource>(account, url!, 'pending')
     }
     if (order.status === 'ready') {
       const request = signingRequestFor(await records.sealer.unseal(RECORD, key), names)
@@ -181,7 +187,8 @@ export class AcmeOrder {
         if (error.kind !== 'orderNotReady') throw error
       })
     }
-    if (order.status !== 'valid') order = await client.read<Order>(account, url!, 'ready', 'processing')
+    if (order.status !== 'valid')
+      order = await client.read<AcmeOrderResource>(account, url!, 'ready', 'processing')
     if (order.status === 'valid') return String((await client.post(account, order.certificate!)).body)
     const problem = order.error ?? { detail: 'it has expired' }
     throw new InvalidOrderError(
@@ -191,13 +198,13 @@ export class AcmeOrder {
   }
 
   /** Answers the challenges of an order. Throws an `InvalidOrderError` with the names that fail. */
-  async #authorize(account: Account, order: Order): Promise<void> {
+  async #authorize(account: AcmeAccount, order: AcmeOrderResource): Promise<void> {
     const { config, client } = this.#options
     const type = config.value('loggerhead.acme.challenge')
     const refused: Refusals = {}
     const pending = []
     for (const url of order.authorizations.slice(0, this.#order.names.length)) {
-      const authorization = await client.read<Authorization>(account, url)
+      const authorization = await client.read<AcmeAuthorization>(account, url)
       if (authorization.status === 'invalid') Object.assign(refused, failureOf(authorization))
       if (authorization.status !== 'pending' || order.status !== 'pending') continue
       const ordered = nameOf(authorization)
@@ -231,7 +238,7 @@ export class AcmeOrder {
     requireNone(refused)
   }
 
-  async #addDnsRecords(pending: readonly { ordered: string; challenge: Challenge }[]): Promise<void> {
+  async #addDnsRecords(pending: readonly { ordered: string; challenge: ChallengeRecord }[]): Promise<void> {
     const { dns } = this.#options
     if (!dns) return
     const refused: Refusals = {}
@@ -263,7 +270,7 @@ export class AcmeOrder {
   async #accept(chain: string): Promise<void> {
     const { config, records, clock, logger } = this.#options
     const { names, issuer, key } = this.#order
-    const fault = findChainFault(chain, await records.sealer.unseal(RECORD, key), names, clock.wall())
+    const fault = validateChain(chain, await records.sealer.unseal(RECORD, key), names, clock.wall())
     // The order stays. A new one would cost another certificate, and would not help against a wrong clock.
     if (fault !== undefined) throw new Error(`the new certificate cannot be used: ${fault}`)
     const validity = validityOf(chain)
@@ -313,21 +320,21 @@ export class AcmeOrder {
 }
 
 /** Returns whether an attempt was interrupted or still runs, and a controller with this wish continues it. */
-export function isUnderWay({ order }: AcmeRecord, wish: Wish): boolean {
+export function isOrderInProgress({ order }: AcmeRecord, wish: DesiredCertificate): boolean {
   return order?.url !== undefined && order.isRunning && order.issuer === wish.issuer
 }
 
-function nameOf({ identifier, wildcard }: Authorization): string {
+function nameOf({ identifier, wildcard }: AcmeAuthorization): string {
   return `${wildcard ? '*.' : ''}${identifier.value}`
 }
 
 /** Some authorities note the error in the challenge, try no more, and leave the authorization pending. */
-function isValidating({ status, challenges }: Authorization): boolean {
+function isValidating({ status, challenges }: AcmeAuthorization): boolean {
   return status === 'pending' && !challenges.some(one => one.error && /pending|invalid/.test(one.status))
 }
 
 /** Returns the name of an authorization with the reason, unless it is valid. */
-function failureOf(authorization: Authorization): Refusals {
+function failureOf(authorization: AcmeAuthorization): Refusals {
   if (authorization.status === 'valid') return {}
   const problem = authorization.challenges.find(({ error }) => error)?.error
   return {
@@ -339,9 +346,9 @@ function failureOf(authorization: Authorization): Refusals {
 }
 
 /** Returns the names that a problem is about. For a single name, authorities only quote it in the text. */
-function refusalsIn(problem: Problem, names: readonly string[]): Refusals {
+function refusalsIn(problem: AcmeProblem, names: readonly string[]): Refusals {
   const problems = Array.isArray(problem.subproblems) ? problem.subproblems.filter(Boolean) : [problem]
-  const isAbout = ({ identifier, detail, type }: Problem, name: string) =>
+  const isAbout = ({ identifier, detail, type }: AcmeProblem, name: string) =>
     identifier?.value === name ||
     (/rejectedIdentifier|caa/.test(String(type)) &&
       String(detail)
@@ -358,7 +365,7 @@ function requireNone(refused: Refusals): void {
   if (Object.keys(refused).length > 0) throw new InvalidOrderError(refused)
 }
 
-function dnsRecordOf({ name, keyAuthorization }: Challenge): DnsRecord {
+function dnsRecordOf({ name, keyAuthorization }: ChallengeRecord): DnsRecord {
   const value = hash('sha256', Buffer.from(keyAuthorization)).toString('base64url')
   return { name: `_acme-challenge.${name}`, value }
 }

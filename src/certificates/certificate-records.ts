@@ -9,7 +9,7 @@
 import type { Cluster } from '../cluster/cluster.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { KeySealer, SealedKey } from '../security/sealed-key.ts'
-import type { Schedule, ScheduledCertificate } from './acme/schedule.ts'
+import type { RenewalSchedule, ScheduledCertificate } from './acme/schedule.ts'
 
 /** A certificate or a chain in the PEM format, with its key. */
 export interface SealedIdentity {
@@ -25,7 +25,7 @@ export interface AuthorityRecord {
   readonly retired: readonly { readonly chain: string; readonly until: number }[]
 }
 
-export interface Challenge {
+export interface ChallengeRecord {
   /** The name that the authority validates. That of a wildcard lacks `*.`. */
   readonly name: string
   readonly token: string
@@ -41,10 +41,10 @@ export interface OrderRecord {
   readonly url?: string | undefined
   /** Whether an attempt is under way. A new controller continues such an order without a wait. */
   readonly isRunning: boolean
-  readonly challenges: readonly Challenge[]
+  readonly challenges: readonly ChallengeRecord[]
 }
 
-export interface AcmeRecord extends Schedule {
+export interface AcmeRecord extends RenewalSchedule {
   readonly certificate?: (ScheduledCertificate & SealedIdentity & { readonly window?: string }) | undefined
   readonly order?: OrderRecord | undefined
   /** Why the last attempt has failed. */
@@ -60,10 +60,10 @@ interface Records {
   [name: `acme ${string}`]: { readonly key: SealedKey; readonly url?: string | undefined }
 }
 
-export type RecordName = keyof Records
+export type CertificateRecordName = keyof Records
 
 /** The part of a node that keeps the records. */
-export type RecordKeeper = Pick<Cluster, 'metadata'> & {
+export type CertificateRecordHost = Pick<Cluster, 'metadata'> & {
   readonly admin: Pick<Cluster['admin'], 'changeAccess'>
 }
 
@@ -72,18 +72,18 @@ const CONFLICT_TRIES = 5
 
 export class CertificateRecords {
   readonly sealer: KeySealer
-  readonly #cluster: RecordKeeper
+  readonly #cluster: CertificateRecordHost
 
-  constructor(cluster: RecordKeeper, sealer: KeySealer) {
+  constructor(cluster: CertificateRecordHost, sealer: KeySealer) {
     this.#cluster = cluster
     this.sealer = sealer
   }
 
-  get names(): RecordName[] {
-    return [...this.#cluster.metadata.certificates.keys()] as RecordName[]
+  get names(): CertificateRecordName[] {
+    return [...this.#cluster.metadata.certificates.keys()] as CertificateRecordName[]
   }
 
-  read<N extends RecordName>(name: N): Records[N] | undefined {
+  read<N extends CertificateRecordName>(name: N): Records[N] | undefined {
     return this.#cluster.metadata.certificates.get(name) as Records[N] | undefined
   }
 
@@ -91,7 +91,7 @@ export class CertificateRecords {
    * Replaces or removes a record, and returns it as it is stored. Resolves when all nodes that can be reached
    * have it. Rejects with a `KafkaError` if this node is not the controller, or if the record has changed.
    */
-  async replace<N extends RecordName, After extends Records[N] | null>(
+  async replace<N extends CertificateRecordName, After extends Records[N] | null>(
     name: N,
     before: Records[N] | undefined,
     after: After,
@@ -105,13 +105,13 @@ export class CertificateRecords {
   }
 
   /** Returns the private keys in a record. */
-  keysOf(name: RecordName): SealedKey[] {
+  keysOf(name: CertificateRecordName): SealedKey[] {
     const parts = Object.values(this.read(name) ?? {}).flatMap(part => [part, part?.key])
     return parts.filter(part => part?.passphraseId !== undefined)
   }
 
   /** Seals the keys of a record again, if some of them have an earlier passphrase. Returns whether it has. */
-  async reseal(name: RecordName): Promise<boolean> {
+  async reseal(name: CertificateRecordName): Promise<boolean> {
     const before = this.read(name)
     const resealed = new Map<unknown, SealedKey>()
     for (const key of this.keysOf(name))

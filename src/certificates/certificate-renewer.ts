@@ -8,24 +8,24 @@
  *     follow     on every node       takes new certificates into use
  *     maintain   on the controller   seals, rotates and orders; one step may take minutes
  */
-import { selfSigned } from '../base/certificates/authority.ts'
+import { selfSigned } from '../base/certificates/certificate-authority.ts'
 import { type Timer, waitAtMost } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { type Identity, parseIdentity } from '../security/key-store/key-store.ts'
+import { type KeyStoreIdentity, parseIdentity } from '../security/key-store/key-store.ts'
 import { KeySealer, PassphraseError } from '../security/sealed-key.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
 import { ACME_NAMES_MAX } from '../settings/security/certificate-settings.ts'
 import { usesAuthority, usesSource } from '../settings/security/certificate-sources.ts'
-import { isOverdue } from './acme/schedule.ts'
+import { isRenewalOverdue } from './acme/schedule.ts'
 import { AcmeCertificate } from './acme-certificate.ts'
 import {
+  type CertificateRecordHost,
+  type CertificateRecordName,
   CertificateRecords,
-  type RecordKeeper,
-  type RecordName,
   retryOnConflict,
 } from './certificate-records.ts'
 import type { AuthorityStatus, CertificateCommand, CertificateStatus } from './certificate-status.ts'
@@ -42,7 +42,7 @@ export interface CertificateRenewerOptions extends Pick<World, 'clock' | 'random
   readonly onChange: () => Promise<void>
 }
 
-export type ManagedNode = RecordKeeper & Pick<Cluster, 'isController' | 'hasOthers' | 'peers'>
+export type ManagedNode = CertificateRecordHost & Pick<Cluster, 'isController' | 'hasOthers' | 'peers'>
 
 const TICK_MS = 1_000
 const CALL_MS = 10_000
@@ -55,7 +55,7 @@ export class CertificateRenewer {
   authority: ClusterAuthority | undefined
   readonly #options: CertificateRenewerOptions
   #node: { readonly cluster: ManagedNode; readonly records: CertificateRecords } | undefined
-  #standIn: Identity | undefined
+  #standIn: KeyStoreIdentity | undefined
   readonly #hasAuthority = Promise.withResolvers<void>()
   #following: Promise<void> = Promise.resolve()
   #isMaintaining = false
@@ -70,7 +70,7 @@ export class CertificateRenewer {
   }
 
   /** A self-signed certificate, for a listener that must work before the cluster has one. */
-  get standIn(): Identity {
+  get fallback(): KeyStoreIdentity {
     const { hosts, clock, random } = this.#options
     if (!this.#standIn) {
       const { key, certificate } = selfSigned(hosts(), clock.wall(), random)
@@ -160,11 +160,11 @@ export class CertificateRenewer {
   }
 
   /** The records of the sources in use. */
-  get #recordNames(): RecordName[] {
+  get #recordNames(): CertificateRecordName[] {
     return this.#node!.records.names.filter(name => (name === 'authority' ? this.authority : this.acme))
   }
 
-  async #isLost(name: RecordName): Promise<boolean> {
+  async #isLost(name: CertificateRecordName): Promise<boolean> {
     const { records } = this.#node!
     const lost = this.#options.config.value('loggerhead.certificates.passphrase.lost')
     const key = records.keysOf(name).find(({ passphraseId }) => passphraseId === lost)
@@ -284,7 +284,7 @@ export class CertificateRenewer {
     const now = this.#options.clock.wall()
     // This broker may be unable to unseal the newest certificate.
     const isStale = identity !== undefined && this.#problems.follow !== undefined
-    const overdue = isStale || (certificate !== undefined && isOverdue(certificate, now))
+    const overdue = isStale || (certificate !== undefined && isRenewalOverdue(certificate, now))
     const nextAt = attempt && !order?.isRunning ? attempt.at + attempt.waitMs : 0
     const unstarted = this.#node!.cluster.isController ? 'the order is about to begin' : WAITS_FOR_CONTROLLER
     const idle = nextAt > now ? WAITS_BETWEEN_ORDERS : unstarted

@@ -7,9 +7,9 @@ import { canonicalName } from '../base/network.ts'
 import type { World } from '../base/world.ts'
 import type { PeerTls } from '../cluster/links/peer-tls.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { type Identity, parseAuthorities } from '../security/key-store/key-store.ts'
+import { type KeyStoreIdentity, parseAuthorities } from '../security/key-store/key-store.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
-import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
+import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { ConfigError } from '../settings/load.ts'
@@ -28,7 +28,7 @@ import {
   type ListenerSettings,
   ListenerTls,
   type ManagedCertificate,
-  readStore,
+  readKeyStoreFile,
   TRUST_SETTINGS,
 } from './listener-tls.ts'
 
@@ -42,7 +42,7 @@ export interface CertificatesOptions
 /** The ports that answer before the cluster has a certificate: those for health, and for challenges. */
 const EARLY_PORTS = ['http', 'acme']
 
-type FixedSettings = { readonly [N in EffectiveName]?: ValueOf<N> }
+type FixedSettings = { readonly [N in EffectiveName]?: SettingValueOf<N> }
 
 /**
  * The settings of links with the cluster's authority. Only the proof of the secret lets a broker in, and only
@@ -67,7 +67,7 @@ export class Certificates {
   readonly #config: Config
   readonly #hostsOfPorts = new Set<string>()
   #lend: (() => void) | undefined
-  #borrowed: Identity | undefined
+  #borrowed: KeyStoreIdentity | undefined
 
   /** Has no listeners, and only certificates from files. A broker needs `open`. */
   constructor(options: CertificatesOptions) {
@@ -152,7 +152,7 @@ export class Certificates {
   }
 
   /** Calls `send` with each managed certificate of the HTTP port, which the supervisor of workers serves. */
-  lend(send: (identity: Identity) => void): void {
+  lend(send: (identity: KeyStoreIdentity) => void): void {
     const managed = this.#config.value('loggerhead.http.tls') ? this.#managedOf('http', true) : undefined
     this.#lend = () => {
       const identity = managed?.identity()
@@ -162,7 +162,7 @@ export class Certificates {
   }
 
   /** Uses the certificate that a worker lends. The supervisor has no metadata, and so no renewer. */
-  borrow(identity: Identity): Promise<void> {
+  borrow(identity: KeyStoreIdentity): Promise<void> {
     this.#borrowed = identity
     return this.reread()
   }
@@ -221,7 +221,7 @@ export class Certificates {
     const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.authority') : null
     const read = (file: Buffer) => parseAuthorities(String(file))
     const authorities = path
-      ? await readStore('loggerhead.acme.authority', path, disk, 'PEM', read).catch(({ message }) => {
+      ? await readKeyStoreFile('loggerhead.acme.authority', path, disk, 'PEM', read).catch(({ message }) => {
           throw new ConfigError([message])
         })
       : undefined
@@ -235,16 +235,16 @@ export class Certificates {
     const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
     if (source === 'file') return undefined
     if (!renewer) return { source, identity: () => this.#borrowed }
-    const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
+    const needsFallback = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
     // Links have a key store only while they change over. Nodes that still use files accept nothing else.
-    if (listener === this.#config.quorum?.listener.name && !needsStandIn)
+    if (listener === this.#config.quorum?.listener.name && !needsFallback)
       return { source, identity: () => undefined }
     const answers = source === 'acme' && this.#config.value('loggerhead.acme.challenge') === 'tls-alpn-01'
     return {
       source,
       identity: () =>
         (source === 'acme' ? renewer.acme : renewer.authority)?.identity ??
-        (needsStandIn ? renewer.standIn : undefined),
+        (needsFallback ? renewer.fallback : undefined),
       answerChallenge: answers ? name => renewer.acme?.answerTls(name) : undefined,
     }
   }
@@ -294,7 +294,7 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
   return {
     hasOwn: (listener, name) => settings.hasOwn(listener, name),
     valueFor: <N extends EffectiveName>(listener: string, name: N) =>
-      name in fixed ? (fixed[name] as ValueOf<N>) : settings.valueFor(listener, name),
+      name in fixed ? (fixed[name] as SettingValueOf<N>) : settings.valueFor(listener, name),
   }
 }
 

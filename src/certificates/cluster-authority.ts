@@ -10,12 +10,12 @@
  *
  * If clients trust the authority, only an operator switches, because they need the new one first.
  */
-import { Authority, EARLIER_MS } from '../base/certificates/authority.ts'
+import { BACKDATE_MS, CertificateAuthority } from '../base/certificates/certificate-authority.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { type Identity, parseIdentity } from '../security/key-store/key-store.ts'
+import { type KeyStoreIdentity, parseIdentity } from '../security/key-store/key-store.ts'
 import { validityOf } from './acme/issued.ts'
 import { renewalTimeOf } from './acme/schedule.ts'
 import type { AuthorityRecord, CertificateRecords, SealedIdentity } from './certificate-records.ts'
@@ -36,10 +36,10 @@ const RETIRED_MAX = 10
 
 export class ClusterAuthority {
   /** The certificate of this broker. Undefined until the cluster has an authority. */
-  identity: Identity | undefined
+  identity: KeyStoreIdentity | undefined
   readonly #options: ClusterAuthorityOptions
   /** It stays unsealed, so that this broker can go on after another one has changed the passphrase. */
-  #signer: { readonly chain: string; readonly authority: Authority } | undefined
+  #signer: { readonly chain: string; readonly authority: CertificateAuthority } | undefined
 
   constructor(options: ClusterAuthorityOptions) {
     this.#options = options
@@ -64,12 +64,15 @@ export class ClusterAuthority {
     const isOther = this.#signer?.chain !== current.chain
     if (isOther) {
       const key = await records.sealer.unseal(RECORD, current.key)
-      this.#signer = { chain: current.chain, authority: Authority.from(current.chain, key, random)! }
+      this.#signer = {
+        chain: current.chain,
+        authority: CertificateAuthority.from(current.chain, key, random)!,
+      }
     }
     const now = clock.wall()
     // The age is negative after the clock was set back.
     const ageMs = now + LIFETIME_MS - (this.identity?.endsAt ?? 0)
-    if (!isOther && !isForced && ageMs > -EARLIER_MS / 2 && ageMs < LIFETIME_MS / 2) return
+    if (!isOther && !isForced && ageMs > -BACKDATE_MS / 2 && ageMs < LIFETIME_MS / 2) return
     const { key, certificate } = this.#signer!.authority.issue(hosts, 1, now)
     this.identity = parseIdentity(key, certificate, null)
   }
@@ -108,7 +111,7 @@ export class ClusterAuthority {
         "the successor is not valid: check the controller's clock, or run loggerhead certificate rotate"
       throw new KafkaError('INVALID_REQUEST', text)
     }
-    const until = this.#options.clock.wall() + LIFETIME_MS + EARLIER_MS
+    const until = this.#options.clock.wall() + LIFETIME_MS + BACKDATE_MS
     const after = {
       current: next,
       retired: [...retired, { chain: current.chain, until }].slice(-RETIRED_MAX),
@@ -131,7 +134,7 @@ export class ClusterAuthority {
 
   async #create(): Promise<SealedIdentity> {
     const { records, clock, random } = this.#options
-    const { certificate, key } = Authority.create('Loggerhead cluster', clock.wall(), random)
+    const { certificate, key } = CertificateAuthority.create('Loggerhead cluster', clock.wall(), random)
     return { chain: certificate.toString(), key: await records.sealer.seal(RECORD, key) }
   }
 

@@ -17,9 +17,12 @@ import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
 import type { TlsContext, TlsServer, TlsVersion } from '../base/tls.ts'
-import { type CertificateFault, findCertificateFaults } from '../security/key-store/certificate-faults.ts'
 import {
-  type Identity,
+  type CertificateViolation,
+  validateCertificateUse,
+} from '../security/key-store/certificate-validation.ts'
+import {
+  type KeyStoreIdentity,
   parseAuthorities,
   parseIdentity,
   readAuthorities,
@@ -27,12 +30,12 @@ import {
 } from '../security/key-store/key-store.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import { PrincipalRules } from '../security/principal-rules.ts'
-import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
+import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
 import { hasKeyStore } from '../settings/security/certificate-sources.ts'
 import { opensslCiphers } from '../settings/tls-ciphers.ts'
 import { tlsSettings } from '../settings/tls-settings.ts'
-import { findHandshakeFault } from './trial-handshake.ts'
+import { validateHandshake } from './trial-handshake.ts'
 
 /** Time in milliseconds between two looks at the files. */
 const REREAD_MS = 10_000
@@ -43,9 +46,9 @@ const STORE_BYTES_MAX = 4 << 20
 
 export const TRUST_SETTINGS = ['ssl.truststore.location', 'ssl.truststore.certificates'] as const
 
-/** Reads the settings of a listener, as `Config` and `SettingsInForce` do. */
+/** Reads the settings of a listener, as `Config` and `EffectiveSettings` do. */
 export interface ListenerSettings {
-  valueFor<N extends EffectiveName>(listener: string, name: N): ValueOf<N>
+  valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
   /** Returns whether the listener has a value of its own. */
   hasOwn(listener: string, name: EffectiveName): boolean
 }
@@ -66,13 +69,13 @@ export interface ListenerTlsOptions {
 /** The source of a certificate that renews itself. */
 export interface ManagedCertificate extends Pick<TlsServer, 'answerChallenge'> {
   readonly source: 'acme' | 'cluster'
-  readonly identity: () => Identity | undefined
+  readonly identity: () => KeyStoreIdentity | undefined
 }
 
 /** The certificates and rules that the settings of a listener amount to. */
 interface Loaded {
   readonly context: TlsContext
-  readonly identity: Identity | undefined
+  readonly identity: KeyStoreIdentity | undefined
 }
 
 export class ListenerTls implements TlsServer {
@@ -115,7 +118,7 @@ export class ListenerTls implements TlsServer {
     const source = await sourceOf(settings, options, listener)
     const loaded = await load(settings, options, listener, protocol)
     const tls = new ListenerTls(options, listener, protocol, loaded)
-    await tls.#requireValid(loaded, settings)
+    await tls.#requireValidRequest(loaded, settings)
     tls.#source = source
     tls.#warnOfFaults()
     tls.#rereadLater()
@@ -192,7 +195,7 @@ export class ListenerTls implements TlsServer {
    */
   async requireUsable(settings: ListenerSettings): Promise<void> {
     const loaded = await load(settings, this.#options, this.listener, this.#protocol)
-    await this.#requireValid(loaded, settings)
+    await this.#requireValidRequest(loaded, settings)
     if (this.#options.managed) return
     const identity = loaded.identity!
     const { subject, hosts } = this.#loaded.identity!
@@ -217,7 +220,7 @@ export class ListenerTls implements TlsServer {
     const { listener } = this
     const loaded = await load(this.#settings, this.#options, listener, this.#protocol)
     if (JSON.stringify(loaded) === JSON.stringify(this.#loaded)) return
-    await this.#requireValid(loaded, this.#settings)
+    await this.#requireValidRequest(loaded, this.#settings)
     this.#loaded = loaded
     const until = loaded.identity && new Date(loaded.identity.endsAt).toISOString()
     const fields = { event: 'certificates-changed', listener, until }
@@ -225,7 +228,7 @@ export class ListenerTls implements TlsServer {
   }
 
   /** Throws a `KeyStoreError` if a certificate must not be used, by the rules at the top of this file. */
-  async #requireValid(loaded: Loaded, settings: ListenerSettings): Promise<void> {
+  async #requireValidRequest(loaded: Loaded, settings: ListenerSettings): Promise<void> {
     const { trialNetwork, managed } = this.#options
     if (managed) return
     const value = <N extends EffectiveName>(name: N) => settings.valueFor(this.listener, name)
@@ -235,7 +238,7 @@ export class ListenerTls implements TlsServer {
     if (!trialNetwork) return
     const clientCertificates = clientCertificatesOf(settings, this.listener, this.#protocol)
     const rules = { clientCertificates, handshakeMs: HANDSHAKE_MS }
-    const reason = await findHandshakeFault(trialNetwork, loaded.context, rules)
+    const reason = await validateHandshake(trialNetwork, loaded.context, rules)
     if (reason === undefined) return
     const path = value('ssl.truststore.location')
     const trust = path === null ? 'the trust store' : `ssl.truststore.location=${path}`
@@ -244,13 +247,13 @@ export class ListenerTls implements TlsServer {
     )
   }
 
-  #faultsOf({ identity }: Loaded, settings: ListenerSettings): CertificateFault[] {
+  #faultsOf({ identity }: Loaded, settings: ListenerSettings): CertificateViolation[] {
     const { hosts = [], trialNetwork, clock } = this.#options
     if (!identity) return []
     const checksName = settings.valueFor(this.listener, 'ssl.endpoint.identification.algorithm') !== ''
     const isClient =
       trialNetwork !== undefined && clientCertificatesOf(settings, this.listener, this.#protocol) !== 'none'
-    return findCertificateFaults(
+    return validateCertificateUse(
       identity.certificate,
       { hosts: checksName ? hosts : [], isClient },
       clock.wall(),
@@ -315,7 +318,7 @@ async function load(
   return { identity, context: { key, certificate, authorities, versions, ciphers: ciphers?.join(':') } }
 }
 
-type ReadValue = <N extends EffectiveName>(name: N) => ValueOf<N>
+type ReadValue = <N extends EffectiveName>(name: N) => SettingValueOf<N>
 
 /** Returns the setting that has the certificate, for a message. */
 function keyPlaceOf(value: ReadValue): string {
@@ -323,7 +326,7 @@ function keyPlaceOf(value: ReadValue): string {
   return path === null ? 'ssl.keystore.certificate.chain' : `ssl.keystore.location=${path}`
 }
 
-async function loadIdentity(value: ReadValue, disk: Disk): Promise<Identity> {
+async function loadIdentity(value: ReadValue, disk: Disk): Promise<KeyStoreIdentity> {
   const path = value('ssl.keystore.location')
   const key = value('ssl.keystore.key')
   const chain = value('ssl.keystore.certificate.chain')
@@ -331,7 +334,7 @@ async function loadIdentity(value: ReadValue, disk: Disk): Promise<Identity> {
   if (path !== null && (key ?? chain) !== null)
     throw new KeyStoreError('ssl.keystore.location and ssl.keystore.key are both set: leave out one of them')
   if (path !== null) {
-    return readStore('ssl.keystore.location', path, disk, value('ssl.keystore.type'), file =>
+    return readKeyStoreFile('ssl.keystore.location', path, disk, value('ssl.keystore.type'), file =>
       readIdentity(file, value('ssl.keystore.password'), keyPassword),
     )
   }
@@ -346,7 +349,7 @@ async function loadAuthorities(value: ReadValue, disk: Disk): Promise<string | u
   const path = value('ssl.truststore.location')
   const text = value('ssl.truststore.certificates')
   if (path !== null) {
-    return readStore('ssl.truststore.location', path, disk, value('ssl.truststore.type'), file =>
+    return readKeyStoreFile('ssl.truststore.location', path, disk, value('ssl.truststore.type'), file =>
       readAuthorities(file, value('ssl.truststore.password')),
     )
   }
@@ -354,7 +357,7 @@ async function loadAuthorities(value: ReadValue, disk: Disk): Promise<string | u
 }
 
 /** Reads the file of a setting. Throws a `KeyStoreError` that names both. */
-export async function readStore<T>(
+export async function readKeyStoreFile<T>(
   setting: string,
   path: string,
   disk: Disk,

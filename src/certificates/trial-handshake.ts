@@ -9,7 +9,7 @@ import type { TlsContext, TlsServer } from '../base/tls.ts'
 const IGNORE = { data() {}, drain() {}, close() {} }
 
 /** Returns half a sentence that says why the handshake fails, or undefined if it succeeds. */
-export async function findHandshakeFault(
+export async function validateHandshake(
   network: Network,
   tls: TlsContext,
   rules: Pick<TlsServer, 'clientCertificates' | 'handshakeMs'>,

@@ -17,10 +17,10 @@ import { NodeDisk } from '../base/node/node-disk.ts'
 import { createBroker } from '../index.ts'
 import { buildBatch } from '../protocol/record.ts'
 import { batchBytesOf } from '../protocol/record-batch.ts'
-import { THIS_MACHINE } from '../services/exports/rules.ts'
+import { LOCALHOST_RULES } from '../services/exports/rules.ts'
 import { fileSystemMachine } from '../services/files/state/machine.ts'
-import { FileType, ROOT } from '../services/files/state/model.ts'
-import { keyOf } from '../services/files/state/records.ts'
+import { FileType, ROOT_INODE } from '../services/files/state/model.ts'
+import { fileKeyOf } from '../services/files/state/records.ts'
 import { volumeMachine } from '../services/volumes/state/machine.ts'
 import { blockKey } from '../services/volumes/state/versions.ts'
 import { checkBlobLogs } from './blob-check.ts'
@@ -81,13 +81,13 @@ async function check(topic: string, records: Iterable<readonly [string, Buffer]>
 
 test('check finds the loss of any record of a file system', async () => {
   const log = new MemoryBlobLog(fileSystemMachine)
-  await log.write('initialize', { rules: THIS_MACHINE })
+  await log.write('initialize', { rules: LOCALHOST_RULES })
   const caller = { uid: 1, gid: 1, groups: [], address: ipPrefixOf('::1')! }
-  const folder = { caller, call: 'a', directory: ROOT, name: 'folder', type: FileType.DIRECTORY }
+  const folder = { caller, call: 'a', directory: ROOT_INODE, name: 'folder', type: FileType.DIRECTORY }
   const directory = (await log.write('create', folder)).inode!
   const file = { caller, call: 'b', directory, name: 'tea', type: FileType.FILE }
   const inode = (await log.write('create', file)).inode!
-  await log.write('link', { caller, call: 'c', inode, directory: ROOT, name: 'second' })
+  await log.write('link', { caller, call: 'c', inode, directory: ROOT_INODE, name: 'second' })
   await log.write('write', { caller, call: 'd', inode, offset: 70_000, data: Buffer.alloc(40_000, 1) })
   const records = [...log.values].filter(([key]) => !key.startsWith('r'))
   expect(await check('__files.up', records)).toEqual([])
@@ -97,7 +97,7 @@ test('check finds the loss of any record of a file system', async () => {
       records.filter(([key]) => key !== lost),
     )
   for (const [key] of records) expect(await without(key), key).not.toEqual([])
-  expect(await without(keyOf('i', inode).toString('latin1'))).toEqual([
+  expect(await without(fileKeyOf('i', inode).toString('latin1'))).toEqual([
     'file system up: the entry "second" of directory 1 has no inode',
     `file system up: the entry "tea" of directory ${directory} has no inode`,
     'file system up: it counts 65536 bytes, but has 0',

@@ -9,20 +9,25 @@ import type { Clock } from '../base/clock.ts'
 import { CorruptionError, type Disk } from '../base/disk.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { temporaryFolder } from '../base/node/terminal/temporary-folder.ts'
-import { hasLetter, parseJson, rangeOf } from '../blob-log/records.ts'
+import { hasLetter, letterRange, parseJsonValue } from '../blob-log/records.ts'
 import { readRecords } from '../protocol/record.ts'
 import { isControl } from '../protocol/record-batch.ts'
 import { findBlobLog } from '../services/catalogue.ts'
 import { checkFileSystem } from '../services/files/check.ts'
-import { chunkKey, idKey, nameOf } from '../services/objects/state/keys.ts'
+import { chunkKey, idKey, objectNameOf } from '../services/objects/state/keys.ts'
 import { extentsOf } from '../services/objects/state/manifest.ts'
-import { type Content, chunkCountOf, type Version, versionIdOf } from '../services/objects/state/model.ts'
+import {
+  chunkCountOf,
+  type ObjectContent,
+  type VersionEntry,
+  versionIdOf,
+} from '../services/objects/state/model.ts'
 import { checkVolume } from '../services/volumes/check.ts'
-import { HEADER } from '../services/volumes/state/header.ts'
+import { VOLUME_HEADER } from '../services/volumes/state/header.ts'
 import { openEngine } from '../storage/directory/engine-folder.ts'
-import type { KeyValueEngine, Operation } from '../storage/engine.ts'
+import type { EngineOperation, KeyValueEngine } from '../storage/engine.ts'
 import { parseFolderName, parseSegmentName } from '../storage/log/segment-names.ts'
-import { batchesOf } from './dump/log-dump.ts'
+import { batchesInFile } from './dump/log-dump.ts'
 
 const ENGINE_MEMORY_BYTES = 32 << 20
 
@@ -68,7 +73,7 @@ async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promis
     if (suffix !== '.log' || stage) continue
     const file = await disk.open(`${folder}/${name}`, { mode: 'read' })
     try {
-      for await (const { buffer, at } of batchesOf(file))
+      for await (const { buffer, at } of batchesInFile(file))
         if (!isControl(buffer, at))
           await index.write(readRecords(buffer, at).map(({ key, value }) => operationOf(key!, value)))
     } finally {
@@ -77,7 +82,7 @@ async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promis
   }
 }
 
-function operationOf(key: Buffer, value: Buffer | null): Operation {
+function operationOf(key: Buffer, value: Buffer | null): EngineOperation {
   if (!value) return { type: 'delete', key }
   if (!hasLetter(key, 'd')) return { type: 'put', key, value }
   const size = Buffer.allocUnsafe(4)
@@ -87,21 +92,21 @@ function operationOf(key: Buffer, value: Buffer | null): Operation {
 
 /** A creation that was cut off leaves a log without any record, which is no damage. */
 async function* withHeader(index: KeyValueEngine, check: (typeof CHECKS)[string]): AsyncGenerator<string> {
-  if (await index.get(HEADER)) return yield* check(index)
+  if (await index.get(VOLUME_HEADER)) return yield* check(index)
   for await (const _ of index.scan({}, { limit: 1 })) yield 'its header is missing'
 }
 
 async function* checkBucket(index: KeyValueEngine): AsyncGenerator<string> {
   for (const letter of ['c', 'v'] as const)
-    for await (const { key, value } of index.scan(rangeOf(letter))) {
-      const version = parseJson<Version>(value)
+    for await (const { key, value } of index.scan(letterRange(letter))) {
+      const version = parseJsonValue<VersionEntry>(value)
       const lack = version.content && (await lackOf(version.content, index))
       const which = version.hasId || letter === 'v' ? ` (version ${versionIdOf(version)})` : ''
-      if (lack) yield `the object ${JSON.stringify(nameOf(key))}${which} lacks ${lack}`
+      if (lack) yield `the object ${JSON.stringify(objectNameOf(key))}${which} lacks ${lack}`
     }
 }
 
-async function lackOf(content: Content, index: KeyValueEngine): Promise<string | undefined> {
+async function lackOf(content: ObjectContent, index: KeyValueEngine): Promise<string | undefined> {
   const manifest = await index.get(idKey('m', content.id))
   if (!manifest && content.partCount !== undefined) return 'the list of its parts'
   let [total, missing] = [0, 0]

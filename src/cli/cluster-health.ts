@@ -9,8 +9,12 @@
 import { pause } from '../base/clock.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
 import { problemsOn, sizesOn } from '../client/admin/log-dirs.ts'
-import { findMoving } from '../client/admin/reassignments.ts'
-import { type Member, readMembers, readTwins } from '../client/cluster-members.ts'
+import { listReassignments } from '../client/admin/reassignments.ts'
+import {
+  type ClusterMemberView,
+  readClusterIdConflicts,
+  readClusterMembers,
+} from '../client/cluster-members.ts'
 import {
   type ClusterNode,
   listNodes,
@@ -18,24 +22,24 @@ import {
   type QuorumView,
   readQuorum,
 } from '../client/cluster-nodes.ts'
-import type { PartitionView, TopicView } from '../client/cluster-view.ts'
+import type { KnownPartition, KnownTopic } from '../client/cluster-view.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
-import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
-import type { Twin } from '../cluster/links/peer-admission.ts'
+import { type TopicPartition, topicPartitionKey } from '../client/topic-partition.ts'
+import type { ConflictingNode } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { NodeProblems } from '../protocol/messages/describe-log-dirs.ts'
-import { locate } from './balance/brokers.ts'
+import { locateBrokers } from './balance/brokers.ts'
+import { type FailureTolerance, failureToleranceOf } from './failure-tolerance.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
-import { type Survival, survivalOf } from './survival.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
-export interface ClusterHealth {
+export interface ClusterHealthReport {
   readonly healthy: boolean
   readonly controller: number
   readonly brokers: readonly number[]
   /** How many more nodes may fail. Null if the cluster does not tell this client who votes. */
-  readonly survives: Survival | null
+  readonly survives: FailureTolerance | null
   /** Risks that do not make the cluster unhealthy, each with its remedy. */
   readonly warnings: readonly string[]
   /**
@@ -60,7 +64,7 @@ export interface ClusterHealth {
   /** The log directories that refuse producers for lack of space. */
   readonly fullDisks: readonly { readonly broker: number; readonly directory: string }[]
   /** The nodes of other clusters that have the same cluster id. */
-  readonly twins: readonly Twin[]
+  readonly twins: readonly ConflictingNode[]
 }
 
 export interface LaggingReplica {
@@ -73,22 +77,22 @@ export interface LaggingReplica {
 }
 
 /** A node, and whether this machine can reach it. */
-export interface SeenNode extends ClusterNode {
+export interface ProbedNode extends ClusterNode {
   readonly isReached: boolean
   /** The other nodes that this machine can reach, but this node cannot. */
   readonly misses: readonly number[]
 }
 
-type NamedPartition = PartitionView & { readonly topic: string; readonly name: string }
+type NamedPartition = KnownPartition & { readonly topic: string; readonly name: string }
 
 /** A node may lack metadata for this time, in milliseconds, before it counts as lagging. */
 const METADATA_LAG_MS = 10_000
 const SECOND_LOOK_MS = 500
 
 /** Checks the cluster once: reads its metadata, and connects to every broker. */
-export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
+export async function readHealth(client: KafkaClient): Promise<ClusterHealthReport> {
   const topics = await client.refresh(null)
-  const [nodes, quorum] = await Promise.all([seeNodes(client, topics), readQuorum(client)])
+  const [nodes, quorum] = await Promise.all([probeNodes(client, topics), readQuorum(client)])
   const partitions = topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(view => ({ ...view, topic, name: `${topic}-${view.partition}` })),
   )
@@ -116,9 +120,9 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   const isWorking = (id: number) => isReached(id) && !fullDisks.some(({ broker }) => broker === id)
-  const needsMajority = (await readMembers(await client.toAny())).length > 0
-  const moving = quorum && short.length > 0 ? await findMoving(client).catch(orElse([])) : []
-  const survives = survivalOf({ voters, topics, moving, isWorking, minInSyncOf, needsMajority })
+  const needsMajority = (await readClusterMembers(await client.toAny())).length > 0
+  const moving = quorum && short.length > 0 ? await listReassignments(client).catch(orElse([])) : []
+  const survives = failureToleranceOf({ voters, topics, moving, isWorking, minInSyncOf, needsMajority })
   return {
     healthy: controller >= 0 && problems.length === 0,
     controller,
@@ -143,13 +147,13 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
 export async function readControllers(
   client: KafkaClient,
   brokers: readonly ClusterNode[],
-): Promise<Member[]> {
-  const members = await readMembers(await client.toAny())
+): Promise<ClusterMemberView[]> {
+  const members = await readClusterMembers(await client.toAny())
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
 /** Returns the full disks, the twins and the warnings of all nodes. Equal warnings share a line. */
-async function readProblems(client: KafkaClient, nodes: readonly SeenNode[]) {
+async function readProblems(client: KafkaClient, nodes: readonly ProbedNode[]) {
   const brokers = nodes.flatMap(({ nodeId, isReached }) => (isReached ? nodeId : []))
   const answers = await Promise.all(brokers.map(nodeId => askForProblems(client, nodeId)))
   const all = onceEach(answers.flat())
@@ -186,8 +190,8 @@ async function askForProblems(client: KafkaClient, nodeId: number): Promise<Node
 }
 
 /** Asks every broker, because perhaps only one has an address of the other cluster in its settings. */
-async function findTwins(client: KafkaClient, brokers: readonly number[]): Promise<Twin[]> {
-  const asked = brokers.map(nodeId => client.toBroker(nodeId).then(readTwins).catch(orElse([])))
+async function findTwins(client: KafkaClient, brokers: readonly number[]): Promise<ConflictingNode[]> {
+  const asked = brokers.map(nodeId => client.toBroker(nodeId).then(readClusterIdConflicts).catch(orElse([])))
   return (await Promise.all(asked)).flat()
 }
 
@@ -196,9 +200,9 @@ function onceEach<Node extends { readonly nodeId: number }>(nodes: readonly Node
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */
-async function readHosts(client: KafkaClient, nodes: readonly SeenNode[]): Promise<Map<number, string>> {
+async function readHosts(client: KafkaClient, nodes: readonly ProbedNode[]): Promise<Map<number, string>> {
   const reached = nodes.filter(({ isReached }) => isReached)
-  const located = await locate(client, reached).catch(orElse([]))
+  const located = await locateBrokers(client, reached).catch(orElse([]))
   const hosts = new Map(located.map(({ id, host }) => [id, host]))
   return new Map(nodes.map(({ nodeId }) => [nodeId, hosts.get(nodeId) ?? '']))
 }
@@ -244,7 +248,7 @@ async function findLagging(
   )
   return led.flatMap(one =>
     missingOf(one).map(broker => {
-      const [whole, part] = [one.leader, broker].map(id => sizes.get(id)?.get(keyOf(one)))
+      const [whole, part] = [one.leader, broker].map(id => sizes.get(id)?.get(topicPartitionKey(one)))
       // After a compaction, the leader may have less than a follower that lacks records.
       const missingBytes = whole !== undefined && part !== undefined && whole > part ? whole - part : null
       return { broker, partition: one.name, missingBytes, lateMs: null }
@@ -267,7 +271,7 @@ async function readSizes(
 }
 
 /** Returns all nodes, after connecting to those that the cluster can reach. */
-export async function seeNodes(client: KafkaClient, topics: readonly TopicView[]): Promise<SeenNode[]> {
+export async function probeNodes(client: KafkaClient, topics: readonly KnownTopic[]): Promise<ProbedNode[]> {
   const nodes = await listNodes(client, topics)
   const views = await Promise.all(
     nodes.map(({ isUp, nodeId }) => (isUp ? nodesSeenBy(client, nodeId) : undefined)),
@@ -280,20 +284,20 @@ export async function seeNodes(client: KafkaClient, topics: readonly TopicView[]
 }
 
 /** Returns the brokers whose replicas can vote. One that has lost its copy can be reached, but is offline. */
-export function votersLeft({ replicas, offline }: PartitionView, isReached: (broker: number) => boolean) {
+export function votersLeft({ replicas, offline }: KnownPartition, isReached: (broker: number) => boolean) {
   return replicas.filter(id => isReached(id) && !offline.includes(id))
 }
 
-export function lacksMajority(partition: PartitionView, isReached: (broker: number) => boolean): boolean {
+export function lacksMajority(partition: KnownPartition, isReached: (broker: number) => boolean): boolean {
   return partition.leader < 0 && votersLeft(partition, isReached).length * 2 <= partition.replicas.length
 }
 
-export function isUnderReplicated({ replicas, inSync }: PartitionView): boolean {
+export function isUnderReplicated({ replicas, inSync }: KnownPartition): boolean {
   return inSync.length < replicas.length
 }
 
 /** Returns a function that tells the `min.insync.replicas` of a topic, or 1 if that is not known. */
-async function readMinInSync(client: KafkaClient, topics: readonly TopicView[]) {
+async function readMinInSync(client: KafkaClient, topics: readonly KnownTopic[]) {
   const replicated = topics.filter(({ partitions }) => partitions.some(({ replicas }) => replicas.length > 1))
   const names = replicated.map(({ name }) => name)
   const values = await readTopicSetting(client, names, 'min.insync.replicas').catch(orElse(undefined))

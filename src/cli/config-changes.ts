@@ -1,8 +1,8 @@
 /** The options that change settings, shared by `topic alter` and `config set`. */
 import type { Command } from 'commander'
-import type { ConfigChange } from '../client/admin/configs.ts'
+import type { AdminConfigChange } from '../client/admin/configs.ts'
 import { UsageError } from './failure.ts'
-import { collect, parsePair } from './repeated.ts'
+import { collectRepeated, parsePair } from './repeated.ts'
 
 /** The values of the options that change settings. */
 export interface ChangeOptions {
@@ -15,10 +15,10 @@ export interface ChangeOptions {
 
 export function withChangeOptions(command: Command): Command {
   return command
-    .option('-s, --set <name=value>', 'set a setting; may be repeated', collect, [])
-    .option('-d, --delete <name>', 'reset a setting to its default; may be repeated', collect, [])
-    .option('--append <name=value>', 'add a value to a list; may be repeated', collect, [])
-    .option('--subtract <name=value>', 'remove a value from a list; may be repeated', collect, [])
+    .option('-s, --set <name=value>', 'set a setting; may be repeated', collectRepeated, [])
+    .option('-d, --delete <name>', 'reset a setting to its default; may be repeated', collectRepeated, [])
+    .option('--append <name=value>', 'add a value to a list; may be repeated', collectRepeated, [])
+    .option('--subtract <name=value>', 'remove a value from a list; may be repeated', collectRepeated, [])
     .option('--dry', 'check the changes without making them')
 }
 
@@ -26,16 +26,16 @@ export function withChangeOptions(command: Command): Command {
  * Returns the changes that the options ask for. `pairs` contains more settings to change, each as
  * `name=value`.
  */
-export function changesFrom(options: ChangeOptions, pairs: readonly string[] = []): ConfigChange[] {
+export function changesFrom(options: ChangeOptions, pairs: readonly string[] = []): AdminConfigChange[] {
   const withValue = (operation: 'set' | 'append' | 'subtract', texts: readonly string[], what: string) =>
-    texts.map((text): ConfigChange => {
+    texts.map((text): AdminConfigChange => {
       const [name, value] = parsePair(text, what)
       return { operation, name, value }
     })
   const changes = [
     ...withValue('set', pairs, 'setting'),
     ...withValue('set', options.set, '--set'),
-    ...options.delete.map((name): ConfigChange => ({ operation: 'delete', name, value: null })),
+    ...options.delete.map((name): AdminConfigChange => ({ operation: 'delete', name, value: null })),
     ...withValue('append', options.append, '--append'),
     ...withValue('subtract', options.subtract, '--subtract'),
   ]

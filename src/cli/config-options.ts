@@ -4,14 +4,14 @@ import { readWhole } from '../base/disk.ts'
 import { formatAddress } from '../base/network.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { allSettings } from '../services/catalogue.ts'
-import type { Config, ConfigFile, ConfigSources, Flag } from '../settings/load.ts'
+import type { Config, ConfigFile, ConfigSources, SettingFlag } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 import { UsageError } from './failure.ts'
 
 /** The values of the options for settings. `config` has the paths of settings files. */
 export interface ConfigOptions {
   config: string[]
-  set: Flag[]
+  set: SettingFlag[]
   host?: string
   port?: string
   data?: string
@@ -86,8 +86,8 @@ export function withSettings<Options extends ConfigOptions>(
   return { ...options, set: [...options.set, ...added] }
 }
 
-function flagsOf({ set, host, port, httpPort, data, dev, logLevel }: ConfigOptions): Flag[] {
-  const flags: Flag[] = []
+function flagsOf({ set, host, port, httpPort, data, dev, logLevel }: ConfigOptions): SettingFlag[] {
+  const flags: SettingFlag[] = []
   if (host !== undefined || port !== undefined) {
     const text = `PLAINTEXT://${formatAddress({ host: host ?? 'localhost', port: port ?? 9092 })}`
     flags.push({ name: 'listeners', text, flag: host === undefined ? '--port' : '--host' })
@@ -105,7 +105,7 @@ export function collectFile(path: string, earlier: string[]): string[] {
   return [...earlier, path]
 }
 
-export function collectSetting(pair: string, earlier: Flag[]): Flag[] {
+export function collectSetting(pair: string, earlier: SettingFlag[]): SettingFlag[] {
   const split = pair.indexOf('=')
   if (split < 1) throw new UsageError(`--set ${pair}: must be name=value, such as num.partitions=3`)
   return [...earlier, { name: pair.slice(0, split).trim(), text: pair.slice(split + 1), flag: '--set' }]

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { KafkaError } from '../protocol/errors.ts'
-import { explain, kafkaText } from './failure.ts'
+import { cliFailureOf, kafkaText } from './failure.ts'
 
 test('names the usual cause only when the broker names no reason', () => {
   const reason = 'record 3 of the batch is malformed'
@@ -22,5 +22,5 @@ test.each([
   ['scandir', '/a/file', '/a/file'],
 ])('names the file that should be a folder after a failed %s', (syscall, path, file) => {
   const error = Object.assign(new Error(), { code: 'ENOTDIR', syscall, path })
-  expect(explain(error).lines).toEqual([`${file} is not a folder: choose another path`])
+  expect(cliFailureOf(error).lines).toEqual([`${file} is not a folder: choose another path`])
 })

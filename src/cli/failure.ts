@@ -16,7 +16,7 @@ import { LogRefusedError } from '../storage/log/recovery/log-refused-error.ts'
 import { StoreError } from '../store/store-error.ts'
 
 /** The lines to print for an error, and the exit code. */
-export interface Failure {
+export interface CliFailure {
   lines: readonly string[]
   exitCode: number
 }
@@ -32,7 +32,7 @@ export class InputError extends Error {
 }
 
 /** Returns the lines to print for an error, and the exit code. */
-export function explain(error: unknown): Failure {
+export function cliFailureOf(error: unknown): CliFailure {
   if (error instanceof ConfigError) return { lines: error.problems, exitCode: 2 }
   if (error instanceof UsageError) return { lines: [error.message], exitCode: 2 }
   if (error instanceof InputError) return failed(error.message)
@@ -173,6 +173,6 @@ function systemAdvice(
   return undefined
 }
 
-function failed(line: string): Failure {
+function failed(line: string): CliFailure {
   return { lines: [line], exitCode: 1 }
 }

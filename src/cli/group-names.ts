@@ -1,13 +1,13 @@
 /** Finds the groups named on a command line. The error for an unknown group suggests similar names. */
-import { suggestion } from '../base/did-you-mean.ts'
-import { type DescribedGroup, describeGroup, listGroups } from '../client/groups.ts'
+import { didYouMean } from '../base/did-you-mean.ts'
+import { describeGroup, type GroupDetails, listGroups } from '../client/groups.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { InputError } from './failure.ts'
 import { noMatchText, parseExpression } from './topic-names.ts'
 
 /** Returns a group, or undefined if it does not exist. */
-export async function findGroup(client: KafkaClient, name: string): Promise<DescribedGroup | undefined> {
+export async function findGroup(client: KafkaClient, name: string): Promise<GroupDetails | undefined> {
   try {
     return await describeGroup(client, name)
   } catch (error) {
@@ -17,13 +17,13 @@ export async function findGroup(client: KafkaClient, name: string): Promise<Desc
 }
 
 /** Returns the group, or throws an error that suggests similar names. */
-export async function requireGroup(client: KafkaClient, name: string): Promise<DescribedGroup> {
+export async function requireGroup(client: KafkaClient, name: string): Promise<GroupDetails> {
   return (await findGroup(client, name)) ?? unknownGroup(client, name)
 }
 
 export async function unknownGroup(client: KafkaClient, name: string): Promise<never> {
   const groups = await listGroups(client)
-  const close = suggestion(
+  const close = didYouMean(
     name,
     groups.map(({ group }) => group),
   )

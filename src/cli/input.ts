@@ -31,7 +31,7 @@ export async function* fileChunks(disk: Disk, path: string, from = 0): AsyncGene
 }
 
 /** Returns the size of a file in bytes. */
-export async function sizeOf(disk: Disk, path: string): Promise<number> {
+export async function fileSizeOf(disk: Disk, path: string): Promise<number> {
   const file = await disk.open(path, { mode: 'read' })
   return file.size().finally(() => file.close())
 }

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import type { Clock } from '../base/clock.ts'
 import { loadConfig } from '../settings/load.ts'
-import { keepCertificates, logTrust, tlsSettings } from './local-tls.ts'
+import { keepCertificates, localTlsSettings, logTrust } from './local-tls.ts'
 
 const folder = { 'log.dirs': '/data' }
 
@@ -17,7 +17,7 @@ test('every listener for clients gets TLS, whatever its name is', () => {
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,INSIDE:SASL_PLAINTEXT',
     },
   })
-  const settings = tlsSettings(plain)
+  const settings = localTlsSettings(plain)
   expect(settings).toEqual({
     'listener.security.protocol.map': 'PLAINTEXT:SSL,INSIDE:SASL_SSL',
     'ssl.keystore.type': 'PEM',
@@ -28,7 +28,7 @@ test('every listener for clients gets TLS, whatever its name is', () => {
 test('with another source of certificates, the option only turns TLS on', () => {
   const source = { 'loggerhead.certificates.source': 'cluster', 'loggerhead.certificates.passphrase': 'x' }
   const config = loadConfig({ overrides: { ...folder, ...source } })
-  expect(tlsSettings(config)).toEqual({ 'listener.security.protocol.map': 'PLAINTEXT:SSL' })
+  expect(localTlsSettings(config)).toEqual({ 'listener.security.protocol.map': 'PLAINTEXT:SSL' })
   const { logger, lines } = loggedLines()
   logTrust({ host: 'localhost', port: 9092 }, config, { logger, isPretty: true })
   expect(lines).toEqual([])
@@ -44,11 +44,11 @@ test('the brokers of a local cluster trust the same authority as the clients', (
       'controller.quorum.voters': '1@localhost:9093,2@localhost:9094',
     },
   })
-  expect(tlsSettings(plain, true)).toMatchObject({
+  expect(localTlsSettings(plain, true)).toMatchObject({
     'listener.security.protocol.map': 'PLAINTEXT:SSL,CONTROLLER:SSL',
     'listener.name.controller.ssl.truststore.location': resolve('/data/tls/authority.pem'),
   })
-  expect(tlsSettings(plain)['listener.security.protocol.map']).toBe('PLAINTEXT:SSL,CONTROLLER:PLAINTEXT')
+  expect(localTlsSettings(plain)['listener.security.protocol.map']).toBe('PLAINTEXT:SSL,CONTROLLER:PLAINTEXT')
 })
 
 test('the log tells clients to log in if the listener demands it', () => {
@@ -61,7 +61,7 @@ test('the log tells clients to log in if the listener demands it', () => {
 
 test('a certificate of the user is not replaced', () => {
   const config = loadConfig({ overrides: { ...folder, 'ssl.keystore.location': '/own.pem' } })
-  expect(() => tlsSettings(config)).toThrow(
+  expect(() => localTlsSettings(config)).toThrow(
     '--tls makes a certificate, but ssl.keystore.location (createBroker) names another: leave out one of the two',
   )
 })

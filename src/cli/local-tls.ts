@@ -38,7 +38,7 @@ export function localCertificatesOf(config: Config): LocalCertificates | undefin
  * Returns the settings with which the listeners for clients use the certificates. With `hasLocalPeers`, the
  * brokers of the cluster also show them to each other.
  */
-export function tlsSettings(config: Config, hasLocalPeers = false): Record<string, string> {
+export function localTlsSettings(config: Config, hasLocalPeers = false): Record<string, string> {
   const local = localCertificatesOf(config)
   const own = local && KEYSTORES.find(name => config.isGiven(name))
   if (own) {

@@ -8,8 +8,8 @@ import { createRequire } from 'node:module'
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
 import type { Verbs } from './aliases/translate.ts'
-import { explain } from './failure.ts'
-import { whenReaderGoes } from './output/output.ts'
+import { cliFailureOf } from './failure.ts'
+import { onBrokenPipe } from './output/output.ts'
 import { withOwnCommand } from './own-command.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
 
@@ -90,8 +90,7 @@ Help for one command: loggerhead help start`
 
 /** Runs one command line. Sets the exit code of the process and never throws. */
 export async function run(args: readonly string[], terminal?: Terminal): Promise<void> {
-  if (!terminal)
-    whenReaderGoes(process.stdout, ['start', 'demo', 'etcd'].includes(args[0]!) ? 'go on' : 'end')
+  if (!terminal) onBrokenPipe(process.stdout, ['start', 'demo', 'etcd'].includes(args[0]!) ? 'go on' : 'end')
   const shown = terminal ?? processTerminal()
   const program = newProgram(shown)
   let words = args
@@ -106,7 +105,7 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
     await program.parseAsync(words, { from: 'user' })
   } catch (error) {
     const { lines, exitCode } =
-      error instanceof CommanderError ? usageError(error, namedCommand(program, words)) : explain(error)
+      error instanceof CommanderError ? usageError(error, namedCommand(program, words)) : cliFailureOf(error)
     for (const line of lines) shown.note(withOwnCommand(line, shown.command))
     shown.exit(exitCode)
   }
@@ -136,10 +135,10 @@ async function prepare(
   let words = args
   // The start of a broker is measured in milliseconds, so it does not load the table.
   if (args[0] !== 'start') {
-    const { translate } = await import('./aliases/translate.ts')
-    const { path, rest } = await translate(args, lazy)
+    const { translateAliases } = await import('./aliases/translate.ts')
+    const { path, rest } = await translateAliases(args, lazy)
     // The command `help` of commander knows only one level.
-    const asked = args[0] === 'help' ? (await translate(args.slice(1), lazy)).path : []
+    const asked = args[0] === 'help' ? (await translateAliases(args.slice(1), lazy)).path : []
     words = asked.length > 1 ? [...asked, '--help'] : [...path, ...rest]
   }
   const [first = ''] = words

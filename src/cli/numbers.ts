@@ -3,13 +3,13 @@ import { UsageError } from './failure.ts'
 
 /** Parses a whole number that must be at least 1. */
 export function parseCount(text: string, option: string): number {
-  const value = parseWhole(text, option)
+  const value = parseNonNegative(text, option)
   if (value === 0) throw new UsageError(`${option} ${text}: must be at least 1`)
   return value
 }
 
 /** Parses a whole number that must be at least 0. */
-export function parseWhole(text: string, option: string): number {
+export function parseNonNegative(text: string, option: string): number {
   if (!/^\d{1,15}$/.test(text)) throw new UsageError(`${option} ${text}: must be a whole number`)
   return Number(text)
 }

@@ -1,7 +1,7 @@
 /** Parses options that may be repeated, and options of the form `name=value`. */
 import { UsageError } from './failure.ts'
 
-export function collect(text: string, earlier: readonly string[]): string[] {
+export function collectRepeated(text: string, earlier: readonly string[]): string[] {
   return [...earlier, text]
 }
 

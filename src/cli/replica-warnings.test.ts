@@ -4,7 +4,7 @@ import { runCommand } from '../../test/support/clients/command-line.ts'
 import { TransactionalClient } from '../../test/support/clients/transactional-client.ts'
 import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
-import type { TopicView } from '../client/cluster-view.ts'
+import type { KnownTopic } from '../client/cluster-view.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { nodeConfigOf } from '../embedded/cluster-options.ts'
@@ -93,7 +93,7 @@ test('after the remedy for internal topics with one replica, a lost disk loses n
 test('hosts count for the warnings, and not brokers', () => {
   const warn = (name: string, replicas: number[], hosts: string) =>
     replicaWarnings(
-      [{ name, partitions: [{ replicas }] } as unknown as TopicView],
+      [{ name, partitions: [{ replicas }] } as unknown as KnownTopic],
       new Map([...hosts].map((host, at) => [at + 1, host])),
     ).join()
   expect(warn('__consumer_offsets', [1], 'aaaa')).toBe('')

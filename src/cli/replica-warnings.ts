@@ -9,7 +9,7 @@
  *
  * Hosts count, not brokers: the workers of one machine fail together.
  */
-import type { TopicView } from '../client/cluster-view.ts'
+import type { KnownTopic } from '../client/cluster-view.ts'
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
 import { isOnEveryBroker } from '../services/catalogue.ts'
 import { withOwnCommand } from './own-command.ts'
@@ -26,7 +26,7 @@ const STORED = new Map([
 ])
 
 /** Returns a warning for each such topic. `hosts` has the host of each broker, and is empty if unknown. */
-export function replicaWarnings(topics: readonly TopicView[], hosts: ReadonlyMap<number, string>): string[] {
+export function replicaWarnings(topics: readonly KnownTopic[], hosts: ReadonlyMap<number, string>): string[] {
   const hostOf = (id: number) => hosts.get(id) || id
   const hostCount = new Set(Array.from(hosts.keys(), hostOf)).size
   const mainHostOf = (replicas: readonly number[]) =>

@@ -57,7 +57,7 @@ function devWarning(config: Config, hasLocalNodes: boolean): string {
 }
 
 /** The places that the ready line names. */
-export interface ReadyPlaces {
+export interface ReadyAddresses {
   readonly listeners: readonly Address[]
   readonly http: readonly Address[]
   /** The addresses of the services, by the name of their port. */
@@ -66,7 +66,7 @@ export interface ReadyPlaces {
 }
 
 /** Returns the fields of the ready line. */
-export function readyFields({ listeners, http, ports, data }: ReadyPlaces): LogFields {
+export function readyFields({ listeners, http, ports, data }: ReadyAddresses): LogFields {
   const ofServices = allPorts().map(({ name, readyField = name }) => [readyField, ports[name]])
   return { listeners, http, ...Object.fromEntries(ofServices), data }
 }
@@ -76,7 +76,7 @@ export function readyFields({ listeners, http, ports, data }: ReadyPlaces): LogF
  * `certificates` are those of `--tls`.
  */
 export function readyText(
-  { listeners, http, ports, data }: ReadyPlaces,
+  { listeners, http, ports, data }: ReadyAddresses,
   config: Config,
   ownCommand: string,
   certificates?: LocalCertificates,

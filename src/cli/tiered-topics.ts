@@ -1,11 +1,11 @@
 /** Finds the tiered topics of a data folder, so that commands can say what the folder does not have. */
 import type { Disk } from '../base/disk.ts'
-import { ConfigResource } from '../cluster/metadata/metadata.ts'
-import { decodeChange } from '../cluster/metadata/metadata-records.ts'
+import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
+import { decodeMetadataChange } from '../cluster/metadata/metadata-records.ts'
 import { isTiered } from '../cluster/metadata/tier-table.ts'
 import { readRecords } from '../protocol/record.ts'
 import { isControl } from '../protocol/record-batch.ts'
-import { batchesOf } from './dump/log-dump.ts'
+import { batchesInFile } from './dump/log-dump.ts'
 
 /** Returns the names. They serve only for advice, so metadata that cannot be read ends the search. */
 export async function tieredTopicsIn(disk: Disk, roots: readonly string[]): Promise<string[]> {
@@ -13,10 +13,10 @@ export async function tieredTopicsIn(disk: Disk, roots: readonly string[]): Prom
   const readSegment = async (path: string) => {
     const file = await disk.open(path, { mode: 'read' })
     try {
-      for await (const { buffer, at } of batchesOf(file))
+      for await (const { buffer, at } of batchesInFile(file))
         for (const { key, value } of isControl(buffer, at) ? [] : readRecords(buffer, at)) {
-          const change = decodeChange(key!, value)
-          if (change.type !== 'config' || change.resourceType !== ConfigResource.TOPIC) continue
+          const change = decodeMetadataChange(key!, value)
+          if (change.type !== 'config' || change.resourceType !== ConfigResourceCode.TOPIC) continue
           if (change.value && isTiered(change.value)) names.add(change.resourceName)
           else names.delete(change.resourceName)
         }

@@ -1,14 +1,14 @@
 /** Finds the topics and partitions named on a command line, by name or by regular expression. */
 import type { Command } from 'commander'
-import { suggestion } from '../base/did-you-mean.ts'
-import { type PartitionView, partitionsOf, type TopicView } from '../client/cluster-view.ts'
+import { didYouMean } from '../base/did-you-mean.ts'
+import { type KnownPartition, type KnownTopic, partitionsOf } from '../client/cluster-view.ts'
 import { topicErrorOf } from '../client/error-response.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { InputError, UsageError } from './failure.ts'
 import { parseList } from './numbers.ts'
 
 /** Returns the topics sorted by name. Internal topics are included only if `internal` is true. */
-export async function listTopics(client: KafkaClient, { internal = false } = {}): Promise<TopicView[]> {
+export async function listTopics(client: KafkaClient, { internal = false } = {}): Promise<KnownTopic[]> {
   const topics = await client.refresh(null)
   return topics.filter(({ isInternal }) => internal || !isInternal).sort((a, b) => (a.name < b.name ? -1 : 1))
 }
@@ -22,7 +22,7 @@ export async function requireTopics(
   client: KafkaClient,
   names: readonly string[],
   { regex = false, advice }: { regex?: boolean | undefined; advice?: string } = {},
-): Promise<TopicView[]> {
+): Promise<KnownTopic[]> {
   if (regex) {
     const found = await matchingTopics(client, names)
     if (found.length === 0) throw new InputError(noMatchText('topic', names))
@@ -42,7 +42,7 @@ export async function requireTopics(
   }
   if (error.error !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
   const existing = await listTopics(client, { internal: true })
-  const close = suggestion(
+  const close = didYouMean(
     missing.name,
     existing.map(({ name }) => name),
   )
@@ -68,7 +68,7 @@ export async function requirePartitions(
   client: KafkaClient,
   names: readonly string[],
   { partitions }: PartitionsOption = {},
-): Promise<(PartitionView & { readonly topic: string })[]> {
+): Promise<(KnownPartition & { readonly topic: string })[]> {
   if (names.length === 0) {
     if (partitions !== undefined) throw new UsageError('--partitions needs the name of a topic')
     return partitionsOf(await listTopics(client, { internal: true }))
@@ -86,7 +86,7 @@ export async function requirePartitions(
  * Returns the topics whose names match any of the expressions. An expression matches internal topics only if
  * it contains `__`.
  */
-async function matchingTopics(client: KafkaClient, expressions: readonly string[]): Promise<TopicView[]> {
+async function matchingTopics(client: KafkaClient, expressions: readonly string[]): Promise<KnownTopic[]> {
   const patterns = expressions.map(parseExpression)
   const topics = await listTopics(client, { internal: true })
   return topics.filter(({ name, isInternal }) =>

@@ -15,7 +15,7 @@ export interface Subscriber {
 }
 
 /** Returns the partitions of each member, by member id. */
-export type Assignor = (
+export type ClientAssignor = (
   members: readonly Subscriber[],
   partitionCounts: ReadonlyMap<string, number>,
 ) => Map<string, TopicPartition[]>

@@ -23,14 +23,14 @@ import { SaslHandshake } from '../protocol/messages/sasl-handshake.ts'
 import { RESPONSE_LIMITS, Reader } from '../protocol/reader.ts'
 import type { AnyApi, Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { ConnectionError } from './connection-error.ts'
-import { type Ask, type ClientLogin, findMechanisms, logIn } from './login.ts'
+import { type ClientLogin, findMechanisms, logIn, type SendRequest } from './login.ts'
 
 /** The part of the world that a client uses. */
 export interface ClientWorld extends Pick<World, 'clock' | 'random'> {
   readonly network: Pick<Network, 'connect'>
 }
 
-export interface ConnectionOptions {
+export interface BrokerConnectionOptions {
   clientId: string
   /**
    * The maximum time to open the connection. It is also the default maximum time to wait for each response.
@@ -71,7 +71,7 @@ export class BrokerConnection {
   readonly address: Address
   /** Called once, when either side has closed the connection. */
   onClose: (reason: Error) => void = () => {}
-  readonly #options: ConnectionOptions
+  readonly #options: BrokerConnectionOptions
   readonly #waiting = new Map<number, Waiting>()
   #connection: Connection | undefined
   #ranges = new ApiRanges([])
@@ -85,7 +85,7 @@ export class BrokerConnection {
   #onIdle = () => {}
   #failure: Error | undefined
 
-  private constructor(address: Address, options: ConnectionOptions) {
+  private constructor(address: Address, options: BrokerConnectionOptions) {
     this.address = address
     this.#options = options
   }
@@ -93,7 +93,7 @@ export class BrokerConnection {
   /** Until it is open, the connection is in `opening`. Closing it there makes this call reject at once. */
   static async open(
     address: Address,
-    options: ConnectionOptions,
+    options: BrokerConnectionOptions,
     opening?: Set<BrokerConnection>,
   ): Promise<BrokerConnection> {
     const connection = new BrokerConnection(address, options)
@@ -186,7 +186,7 @@ export class BrokerConnection {
     return decodeFrom(reader, api.response, version)
   }
 
-  readonly #ask: Ask = (api, body) => this.#request(api, body)
+  readonly #ask: SendRequest = (api, body) => this.#request(api, body)
 
   async #logIn(login: ClientLogin): Promise<void> {
     const { clock, random } = this.#options.world

@@ -7,7 +7,7 @@ import type { BrokerConnection } from './broker-connection.ts'
 import { requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 
-export interface Member extends Omit<DescribeClusterMember, 'brokerId'> {
+export interface ClusterMemberView extends Omit<DescribeClusterMember, 'brokerId'> {
   readonly id: number
 }
 
@@ -22,8 +22,10 @@ export interface Member extends Omit<DescribeClusterMember, 'brokerId'> {
 export async function describeMembers(
   client: KafkaClient,
   nodeId?: number,
-): Promise<{ readonly seenBy: number; readonly members: readonly Member[] }> {
-  const members = await readMembers(await (nodeId === undefined ? client.toAny() : client.toBroker(nodeId)))
+): Promise<{ readonly seenBy: number; readonly members: readonly ClusterMemberView[] }> {
+  const members = await readClusterMembers(
+    await (nodeId === undefined ? client.toAny() : client.toBroker(nodeId)),
+  )
   const self = members.find(({ link }) => link === 'self')
   if (self) return { seenBy: self.id, members }
   const text = 'this broker has no gossip, because it is Apache Kafka or an older Loggerhead'
@@ -31,13 +33,13 @@ export async function describeMembers(
 }
 
 /** Returns the members that a broker knows, or none if it does not tell them. */
-export async function readMembers(connection: BrokerConnection): Promise<Member[]> {
+export async function readClusterMembers(connection: BrokerConnection): Promise<ClusterMemberView[]> {
   const { members } = await describe(connection)
   return members.map(({ brokerId: id, ...member }) => ({ id, ...member }))
 }
 
 /** Returns the nodes of other clusters with the same cluster id that a broker has just met. */
-export async function readTwins(connection: BrokerConnection) {
+export async function readClusterIdConflicts(connection: BrokerConnection) {
   return (await describe(connection)).twins
 }
 

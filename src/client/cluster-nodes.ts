@@ -11,8 +11,8 @@ import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
 import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import { UnregisterBroker } from '../protocol/messages/unregister-broker.ts'
-import { readMembers } from './cluster-members.ts'
-import type { TopicView } from './cluster-view.ts'
+import { readClusterMembers } from './cluster-members.ts'
+import type { KnownTopic } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
 import { errorOf, requireSuccess } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
@@ -30,7 +30,7 @@ export interface ClusterNode {
 const FENCED_SINCE = 2
 
 /** Returns all nodes, sorted by id. `topics` are all topics of the latest Metadata response. */
-export async function listNodes(client: KafkaClient, topics: readonly TopicView[]): Promise<ClusterNode[]> {
+export async function listNodes(client: KafkaClient, topics: readonly KnownTopic[]): Promise<ClusterNode[]> {
   const nodes = new Map<number, ClusterNode>()
   for (const topic of topics)
     for (const nodeId of topic.partitions.flatMap(({ replicas }) => replicas))
@@ -65,7 +65,7 @@ export async function nodesSeenBy(
   try {
     const connection = await client.toBroker(nodeId)
     // With gossip, Metadata also names the nodes that only others reach.
-    const members = await readMembers(connection)
+    const members = await readClusterMembers(connection)
     if (members.length > 0) return new Set(members.flatMap(({ id, link }) => (link === 'down' ? [] : id)))
     const { brokers } = await connection.request(Metadata, { topics: [], allowAutoTopicCreation: false })
     return new Set(brokers.map(broker => broker.nodeId))

@@ -12,7 +12,7 @@ export interface BrokerNode {
   readonly rack: string | null
 }
 
-export interface PartitionView {
+export interface KnownPartition {
   readonly partition: number
   readonly errorCode: number
   /** The id of the broker that leads the partition, or −1 if there is no leader. */
@@ -23,13 +23,13 @@ export interface PartitionView {
   readonly offline: readonly number[]
 }
 
-export interface TopicView {
+export interface KnownTopic {
   readonly name: string
   readonly topicId: string
   readonly errorCode: number
   readonly isInternal: boolean
   /** The partitions, sorted by number. */
-  readonly partitions: readonly PartitionView[]
+  readonly partitions: readonly KnownPartition[]
 }
 
 /** The latest known state of the cluster. */
@@ -37,11 +37,11 @@ export class ClusterView {
   clusterId: string | null = null
   controllerId = -1
   readonly brokers = new Map<number, BrokerNode>()
-  readonly topics = new Map<string, TopicView>()
+  readonly topics = new Map<string, KnownTopic>()
   readonly #names = new Map<string, string>()
 
   /** Updates this view of the cluster from a Metadata response, and returns the topics in the response. */
-  update(answer: DecodedResponseOf<typeof Metadata>): TopicView[] {
+  update(answer: DecodedResponseOf<typeof Metadata>): KnownTopic[] {
     this.clusterId = answer.clusterId
     this.controllerId = answer.controllerId
     this.brokers.clear()
@@ -70,7 +70,7 @@ export class ClusterView {
     return name || (this.#names.get(topicId) ?? topicId)
   }
 
-  findPartition(topic: string, partition: number): PartitionView | undefined {
+  findPartition(topic: string, partition: number): KnownPartition | undefined {
     const partitions = this.topics.get(topic)?.partitions ?? []
     const likely = partitions[partition]
     return likely?.partition === partition ? likely : partitions.find(one => one.partition === partition)
@@ -79,7 +79,7 @@ export class ClusterView {
 
 type TopicResponse = DecodedResponseOf<typeof Metadata>['topics'][number]
 
-function viewOf(topic: TopicResponse, name: string): TopicView {
+function viewOf(topic: TopicResponse, name: string): KnownTopic {
   const partitions = topic.partitions.map(partition => ({
     partition: partition.partitionIndex,
     errorCode: partition.errorCode,
@@ -98,6 +98,6 @@ function viewOf(topic: TopicResponse, name: string): TopicView {
   }
 }
 
-export function partitionsOf(topics: readonly TopicView[]): (PartitionView & { readonly topic: string })[] {
+export function partitionsOf(topics: readonly KnownTopic[]): (KnownPartition & { readonly topic: string })[] {
   return topics.flatMap(({ name: topic, partitions }) => partitions.map(one => ({ topic, ...one })))
 }

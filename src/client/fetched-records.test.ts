@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { readOldMessages } from '../../test/support/fixtures/kafka-log.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
-import { Inflater } from '../protocol/inflater.ts'
+import { Decompressor } from '../protocol/decompressor.ts'
 import { buildBatch } from '../protocol/record.ts'
 import { stampCrc } from '../protocol/record-batch.ts'
 import { buildEndTransactionMarker } from '../protocol/record-control.ts'
@@ -119,10 +119,10 @@ test('readers that wait give up a huge batch, hold up nobody, and continue witho
   const letters = [...'abcdefghij']
   const texts = letters.map(letter => letter.repeat(600_000))
   const bytes = Buffer.concat([batch(0, texts, { compression: 'zstd' }), batch(10, ['k'])])
-  const inflater = new Inflater(new NodeClock())
-  const readers = Array.from({ length: 4 }, () => readFetched(bytes, 0, [], { inflater }))
+  const decompressor = new Decompressor(new NodeClock())
+  const readers = Array.from({ length: 4 }, () => readFetched(bytes, 0, [], { decompressor }))
   const [first] = await Promise.all(readers.map(reader => reader.next()))
-  const open = vi.spyOn(inflater, 'open')
+  const open = vi.spyOn(decompressor, 'open')
   const records = [first!.value!, ...(await Array.fromAsync(readers[0]!))].flatMap(part => part.records)
   expect(records.map(({ value }) => value!.toString('utf8', 0, 1))).toEqual([...letters, 'k'])
   expect(Math.max(...records.map(({ value }) => value!.buffer.byteLength))).toBe(600_000)

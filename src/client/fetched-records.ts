@@ -5,8 +5,8 @@
  * too (KIP-98). An aborted transaction extends from its first offset to its abort marker.
  */
 import { Compression } from '../protocol/compression.ts'
+import type { DecompressionBudget, Decompressor } from '../protocol/decompressor.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { InflateBudget, Inflater } from '../protocol/inflater.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
 import {
   type BatchRecord,
@@ -17,7 +17,7 @@ import {
   openRecords,
 } from '../protocol/record.ts'
 import * as batch from '../protocol/record-batch.ts'
-import { findDamage } from '../protocol/record-batch-check.ts'
+import { findCorruption } from '../protocol/record-batch-check.ts'
 import { ControlType, controlTypeOf } from '../protocol/record-control.ts'
 import { type CursorMark, STEP_HEADERS } from '../protocol/record-cursor.ts'
 
@@ -31,7 +31,7 @@ interface Origin {
   readonly attributes: number
 }
 
-export interface AbortedTransaction {
+export interface FetchedAbort {
   readonly producerId: number
   readonly firstOffset: number
 }
@@ -41,15 +41,15 @@ export interface FetchedRecords {
   /** The offset from which to continue reading. It also passes batches whose records were all skipped. */
   readonly nextOffset: number
   /** The memory that these records keep besides the response. */
-  readonly inflatedBytes: number
+  readonly decompressedBytes: number
 }
 
-export interface DecodeLimits {
+export interface FetchDecodeLimits {
   /** The number of a record's headers that are decoded, counted from its last one. */
   readonly headersMax?: number | undefined
   /** Paces the work inside a broker. Without it, each batch is decoded synchronously. */
-  readonly inflater?: Inflater | undefined
-  readonly budget?: InflateBudget
+  readonly decompressor?: Decompressor | undefined
+  readonly budget?: DecompressionBudget
 }
 
 /** A part ends when it has this many records and headers, or this many bytes after decompression. */
@@ -59,7 +59,7 @@ const PART_BYTES = 1 << 20
 const STEP_BYTES = 256 << 10
 const KEPT_BYTES_MAX = 4 << 20
 
-/** Returns whether a batch has inflated to more than a reader or its records may keep while they wait. */
+/** Returns whether a batch has decompressed to more than a reader or its records may keep while they wait. */
 export function isHugeBatch({ cursor }: OpenBatch, response: Buffer): boolean {
   return cursor.end > Math.max(response.length, KEPT_BYTES_MAX)
 }
@@ -74,8 +74,8 @@ export function isHugeBatch({ cursor }: OpenBatch, response: Buffer): boolean {
 export async function* readFetched(
   bytes: Buffer,
   fromOffset: number,
-  aborted: readonly AbortedTransaction[] = [],
-  limits: DecodeLimits = {},
+  aborted: readonly FetchedAbort[] = [],
+  limits: FetchDecodeLimits = {},
 ): AsyncGenerator<FetchedRecords, void> {
   const open = new OpenAborts(aborted)
   const part = new Part(fromOffset, limits.headersMax)
@@ -83,7 +83,7 @@ export async function* readFetched(
   for (const at of batch.batchPositions(bytes)) {
     const before = part.nextOffset
     try {
-      requireWhole(bytes, at)
+      requireIntactBatch(bytes, at)
       if (open.admits(bytes, at)) {
         const decoder = new BatchDecoder(bytes, at, limits)
         try {
@@ -108,19 +108,19 @@ export async function* readFetched(
 }
 
 /**
- * Decodes one batch, a part at a time. A huge batch stays within the inflater's bound: it is dropped if the
- * reader is slow, and inflated again for the next part.
+ * Decodes one batch, a part at a time. A huge batch stays within the decompressor's bound: it is dropped if
+ * the reader is slow, and decompressed again for the next part.
  */
 class BatchDecoder {
   readonly #bytes: Buffer
   readonly #at: number
-  readonly #limits: DecodeLimits
+  readonly #limits: FetchDecodeLimits
   #opened: OpenBatch | undefined
   #closed: PromiseWithResolvers<void> | undefined
   /** Where the last part has ended. */
   #mark: CursorMark | undefined
 
-  constructor(bytes: Buffer, at: number, limits: DecodeLimits) {
+  constructor(bytes: Buffer, at: number, limits: FetchDecodeLimits) {
     this.#bytes = bytes
     this.#at = at
     this.#limits = limits
@@ -128,8 +128,8 @@ class BatchDecoder {
 
   /** Adds records until the part is full. Resolves with whether the batch has more. */
   fill(part: Part): Promise<boolean> {
-    const { inflater } = this.#limits
-    if (!inflater || this.#opened) {
+    const { decompressor } = this.#limits
+    if (!decompressor || this.#opened) {
       this.#opened ??= openRecords(this.#bytes, this.#at)
       return this.#decode(this.#opened, part)
     }
@@ -140,10 +140,10 @@ class BatchDecoder {
         if (this.#mark) opened.cursor.seek(this.#mark)
         this.#closed = Promise.withResolvers()
         resolve(await this.#decode(opened, part))
-        await inflater.linger(this.#closed.promise)
+        await decompressor.linger(this.#closed.promise)
         this.#opened = undefined
       }
-      inflater.open(this.#bytes, this.#at, use, this.#limits.budget).catch(reject)
+      decompressor.open(this.#bytes, this.#at, use, this.#limits.budget).catch(reject)
     })
   }
 
@@ -155,8 +155,9 @@ class BatchDecoder {
   async #decode(opened: OpenBatch, part: Part): Promise<boolean> {
     const { cursor, count } = opened
     const origin = originOf(this.#bytes, this.#at)
-    const copies = this.#limits.inflater !== undefined && count > 1 && isHugeBatch(opened, this.#bytes)
-    if (!copies && batch.codecOf(this.#bytes, this.#at) !== Compression.none) part.inflatedBytes += cursor.end
+    const copies = this.#limits.decompressor !== undefined && count > 1 && isHugeBatch(opened, this.#bytes)
+    if (!copies && batch.codecOf(this.#bytes, this.#at) !== Compression.none)
+      part.decompressedBytes += cursor.end
     while (cursor.recordsRead < count) {
       const { position, recordsRead } = cursor
       if (part.isFull) {
@@ -175,16 +176,16 @@ class BatchDecoder {
 /** Moves to the next record. Returns a promise if the reader must pause before it decodes the record. */
 export function nextRecord(
   { cursor }: OpenBatch,
-  { inflater, headersMax = Infinity }: DecodeLimits,
+  { decompressor, headersMax = Infinity }: FetchDecodeLimits,
 ): Promise<void> | undefined {
   const step = Math.floor(cursor.position / STEP_BYTES)
   cursor.next()
-  if (!inflater || step === Math.floor(cursor.position / STEP_BYTES)) return undefined
-  return inflater.pause().then(async () => {
+  if (!decompressor || step === Math.floor(cursor.position / STEP_BYTES)) return undefined
+  return decompressor.pause().then(async () => {
     // Only the last headers are decoded, but they can be found only from the first one.
     while (headersMax > 0 && cursor.uncheckedHeaders >= headersMax + STEP_HEADERS) {
       cursor.checkHeaders()
-      await inflater.pause()
+      await decompressor.pause()
     }
   })
 }
@@ -193,7 +194,7 @@ export function nextRecord(
 class Part {
   firstOffset: number
   nextOffset: number
-  inflatedBytes = 0
+  decompressedBytes = 0
   readonly #headersMax: number | undefined
   #records: FetchedRecord[] = []
   #items = 0
@@ -219,7 +220,7 @@ class Part {
     this.#records.push(record)
     this.#items += 1 + cursor.headerCount
     this.#bytes += cursor.position - start
-    if (copies) this.inflatedBytes += cursor.position - start
+    if (copies) this.decompressedBytes += cursor.position - start
     this.nextOffset = record.offset + 1
   }
 
@@ -229,12 +230,12 @@ class Part {
   }
 
   take(): FetchedRecords {
-    const { nextOffset, inflatedBytes } = this
+    const { nextOffset, decompressedBytes } = this
     this.firstOffset = nextOffset
-    this.inflatedBytes = 0
+    this.decompressedBytes = 0
     this.#items = 0
     this.#bytes = 0
-    return { records: this.#records.splice(0), nextOffset, inflatedBytes }
+    return { records: this.#records.splice(0), nextOffset, decompressedBytes }
   }
 }
 
@@ -249,8 +250,8 @@ function refuseOtherFormat(bytes: Buffer, fromOffset: number): void {
   throw new KafkaError('UNSUPPORTED_FOR_MESSAGE_FORMAT', text)
 }
 
-export function requireWhole(bytes: Buffer, at: number): void {
-  const damage = findDamage(bytes, at, bytes.length)
+export function requireIntactBatch(bytes: Buffer, at: number): void {
+  const damage = findCorruption(bytes, at, bytes.length)
   if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
 }
 
@@ -272,10 +273,10 @@ function originOf(bytes: Buffer, at: number): Origin {
 
 /** Tracks which producers are within an aborted transaction. */
 export class OpenAborts {
-  readonly #coming: AbortedTransaction[]
+  readonly #coming: FetchedAbort[]
   readonly #producers = new Set<number>()
 
-  constructor(aborted: readonly AbortedTransaction[]) {
+  constructor(aborted: readonly FetchedAbort[]) {
     this.#coming = [...aborted].sort((a, b) => a.firstOffset - b.firstOffset)
   }
 

@@ -12,12 +12,12 @@ import { errorOf, requireSuccess } from './error-response.ts'
 import { fetchCommitted, type PartitionOffset } from './group-offsets.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { fetchShareOffsets } from './share/share-offsets.ts'
-import { inputsOf, partitionsRead, type Tasks, tasksOf } from './streams-tasks.ts'
-import { inOrder, keyOf, type TopicPartition } from './topic-partition.ts'
+import { inputsOf, memberTasksOf, partitionsRead, type StreamsMemberTasks } from './streams-tasks.ts'
+import { sortPartitions, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 const CLASSIC_MEMBER = 0
 
-export interface ListedGroup {
+export interface GroupListing {
   readonly group: string
   readonly state: string
   /** The type of the group, such as `classic` or `consumer`. Empty if the broker does not report it. */
@@ -27,7 +27,7 @@ export interface ListedGroup {
 }
 
 /** Returns the groups of all brokers, sorted by name. */
-export async function listGroups(client: KafkaClient): Promise<ListedGroup[]> {
+export async function listGroups(client: KafkaClient): Promise<GroupListing[]> {
   await client.refresh([])
   const found = await Promise.all(
     [...client.view.brokers.keys()].map(nodeId => client.retry(() => groupsOf(client, nodeId))),
@@ -35,7 +35,7 @@ export async function listGroups(client: KafkaClient): Promise<ListedGroup[]> {
   return found.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
 }
 
-async function groupsOf(client: KafkaClient, nodeId: number): Promise<ListedGroup[]> {
+async function groupsOf(client: KafkaClient, nodeId: number): Promise<GroupListing[]> {
   const connection = await client.toBroker(nodeId)
   const answer = await connection.request(ListGroups, {})
   requireSuccess(answer.errorCode)
@@ -62,11 +62,11 @@ export interface DescribedMember {
   readonly subscription?: { readonly topics: readonly string[]; readonly regex: string | null }
   readonly isClassic?: boolean
   /** Only in a streams group. */
-  readonly tasks?: Tasks
-  readonly targetTasks?: Tasks
+  readonly tasks?: StreamsMemberTasks
+  readonly targetTasks?: StreamsMemberTasks
 }
 
-export interface DescribedGroup {
+export interface GroupDetails {
   readonly group: string
   readonly coordinator: number
   readonly state: string
@@ -78,7 +78,7 @@ export interface DescribedGroup {
 }
 
 /** Describes a group of any type. If the group does not exist, throws GROUP_ID_NOT_FOUND. */
-export async function describeGroup(client: KafkaClient, group: string): Promise<DescribedGroup> {
+export async function describeGroup(client: KafkaClient, group: string): Promise<GroupDetails> {
   const coordinator = await client.findCoordinator(group)
   const connection = await client.toBroker(coordinator)
   // Each type has its own API, for which groups of the other types do not exist.
@@ -177,7 +177,7 @@ async function describeShare(client: KafkaClient, group: string) {
 function assignedIn(assignment: {
   readonly topicPartitions: readonly { readonly topicName: string; readonly partitions: readonly number[] }[]
 }): TopicPartition[] {
-  return inOrder(
+  return sortPartitions(
     assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
       partitions.map(partition => ({ topic: topicName, partition })),
     ),
@@ -202,11 +202,11 @@ async function describeStreams(client: KafkaClient, group: string) {
       instanceId: member.instanceId,
       clientId: member.clientId,
       host: plainHost(member.clientHost),
-      assigned: inOrder(partitionsRead(member.assignment, inputs, countOf)),
+      assigned: sortPartitions(partitionsRead(member.assignment, inputs, countOf)),
       epoch: member.memberEpoch,
-      target: inOrder(partitionsRead(member.targetAssignment, inputs, countOf)),
-      tasks: tasksOf(member.assignment),
-      targetTasks: tasksOf(member.targetAssignment),
+      target: sortPartitions(partitionsRead(member.targetAssignment, inputs, countOf)),
+      tasks: memberTasksOf(member.assignment),
+      targetTasks: memberTasksOf(member.targetAssignment),
     })),
   }
 }
@@ -232,7 +232,7 @@ export async function deleteGroup(client: KafkaClient, group: string): Promise<K
 /** Returns the committed offsets of a group, or the start offsets and lags of a share group. */
 export async function offsetsOfGroup(
   client: KafkaClient,
-  { group, type }: Pick<DescribedGroup, 'group' | 'type'>,
+  { group, type }: Pick<GroupDetails, 'group' | 'type'>,
 ): Promise<(PartitionOffset & { readonly lag?: number })[]> {
   if (type !== 'share') return fetchCommitted(client, group)
   return (await fetchShareOffsets(client, group)).filter(({ offset }) => offset >= 0)
@@ -248,5 +248,5 @@ export async function wholeTopics(
 ): Promise<TopicPartition[]> {
   const topics = await client.refresh([...new Set(some.map(({ topic }) => topic))])
   const all = [...some, ...partitionsOf(topics)].map(({ topic, partition }) => ({ topic, partition }))
-  return inOrder(new Map(all.map(one => [keyOf(one), one])).values())
+  return sortPartitions(new Map(all.map(one => [topicPartitionKey(one), one])).values())
 }

@@ -12,8 +12,8 @@ import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ApiRanges, BrokerConnection } from './broker-connection.ts'
 import { commitOffsets, fetchCommitted } from './group-offsets.ts'
 import { KafkaClient } from './kafka-client.ts'
+import { PartitionFetcher, type ReadPosition } from './partition-fetcher.ts'
 import { type OutgoingRecord, Producer, type ProducerOptions } from './producer.ts'
-import { Reader, type ReadPosition } from './reader.ts'
 import { createTopics, deleteTopics, trimPartitions } from './topics.ts'
 
 const world = { clock: new NodeClock(), network: new NodeNetwork(), random: new NodeRandom() }
@@ -60,7 +60,7 @@ async function sendAll(
 
 async function readAll(client: KafkaClient, positions: readonly ReadPosition[]) {
   const found: { partition: number; offset: number; value: string }[] = []
-  for await (const { partition, records } of new Reader(client, positions).batches())
+  for await (const { partition, records } of new PartitionFetcher(client, positions).batches())
     for (const { offset, value } of records) found.push({ partition, offset, value: String(value) })
   return found
 }
@@ -116,7 +116,9 @@ describe('producing and reading', () => {
   test('a reader follows a partition until it is stopped, even while it waits', async () => {
     const { client } = await withTopic()
     await sendAll(client, [record('a')])
-    const reader = new Reader(client, [{ topic: 't', partition: 0, offset: 0 }], { maxWaitMs: 2_000 })
+    const reader = new PartitionFetcher(client, [{ topic: 't', partition: 0, offset: 0 }], {
+      maxWaitMs: 2_000,
+    })
     const found: string[] = []
     for await (const { records } of reader.batches()) {
       found.push(...records.map(({ value }) => String(value)))

@@ -9,17 +9,17 @@ import type { Clock } from '../base/clock.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
+import type { Decompressor } from '../protocol/decompressor.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { Inflater } from '../protocol/inflater.ts'
 import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { BrokerConnection, type ClientWorld, type RequestOptions } from './broker-connection.ts'
-import { type BrokerNode, ClusterView, type TopicView } from './cluster-view.ts'
+import { type BrokerNode, ClusterView, type KnownTopic } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
 import { errorOf, requireSuccess, topicErrorOf } from './error-response.ts'
 import type { ClientLogin } from './login.ts'
-import { isTemporary, Pauses, retrying } from './retry.ts'
+import { Backoff, isTemporary, retrying } from './retry.ts'
 
 export interface ClientOptions {
   bootstrap: readonly Address[]
@@ -36,7 +36,7 @@ export interface ClientOptions {
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
   /** Paces and limits decompression for a client that shares a broker's event loop. */
-  inflater?: Inflater
+  decompressor?: Decompressor
   /**
    * Returns the address to use in place of the one that a broker advertises. `nodeId` is undefined for a
    * bootstrap address. If it throws, the request fails with this error.
@@ -70,7 +70,7 @@ export class KafkaClient {
   readonly clock: Clock
   readonly random: Random
   readonly timeoutMs: number
-  readonly inflater: Inflater | undefined
+  readonly decompressor: Decompressor | undefined
   /** The cluster as the latest responses describe it. */
   readonly view = new ClusterView()
   readonly #options: ClientOptions
@@ -85,7 +85,7 @@ export class KafkaClient {
     this.clock = options.world.clock
     this.random = options.world.random
     this.timeoutMs = options.timeoutMs ?? TIMEOUT_MS
-    this.inflater = options.inflater
+    this.decompressor = options.decompressor
   }
 
   /** Returns a connection to any broker. */
@@ -199,8 +199,8 @@ export class KafkaClient {
   /**
    * Returns the pauses for a retry loop of the caller. After the client's timeout there are no more pauses.
    */
-  pauses(): Pauses {
-    return new Pauses(this.clock, this.timeoutMs)
+  pauses(): Backoff {
+    return new Backoff(this.clock, this.timeoutMs)
   }
 
   /**
@@ -211,7 +211,7 @@ export class KafkaClient {
   async refresh(
     topics: readonly string[] | null,
     { allowCreate = false }: { allowCreate?: boolean } = {},
-  ): Promise<TopicView[]> {
+  ): Promise<KnownTopic[]> {
     const answer = await this.ask(Metadata, {
       topics: topics?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: allowCreate,
@@ -225,7 +225,7 @@ export class KafkaClient {
    * Returns a topic, after waiting until all its partitions have leaders. If `allowCreate` is true, the
    * broker may create the topic first.
    */
-  async requireTopic(name: string, options: { allowCreate?: boolean } = {}): Promise<TopicView> {
+  async requireTopic(name: string, options: { allowCreate?: boolean } = {}): Promise<KnownTopic> {
     const pauses = this.pauses()
     for (;;) {
       const [topic] = await this.refresh([name], options)
@@ -315,7 +315,7 @@ export class KafkaClient {
   }
 }
 
-function topicError(topic: TopicView): KafkaError | undefined {
+function topicError(topic: KnownTopic): KafkaError | undefined {
   const error = topicErrorOf(topic.name, topic.errorCode)
   if (error) return error
   const code = topic.partitions.find(({ errorCode, leader }) => errorCode !== 0 && leader < 0)?.errorCode

@@ -8,29 +8,29 @@ import { ConnectionError } from './connection-error.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { isTemporary } from './retry.ts'
-import { keyOf, type TopicPartition } from './topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 /** The result for a partition, or the error. */
-export type Outcome<Response> = Response | KafkaError
+export type LeaderOutcome<Response> = Response | KafkaError
 
 /**
  * Sends each item to the leader of its partition. Returns an outcome for each item, in the order of the
  * items.
  *
  * `ask` sends the items of one leader in one request. It returns a map with an outcome for each partition.
- * The keys of the map are the results of `keyOf`. With `trustsView`, the first attempt uses the leaders that
- * the client already knows.
+ * The keys of the map are the results of `topicPartitionKey`. With `trustsView`, the first attempt uses the
+ * leaders that the client already knows.
  */
-export async function askLeaders<Item extends TopicPartition, Response>(
+export async function sendToLeaders<Item extends TopicPartition, Response>(
   client: KafkaClient,
   items: readonly Item[],
   ask: (
     connection: BrokerConnection,
     items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, Outcome<Response>>>,
+  ) => Promise<ReadonlyMap<string, LeaderOutcome<Response>>>,
   { trustsView = false } = {},
-): Promise<Outcome<Response>[]> {
-  const outcomes = new Map<Item, Outcome<Response> | ConnectionError>()
+): Promise<LeaderOutcome<Response>[]> {
+  const outcomes = new Map<Item, LeaderOutcome<Response> | ConnectionError>()
   const pauses = client.pauses()
   for (let open = items; ; ) {
     if (!trustsView || open !== items) await client.refresh([...new Set(open.map(({ topic }) => topic))])
@@ -48,7 +48,7 @@ export async function askLeaders<Item extends TopicPartition, Response>(
   return items.map(item => {
     const outcome = outcomes.get(item)
     if (outcome instanceof ConnectionError) throw outcome
-    return outcome as Outcome<Response>
+    return outcome as LeaderOutcome<Response>
   })
 }
 
@@ -100,13 +100,16 @@ async function askOne<Item extends TopicPartition, Response>(
   ask: (
     connection: BrokerConnection,
     items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, Outcome<Response>>>,
-  outcomes: Map<Item, Outcome<Response> | ConnectionError>,
+  ) => Promise<ReadonlyMap<string, LeaderOutcome<Response>>>,
+  outcomes: Map<Item, LeaderOutcome<Response> | ConnectionError>,
 ): Promise<void> {
   try {
     const answers = await ask(await client.toLeader(leader), items)
     for (const item of items) {
-      outcomes.set(item, answers.get(keyOf(item)) ?? new KafkaError('UNKNOWN_SERVER_ERROR', 'no answer'))
+      outcomes.set(
+        item,
+        answers.get(topicPartitionKey(item)) ?? new KafkaError('UNKNOWN_SERVER_ERROR', 'no answer'),
+      )
     }
   } catch (error) {
     if (!(error instanceof ConnectionError) && !(error instanceof KafkaError)) throw error

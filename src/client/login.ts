@@ -32,15 +32,15 @@ export interface BearerLogin {
 export type ClientLogin = PasswordLogin | BearerLogin
 
 /** Sends a request, and returns its response. */
-export type Ask = <Request extends Fields, Response extends Fields>(
+export type SendRequest = <Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   body: Encodable<Request>,
 ) => Promise<Decoded<Response>>
 
 /** The connection on which a client logs in. */
-export interface LoginPlace {
+export interface LoginConnection {
   readonly address: Address
-  readonly ask: Ask
+  readonly ask: SendRequest
   readonly random: Random
 }
 
@@ -48,7 +48,7 @@ export interface LoginPlace {
  * Logs in. Returns the time in milliseconds after which the client must log in again, or 0 if it need not.
  * Rejects with a `KafkaError` if the broker refuses the login.
  */
-export async function logIn(login: ClientLogin, { address, ask, random }: LoginPlace): Promise<number> {
+export async function logIn(login: ClientLogin, { address, ask, random }: LoginConnection): Promise<number> {
   const who = `${login.mechanism === 'OAUTHBEARER' ? 'the token' : login.user} with ${login.mechanism}`
   const broker = formatAddress(address)
   const offered = await findMechanisms(ask, login.mechanism)
@@ -82,7 +82,7 @@ export async function logIn(login: ClientLogin, { address, ask, random }: LoginP
  * Chooses a mechanism. Returns the mechanisms that the broker offers, which are none if the broker has no
  * logins on this port. After a choice that the broker does not offer, it closes the connection.
  */
-export async function findMechanisms(ask: Ask, mechanism: string): Promise<readonly string[]> {
+export async function findMechanisms(ask: SendRequest, mechanism: string): Promise<readonly string[]> {
   const { errorCode, mechanisms } = await ask(SaslHandshake, { mechanism })
   if (errorCode === ErrorCode.ILLEGAL_SASL_STATE) return []
   const error = errorOf(errorCode)

@@ -1,23 +1,23 @@
 /** Looks up the start and end offsets of partitions, and the offsets for timestamps. */
 import { KafkaError } from '../protocol/errors.ts'
 import { ListOffsets } from '../protocol/messages/list-offsets.ts'
-import { type Gap, shiftOffset } from '../protocol/offset-gaps.ts'
+import { type OffsetGap, shiftOffset } from '../protocol/offset-gaps.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { askLeaders, type Outcome } from './leader-requests.ts'
-import { byTopic, keyOf, type TopicPartition } from './topic-partition.ts'
+import { type LeaderOutcome, sendToLeaders } from './leader-requests.ts'
+import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
 /** Special timestamps for the start and the end of a partition. */
-export const Place = { START: -2, END: -1 } as const
+export const OffsetSpec = { START: -2, END: -1 } as const
 
-export interface OffsetQuestion extends TopicPartition {
-  /** The timestamp in milliseconds since 1970, or `Place.START` or `Place.END`. */
+export interface OffsetQuery extends TopicPartition {
+  /** The timestamp in milliseconds since 1970, or `OffsetSpec.START` or `OffsetSpec.END`. */
   readonly timestamp: number
 }
 
 interface Listed {
   readonly offset: number
-  readonly gaps: readonly Gap[]
+  readonly gaps: readonly OffsetGap[]
   readonly isHeld: boolean
 }
 
@@ -29,34 +29,38 @@ export function isolationLevel(isolation: Isolation): number {
 
 /**
  * Returns the offset of the first record at or after each timestamp, or −1 if there is none. For
- * `Place.START` and `Place.END`, returns the start offset or the end offset of the partition.
+ * `OffsetSpec.START` and `OffsetSpec.END`, returns the start offset or the end offset of the partition.
  */
 export async function findOffsets(
   client: KafkaClient,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
   isolation: Isolation = 'read-uncommitted',
-): Promise<Outcome<number>[]> {
+): Promise<LeaderOutcome<number>[]> {
   const outcomes = await listOffsets(client, questions, isolation, false)
   return outcomes.map(outcome => (outcome instanceof KafkaError ? outcome : outcome.offset))
 }
 
 /** Returns the end of each partition, with its gaps. Only Loggerhead reports any. */
-export function findEnds(
+export function findEndOffsets(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
   isolation: Isolation = 'read-uncommitted',
-): Promise<Outcome<Listed>[]> {
-  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.END }))
+): Promise<LeaderOutcome<Listed>[]> {
+  const questions = partitions.map(({ topic, partition }) => ({
+    topic,
+    partition,
+    timestamp: OffsetSpec.END,
+  }))
   return listOffsets(client, questions, isolation, true)
 }
 
 function listOffsets(
   client: KafkaClient,
-  questions: readonly OffsetQuestion[],
+  questions: readonly OffsetQuery[],
   isolation: Isolation,
   includeGaps: boolean,
 ) {
-  return askLeaders<OffsetQuestion, Listed>(client, questions, async (connection, part) => {
+  return sendToLeaders<OffsetQuery, Listed>(client, questions, async (connection, part) => {
     const answer = await connection.request(ListOffsets, {
       replicaId: -1,
       isolationLevel: isolationLevel(isolation),
@@ -67,11 +71,11 @@ function listOffsets(
       timeoutMs: client.timeoutMs,
       includeGaps,
     })
-    const outcomes = new Map<string, Outcome<Listed>>()
+    const outcomes = new Map<string, LeaderOutcome<Listed>>()
     for (const { name, partitions } of answer.topics)
       for (const { partitionIndex, errorCode, ...listed } of partitions)
         outcomes.set(
-          keyOf({ topic: name, partition: partitionIndex }),
+          topicPartitionKey({ topic: name, partition: partitionIndex }),
           errorOf(errorCode, `offsets of ${name}-${partitionIndex}`) ?? listed,
         )
     return outcomes
@@ -100,17 +104,17 @@ export async function requireOffsets(
  * A position in a partition. `shift` is a number of offsets that is added to the start or the end. It is
  * negative for positions before the end.
  */
-export type OffsetPlace =
+export type SeekTarget =
   | { readonly at: 'start' | 'end'; readonly shift: number }
   | { readonly at: 'offset'; readonly offset: number }
   | { readonly at: 'time'; readonly timeMs: number }
 
 /** The range of offsets in a partition: the start offset, and the offset after the last record. */
-export interface Bounds extends TopicPartition {
+export interface OffsetBounds extends TopicPartition {
   readonly start: number
   readonly end: number
   /** Set if the offsets have jumped. */
-  readonly gaps?: readonly Gap[] | undefined
+  readonly gaps?: readonly OffsetGap[] | undefined
   /** Set if records may still appear between `end` and the newest ones, through `remote adopt`. */
   readonly isHeld?: boolean
 }
@@ -124,15 +128,19 @@ export async function readBounds(
   partitions: readonly TopicPartition[],
   isolation?: Isolation,
   onUnreadable: (partition: TopicPartition, error: KafkaError) => void = refuse,
-): Promise<Bounds[]> {
-  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.START }))
+): Promise<OffsetBounds[]> {
+  const questions = partitions.map(({ topic, partition }) => ({
+    topic,
+    partition,
+    timestamp: OffsetSpec.START,
+  }))
   const starts = (await findOffsets(client, questions)).flatMap((start, at) => {
     const { topic, partition } = partitions[at]!
     if (!(start instanceof KafkaError)) return [{ topic, partition, start }]
     onUnreadable({ topic, partition }, start)
     return []
   })
-  const ends = await findEnds(client, starts, isolation)
+  const ends = await findEndOffsets(client, starts, isolation)
   return ends.map((outcome, at) => {
     if (outcome instanceof KafkaError) throw outcome
     const { offset: end, gaps, isHeld } = outcome
@@ -150,8 +158,8 @@ function refuse(_partition: TopicPartition, error: KafkaError): never {
  */
 export async function offsetsAt(
   client: KafkaClient,
-  bounds: readonly Bounds[],
-  place: OffsetPlace,
+  bounds: readonly OffsetBounds[],
+  place: SeekTarget,
 ): Promise<number[]> {
   switch (place.at) {
     case 'start':

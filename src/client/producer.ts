@@ -12,7 +12,7 @@
  * and `flush` throw it from then on. With `submit`, independent callers share batches, and an error fails
  * only the records that it concerns.
  */
-import { Queue as Fifo } from '../base/queue.ts'
+import { FifoQueue as Fifo } from '../base/fifo-queue.ts'
 import type { CompressionName } from '../protocol/compression.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
@@ -23,7 +23,7 @@ import { ConnectionError } from './connection-error.ts'
 import { requireSuccess, topicErrorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { partitionOfKey } from './murmur2.ts'
-import { keyOf } from './topic-partition.ts'
+import { topicPartitionKey } from './topic-partition.ts'
 
 export interface OutgoingRecord {
   readonly key: Buffer | null
@@ -206,7 +206,7 @@ export class Producer {
   }
 
   #queueFor(topic: string, partition: number): Queue {
-    const key = keyOf({ topic, partition })
+    const key = topicPartitionKey({ topic, partition })
     let queue = this.#queues.get(key)
     if (!queue) {
       queue = { topic, partition, waiting: new Fifo(), isSending: false, nextSequence: 0 }

@@ -22,7 +22,7 @@ export function isTemporary(error: unknown): boolean {
  * has passed. Any other error is thrown immediately.
  */
 export async function retrying<T>(clock: Clock, timeoutMs: number, attempt: () => Promise<T>): Promise<T> {
-  const pauses = new Pauses(clock, timeoutMs)
+  const pauses = new Backoff(clock, timeoutMs)
   for (;;) {
     try {
       return await attempt()
@@ -35,7 +35,7 @@ export async function retrying<T>(clock: Clock, timeoutMs: number, attempt: () =
 /**
  * The pauses between attempts, which grow from 50 ms to 1 s. After the timeout there are no more attempts.
  */
-export class Pauses {
+export class Backoff {
   readonly #clock: Clock
   readonly #deadline: number
   #retries = 0

@@ -7,13 +7,13 @@ type Described = ResponseOf<typeof StreamsGroupDescribe>['groups'][number]
 type Assignment = Described['members'][number]['assignment']
 
 /** The tasks of a member of a streams group. A task is named as in Kafka Streams: `SUBTOPOLOGY_PARTITION`. */
-export interface Tasks {
+export interface StreamsMemberTasks {
   readonly active: readonly string[]
   readonly standby: readonly string[]
   readonly warmup: readonly string[]
 }
 
-export function tasksOf({ activeTasks, standbyTasks, warmupTasks }: Assignment): Tasks {
+export function memberTasksOf({ activeTasks, standbyTasks, warmupTasks }: Assignment): StreamsMemberTasks {
   const names = (tasks: Assignment['activeTasks']) =>
     tasks
       .flatMap(({ subtopologyId, partitions }) =>

@@ -15,7 +15,7 @@ export interface PartitionOutcome extends TopicPartition {
  * Returns a key for maps: the topic and the partition number, separated by a space. Topic names contain no
  * spaces, so no two partitions have the same key.
  */
-export function keyOf({ topic, partition }: TopicPartition): string {
+export function topicPartitionKey({ topic, partition }: TopicPartition): string {
   return `${topic} ${partition}`
 }
 
@@ -37,7 +37,7 @@ export function numbersByTopic(
 }
 
 /** Sorts by topic, then by partition number. */
-export function inOrder<Item extends TopicPartition>(items: Iterable<Item>): Item[] {
+export function sortPartitions<Item extends TopicPartition>(items: Iterable<Item>): Item[] {
   return [...items].sort((a, b) => compareText(a.topic, b.topic) || a.partition - b.partition)
 }
 

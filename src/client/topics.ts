@@ -8,13 +8,13 @@ import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import { DeleteRecords } from '../protocol/messages/delete-records.ts'
 import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../protocol/schema.ts'
-import type { TopicView } from './cluster-view.ts'
+import type { KnownTopic } from './cluster-view.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { askLeaders, type Outcome } from './leader-requests.ts'
-import { byTopic, keyOf, type TopicPartition } from './topic-partition.ts'
+import { type LeaderOutcome, sendToLeaders } from './leader-requests.ts'
+import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 
-export interface NewTopic {
+export interface AdminNewTopic {
   readonly name: string
   /** The number of partitions, or −1 for the broker's default. The same is true for `replicationFactor`. */
   readonly partitions: number
@@ -38,7 +38,7 @@ export interface CreatedTopic extends TopicOutcome {
 
 export async function createTopics(
   client: KafkaClient,
-  topics: readonly NewTopic[],
+  topics: readonly AdminNewTopic[],
   { validateOnly = false }: { validateOnly?: boolean } = {},
 ): Promise<CreatedTopic[]> {
   const controller = await client.toController()
@@ -102,10 +102,10 @@ export async function growTopics(
  * necessary because the controller responds before all brokers know the change. Returns false if the client's
  * timeout passes first.
  */
-export async function settle(
+export async function waitForMetadata(
   client: KafkaClient,
   names: readonly string[],
-  isSettled: (topic: TopicView) => boolean,
+  isSettled: (topic: KnownTopic) => boolean,
 ): Promise<boolean> {
   const pauses = client.pauses()
   for (;;) {
@@ -115,14 +115,17 @@ export async function settle(
   }
 }
 
-export interface Trim extends TopicPartition {
+export interface PartitionTrim extends TopicPartition {
   /** The first offset to keep, or −1 to delete all records. */
   readonly offset: number
 }
 
 /** Deletes the oldest records of partitions, and returns their new start offsets. */
-export function trimPartitions(client: KafkaClient, trims: readonly Trim[]): Promise<Outcome<number>[]> {
-  return askLeaders<Trim, number>(client, trims, async (connection, part) => {
+export function trimPartitions(
+  client: KafkaClient,
+  trims: readonly PartitionTrim[],
+): Promise<LeaderOutcome<number>[]> {
+  return sendToLeaders<PartitionTrim, number>(client, trims, async (connection, part) => {
     const answer = await connection.request(DeleteRecords, {
       topics: [...byTopic(part)].map(([name, partitions]) => ({
         name,
@@ -130,10 +133,13 @@ export function trimPartitions(client: KafkaClient, trims: readonly Trim[]): Pro
       })),
       timeoutMs: client.timeoutMs,
     })
-    const outcomes = new Map<string, Outcome<number>>()
+    const outcomes = new Map<string, LeaderOutcome<number>>()
     for (const { name, partitions } of answer.topics)
       for (const { partitionIndex, errorCode, lowWatermark } of partitions)
-        outcomes.set(keyOf({ topic: name, partition: partitionIndex }), errorOf(errorCode) ?? lowWatermark)
+        outcomes.set(
+          topicPartitionKey({ topic: name, partition: partitionIndex }),
+          errorOf(errorCode) ?? lowWatermark,
+        )
     return outcomes
   })
 }

@@ -1,30 +1,36 @@
 /**
  * The requests that change the metadata of a cluster: topics, settings, quotas, access and the feature level.
- * Those that move partitions between brokers are in `Assignments`.
+ * Those that move partitions between brokers are in `ReplicaAssignments`.
  *
  * Only the controller serves them; on another node, they reject with NOT_CONTROLLER. Each is decided on the
  * metadata as it is after all earlier changes, and resolves when its change is durable and applied.
  */
 
-import type { Owner } from '../base/owner-quota.ts'
+import type { QuotaOwner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import {
   type AlteredQuota,
-  alterClientQuotas,
+  planQuotaAlteration,
   type QuotaAlteration,
 } from './controller/client-quota-alteration.ts'
-import type { Charge, Controller, NewTopic, Placement, ReplicaPlace } from './controller/controller.ts'
+import type {
+  ChargeMutations,
+  Controller,
+  NewTopicSpec,
+  Placement,
+  TopicPartitionReplica,
+} from './controller/controller.ts'
 import { raiseLevel } from './controller/level-change.ts'
 import { completeUserChanges } from './controller/user-lifecycle.ts'
-import type { ChangeMetadata } from './leadership/assignments.ts'
+import type { ChangeMetadata } from './leadership/replica-assignments.ts'
 import type { AccessChange } from './metadata/access-records.ts'
-import type { Metadata, TopicImage } from './metadata/metadata.ts'
-import type { Authorship, StoredConfigs } from './metadata/resource-configs.ts'
+import type { MetadataImage, TopicImage } from './metadata/metadata-image.ts'
+import type { ConfigAuthorship, StoredConfigs } from './metadata/resource-configs.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 
 export interface ClusterAdminOptions {
-  metadata: Metadata
+  metadata: MetadataImage
   controller: Controller
   producerIds: ProducerIds
   random: Random
@@ -33,17 +39,17 @@ export interface ClusterAdminOptions {
   /** Returns the nodes that can get replicas. */
   placement: () => Placement
   /** Returns the nodes on which a new topic may begin. */
-  placementOf: (topic: NewTopic) => Placement
+  placementOf: (topic: NewTopicSpec) => Placement
   /** Waits until the partitions of a topic are open. */
   whenUsable: (topic: TopicImage | undefined) => Promise<unknown>
 }
 
 /** Allows every operation. Used if no quota applies. */
-const FREE: Charge = () => {}
+const FREE: ChargeMutations = () => {}
 
 export class ClusterAdmin {
   readonly #options: ClusterAdminOptions
-  readonly #metadata: Metadata
+  readonly #metadata: MetadataImage
   readonly #controller: Controller
   readonly #change: ChangeMetadata
 
@@ -56,9 +62,9 @@ export class ClusterAdmin {
 
   /** Creates topics, and returns one result for each. With `validateOnly`, the requests are only checked. */
   async createTopics(
-    topics: readonly NewTopic[],
+    topics: readonly NewTopicSpec[],
     validateOnly: boolean,
-    charge: Charge = FREE,
+    charge: ChargeMutations = FREE,
   ): Promise<(TopicImage | KafkaError)[]> {
     return Promise.all(
       topics.map(topic =>
@@ -80,8 +86,8 @@ export class ClusterAdmin {
     count: number,
     assignments: readonly (readonly number[])[] | null,
     validateOnly: boolean,
-    charge: Charge = FREE,
-    requester?: Owner,
+    charge: ChargeMutations = FREE,
+    requester?: QuotaOwner,
   ): Promise<void> {
     await this.#change(() => {
       const topic = this.#metadata.findTopic(name)
@@ -102,8 +108,10 @@ export class ClusterAdmin {
     resourceName: string,
     decide: (present: ReadonlyMap<string, string>) => ReadonlyMap<string, string>,
     validateOnly: boolean,
-    authorshipOf: (present: StoredConfigs, wanted: ReadonlyMap<string, string>) => Authorship = present =>
-      present,
+    authorshipOf: (
+      present: StoredConfigs,
+      wanted: ReadonlyMap<string, string>,
+    ) => ConfigAuthorship = present => present,
   ): Promise<void> {
     await this.#change(() => {
       const present = this.#metadata.configs.of(resourceType, resourceName)
@@ -120,7 +128,7 @@ export class ClusterAdmin {
    */
   alterClientQuotas(alterations: readonly QuotaAlteration[], validateOnly: boolean): Promise<AlteredQuota[]> {
     return this.#change(() => {
-      const { changes, results } = alterClientQuotas(this.#metadata.clientQuotas, alterations)
+      const { changes, results } = planQuotaAlteration(this.#metadata.clientQuotas, alterations)
       return { changes: validateOnly ? [] : changes, result: results }
     })
   }
@@ -134,7 +142,7 @@ export class ClusterAdmin {
   }
 
   /** Records that the replica of a node is in another log directory. */
-  async assignReplica(replica: ReplicaPlace, directoryId: string): Promise<void> {
+  async assignReplica(replica: TopicPartitionReplica, directoryId: string): Promise<void> {
     await this.#change(() => ({
       changes: this.#controller.moveReplica(replica, directoryId),
       result: undefined,
@@ -154,7 +162,11 @@ export class ClusterAdmin {
     return this.#options.producerIds.take()
   }
 
-  async #createTopic(topic: NewTopic, validateOnly: boolean, charge: Charge): Promise<TopicImage> {
+  async #createTopic(
+    topic: NewTopicSpec,
+    validateOnly: boolean,
+    charge: ChargeMutations,
+  ): Promise<TopicImage> {
     const { topicId, image } = await this.#change(() => {
       const { topicId, changes } = this.#controller.createTopic(topic, this.#options.placementOf(topic))
       const partitions = changes.flatMap(change =>

@@ -4,13 +4,13 @@ import { SeededRandom } from '../base/random.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { Controller } from './controller/controller.ts'
-import { ConfigResource, Metadata } from './metadata/metadata.ts'
+import { ConfigResourceCode, MetadataImage } from './metadata/metadata-image.ts'
 
-const { GROUP } = ConfigResource
+const { GROUP } = ConfigResourceCode
 const some = new Map([['share.isolation.level', 'read_committed']])
 
 function open() {
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   const settings = {
     nodeId: 1,
     defaultPartitions: 1,
@@ -42,7 +42,7 @@ test('the number of resources with settings is bounded', () => {
   }
   expect(() => controller.alterConfigs(GROUP, 'one-more', some)).toThrow('which is the limit')
   expect(controller.alterConfigs(GROUP, 'group-7', some)).toHaveLength(1)
-  expect(controller.alterConfigs(ConfigResource.CLIENT_METRICS, 'first', some)).toHaveLength(1)
+  expect(controller.alterConfigs(ConfigResourceCode.CLIENT_METRICS, 'first', some)).toHaveLength(1)
 })
 
 test('whichever broker a client asks, it can change settings of all brokers, and log levels of this one', () =>
@@ -60,11 +60,11 @@ test('whichever broker a client asks, it can change settings of all brokers, and
       const other = (id % 3) + 1
       for (const named of [id, other]) {
         const name = 'leader.replication.throttled.rate'
-        expect(await alter(id, ConfigResource.BROKER, named, name, `${id}000`)).toBe(ErrorCode.NONE)
+        expect(await alter(id, ConfigResourceCode.BROKER, named, name, `${id}000`)).toBe(ErrorCode.NONE)
         const { metadata } = cluster.brokers.get(id)!.context.cluster
-        expect(metadata.configsOf(ConfigResource.BROKER, String(named)).get(name)).toBe(`${id}000`)
+        expect(metadata.configsOf(ConfigResourceCode.BROKER, String(named)).get(name)).toBe(`${id}000`)
       }
-      const levelOf = (named: number) => alter(id, ConfigResource.BROKER_LOGGER, named, 'root', 'INFO')
+      const levelOf = (named: number) => alter(id, ConfigResourceCode.BROKER_LOGGER, named, 'root', 'INFO')
       expect(await levelOf(id)).toBe(ErrorCode.NONE)
       expect(await levelOf(other)).toBe(ErrorCode.INVALID_REQUEST)
     }

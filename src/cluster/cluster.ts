@@ -14,34 +14,40 @@ import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import type { OffsetAndEpoch } from '../storage/log/replica-checkpoint.ts'
 import { ClusterAdmin } from './admin.ts'
-import type { ClusterOptions } from './cluster-options.ts'
 import { Controller, type Placement } from './controller/controller.ts'
-import { peerLevelsOf, requireFit } from './controller/level-change.ts'
+import { peerLevelsOf, requireSupportedLevel } from './controller/level-change.ts'
 import { directoriesOf } from './controller/placement.ts'
-import { Assignments } from './leadership/assignments.ts'
-import { CopyThrottle } from './leadership/copy-throttle.ts'
-import { DiskWatch } from './leadership/disk-watch.ts'
-import { findLeadership, type Leadership } from './leadership/find-leadership.ts'
+import { DiskHealthMonitor } from './leadership/disk-health-monitor.ts'
+import { findLeadership, type PartitionLeadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
 import { LeaderCounts } from './leadership/leader-counts.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
+import { ReplicaAssignments } from './leadership/replica-assignments.ts'
+import { ReplicationThrottle } from './leadership/replication-throttle.ts'
 import { PeerMethod } from './links/peer-methods.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
-import { canServe } from './membership/cluster-store.ts'
+import { BrokerRegistrar, type OwnRegistration } from './membership/broker-registrar.ts'
+import { canServe } from './membership/cluster-object-store.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
-import { type OwnRegistration, Registration } from './membership/registration.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
-import { ConfigResource, drainedOf, isRemoved, type Metadata, type TopicImage } from './metadata/metadata.ts'
+import {
+  ConfigResourceCode,
+  drainedOf,
+  isRemoved,
+  type MetadataImage,
+  type TopicImage,
+} from './metadata/metadata-image.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
 import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
+import type { OpenClusterOptions } from './open-cluster-options.ts'
 import { GapRecorder } from './partitions/gap-recorder.ts'
 import { MoveRecorder } from './partitions/move-recorder.ts'
-import { identityOf, Partitions } from './partitions/partitions.ts'
+import { logIdentityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
 import { ReplicaMoves } from './partitions/replica-moves.ts'
 import { TierRecords } from './partitions/tier-records.ts'
 import { describeOwnCopy } from './repair/best-copy.ts'
-import { doubtAbout } from './repair/copied-cluster.ts'
+import { copiedFolderWarning } from './repair/copied-cluster.ts'
 import { isLostIn, LostReplicas } from './repair/lost-replicas.ts'
 import type { MetadataRepair } from './repair/metadata-repair.ts'
 import type { OpenMetadata } from './repair/metadata-start.ts'
@@ -52,7 +58,7 @@ export class Cluster {
   readonly nodeId: number
   /** The feature levels that this build supports. */
   readonly levels: LevelRange
-  readonly metadata: Metadata
+  readonly metadata: MetadataImage
   readonly partitions: Partitions
   /** The calls between brokers. A node that is alone can call itself. */
   readonly peers: Peers
@@ -63,21 +69,21 @@ export class Cluster {
   /** A warning for the health checks, if the data folder may have gone back in time. */
   folderDoubt: string | undefined
   readonly moves: ReplicaMoves
-  readonly assignments: Assignments
+  readonly assignments: ReplicaAssignments
   /** Undefined if this node is alone. */
   readonly lostReplicas: LostReplicas | undefined
   /** Undefined if this node is alone. */
   readonly leaderCounts: LeaderCounts | undefined
   /** Undefined if this node is alone. */
-  readonly diskWatch: DiskWatch | undefined
+  readonly diskMonitor: DiskHealthMonitor | undefined
   readonly isCordoned: (directory: LogDirectory) => boolean
-  readonly #options: ClusterOptions
+  readonly #options: OpenClusterOptions
   /** Undefined until the start has replayed the metadata log. */
   #opened: Omit<OpenMetadata, 'knownTopics'> | undefined
   readonly #quorum: Quorum | undefined
   readonly #preferredLeaders: PreferredLeaders | undefined
   readonly #firstLeaders: FirstLeaders
-  readonly #registration: Registration
+  readonly #registration: BrokerRegistrar
   /** False while the partitions that the metadata lists at the start are being opened. */
   #isOpen = false
   readonly #producerIds: ProducerIds
@@ -89,7 +95,7 @@ export class Cluster {
   /** Called after the settings of a resource have changed and were applied to the partitions. */
   readonly onConfigsChanged = new Subscribers<[resourceType: number, resourceName: string]>()
 
-  private constructor(options: ClusterOptions) {
+  private constructor(options: OpenClusterOptions) {
     const { metadata, directories, clock, random, logger } = options
     const { nodeId } = options.controller
     this.#options = options
@@ -104,8 +110,8 @@ export class Cluster {
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
     this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
     const returnMs = () => options.balance().returnMs
-    const disks = quorum && new DiskWatch({ nodeId, metadata, directories, quorum, clock, logger })
-    this.diskWatch = disks
+    const disks = quorum && new DiskHealthMonitor({ nodeId, metadata, directories, quorum, clock, logger })
+    this.diskMonitor = disks
     this.#preferredLeaders =
       replicas && disks && new PreferredLeaders({ nodeId, metadata, replicas, disks, clock, returnMs })
     this.#preferredLeaders?.start()
@@ -115,7 +121,7 @@ export class Cluster {
     const settings = { ...options.controller, reservedTopics: options.reservedTopics }
     const controller = new Controller(metadata, settings, random, ignoresCase)
     const settingsOf = (topic: string) =>
-      options.settingsOf(topic, metadata.configsOf(ConfigResource.TOPIC, topic))
+      options.settingsOf(topic, metadata.configsOf(ConfigResourceCode.TOPIC, topic))
     const partitions = new Partitions(directories, settingsOf, metadata, nodeId, clock, replicas)
     this.partitions = partitions
     this.tierRecords = new TierRecords({ metadata, peers: this.peers, clock, log: () => this.#log })
@@ -151,7 +157,7 @@ export class Cluster {
   }
 
   /** Starts a node; see `startNode`. */
-  static async open(options: ClusterOptions): Promise<Cluster> {
+  static async open(options: OpenClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options)
     await startNode({
       options,
@@ -166,7 +172,7 @@ export class Cluster {
       replay: (changes, place) => cluster.#replay(changes, place),
       onMetadataOpen: ({ log, holder, repair }) => {
         cluster.#opened = { log, holder, repair }
-        cluster.folderDoubt = doubtAbout({ log, holder })
+        cluster.folderDoubt = copiedFolderWarning({ log, holder })
         const events = cluster.#quorum?.events
         if (events) options.onJoining?.(() => events.obstacle)
       },
@@ -272,19 +278,22 @@ export class Cluster {
    */
   async restoreLeaders(partitions: Iterable<readonly [TopicImage, number]>): Promise<void> {
     const leaders = this.#quorum?.replicas.leaders
-    const claims = Array.from(partitions, ([topic, index]) => leaders?.find(identityOf(topic, index)) ?? [])
+    const claims = Array.from(
+      partitions,
+      ([topic, index]) => leaders?.find(logIdentityOf(topic, index)) ?? [],
+    )
     await this.#preferredLeaders?.restore(claims.flat())
   }
 
   /**
    * Returns who leads a partition, and the state of its replicas. It names only a leader that can be reached.
    */
-  leadershipOf(topic: TopicImage, index: number): Leadership {
+  leadershipOf(topic: TopicImage, index: number): PartitionLeadership {
     return findLeadership(this, topic, index, this.#quorum?.replicas.leaders)
   }
 
   /** Like `leadershipOf`, but also names a leader that only others reach. No decision may depend on it. */
-  leadershipForClients(topic: TopicImage, index: number): Leadership {
+  leadershipForClients(topic: TopicImage, index: number): PartitionLeadership {
     return findLeadership(this, topic, index, this.#quorum?.gossip.hints)
   }
 
@@ -364,7 +373,7 @@ export class Cluster {
     for (const change of changes) {
       if (change.type === 'partition' && change.value) grown.add(change.topicId)
       else if (change.type === 'config') this.#applyConfigs(change.resourceType, change.resourceName)
-      else if (change.type === 'featureLevel') requireFit(this.levels, this.metadata)
+      else if (change.type === 'featureLevel') requireSupportedLevel(this.levels, this.metadata)
       else if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     }
     work.push(...this.assignments.follow(changes))
@@ -384,7 +393,7 @@ export class Cluster {
   }
 
   #applyConfigs(resourceType: number, resourceName: string): void {
-    if (resourceType === ConfigResource.TOPIC) this.partitions.reconfigure(resourceName)
+    if (resourceType === ConfigResourceCode.TOPIC) this.partitions.reconfigure(resourceName)
     this.onConfigsChanged.notify(resourceType, resourceName)
   }
 
@@ -454,16 +463,21 @@ export class Cluster {
       canServe: (group, id) => canServe(metadata, group, id),
       registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
-      throttle: new CopyThrottle({ nodeId, metadata, clock, balancerRate: () => balance().bytesPerSecond }),
+      throttle: new ReplicationThrottle({
+        nodeId,
+        metadata,
+        clock,
+        balancerRate: () => balance().bytesPerSecond,
+      }),
       onBroken: error => onFailure?.(error),
       onMisfit: reason => onFailure?.(new DataFolderError(`this broker cannot join: ${reason}`)),
     })
   }
 
-  #createRegistration(): Registration {
+  #createRegistration(): BrokerRegistrar {
     const { registration, directories, random, logger } = this.#options
     const { nodeId, metadata, levels, isCordoned, quorum } = this
-    return new Registration({
+    return new BrokerRegistrar({
       nodeId,
       metadata,
       levels,
@@ -479,10 +493,10 @@ export class Cluster {
     })
   }
 
-  #createAssignments(): Assignments {
+  #createAssignments(): ReplicaAssignments {
     const { everywhereTopics = [], chosenVoters = () => [], balance, clock, logger } = this.#options
     const { nodeId, metadata, partitions, quorum } = this
-    return new Assignments({
+    return new ReplicaAssignments({
       nodeId,
       metadata,
       partitions,

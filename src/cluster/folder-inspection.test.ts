@@ -20,7 +20,7 @@ import { requireKnownLevel } from './folder-inspection.ts'
 import type { MetadataReplica } from './membership/quorum.ts'
 import { followRecovery } from './membership/recover-quorum.ts'
 import { LEVEL_FEATURE, type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
-import { ConfigResource } from './metadata/metadata.ts'
+import { ConfigResourceCode } from './metadata/metadata-image.ts'
 
 const ALONE = { 'controller.quorum.voters': '' }
 const root = '/data'
@@ -141,7 +141,12 @@ test('a new node joins a cluster that once had a level that is too low, even if 
   play(3, OBSOLETE_BUILD, async cluster => {
     // The log is so long that a new node gets it in several appends.
     const value = new Map([['filler', 'x'.repeat(30_000)]])
-    const filler = { type: 'config', resourceType: ConfigResource.GROUP, resourceName: 'g', value } as const
+    const filler = {
+      type: 'config',
+      resourceType: ConfigResourceCode.GROUP,
+      resourceName: 'g',
+      value,
+    } as const
     const { metadataLog } = nodeOf(cluster, nodeOf(cluster, 1).controllerId)
     for (let count = 0; count < 100; count++)
       await metadataLog.change(() => ({ changes: [filler], result: undefined }))

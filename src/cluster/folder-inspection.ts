@@ -11,20 +11,20 @@ import { KafkaError } from '../protocol/errors.ts'
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { readCheckpoint } from '../storage/directory/checkpoint.ts'
 import { isLiveCopy } from '../storage/directory/copied-directory.ts'
-import { findOwner, requireSingle, type UsedFolder } from '../storage/directory/data-folder.ts'
+import { findFolderOwner, requireStandalone, type UsedFolder } from '../storage/directory/data-folder.ts'
+import { dryRunOnOverlay } from '../storage/directory/dry-run.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import { openOffline } from '../storage/directory/offline-directory.ts'
-import { rehearse } from '../storage/directory/rehearsal.ts'
 import { JOURNAL_FOLDER } from '../storage/journal/journal-files.ts'
 import { KEEP_EVERYTHING } from '../storage/log/log-settings.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
-import { requireFit } from './controller/level-change.ts'
+import { requireSupportedLevel } from './controller/level-change.ts'
 import { requireOwnFolders } from './membership/cluster-uuid.ts'
-import { firstVoters, hasItsPlace } from './membership/metadata-voters.ts'
+import { firstVoters, hasIntendedRole } from './membership/metadata-voters.ts'
 import { metadataReplicaId } from './membership/quorum.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
-import { Metadata } from './metadata/metadata.ts'
 import { findMetadataDirectory } from './metadata/metadata-folder.ts'
+import { MetadataImage } from './metadata/metadata-image.ts'
 import { METADATA_LOG, readChanges } from './metadata/metadata-log.ts'
 import { type NodeShape, requireFittingFolders } from './startup.ts'
 
@@ -48,9 +48,9 @@ export async function inspectFolders(node: InspectedNode, folders: readonly Used
   await readDirectories(node, folders, toleratesDamage, async directories => {
     const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
     const { members, learners, version } = holder.hardStateOf(METADATA_LOG).voters
-    if (!quorum) requireSingle(holder.root, members.length + learners.length)
+    if (!quorum) requireStandalone(holder.root, members.length + learners.length)
     const { metadata, log } = await readMetadata(holder, { nodeId, levels, toleratesDamage })
-    if (!quorum && metadata.isReplicated) requireSingle(holder.root, metadata.brokers.size)
+    if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
     const isWhole =
       log.endOffset > 0 && !log.damage && !holder.lossOf(METADATA_LOG) && !holder.rollback.isPending
     const isGrowing = isWhole && firstVoters(replicaIdOf(nodeId, holder), members, true).version > version
@@ -64,7 +64,7 @@ export async function inspectFolders(node: InspectedNode, folders: readonly Used
  * changes the folder. Only the folder with the metadata log knows the level.
  */
 export async function requireKnownLevel(place: Place, root: string, levels = OWN_LEVELS): Promise<void> {
-  const owner = await findOwner(place.disk, root)
+  const owner = await findFolderOwner(place.disk, root)
   if (owner.kind !== 'loggerhead') return
   await readDirectories(place, [{ root, identity: owner.identity }], true, async ([directory]) => {
     if (directory!.holds(METADATA_LOG))
@@ -78,7 +78,7 @@ function readDirectories(
   toleratesDamage: boolean,
   read: (directories: readonly LogDirectory[]) => Promise<void>,
 ): Promise<void> {
-  return rehearse(lower, async disk => {
+  return dryRunOnOverlay(lower, async disk => {
     const directories: LogDirectory[] = []
     try {
       for (const folder of folders) {
@@ -106,9 +106,9 @@ async function hideUnneededJournal(overlay: Disk, root: string): Promise<void> {
 async function readMetadata(
   holder: LogDirectory,
   { nodeId, levels, toleratesDamage }: { nodeId: number; levels: LevelRange; toleratesDamage: boolean },
-): Promise<{ metadata: Metadata; log: PartitionLog }> {
+): Promise<{ metadata: MetadataImage; log: PartitionLog }> {
   const log = await holder.openLog(METADATA_LOG, METADATA_TOPIC, KEEP_EVERYTHING)
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   let isComplete = false
   try {
     await readChanges(log, (changes, place) => {
@@ -120,15 +120,15 @@ async function readMetadata(
     const isDamage = error instanceof CorruptionError || error instanceof KafkaError
     if (!isDamage || !toleratesDamage) throw error
   }
-  requireFit(levels, metadata, { isComplete })
+  requireSupportedLevel(levels, metadata, { isComplete })
   return { metadata, log }
 }
 
 /** Returns whether a new node may have only the beginning of the metadata log. */
-function isCatchingUp(nodeId: number, holder: LogDirectory, metadata: Metadata): boolean {
+function isCatchingUp(nodeId: number, holder: LogDirectory, metadata: MetadataImage): boolean {
   const { voters } = holder.hardStateOf(METADATA_LOG)
   const id = replicaIdOf(nodeId, holder)
-  return voters.learners.includes(id) && !hasItsPlace({ id, voters }, metadata)
+  return voters.learners.includes(id) && !hasIntendedRole({ id, voters }, metadata)
 }
 
 function replicaIdOf(nodeId: number, holder: LogDirectory): string {

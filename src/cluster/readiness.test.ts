@@ -21,7 +21,7 @@ import { ElectionType } from '../protocol/messages/elect-leaders.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import { buildBatch } from '../protocol/record.ts'
 import { newPartition } from './metadata/metadata-records.ts'
-import { IGNORE_LOST, type Role, roleOf } from './readiness.ts'
+import { IGNORE_LOST, type ReplicaRole, replicaRoleOf } from './readiness.ts'
 
 const ALL = [1, 2, 3]
 const SETTINGS = {
@@ -372,7 +372,9 @@ test('a node that is still being filled does not count for the majority that rem
     expect(lines.join()).toContain('takes the majority away from 1 partition (t-0).')
   }))
 
-test.each<[string, { voters: number[]; leaving?: number[]; previous: number[]; wanted: number[] }, Role]>([
+test.each<
+  [string, { voters: number[]; leaving?: number[]; previous: number[]; wanted: number[] }, ReplicaRole]
+>([
   ['replaces its lost replica', { voters: [1, 2], previous: [1, 2, 4], wanted: [1, 2, 4] }, 'lost'],
   [
     'was lost after it had joined',
@@ -387,5 +389,5 @@ test.each<[string, { voters: number[]; leaving?: number[]; previous: number[]; w
 ])('knows the role of a node that %s', (_, { voters, leaving = [], ...goal }, role) => {
   const replicas = (ids: number[]) => newPartition(ids.map(nodeId => ({ nodeId, directoryId: '' })))
   const image = { ...replicas(voters), leaving: replicas(leaving).voters, ...goal }
-  expect(roleOf(image, 4, () => false)).toBe(role)
+  expect(replicaRoleOf(image, 4, () => false)).toBe(role)
 })

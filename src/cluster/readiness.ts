@@ -18,11 +18,11 @@ import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Cluster } from './cluster.ts'
 import { START_PATIENCE_MS } from './links/peer-event-log.ts'
-import { hasItsPlace } from './membership/metadata-voters.ts'
+import { hasIntendedRole } from './membership/metadata-voters.ts'
 import { PartitionTally } from './membership/partition-tally.ts'
-import { isReassigning, type TopicImage } from './metadata/metadata.ts'
+import { isReassigning, type TopicImage } from './metadata/metadata-image.ts'
 import type { PartitionImage, ReplicaImage } from './metadata/metadata-records.ts'
-import { identityOf } from './partitions/partitions.ts'
+import { logIdentityOf } from './partitions/partitions.ts'
 
 export const IGNORE_LOST = 'loggerhead.readiness.ignore.lost.partitions'
 
@@ -37,7 +37,7 @@ export interface ReadinessOptions {
 }
 
 /** The part that a node has in a partition; see the table above. */
-export type Role = 'voter' | 'lost' | 'added' | 'none'
+export type ReplicaRole = 'voter' | 'lost' | 'added' | 'none'
 
 /** The partitions for which a node waits, by the reason. */
 type Waiting = Record<'lagging' | 'leaderless' | 'lost', PartitionTally>
@@ -133,7 +133,7 @@ export class Readiness {
     const { replica } = cluster.metadataLog
     // To a node that is cut off, all partitions seem to have no leader.
     if (cluster.controllerId < 0) return 'this node knows no controller, so its metadata may be old'
-    const isMember = !replica.isSuspended && hasItsPlace(replica, cluster.metadata)
+    const isMember = !replica.isSuspended && hasIntendedRole(replica, cluster.metadata)
     return isMember ? undefined : 'this node does not vote on the metadata yet'
   }
 
@@ -153,7 +153,7 @@ export class Readiness {
         }
         const topic = metadata.findTopicById(topicId)
         if (!topic) break
-        const isForeign = roleOf(topic.partitions[index]!, nodeId, isNever) === 'none'
+        const isForeign = replicaRoleOf(topic.partitions[index]!, nodeId, isNever) === 'none'
         checked += isForeign ? FOREIGN_WEIGHT : 1
         const cause = !isForeign && this.#findCause(topic, index)
         if (cause) waiting[cause].add(`${topic.name}-${index}`)
@@ -169,8 +169,8 @@ export class Readiness {
     const replica = partitions.findById(topic.topicId, index)?.replica
     // This node suspends a replica that has forgotten something before the metadata says that it is lost.
     const isLost = (one: ReplicaImage) => replica?.isSuspended || metadata.isLost(one, topic.topicId, index)
-    const role = roleOf(topic.partitions[index]!, nodeId, isLost)
-    const claim = quorum!.replicas.leaders.find(identityOf(topic, index))
+    const role = replicaRoleOf(topic.partitions[index]!, nodeId, isLost)
+    const claim = quorum!.replicas.leaders.find(logIdentityOf(topic, index))
     if (!claim) return role === 'lost' && !ignoresLost() ? 'lost' : 'leaderless'
     if (claim.nodeId === nodeId) return undefined
     // After a quick restart, the leader's list may still speak of the process before this one.
@@ -188,11 +188,11 @@ export class Readiness {
 }
 
 /** Returns the part that a node has in a partition. `isLost` returns whether a replica's copy is gone. */
-export function roleOf(
+export function replicaRoleOf(
   image: PartitionImage,
   nodeId: number,
   isLost: (replica: ReplicaImage) => boolean,
-): Role {
+): ReplicaRole {
   const { voters, leaving, wanted, previous } = image
   const voter = voters.find(one => one.nodeId === nodeId)
   if (voter) return isLost(voter) ? 'lost' : 'voter'

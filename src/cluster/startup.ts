@@ -10,41 +10,41 @@
  * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
  */
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
-import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
+import { DataFolderError, requireStandalone } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
-import type { ClusterOptions } from './cluster-options.ts'
-import { requireFit } from './controller/level-change.ts'
-import type { Assignments } from './leadership/assignments.ts'
+import { requireSupportedLevel } from './controller/level-change.ts'
 import type { FirstLeaders } from './leadership/first-leaders.ts'
+import type { ReplicaAssignments } from './leadership/replica-assignments.ts'
+import type { BrokerRegistrar } from './membership/broker-registrar.ts'
 import { prepareIdentity } from './membership/cluster-uuid.ts'
 import type { Quorum } from './membership/quorum.ts'
-import type { Registration } from './membership/registration.ts'
 import { LEVEL_FEATURE, type LevelRange } from './metadata/feature-level.ts'
-import { findMetadataDirectory, startAll } from './metadata/metadata-folder.ts'
-import { METADATA_LOG, type Replay } from './metadata/metadata-log.ts'
+import { findMetadataDirectory, startLogDirectories } from './metadata/metadata-folder.ts'
+import { type ApplyMetadata, METADATA_LOG } from './metadata/metadata-log.ts'
 import { hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
+import type { OpenClusterOptions } from './open-cluster-options.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
-import { forgiveLosses, type LostReplicas } from './repair/lost-replicas.ts'
+import { acceptLosses, type LostReplicas } from './repair/lost-replicas.ts'
 import { type OpenMetadata, openMetadata } from './repair/metadata-start.ts'
 import { fateOf, fateOfUnknown } from './repair/replica-fate.ts'
 import type { Replica } from './replica/replica.ts'
 
 /** The parts of a node that has not started yet, and what the start tells it. */
 export interface StartingNode {
-  readonly options: ClusterOptions
+  readonly options: OpenClusterOptions
   readonly levels: LevelRange
   /** Undefined if the node is alone, like `lostReplicas`. */
   readonly quorum: Quorum | undefined
   readonly lostReplicas: LostReplicas | undefined
   readonly partitions: Partitions
-  readonly assignments: Assignments
-  readonly registration: Registration
+  readonly assignments: ReplicaAssignments
+  readonly registration: BrokerRegistrar
   readonly producerIds: ProducerIds
   readonly firstLeaders: FirstLeaders
   /** Applies a batch of the metadata log. */
-  readonly replay: Replay
+  readonly replay: ApplyMetadata
   /** Called when the metadata log has been replayed, and before any other part uses it. */
   readonly onMetadataOpen: (opened: OpenMetadata) => void
   /** Called when the partitions must follow each change of the metadata from now on. */
@@ -78,9 +78,9 @@ export async function startNode(node: StartingNode): Promise<void> {
   node.onMetadataOpen(opened)
   const { replica } = opened.log
   const isLate = !opened.knownTopics
-  requireFit(node.levels, metadata)
+  requireSupportedLevel(node.levels, metadata)
   // After a forced recovery, this node votes alone, but others still belong to its partitions.
-  if (!quorum && metadata.isReplicated) requireSingle(holder.root, metadata.brokers.size)
+  if (!quorum && metadata.isReplicated) requireStandalone(holder.root, metadata.brokers.size)
   const isGrowing = replica.voters.version > holder.hardStateOf(METADATA_LOG).voters.version
   requireFittingFolders(options, holder.root, isGrowing)
   await prepareIdentity(options, isGrowing)
@@ -91,9 +91,9 @@ export async function startNode(node: StartingNode): Promise<void> {
     // The metadata may be older than the partitions, or have only a part of what the others have sent.
     ...(isLate ? [] : await partitions.openAll()),
   ])
-  if (!quorum) forgiveLosses(directories)
+  if (!quorum) acceptLosses(directories)
   leading.catch(() => {}) // if a directory cannot be started, that error is reported instead
-  await startAll(holder, directories, isNew)
+  await startLogDirectories(holder, directories, isNew)
   await leading
   if (!isLate) beginFollowing(node)
   if (!quorum) await Promise.all([protectOriginal(options, opened), node.producerIds.skipLost()])
@@ -114,12 +114,12 @@ function firstLevelChange({ quorum, levels: { oldest, newest } }: StartingNode):
 export interface NodeShape {
   /** Undefined if the node is alone. */
   readonly quorum?: { readonly mayFound?: boolean | undefined } | undefined
-  readonly registration: Pick<ClusterOptions['registration'], 'roles'>
+  readonly registration: Pick<OpenClusterOptions['registration'], 'roles'>
 }
 
 /** Throws if the folders have data that this node could not serve in its cluster. */
 export function requireFittingFolders(
-  { quorum, registration, directories }: NodeShape & Pick<ClusterOptions, 'directories'>,
+  { quorum, registration, directories }: NodeShape & Pick<OpenClusterOptions, 'directories'>,
   root: string,
   isGrowing: boolean,
 ): void {
@@ -202,7 +202,7 @@ function watchMetadata(node: StartingNode, replica: Replica, opened: OpenMetadat
  */
 async function openLate(node: StartingNode, holder: LogDirectory): Promise<void> {
   const { metadata, directories } = node.options
-  requireFit(node.levels, metadata)
+  requireSupportedLevel(node.levels, metadata)
   beginFollowing(node)
   await Promise.all(Array.from(metadata.topics, topic => node.partitions.open(topic)))
   for (const directory of directories) {

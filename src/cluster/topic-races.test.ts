@@ -14,7 +14,7 @@ import { buildBatch, readRecords } from '../protocol/record.ts'
 import { batchPositions } from '../protocol/record-batch.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import { DEFAULT_LOG_SETTINGS } from '../storage/log/log-settings.ts'
-import type { TopicImage } from './metadata/metadata.ts'
+import type { TopicImage } from './metadata/metadata-image.ts'
 import type { Partition } from './partitions/partition.ts'
 
 const turn = () => new Promise<void>(resolve => setImmediate(resolve))

@@ -7,8 +7,8 @@
  * start, but they count only after an entry that ends the transaction.
  */
 import type { KafkaError } from '../protocol/errors.ts'
-import type { LoggedEntry, NewRecord } from '../protocol/logged-entry.ts'
-import type { Producer } from '../protocol/record-batch.ts'
+import type { LoggedEntry, StateRecord } from '../protocol/logged-entry.ts'
+import type { ProducerIdAndEpoch } from '../protocol/record-batch.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
 
 export interface CoordinatorLog {
@@ -43,7 +43,7 @@ export interface CoordinatorLog {
    *
    * With `producer`, the records are part of the producer's transaction.
    */
-  append(records: readonly NewRecord[], producer?: Producer): Promise<number>
+  append(records: readonly StateRecord[], producer?: ProducerIdAndEpoch): Promise<number>
   /**
    * Ends a transaction. Resolves with the offset of the new entry. Resolves with undefined if the same end is
    * already the last entry of the producer. `append` says when the promise rejects.
@@ -53,7 +53,7 @@ export interface CoordinatorLog {
    * Returns the error for a producer that may not write to its transaction, or may not end it, for example
    * because its epoch is too old. Returns undefined if it may. Changes nothing.
    */
-  findFault(entry: Producer | TransactionEnd): KafkaError | undefined
+  validateAppend(entry: ProducerIdAndEpoch | TransactionEnd): KafkaError | undefined
   /**
    * Returns a promise that resolves when this node has led the partition after the call. A read that waits
    * for it is not stale. Returns undefined if no other node can lead the partition.

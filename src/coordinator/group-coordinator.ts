@@ -10,7 +10,7 @@
  */
 
 import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
-import type { Owner } from '../base/owner-quota.ts'
+import type { QuotaOwner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
@@ -54,14 +54,14 @@ import { GROUP_SETTINGS, type GroupSettings } from './groups/group-settings.ts'
 import { GroupStore } from './groups/group-store.ts'
 import { HeartbeatGroup } from './groups/heartbeat/heartbeat-group.ts'
 import { DutyCycle } from './groups/heartbeat/pace.ts'
-import { requireValid } from './groups/heartbeat/request-checks.ts'
-import { commitAnswer, commitErrorCode, planCommit } from './groups/offset-commit.ts'
+import { requireValidRequest } from './groups/heartbeat/request-checks.ts'
+import { commitErrorCode, commitResponse, planCommit } from './groups/offset-commit.ts'
 import { fetchOffsets, refusedOffsets } from './groups/offset-fetch.ts'
 import {
   type DeletedTopic,
-  deleteGroup,
+  deleteGroupAndOffsets,
+  deleteTopicOffsets,
   expireOffsets,
-  forgetTopics,
   serveOffsetDelete,
 } from './groups/offset-removal.ts'
 import { openGroupPartition } from './groups/open-partition.ts'
@@ -85,7 +85,7 @@ const DELETIONS_PER_PART = 100
 /** The client that sends a request. */
 interface Owned {
   /** The user towards whose share of the limits a new group counts. */
-  owner?: Owner
+  owner?: QuotaOwner
 }
 
 export interface GroupRequestContext extends Owned {
@@ -94,10 +94,10 @@ export interface GroupRequestContext extends Owned {
   /** Address in Kafka's format, such as `/127.0.0.1`. */
   clientHost: string
   /** Tells what the client may see. Undefined means everything. */
-  visible?: Visibility | undefined
+  visible?: GroupVisibility | undefined
 }
 
-export interface Visibility {
+export interface GroupVisibility {
   group(groupId: string): boolean
   /** `isNamed` tells whether the request names the topic. Only then does a no count as a refusal. */
   topic(name: string, isNamed: boolean): boolean
@@ -314,7 +314,7 @@ export class GroupCoordinator {
   async shareOffsets<T>(
     groupId: string,
     serve: (partition: GroupPartition) => Promise<T> | T,
-    owner?: Owner,
+    owner?: QuotaOwner,
   ): Promise<T> {
     if (groupId === '') throw new KafkaError('INVALID_GROUP_ID', 'The group id is empty.')
     await this.#inTurn(groupId, async partition => await partition.confirm())
@@ -322,7 +322,10 @@ export class GroupCoordinator {
   }
 
   async describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): Promise<void> {
-    requireValid(request.groupId !== '' && request.memberId !== '', 'The groupId or the memberId is empty.')
+    requireValidRequest(
+      request.groupId !== '' && request.memberId !== '',
+      'The groupId or the memberId is empty.',
+    )
     await this.#inTurn(request.groupId, partition => serveTopologyDescription(partition, request))
   }
 
@@ -346,9 +349,9 @@ export class GroupCoordinator {
       const errorCode = await partition.serveFor(owner, groupId, () =>
         partition.commit(groupId, claim, commit, plan.records),
       )
-      return commitAnswer(request, errorCode, plan.errorCodes)
+      return commitResponse(request, errorCode, plan.errorCodes)
     } catch (error) {
-      return commitAnswer(request, commitErrorCode(error), plan.errorCodes)
+      return commitResponse(request, commitErrorCode(error), plan.errorCodes)
     }
   }
 
@@ -366,7 +369,7 @@ export class GroupCoordinator {
     const wanted = { groupId, retentionTimeMs: -1, topics: request.topics }
     const now = this.#clock.wall()
     const plan = planCommit(wanted, version >= 6, this.#topics, this.#settings.offsetMetadataMaxBytes, now)
-    if (groupId === '') return commitAnswer(wanted, ErrorCode.INVALID_GROUP_ID, plan.errorCodes)
+    if (groupId === '') return commitResponse(wanted, ErrorCode.INVALID_GROUP_ID, plan.errorCodes)
     try {
       this.#require(groupId)
       // The group may begin another generation while the coordinator of the transaction is asked. So the
@@ -378,9 +381,9 @@ export class GroupCoordinator {
       const errorCode = await partition.serveFor(owner, groupId, () =>
         partition.commit(groupId, claim, commit, plan.records, { producerId, producerEpoch }),
       )
-      return commitAnswer(wanted, errorCode, plan.errorCodes)
+      return commitResponse(wanted, errorCode, plan.errorCodes)
     } catch (error) {
-      return commitAnswer(wanted, commitErrorCode(error), plan.errorCodes)
+      return commitResponse(wanted, commitErrorCode(error), plan.errorCodes)
     }
   }
 
@@ -435,7 +438,7 @@ export class GroupCoordinator {
   ): Promise<ResponseOf<typeof DeleteGroups>> {
     const deleteOne = async (groupId: string) => {
       try {
-        return { groupId, errorCode: await deleteGroup(this.#require(groupId), groupId) }
+        return { groupId, errorCode: await deleteGroupAndOffsets(this.#require(groupId), groupId) }
       } catch (error) {
         return { groupId, errorCode: appendErrorCode(error) }
       }
@@ -466,7 +469,7 @@ export class GroupCoordinator {
       const topics = this.#deletedTopics.splice(0)
       for (const partition of [...this.#runtime.coordinators()]) {
         await this.#tend(partition, 'offsets of a deleted topic could not be removed', () =>
-          forgetTopics(partition, topics, this.#budget),
+          deleteTopicOffsets(partition, topics, this.#budget),
         )
       }
     })
@@ -494,7 +497,7 @@ export class GroupCoordinator {
   async #inTurn<T>(
     groupId: string,
     serve: (partition: GroupPartition) => Promise<T>,
-    owner?: Owner,
+    owner?: QuotaOwner,
   ): Promise<T> {
     for (let next = this.#budget.pause(); next; next = this.#budget.pause()) await next
     const partition = this.#require(groupId)

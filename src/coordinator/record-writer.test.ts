@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { isEnd, type KeyedRecord, type LoggedEntry } from '../protocol/logged-entry.ts'
+import { isTransactionMarker, type KeyedRecord, type LoggedEntry } from '../protocol/logged-entry.ts'
 import { RecordWriter } from './record-writer.ts'
 
 function open(batchBytesMax = 1_000) {
@@ -11,7 +11,9 @@ function open(batchBytesMax = 1_000) {
   const applied: string[] = []
   const failures: unknown[] = []
   const apply = async (entries: LoggedEntry[], next: number) => {
-    applied.push(`${entries.map(entry => (isEnd(entry) ? 'end' : entry.key)).join(' ')} → ${next}`)
+    applied.push(
+      `${entries.map(entry => (isTransactionMarker(entry) ? 'end' : entry.key)).join(' ')} → ${next}`,
+    )
   }
   const writer = new RecordWriter({
     log,

@@ -12,8 +12,8 @@
  */
 import type { Clock } from '../base/clock.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { KeyedRecord, LoggedEntry, NewRecord } from '../protocol/logged-entry.ts'
-import type { Producer } from '../protocol/record-batch.ts'
+import type { KeyedRecord, LoggedEntry, StateRecord } from '../protocol/logged-entry.ts'
+import type { ProducerIdAndEpoch } from '../protocol/record-batch.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 
@@ -26,9 +26,9 @@ const BATCH_HEADER_BYTES = 61
 const RECENT_MS = 3_000
 
 interface Unit {
-  records: NewRecord[]
+  records: StateRecord[]
   /** The producer to whose transaction the records belong, or the end of a transaction. */
-  transaction: Producer | TransactionEnd | undefined
+  transaction: ProducerIdAndEpoch | TransactionEnd | undefined
   bytes: number
   resolve: () => void
   reject: (error: unknown) => void
@@ -78,7 +78,7 @@ export class RecordWriter {
    * Appends the records in one batch. Resolves when they are durable and applied. With `producer`, the
    * records are part of the producer's transaction, and count when it is committed.
    */
-  append(records: readonly KeyedRecord[], producer?: Producer): Promise<void> {
+  append(records: readonly KeyedRecord[], producer?: ProducerIdAndEpoch): Promise<void> {
     if (bytesOf(records) + BATCH_HEADER_BYTES > this.#batchBytesMax())
       return Promise.reject(this.#failure?.error ?? new KafkaError('RECORD_LIST_TOO_LARGE'))
     return this.#add(records, producer)
@@ -161,7 +161,7 @@ export class RecordWriter {
     while (this.#units.length > 0) {
       const batch = this.#takeBatch()
       const [{ transaction }] = batch
-      const fault = transaction && this.#log.findFault(transaction)
+      const fault = transaction && this.#log.validateAppend(transaction)
       if (fault) {
         this.#unsavedBytes -= batch[0].bytes
         batch[0].reject(fault)
@@ -191,7 +191,10 @@ export class RecordWriter {
     this.#isFlushing = false
   }
 
-  async #writeRecords(records: readonly NewRecord[], producer: Producer | undefined): Promise<void> {
+  async #writeRecords(
+    records: readonly StateRecord[],
+    producer: ProducerIdAndEpoch | undefined,
+  ): Promise<void> {
     const first = await this.#log.append(records, producer)
     this.#requireOpen()
     const producerId = producer?.producerId

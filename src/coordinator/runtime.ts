@@ -16,8 +16,8 @@ import { DecodeError } from '../protocol/reader.ts'
 import type { StateEngine } from '../storage/state/state-engine.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
-import { Deadlines } from './deadlines.ts'
-import { Standby, type StandbyOptions } from './standby.ts'
+import { CoordinatorStandby, type CoordinatorStandbyOptions } from './coordinator-standby.ts'
+import { DeadlineQueue } from './deadline-queue.ts'
 
 /** The state machine of one partition. */
 export interface PartitionCoordinator {
@@ -31,7 +31,7 @@ export interface PartitionContext {
   /** The key-value engine in which the coordinator stores its state. */
   readonly engine: StateEngine
   readonly clock: Clock
-  readonly deadlines: Deadlines
+  readonly deadlines: DeadlineQueue
   readonly logger: CoordinatorLogger
   /** Must be called if an append fails. The runtime then drops the coordinator and loads it again. */
   readonly fail: (error: unknown) => void
@@ -56,24 +56,24 @@ interface Led<C> {
 /** Manages the coordinators of all partitions that this node leads. */
 export class CoordinatorRuntime<C extends PartitionCoordinator> {
   readonly clock: Clock
-  readonly deadlines: Deadlines
+  readonly deadlines: DeadlineQueue
   readonly #logger: CoordinatorLogger
   readonly #open: (context: PartitionContext) => Promise<C>
-  readonly #standby: Standby
+  readonly #standby: CoordinatorStandby
   readonly #led = new Map<number, Led<C>>()
   readonly #loads = new Semaphore(LOADS_AT_ONCE)
 
   constructor(
-    options: StandbyOptions & {
+    options: CoordinatorStandbyOptions & {
       /** Loads a coordinator from its log. */
       readonly open: (context: PartitionContext) => Promise<C>
     },
   ) {
     this.clock = options.clock
-    this.deadlines = new Deadlines(options.clock, options.logger)
+    this.deadlines = new DeadlineQueue(options.clock, options.logger)
     this.#logger = options.logger
     this.#open = options.open
-    this.#standby = new Standby(options)
+    this.#standby = new CoordinatorStandby(options)
   }
 
   /**

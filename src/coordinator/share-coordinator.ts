@@ -11,13 +11,13 @@ import { errorName, KafkaError } from '../protocol/errors.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import { coordinatorPartition } from './group-coordinator.ts'
 import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
-import { nameOf, type ShareKey } from './share-state/share-state.ts'
+import { type ShareKey, shareCoordinatorKey } from './share-state/share-state.ts'
 import { ShareStatePartition, type ShareStateWorld } from './share-state/share-state-partition.ts'
 import { ShareStateStore } from './share-state/share-state-store.ts'
 
 export type ShareMethod = 'initialize' | 'read' | 'write' | 'delete' | 'summarize'
-export type InputOf<M extends ShareMethod> = Parameters<ShareStatePartition[M]>[1]
-export type OutputOf<M extends ShareMethod> = Awaited<ReturnType<ShareStatePartition[M]>>
+export type ShareInputOf<M extends ShareMethod> = Parameters<ShareStatePartition[M]>[1]
+export type ShareOutputOf<M extends ShareMethod> = Awaited<ReturnType<ShareStatePartition[M]>>
 
 export interface ShareCoordinatorOptions {
   /** Returns the number of partitions of `__share_group_state`, even before the topic exists. */
@@ -44,16 +44,20 @@ export class ShareCoordinator {
   }
 
   coordinatorPartition(key: ShareKey): number {
-    return coordinatorPartition(nameOf(key), this.#options.partitions())
+    return coordinatorPartition(shareCoordinatorKey(key), this.#options.partitions())
   }
 
   /** Serves one share partition of a request. Rejects with the error for the response. */
-  async serve<M extends ShareMethod>(method: M, key: ShareKey, input: InputOf<M>): Promise<OutputOf<M>> {
+  async serve<M extends ShareMethod>(
+    method: M,
+    key: ShareKey,
+    input: ShareInputOf<M>,
+  ): Promise<ShareOutputOf<M>> {
     const partition = this.runtime.require(this.coordinatorPartition(key))
     if (!this.#options.world.hasPartition(key.topicId, key.partition))
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
     try {
-      return (await partition[method](key, input as never)) as OutputOf<M>
+      return (await partition[method](key, input as never)) as ShareOutputOf<M>
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
       throw new KafkaError(errorName(appendErrorCode(error))!, error.message)

@@ -8,7 +8,7 @@
 
 import type { Clock, Timer } from '../base/clock.ts'
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
-import { isFairShare, type Owner } from '../base/owner-quota.ts'
+import { isFairShare, type QuotaOwner } from '../base/owner-quota.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
@@ -21,7 +21,7 @@ import type { DescribeTransactions } from '../protocol/messages/describe-transac
 import type { EndTxn } from '../protocol/messages/end-txn.ts'
 import type { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import type { ListTransactions } from '../protocol/messages/list-transactions.ts'
-import { NO_PRODUCER_ID, type Producer } from '../protocol/record-batch.ts'
+import { NO_PRODUCER_ID, type ProducerIdAndEpoch } from '../protocol/record-batch.ts'
 import { RequestBudget } from '../protocol/request-budget.ts'
 import type { RequestOf, ResponseOf } from '../protocol/schema.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
@@ -30,8 +30,8 @@ import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
 import { openTransactionPartition } from './transactions/open-partition.ts'
 import {
   EPOCH_PER_TRANSACTION,
-  statuses,
   type TopicPartitions,
+  TRANSACTION_STATUSES,
   type TransactionState,
 } from './transactions/transaction.ts'
 import type { TransactionPartition, TransactionWorld } from './transactions/transaction-partition.ts'
@@ -103,7 +103,7 @@ export class TransactionCoordinator {
 
   async initProducerId(
     request: RequestOf<typeof InitProducerId>,
-    { version, owner }: { version: number; owner?: Owner },
+    { version, owner }: { version: number; owner?: QuotaOwner },
   ): Promise<ResponseOf<typeof InitProducerId>> {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
     try {
@@ -250,7 +250,7 @@ export class TransactionCoordinator {
     isVisible: (transactionalId: string) => boolean,
     budget = new RequestBudget(),
   ): Promise<ResponseOf<typeof ListTransactions>> {
-    const known = new Set<string>(statuses)
+    const known = new Set<string>(TRANSACTION_STATUSES)
     const unknownStateFilters = request.stateFilters.filter(state => !known.has(state))
     const nothing = { unknownStateFilters, transactionStates: [] }
     if (this.#runtime.isLoading) return { ...nothing, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
@@ -293,7 +293,7 @@ export class TransactionCoordinator {
   }
 
   /** Throws an error after which clients try again, until other transactions have ended. */
-  #requireRoom(owner: Owner, growth: number): void {
+  #requireRoom(owner: QuotaOwner, growth: number): void {
     const { partitionsMax, onLimit } = this.#options.settings
     let used = growth
     let held = growth
@@ -330,7 +330,7 @@ export class TransactionCoordinator {
   }
 }
 
-function idOf({ producerId, producerEpoch }: Producer): Producer {
+function idOf({ producerId, producerEpoch }: ProducerIdAndEpoch): ProducerIdAndEpoch {
   return { producerId, producerEpoch }
 }
 

@@ -1,7 +1,7 @@
 /** The options of `createBroker`, and the settings of the broker that result from them. */
-import { isObject, refuse } from '../base/arguments.ts'
+import { isObject, rejectArgument } from '../base/arguments.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
-import { suggestion } from '../base/did-you-mean.ts'
+import { didYouMean } from '../base/did-you-mean.ts'
 import type { LogLevel } from '../base/logger.ts'
 import { formatAddress } from '../base/network.ts'
 import { allPorts, allSettings, closedPorts, type Services } from '../services/catalogue.ts'
@@ -137,7 +137,7 @@ export function requireKnownOptions(
 
 function requireKnown(names: Iterable<string>, known: readonly string[], what: string): void {
   for (const name of names) {
-    if (!known.includes(name)) throw new TypeError(`${name} is no ${what}${suggestion(name, known)}`)
+    if (!known.includes(name)) throw new TypeError(`${name} is no ${what}${didYouMean(name, known)}`)
   }
 }
 
@@ -175,7 +175,7 @@ export function optionalPortOf(
 ): number | undefined {
   const { [name]: value = name === 's3' && options.buckets !== undefined } = options
   if (typeof value === 'boolean') return value ? 0 : undefined
-  if (!Number.isInteger(value)) refuse(name, value, 'true, false or a port')
+  if (!Number.isInteger(value)) rejectArgument(name, value, 'true, false or a port')
   return value
 }
 
@@ -203,7 +203,11 @@ export function serviceListenersOf(host: string, ports: ServicePorts): Record<st
 }
 
 /** Returns the settings of a broker with these options. */
-export function configOf(options: BrokerOptions, issued?: IssuedCertificate, services?: Services): Config {
+export function brokerConfigOf(
+  options: BrokerOptions,
+  issued?: IssuedCertificate,
+  services?: Services,
+): Config {
   requireKnownOptions(options, OPTIONS, 'createBroker', services)
   const consolePort = optionalPortOf(options, 'console')
   const {
@@ -214,7 +218,7 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
     dev = dataDir === undefined,
   } = options
   if (consolePort && consolePort !== httpPort)
-    refuse('console', consolePort, `true or ${httpPort}, because it shares httpPort`)
+    rejectArgument('console', consolePort, `true or ${httpPort}, because it shares httpPort`)
   const security = securityOf(options, issued)
   const overrides = {
     listeners: `${security.protocol}://${formatAddress({ host, port })}`,
@@ -235,7 +239,7 @@ export function configOf(options: BrokerOptions, issued?: IssuedCertificate, ser
 /** Returns the topics of the options. Throws a `TypeError` if they have another shape. */
 export function newTopicsOf({ topics = [] }: Pick<BrokerOptions, 'topics'>): NewTopic[] {
   const expected = "an array such as ['orders', { name: 'invoices', partitions: 3 }]"
-  if (!Array.isArray(topics)) refuse('topics', topics, expected)
+  if (!Array.isArray(topics)) rejectArgument('topics', topics, expected)
   return topics.map(topic => {
     const { name, ...options } = isObject(topic) ? (topic as NewTopic) : { name: topic }
     return newTopicOf(name, options)

@@ -10,7 +10,7 @@ import { runCommand } from '../../test/support/clients/command-line.ts'
 import { S3_ERRORS, S3_OPERATIONS } from '../broker/faults/s3-fault.ts'
 import { createBroker, createCluster, type S3Options } from '../index.ts'
 import { OPERATIONS } from '../services/objects/s3/operations/index.ts'
-import { ERRORS } from '../services/objects/state/errors.ts'
+import { S3_ERROR_TABLE } from '../services/objects/state/errors.ts'
 
 const Bucket = 'uploads'
 const buckets = [Bucket]
@@ -105,7 +105,7 @@ test('faults fail, drop and delay the requests that they name', async () => {
 
 test('faults name only operations and errors that the object store has', () => {
   expect(OPERATIONS.map(({ name }) => name)).toEqual(expect.arrayContaining([...S3_OPERATIONS]))
-  expect(Object.keys(ERRORS)).toEqual(expect.arrayContaining([...S3_ERRORS]))
+  expect(Object.keys(S3_ERROR_TABLE)).toEqual(expect.arrayContaining([...S3_ERRORS]))
 })
 
 test('the topic of a bucket is described without a count of its keys', async () => {

@@ -1,10 +1,10 @@
 /** The object store of the brokers in this process: how clients reach it, and the buckets of the options. */
-import { refuse } from '../base/arguments.ts'
+import { rejectArgument } from '../base/arguments.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { findBlobLog } from '../services/catalogue.ts'
 import type { BucketControl } from '../services/object-access.ts'
 import type { Config } from '../settings/load.ts'
-import { isTemporaryError, type Nodes } from './nodes.ts'
+import { isTemporaryError, type LiveNodes } from './live-nodes.ts'
 
 const ACCESS_KEY = 'loggerhead.s3.access.key.id'
 const SECRET_KEY = 'loggerhead.s3.secret.access.key'
@@ -21,22 +21,22 @@ export interface S3Options {
 /** Returns the buckets of the options. Throws a `TypeError` if they have another shape. */
 export function bucketsOf({ buckets = [] }: { buckets?: readonly string[] }): readonly string[] {
   if (!Array.isArray(buckets) || buckets.some(name => typeof name !== 'string'))
-    refuse('buckets', buckets, "an array of names, such as ['uploads']")
+    rejectArgument('buckets', buckets, "an array of names, such as ['uploads']")
   return buckets
 }
 
 /** Creates the buckets that do not exist. */
-export async function createBuckets({ nodes, buckets }: { nodes: Nodes; buckets: readonly string[] }) {
+export async function createBuckets({ nodes, buckets }: { nodes: LiveNodes; buckets: readonly string[] }) {
   if (buckets.length > 0) await control(nodes, store => store.create(buckets))
 }
 
-export async function emptyBuckets({ nodes }: { nodes: Nodes }): Promise<void> {
+export async function emptyBuckets({ nodes }: { nodes: LiveNodes }): Promise<void> {
   const topics = [...nodes.newest.cluster.metadata.topics]
   if (topics.some(({ name }) => findBlobLog(name)?.service === 'objects'))
     await control(nodes, store => store.empty())
 }
 
-async function control(nodes: Nodes, run: (store: BucketControl) => Promise<void>): Promise<void> {
+async function control(nodes: LiveNodes, run: (store: BucketControl) => Promise<void>): Promise<void> {
   // On a busy machine, loading the service would use up the time for the attempts.
   const { service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
   await whileRunning(service('objects')).catch(() => {})

@@ -9,17 +9,21 @@
  */
 
 import type { ConsumerObserver } from '../broker/dispatch/broker-context.ts'
-import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
+import type { FetchSessionPartition } from '../broker/fetching/fetch-sessions.ts'
 import type { RequestContext } from '../broker/requests/request-context.ts'
-import type { Session } from '../broker/requests/session.ts'
+import type { ClientSession } from '../broker/requests/session.ts'
 
 interface Activity {
   join?: { readonly groupId: string; readonly owned?: string; readonly at: number }
-  fetch?: { readonly clientId: string; readonly partitions: readonly SessionPartition[]; readonly at: number }
+  fetch?: {
+    readonly clientId: string
+    readonly partitions: readonly FetchSessionPartition[]
+    readonly at: number
+  }
 }
 
 export class ConsumerActivity implements ConsumerObserver {
-  readonly #connections = new Map<Session, Activity>()
+  readonly #connections = new Map<ClientSession, Activity>()
   /** Numbers the requests, because two of them may have the same time. */
   #sequence = 0
 
@@ -37,14 +41,14 @@ export class ConsumerActivity implements ConsumerObserver {
     activity.join = { groupId, owned: text, at: ++this.#sequence }
   }
 
-  onFetch({ session, clientId }: RequestContext, partitions: readonly SessionPartition[]): void {
+  onFetch({ session, clientId }: RequestContext, partitions: readonly FetchSessionPartition[]): void {
     this.#activityOf(session).fetch = { clientId: clientId ?? '', partitions, at: ++this.#sequence }
   }
 
   /**
    * Returns the partitions that a client fetches, unless that fetch came before the group's last rebalance.
    */
-  fetchedBy(clientId: string, groupId: string): SessionPartition[] {
+  fetchedBy(clientId: string, groupId: string): FetchSessionPartition[] {
     const activities = [...this.#connections.values()]
     const joinedAt = activities.reduce(
       (last, { join }) => (join?.groupId === groupId ? Math.max(last, join.at) : last),
@@ -55,7 +59,7 @@ export class ConsumerActivity implements ConsumerObserver {
     )
   }
 
-  #activityOf(session: Session): Activity {
+  #activityOf(session: ClientSession): Activity {
     const known = this.#connections.get(session)
     if (known) return known
     const activity = {}

@@ -4,25 +4,25 @@
  */
 import type { NewRecord } from '../protocol/new-record.ts'
 import type { SubscriptionOptions, SubscriptionStatus } from '../services/bus-access.ts'
-import { expireLocks, expireMember, findGroup, type GroupView, viewGroups } from './groups.ts'
+import { expireLocks, expireMember, findGroupView, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
-import type { Nodes } from './nodes.ts'
+import type { LiveNodes } from './live-nodes.ts'
 import {
   appendRecords,
   asBuffers,
   asJson,
   asText,
-  type Encoding,
+  type ReadEncoding,
   type ReadOptions,
   type RecordMetadata,
-  readRecords,
+  readTopicRecords,
   type TopicRecord,
 } from './records.ts'
 import { findSubscription, retryNow, subscribe } from './subscriptions.ts'
 import {
   createTopics,
   deleteTopic,
-  findTopic,
+  findTopicView,
   type NewTopicOptions,
   newTopicOf,
   type TopicView,
@@ -162,9 +162,9 @@ export class LiveContents implements Contents {
   readonly waitForRecord: Waits['waitForRecord']
   readonly waitForGroup: Waits['waitForGroup']
   readonly waitForNoLag: Waits['waitForNoLag']
-  protected readonly nodes: Nodes
+  protected readonly nodes: LiveNodes
 
-  constructor(nodes: Nodes, kv = LiveKeyValues.of(nodes)) {
+  constructor(nodes: LiveNodes, kv = LiveKeyValues.of(nodes)) {
     this.nodes = nodes
     this.kv = kv
     const waits = waitsOf(this, nodes.clock)
@@ -179,7 +179,7 @@ export class LiveContents implements Contents {
   }
 
   topic(name: string): TopicView | undefined {
-    return findTopic(this.nodes, name)
+    return findTopicView(this.nodes, name)
   }
 
   async createTopic(name: string, options: NewTopicOptions = {}): Promise<TopicView> {
@@ -201,14 +201,14 @@ export class LiveContents implements Contents {
     topic: string,
     options: ReadOptions & { as: 'schema' },
   ): Promise<TopicRecord<Value, string, Key>[]>
-  async records(topic: string, options: ReadOptions & { as?: Encoding } = {}): Promise<unknown> {
+  async records(topic: string, options: ReadOptions & { as?: ReadEncoding } = {}): Promise<unknown> {
     if (options.as === 'schema') {
       const { asSchema } = await import('./schema-records.ts')
-      return readRecords(this.nodes, topic, options, asSchema(this.nodes, topic))
+      return readTopicRecords(this.nodes, topic, options, asSchema(this.nodes, topic))
     }
-    if (options.as === 'buffer') return readRecords(this.nodes, topic, options, asBuffers)
-    if (options.as === 'json') return readRecords(this.nodes, topic, options, asJson)
-    return readRecords(this.nodes, topic, options, asText)
+    if (options.as === 'buffer') return readTopicRecords(this.nodes, topic, options, asBuffers)
+    if (options.as === 'json') return readTopicRecords(this.nodes, topic, options, asJson)
+    return readTopicRecords(this.nodes, topic, options, asText)
   }
 
   produce(topic: string, record: NewRecord): Promise<RecordMetadata>
@@ -223,7 +223,7 @@ export class LiveContents implements Contents {
   }
 
   group(id: string): Promise<GroupView | undefined> {
-    return findGroup(this.nodes, id)
+    return findGroupView(this.nodes, id)
   }
 
   expireMember(group: string, id: string): Promise<void> {

@@ -28,7 +28,11 @@ export async function requireFolderOfBroker(disk: Disk, folder: string): Promise
  * without data are new, or have lost their disk, and join the others. Throws if the folder belongs to a
  * single broker, or to a cluster with more brokers.
  */
-export async function findCluster(disk: Disk, folder: string, nodes: number): Promise<string | undefined> {
+export async function findFolderClusterId(
+  disk: Disk,
+  folder: string,
+  nodes: number,
+): Promise<string | undefined> {
   if (await disk.exists(`${folder}/${META_FILE}`)) {
     const text = `${folder} has the data of a single broker`
     throw new Error(`${text}: open it with createBroker, or choose another dataDir`)

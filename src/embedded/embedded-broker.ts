@@ -13,13 +13,13 @@ import { type Faults, injectorOf } from '../broker/faults/fault-injector.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import { allPorts, type Services } from '../services/catalogue.ts'
 import { consoleUrlOf, formatEndpoint, httpScheme, parseEndpoint } from '../services/endpoints.ts'
-import { type BrokerOptions, configOf, newTopicsOf } from './broker-options.ts'
+import { type BrokerOptions, brokerConfigOf, newTopicsOf } from './broker-options.ts'
 import { bucketsOf, createBuckets, type S3Options, s3OptionsOf } from './buckets.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
+import { LiveNodes } from './live-nodes.ts'
 import { authorityOf, whenCertified } from './managed-certificates.ts'
-import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
 import { createTopics } from './topics.ts'
@@ -123,10 +123,10 @@ export async function startEmbeddedBroker(
   const topics = newTopicsOf(options)
   const buckets = bucketsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
-  const nodes: Nodes = new Nodes(world, () => [
+  const nodes: LiveNodes = new LiveNodes(world, () => [
     { context, service, resetServices, whileRunning: work => work },
   ])
-  const config = configOf(options, issued, world.services)
+  const config = brokerConfigOf(options, issued, world.services)
   const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics, isEmbedded: true })
   const { service, resetServices } = served
   const { context } = served.broker
@@ -139,7 +139,7 @@ export async function startEmbeddedBroker(
       return served.close()
     },
   }
-  const embedded: Embedded = new Embedded(served, nodes, actions, { authority: issued?.authority, gaps })
+  const embedded: LiveBroker = new LiveBroker(served, nodes, actions, { authority: issued?.authority, gaps })
   try {
     await whenCertified(context, world.clock)
     await createTopics(
@@ -155,7 +155,7 @@ export async function startEmbeddedBroker(
 }
 
 /** Returns the variables in which applications, and our own commands, look for their brokers. */
-export function envOf(brokers: readonly Embedded[], urls: Embedded['urls']): Record<string, string> {
+export function envOf(brokers: readonly LiveBroker[], urls: LiveBroker['urls']): Record<string, string> {
   const list = brokers.map(({ address }) => address).join(',')
   const http = brokers[0]?.http
   const s3 = brokers[0]?.s3Options
@@ -189,7 +189,7 @@ interface Shared {
   readonly kv?: LiveKeyValues<string>
 }
 
-export class Embedded extends LiveContents implements EmbeddedBroker {
+export class LiveBroker extends LiveContents implements EmbeddedBroker {
   readonly address: string
   readonly port: number
   readonly listeners: readonly Address[]
@@ -207,7 +207,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly #broker: Broker
   readonly #actions: Actions
 
-  constructor({ broker, http, ports }: ServedBroker, nodes: Nodes, actions: Actions, shared: Shared) {
+  constructor({ broker, http, ports }: ServedBroker, nodes: LiveNodes, actions: Actions, shared: Shared) {
     super(nodes, shared.kv)
     const [first] = broker.listeners
     const { config } = broker.context

@@ -12,7 +12,6 @@ import type { World } from '../base/world.ts'
 import { Outages } from '../services/outages.ts'
 import { newTopicsOf } from './broker-options.ts'
 import { bucketsOf, createBuckets, type S3Options } from './buckets.ts'
-import { ClusterNode } from './cluster-node.ts'
 import {
   type ClusterOptions,
   firstPortsOf,
@@ -22,12 +21,13 @@ import {
   peerHostOf,
 } from './cluster-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
-import { findCluster } from './data-kind.ts'
-import { type Embedded, type EmbeddedBroker, envOf } from './embedded-broker.ts'
+import { findFolderClusterId } from './data-kind.ts'
+import { type EmbeddedBroker, envOf, type LiveBroker } from './embedded-broker.ts'
+import { EmbeddedNode } from './embedded-node.ts'
+import { LiveNodes } from './live-nodes.ts'
 import { LoadBalancer } from './load-balancer.ts'
 import { whenCertified } from './managed-certificates.ts'
 import { nodeLogger } from './node-logger.ts'
-import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
 import { createTopics, type NewTopic } from './topics.ts'
@@ -123,7 +123,7 @@ export async function startEmbeddedCluster(
 ): Promise<EmbeddedCluster> {
   const nodes = nodeIdsOf(options).length
   const { dataDir, extraConfig } = options
-  const clusterId = dataDir === undefined ? undefined : await findCluster(world.disk, dataDir, nodes)
+  const clusterId = dataDir === undefined ? undefined : await findFolderClusterId(world.disk, dataDir, nodes)
   // Otherwise, the id is derived from the list of brokers, which may have grown.
   const known = clusterId && { extraConfig: { 'loggerhead.cluster.id': clusterId, ...extraConfig } }
   const cluster = new LiveCluster({ ...options, ...known }, world, issued)
@@ -145,7 +145,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   authority: string | undefined
   readonly #clock: Clock
   readonly #peers: MemoryNetwork
-  readonly #members: ReadonlyMap<number, ClusterNode>
+  readonly #members: ReadonlyMap<number, EmbeddedNode>
   readonly #topics: readonly NewTopic[]
   readonly #buckets: readonly string[]
   readonly #resets: Resets
@@ -153,13 +153,13 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #keepsData: boolean
   readonly #cut = new Set<number>()
   readonly #balancers: LoadBalancer[] = []
-  readonly #urls: Embedded['urls'] = {}
+  readonly #urls: LiveBroker['urls'] = {}
   #isClosed = false
 
   constructor(options: ClusterOptions, world: World & { logger: Logger }, issued?: IssuedCertificate) {
     const { clock, logger } = world
-    const members = new Map<number, ClusterNode>()
-    super(new Nodes(world, () => [...members.values()].flatMap(({ running }) => running ?? [])))
+    const members = new Map<number, EmbeddedNode>()
+    super(new LiveNodes(world, () => [...members.values()].flatMap(({ running }) => running ?? [])))
     const nodeIds = nodeIdsOf(options)
     this.#clock = clock
     this.#peers = new MemoryNetwork({ clock })
@@ -188,7 +188,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
         peers: this.#peers,
         configOf,
       }
-      members.set(id, new ClusterNode(own, this.nodes, wanted => this.reset(wanted)))
+      members.set(id, new EmbeddedNode(own, this.nodes, wanted => this.reset(wanted)))
     }
   }
 
@@ -278,7 +278,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
       const text = `${up.length} of ${all.length} brokers cannot elect a leader: start more of them together`
       throw new Error(`${text}, with cluster.start() or cluster.start(1, 2)`)
     }
-    const isReachable = ({ id }: ClusterNode) => !this.#cut.has(id)
+    const isReachable = ({ id }: EmbeddedNode) => !this.#cut.has(id)
     for (const node of wanted) if (!isReachable(node)) node.start().catch(() => {}) // it waits for `heal`
     await Promise.all(wanted.filter(isReachable).map(node => node.start()))
     await this.#whenConnected()
@@ -317,7 +317,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   }
 
   /** The brokers that accept clients. */
-  get #serving(): Embedded[] {
+  get #serving(): LiveBroker[] {
     return [...this.#members.values()].flatMap(({ embedded }) => embedded ?? [])
   }
 
@@ -328,14 +328,14 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     return this.start()
   }
 
-  #require(id: number): ClusterNode {
+  #require(id: number): EmbeddedNode {
     const node = this.#members.get(id)
     if (node) return node
     throw new RangeError(`there is no node ${id}, only ${[...this.#members.keys()].join(', ')}`)
   }
 
   /** Waits until some brokers are ready, as long as they can reach a majority. */
-  async #whenReady(nodes: readonly ClusterNode[]): Promise<void> {
+  async #whenReady(nodes: readonly EmbeddedNode[]): Promise<void> {
     const deadline = this.#clock.mono() + CATCH_UP_MS_MAX
     for (;;) {
       const reachable = [...this.#members.values()].filter(({ id, isUp }) => isUp && !this.#cut.has(id))

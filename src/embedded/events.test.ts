@@ -4,7 +4,12 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
 import type { DescribedMirror } from '../services/bus/mirror/definition.ts'
-import type { Attempt, SpecInput, Status, SubscriptionView } from '../services/bus/push/schemas.ts'
+import type {
+  DeliveryAttempt,
+  PushStatus,
+  SubscriptionInput,
+  SubscriptionView,
+} from '../services/bus/push/schemas.ts'
 import { WebhookSigner } from '../services/bus/push/signature.ts'
 import type * as access from '../services/bus-access.ts'
 
@@ -23,11 +28,11 @@ test('without the option, the port is closed even in development mode', async ()
 })
 
 test('the types for the helpers and the console agree with the schemas of the bus', () => {
-  expectTypeOf<access.SubscriptionStatus>().toEqualTypeOf<Status>()
-  expectTypeOf<keyof access.SubscriptionOptions>().toEqualTypeOf<keyof SpecInput>()
-  expectTypeOf<SpecInput>().toExtend<access.SubscriptionOptions>()
+  expectTypeOf<access.SubscriptionStatus>().toEqualTypeOf<PushStatus>()
+  expectTypeOf<keyof access.SubscriptionOptions>().toEqualTypeOf<keyof SubscriptionInput>()
+  expectTypeOf<SubscriptionInput>().toExtend<access.SubscriptionOptions>()
   expectTypeOf<SubscriptionView>().toExtend<access.DescribedSubscription>()
-  expectTypeOf<Attempt>().toExtend<access.DescribedAttempt>()
+  expectTypeOf<DeliveryAttempt>().toExtend<access.DescribedAttempt>()
   expectTypeOf<DescribedMirror>().toExtend<access.ListedMirror>()
 })
 

@@ -1,9 +1,9 @@
 /** Asks a coordinator for a group of any type, and returns the four kinds of answers in one form. */
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { requireSuccess } from '../client/error-response.ts'
-import { inputsOf, partitionsRead, type Tasks, tasksOf } from '../client/streams-tasks.ts'
-import { inOrder, type TopicPartition } from '../client/topic-partition.ts'
-import { readAssignment } from '../coordinator/groups/consumer/embedded-protocol.ts'
+import { inputsOf, memberTasksOf, partitionsRead, type StreamsMemberTasks } from '../client/streams-tasks.ts'
+import { sortPartitions, type TopicPartition } from '../client/topic-partition.ts'
+import { readClassicAssignment } from '../coordinator/groups/consumer/embedded-protocol.ts'
 import type { GroupType } from '../coordinator/groups/group.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 
@@ -14,7 +14,7 @@ export interface GroupDescription {
   readonly assignor: string
   readonly members: readonly (ReturnType<typeof identityOf> & {
     readonly assignment: readonly TopicPartition[]
-    readonly tasks?: Pick<Tasks, 'active' | 'standby'>
+    readonly tasks?: Pick<StreamsMemberTasks, 'active' | 'standby'>
   })[]
 }
 
@@ -60,7 +60,7 @@ async function describeAssigned(
   if (!group) return undefined
   const members = group.members.map(member => ({
     ...identityOf(member),
-    assignment: inOrder(
+    assignment: sortPartitions(
       member.assignment.topicPartitions.flatMap(({ topicName, partitions }) =>
         partitions.map(partition => ({ topic: topicName, partition })),
       ),
@@ -78,8 +78,8 @@ async function describeStreams(
   const inputs = inputsOf(group)
   const countOf = (topic: string) => cluster.metadata.findTopic(topic)?.partitions.length ?? 0
   const members = group.members.map(member => {
-    const { active, standby } = tasksOf(member.assignment)
-    const assignment = inOrder(partitionsRead(member.assignment, inputs, countOf))
+    const { active, standby } = memberTasksOf(member.assignment)
+    const assignment = sortPartitions(partitionsRead(member.assignment, inputs, countOf))
     return { ...identityOf(member), assignment, tasks: { active, standby } }
   })
   const assignor = 'assignorName' in group ? group.assignorName : ''
@@ -110,7 +110,7 @@ function identityOf(member: {
 
 /** Decodes an assignment. Its bytes come from clients, so an unreadable assignment is shown as empty. */
 function decodeAssignment(bytes: Buffer): TopicPartition[] {
-  return (readAssignment(bytes)?.assignedPartitions ?? []).flatMap(({ topic, partitions }) =>
+  return (readClassicAssignment(bytes)?.assignedPartitions ?? []).flatMap(({ topic, partitions }) =>
     partitions.toSorted((a, b) => a - b).map(partition => ({ topic, partition })),
   )
 }

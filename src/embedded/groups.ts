@@ -1,14 +1,19 @@
 /** Reads the groups of the brokers in this process, removes their members, and ends their locks. */
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { requireSuccess } from '../client/error-response.ts'
-import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from '../client/topic-partition.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { coordinatorPartition } from '../coordinator/group-coordinator.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
 import { describeAnyGroup, type GroupDescription } from './group-description.ts'
-import type { Nodes } from './nodes.ts'
-import { expireLocksIn, placesOf, type SharePartitionView, viewSharePartitions } from './share-groups.ts'
+import type { LiveNodes } from './live-nodes.ts'
+import {
+  expireLocksIn,
+  type SharePartitionView,
+  sharePartitionsOf,
+  viewSharePartitions,
+} from './share-groups.ts'
 import { awaitMarkers, countUnread } from './visible-records.ts'
 
 /** A group at the time of the call. */
@@ -76,7 +81,7 @@ export interface GroupOffset {
 /** The first version of OffsetFetch that can request several groups. */
 const FETCH_VERSION = 8
 
-export async function viewGroups(nodes: Nodes): Promise<GroupView[]> {
+export async function viewGroups(nodes: LiveNodes): Promise<GroupView[]> {
   const topic = nodes.newest.cluster.metadata.findTopic(GROUP_TOPIC)
   const ids = await Promise.all(
     Array.from(topic?.partitions.keys() ?? [], index =>
@@ -87,24 +92,24 @@ export async function viewGroups(nodes: Nodes): Promise<GroupView[]> {
       }),
     ),
   )
-  const views = await Promise.all([...new Set(ids.flat())].sort().map(id => findGroup(nodes, id)))
+  const views = await Promise.all([...new Set(ids.flat())].sort().map(id => findGroupView(nodes, id)))
   return views.filter(view => view !== undefined)
 }
 
 /** Returns a group, or undefined if it does not exist. */
-export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | undefined> {
+export async function findGroupView(nodes: LiveNodes, id: string): Promise<GroupView | undefined> {
   const found = await onCoordinator(nodes, id, async context => {
     const group = await describeAnyGroup(context, id)
-    if (group?.type === 'share') return { group, offsets: [], places: await placesOf(context, id) }
+    if (group?.type === 'share') return { group, offsets: [], places: await sharePartitionsOf(context, id) }
     return group && { group, offsets: await offsetsOf(context, id) }
   })
   if (!found) return undefined
   const { group, places } = found
   if (places) return shareViewOf(id, group, await viewSharePartitions(nodes, id, places))
-  const committed = new Set(found.offsets.map(keyOf))
-  const placed = new Set(found.offsets.filter(one => isInLog(nodes, one)).map(keyOf))
+  const committed = new Set(found.offsets.map(topicPartitionKey))
+  const placed = new Set(found.offsets.filter(one => isInLog(nodes, one)).map(topicPartitionKey))
   const members = group.members.map(member => {
-    const unplaced = member.assignment.filter(place => !placed.has(keyOf(place)))
+    const unplaced = member.assignment.filter(place => !placed.has(topicPartitionKey(place)))
     return {
       ...member,
       isReading: group.state === 'Stable' && areFetched(nodes, unplaced, member.clientId, id),
@@ -118,7 +123,7 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
     [...topics]
       .sort()
       .flatMap(topic => partitionsOf(nodes, topic))
-      .filter(place => !committed.has(keyOf(place))),
+      .filter(place => !committed.has(topicPartitionKey(place))),
   )
   return {
     id,
@@ -131,7 +136,7 @@ export async function findGroup(nodes: Nodes, id: string): Promise<GroupView | u
 }
 
 /** Removes a member as if its session had timed out. */
-export async function expireMember(nodes: Nodes, groupId: string, memberId: string): Promise<void> {
+export async function expireMember(nodes: LiveNodes, groupId: string, memberId: string): Promise<void> {
   const topic = nodes.newest.cluster.metadata.findTopic(GROUP_TOPIC)
   if (!topic) throw new KafkaError('UNKNOWN_MEMBER_ID', `there is no group ${groupId}`)
   const index = coordinatorPartition(groupId, topic.partitions.length)
@@ -143,9 +148,11 @@ export async function expireMember(nodes: Nodes, groupId: string, memberId: stri
 }
 
 /** Ends all locks of a share group as if their time was over. */
-export async function expireLocks(nodes: Nodes, groupId: string): Promise<void> {
+export async function expireLocks(nodes: LiveNodes, groupId: string): Promise<void> {
   const places = await onCoordinator(nodes, groupId, async context =>
-    (await describeAnyGroup(context, groupId))?.type === 'share' ? placesOf(context, groupId) : undefined,
+    (await describeAnyGroup(context, groupId))?.type === 'share'
+      ? sharePartitionsOf(context, groupId)
+      : undefined,
   )
   if (!places) throw new KafkaError('GROUP_ID_NOT_FOUND', `there is no share group ${groupId}`)
   await expireLocksIn(nodes, groupId, places)
@@ -153,7 +160,7 @@ export async function expireLocks(nodes: Nodes, groupId: string): Promise<void> 
 
 /** Calls `run` with the broker that coordinates a group. Returns undefined if there are no groups. */
 export async function onCoordinator<T>(
-  nodes: Nodes,
+  nodes: LiveNodes,
   groupId: string,
   run: (context: BrokerContext) => Promise<T>,
 ): Promise<T | undefined> {
@@ -165,17 +172,19 @@ export async function onCoordinator<T>(
 
 /** The start offset belongs to the group, so it does not matter which member has fetched. */
 function shareViewOf(id: string, group: GroupDescription, partitions: SharePartitionView[]): GroupView {
-  const started = new Set(partitions.filter(({ startOffset }) => startOffset !== undefined).map(keyOf))
+  const started = new Set(
+    partitions.filter(({ startOffset }) => startOffset !== undefined).map(topicPartitionKey),
+  )
   const members = group.members.map(member => ({
     ...member,
-    isReading: member.assignment.every(place => started.has(keyOf(place))),
+    isReading: member.assignment.every(place => started.has(topicPartitionKey(place))),
   }))
   const lag = partitions.reduce((sum, { lag }) => sum + lag, 0)
   return { id, ...group, members, offsets: [], uncommitted: [], partitions, lag }
 }
 
 function areFetched(
-  nodes: Nodes,
+  nodes: LiveNodes,
   places: readonly TopicPartition[],
   clientId: string,
   groupId: string,
@@ -191,28 +200,28 @@ function areFetched(
         offset: request.fetchOffset,
       }))
       .filter(one => isInLog(nodes, one))
-      .map(keyOf),
+      .map(topicPartitionKey),
   )
-  return places.every(place => fetched.has(keyOf(place)))
+  return places.every(place => fetched.has(topicPartitionKey(place)))
 }
 
 /**
  * Returns whether a fetch at an offset would succeed. If not, the consumer has yet to ask where it begins.
  * kafkajs commits -1 to reset a group, and records may have been deleted since a commit.
  */
-function isInLog(nodes: Nodes, place: TopicPartition & { offset: number }): boolean {
+function isInLog(nodes: LiveNodes, place: TopicPartition & { offset: number }): boolean {
   const partition = findPartition(nodes, place)
   if (!partition) return false
   const offset = nodes.newest.gaps?.skip(partition, place.offset) ?? place.offset
   return offset >= partition.logStartOffset && offset <= partition.log.endOffset
 }
 
-function findPartition(nodes: Nodes, place: TopicPartition): Partition | undefined {
+function findPartition(nodes: LiveNodes, place: TopicPartition): Partition | undefined {
   const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
   return topic && nodes.findPartition(topic, place.partition)
 }
 
-function partitionsOf(nodes: Nodes, topic: string): TopicPartition[] {
+function partitionsOf(nodes: LiveNodes, topic: string): TopicPartition[] {
   const partitions = nodes.newest.cluster.metadata.findTopic(topic)?.partitions ?? []
   return partitions.map((_, partition) => ({ topic, partition }))
 }
@@ -235,7 +244,7 @@ async function offsetsOf({ groups }: BrokerContext, groupId: string): Promise<Om
 
 /** Adds the lag to each place. Leaves out those of deleted topics, whose offsets will soon be deleted too. */
 async function withLags<Place extends TopicPartition & { offset?: number }>(
-  nodes: Nodes,
+  nodes: LiveNodes,
   places: readonly Place[],
 ): Promise<(Place & { lag: number })[]> {
   const counted = []

@@ -9,7 +9,7 @@
  */
 import type { DnsRecords } from '../base/certificates/dns-records.ts'
 import type { Clock, Timer } from '../base/clock.ts'
-import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
+import type { DirectoryLock, Disk, DiskSpace, File, FileOpenOptions, LockOptions } from '../base/disk.ts'
 import type { ReadDocument } from '../base/documents.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { HttpHandler, HttpServer } from '../base/http/http.ts'
@@ -346,7 +346,7 @@ class LifeDisk implements Disk {
     return this.#disk.absolute(path)
   }
 
-  open(path: string, options: OpenOptions): Promise<File> {
+  open(path: string, options: FileOpenOptions): Promise<File> {
     return this.#life.wait(async () => new LifeFile(this.#life, await this.#disk.open(path, options)))
   }
 
@@ -378,8 +378,8 @@ class LifeDisk implements Disk {
     return this.#life.wait(() => this.#disk.exists(path))
   }
 
-  birthOf(path: string): Promise<string | undefined> {
-    return this.#life.wait(() => this.#disk.birthOf(path))
+  birthTimeOf(path: string): Promise<string | undefined> {
+    return this.#life.wait(() => this.#disk.birthTimeOf(path))
   }
 
   syncDirectory(path: string): Promise<void> {

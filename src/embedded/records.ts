@@ -1,5 +1,5 @@
 /** Reads and writes the records of the brokers in this process, without a client. */
-import { list, refuse } from '../base/arguments.ts'
+import { formatChoices, rejectArgument } from '../base/arguments.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import {
@@ -11,8 +11,8 @@ import {
 } from '../protocol/new-record.ts'
 import { type BatchOptions, type BatchRecord, buildBatch } from '../protocol/record.ts'
 import { findSchemaTag } from '../schemas/wire-format.ts'
-import type { Nodes } from './nodes.ts'
-import { awaitMarkers, ISOLATIONS, type Isolation, visibleRecords } from './visible-records.ts'
+import type { LiveNodes } from './live-nodes.ts'
+import { awaitMarkers, ISOLATIONS, type ReadIsolation, visibleRecords } from './visible-records.ts'
 
 /** The place of a record in its topic. */
 export interface RecordMetadata {
@@ -43,28 +43,28 @@ export interface ReadOptions {
 }
 
 /** The values of the option `as`. */
-export type Encoding = 'text' | 'buffer' | 'json' | 'schema'
+export type ReadEncoding = 'text' | 'buffer' | 'json' | 'schema'
 
 type Parts<Key, Value> = Pick<TopicRecord<Value, unknown, Key>, 'key' | 'value'>
 
 /** How a record is read: `text` converts its headers, and `parts` its key and its value. */
-export interface Decode<Text, Value, Key = Text> {
+export interface ReadDecoder<Text, Value, Key = Text> {
   text(bytes: Buffer): Text
   parts(record: BatchRecord, partition: number): Parts<Key, Value> | Promise<Parts<Key, Value>>
 }
 
-export const asText: Decode<string, string | null> = {
+export const asText: ReadDecoder<string, string | null> = {
   text: bytes => bytes.toString(),
   parts: ({ key, value }) => ({ key: key?.toString() ?? null, value: value?.toString() ?? null }),
 }
 
 /** Copies the bytes, so that a record does not keep its whole batch in memory. */
-export const asBuffers: Decode<Buffer, Buffer | null> = {
+export const asBuffers: ReadDecoder<Buffer, Buffer | null> = {
   text: bytes => Buffer.from(bytes),
   parts: ({ key, value }) => ({ key: key && Buffer.from(key), value: value && Buffer.from(value) }),
 }
 
-export const asJson: Decode<string, unknown> = {
+export const asJson: ReadDecoder<string, unknown> = {
   text: bytes => bytes.toString(),
   parts(record, partition) {
     const { key, value, offset } = record
@@ -82,13 +82,13 @@ export const asJson: Decode<string, unknown> = {
 }
 
 /** Returns all records that consumers can read now, sorted by partition and offset. */
-export async function readRecords<Text, Value, Key>(
-  nodes: Nodes,
+export async function readTopicRecords<Text, Value, Key>(
+  nodes: LiveNodes,
   topic: string,
   { partition, from = 0, isolation = 'read_committed' }: ReadOptions,
-  decode: Decode<Text, Value, Key>,
+  decode: ReadDecoder<Text, Value, Key>,
 ): Promise<TopicRecord<Value, Text, Key>[]> {
-  if (!ISOLATIONS.includes(isolation)) refuse('isolation', isolation, list(ISOLATIONS))
+  if (!ISOLATIONS.includes(isolation)) rejectArgument('isolation', isolation, formatChoices(ISOLATIONS))
   const image = await nodes.requireTopic(topic)
   const wanted = partition === undefined ? image.partitions.keys() : [partition]
   const lists = await Promise.all(
@@ -107,7 +107,7 @@ export async function readRecords<Text, Value, Key>(
  * that the broker allows this.
  */
 export async function appendRecords(
-  nodes: Nodes,
+  nodes: LiveNodes,
   topic: string,
   given: readonly NewRecord[],
 ): Promise<RecordMetadata[]> {
@@ -144,13 +144,13 @@ export async function appendRecords(
  * Returns a new producer id. With it, a leader recognizes a batch that its predecessor has already stored. A
  * single broker needs none, because its answer cannot get lost.
  */
-async function identify(nodes: Nodes): Promise<BatchOptions> {
+async function identify(nodes: LiveNodes): Promise<BatchOptions> {
   if (!nodes.isCluster) return {}
   const producerId = await nodes.onController(({ cluster }) => cluster.admin.takeProducerId())
   return { producerId, producerEpoch: 0, baseSequence: 0 }
 }
 
-async function createOnUse(nodes: Nodes, topic: string): Promise<void> {
+async function createOnUse(nodes: LiveNodes, topic: string): Promise<void> {
   const { cluster, config } = nodes.newest
   if (cluster.metadata.findTopic(topic) || !config.value('auto.create.topics.enable')) return
   await nodes.onController(({ topicCreation }) => topicCreation.createOnUse(topic))
@@ -171,8 +171,8 @@ function batchOf(records: readonly EncodedRecord[], nowMs: number, producer: Bat
 async function readPartition<Text, Value, Key>(
   partition: Partition,
   from: number,
-  isolation: Isolation,
-  decode: Decode<Text, Value, Key>,
+  isolation: ReadIsolation,
+  decode: ReadDecoder<Text, Value, Key>,
 ): Promise<TopicRecord<Value, Text, Key>[]> {
   const found: TopicRecord<Value, Text, Key>[] = []
   for await (const { records } of visibleRecords(partition, from, isolation)) {

@@ -3,14 +3,14 @@
  * `as: 'schema'` loads this file.
  */
 import { SchemaError } from '../schemas/format.ts'
-import { RecordDecoder } from '../schemas/record-decoder.ts'
+import { SchemaRecordDecoder } from '../schemas/schema-record-decoder.ts'
 import { findSchemaTag } from '../schemas/wire-format.ts'
-import type { Nodes } from './nodes.ts'
-import type { Decode } from './records.ts'
+import type { LiveNodes } from './live-nodes.ts'
+import type { ReadDecoder } from './records.ts'
 
 /** Returns how one call reads a topic. It keeps no schema for later calls, because a reset removes them. */
-export function asSchema(nodes: Nodes, topic: string): Decode<string, unknown, unknown> {
-  const decoder = new RecordDecoder((id, subject) =>
+export function asSchema(nodes: LiveNodes, topic: string): ReadDecoder<string, unknown, unknown> {
+  const decoder = new SchemaRecordDecoder((id, subject) =>
     nodes.onRegistry(registry => registry.findSchema!(id, subject)),
   )
   return {

@@ -5,15 +5,15 @@
  * show as finished is never delivered again. Only the leader of a partition knows its locks.
  */
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
-import { isRefusal } from '../broker/share-groups/state-client.ts'
-import { inOrder, type TopicPartition } from '../client/topic-partition.ts'
+import { isRefusal } from '../broker/share-groups/share-state-client.ts'
+import { sortPartitions, type TopicPartition } from '../client/topic-partition.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
-import { type Deliveries, isFinished, NO_START } from '../coordinator/delivery/state-batches.ts'
+import { isFinished, NO_START, type StateBatches } from '../coordinator/delivery/state-batches.ts'
 import { sharedPartitionsOf } from '../coordinator/groups/share/share-requests.ts'
 import type { ShareKey } from '../coordinator/share-state/share-state.ts'
 import { SHARE_STATE_TOPIC } from '../protocol/internal/topic-names.ts'
-import type { Nodes } from './nodes.ts'
-import { awaitMarkers, countUnread, type Isolation } from './visible-records.ts'
+import type { LiveNodes } from './live-nodes.ts'
+import { awaitMarkers, countUnread, type ReadIsolation } from './visible-records.ts'
 
 /** A partition, as one share group sees it. */
 export interface SharePartitionView {
@@ -29,12 +29,15 @@ export interface SharePartitionView {
   readonly waiting: number
 }
 
-const UNREAD: Deliveries = { startOffset: NO_START, deliveryCompleteCount: 0, stateBatches: [] }
+const UNREAD: StateBatches = { startOffset: NO_START, deliveryCompleteCount: 0, stateBatches: [] }
 
 /** Asks the coordinator of a group for the partitions that the group reads. */
-export async function placesOf({ groups }: BrokerContext, groupId: string): Promise<TopicPartition[]> {
+export async function sharePartitionsOf(
+  { groups }: BrokerContext,
+  groupId: string,
+): Promise<TopicPartition[]> {
   const topics = await groups.shareOffsets(groupId, partition => sharedPartitionsOf(partition, groupId))
-  return inOrder(
+  return sortPartitions(
     topics.flatMap(({ topicName, partitions }) =>
       partitions.map(partition => ({ topic: topicName, partition })),
     ),
@@ -43,7 +46,7 @@ export async function placesOf({ groups }: BrokerContext, groupId: string): Prom
 
 /** Leaves out the places of deleted topics. */
 export async function viewSharePartitions(
-  nodes: Nodes,
+  nodes: LiveNodes,
   groupId: string,
   places: readonly TopicPartition[],
 ): Promise<SharePartitionView[]> {
@@ -53,11 +56,11 @@ export async function viewSharePartitions(
     if (!partition) return []
     await awaitMarkers(nodes, partition)
     const stored = await readState(nodes, { groupId, topicId: topic.topicId, partition: place.partition })
-    const { isolationLevel } = nodes.newest.sharing.queues.settingsOf(groupId)
+    const { isolationLevel } = nodes.newest.shareGroups.queues.settingsOf(groupId)
     const isolation = isolationLevel === IsolationLevel.READ_COMMITTED ? 'read_committed' : 'read_uncommitted'
     const lag = await countUnfinished(partition, stored, isolation)
     const [queue] = nodes.running.flatMap(
-      ({ context }) => context.sharing.queues.find(groupId, partition) ?? [],
+      ({ context }) => context.shareGroups.queues.find(groupId, partition) ?? [],
     )
     const { acquired: locked = 0, waiting = 0 } = queue?.core?.ranges.sizes ?? {}
     const startOffset = stored.startOffset === NO_START ? undefined : stored.startOffset
@@ -67,7 +70,7 @@ export async function viewSharePartitions(
 }
 
 /** Ends the locks of a group in some partitions. A partition without a leader has none. */
-export async function expireLocksIn(nodes: Nodes, groupId: string, places: readonly TopicPartition[]) {
+export async function expireLocksIn(nodes: LiveNodes, groupId: string, places: readonly TopicPartition[]) {
   const leaders = new Set(
     places.map(place => {
       const topic = nodes.newest.cluster.metadata.findTopic(place.topic)
@@ -75,18 +78,20 @@ export async function expireLocksIn(nodes: Nodes, groupId: string, places: reado
     }),
   )
   const leading = nodes.running.filter(({ context }) => leaders.has(context.cluster.nodeId))
-  await Promise.all(leading.map(node => node.whileRunning(node.context.sharing.queues.expireLocks(groupId))))
+  await Promise.all(
+    leading.map(node => node.whileRunning(node.context.shareGroups.queues.expireLocks(groupId))),
+  )
 }
 
 /** A read without a leader epoch fences nobody. */
-async function readState(nodes: Nodes, key: ShareKey): Promise<Deliveries> {
-  const { cluster, sharing } = nodes.newest
+async function readState(nodes: LiveNodes, key: ShareKey): Promise<StateBatches> {
+  const { cluster, shareGroups } = nodes.newest
   const topic = cluster.metadata.findTopic(SHARE_STATE_TOPIC)
   if (!topic) return UNREAD
-  const index = sharing.coordinator.coordinatorPartition(key)
+  const index = shareGroups.coordinator.coordinatorPartition(key)
   try {
     return await nodes.onLeader(topic, index, ({ context }) =>
-      context.sharing.coordinator.serve('read', key, { leaderEpoch: -1 }),
+      context.shareGroups.coordinator.serve('read', key, { leaderEpoch: -1 }),
     )
   } catch (error) {
     if (isRefusal(error)) return UNREAD // the offsets are being deleted
@@ -95,7 +100,7 @@ async function readState(nodes: Nodes, key: ShareKey): Promise<Deliveries> {
 }
 
 /** Up to the last stored batch, the leader has finished all offsets that have no record. */
-async function countUnfinished(partition: Partition, stored: Deliveries, isolation: Isolation) {
+async function countUnfinished(partition: Partition, stored: StateBatches, isolation: ReadIsolation) {
   const start = Math.max(stored.startOffset, partition.logStartOffset)
   const end = Math.max(start, (stored.stateBatches.at(-1)?.lastOffset ?? -1) + 1)
   let count = end - start

@@ -2,18 +2,18 @@
  * Manages the subscriptions of the brokers in this process. It needs no port and no login: it acts as the
  * first super user, or else as ANONYMOUS.
  */
-import { refuse } from '../base/arguments.ts'
+import { rejectArgument } from '../base/arguments.ts'
 import { HttpError } from '../base/http/http.ts'
-import { path } from '../base/http/url-path.ts'
+import { urlPath } from '../base/http/url-path.ts'
 import type {
   DescribedSubscription,
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../services/bus-access.ts'
-import { isTemporaryError, type Nodes } from './nodes.ts'
+import { isTemporaryError, type LiveNodes } from './live-nodes.ts'
 
 export async function subscribe(
-  nodes: Nodes,
+  nodes: LiveNodes,
   name: string,
   options: SubscriptionOptions,
 ): Promise<{ secret: string }> {
@@ -23,23 +23,26 @@ export async function subscribe(
   return ask<{ secret: string }>(nodes, 'POST', `${pathOf(name)}/secret`).catch(explain)
 }
 
-export async function findSubscription(nodes: Nodes, name: string): Promise<SubscriptionStatus | undefined> {
+export async function findSubscription(
+  nodes: LiveNodes,
+  name: string,
+): Promise<SubscriptionStatus | undefined> {
   return ask<DescribedSubscription>(nodes, 'GET', pathOf(name)).then(
     ({ status }) => status,
     error => (statusOf(error) === 404 ? undefined : explain(error)),
   )
 }
 
-export async function retryNow(nodes: Nodes, name: string): Promise<void> {
+export async function retryNow(nodes: LiveNodes, name: string): Promise<void> {
   await ask(nodes, 'POST', `${pathOf(name)}/retry`).catch(explain)
 }
 
 function pathOf(name: string): string {
-  if (typeof name !== 'string' || name === '') refuse('name', name, 'the name of a subscription')
-  return path`/subscriptions/${name}`
+  if (typeof name !== 'string' || name === '') rejectArgument('name', name, 'the name of a subscription')
+  return urlPath`/subscriptions/${name}`
 }
 
-function ask<Result>(nodes: Nodes, method: string, path: string, body?: object): Promise<Result> {
+function ask<Result>(nodes: LiveNodes, method: string, path: string, body?: object): Promise<Result> {
   const attempt = () => {
     const { context, service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
     const user = /User:([^;]+)/.exec(context.config.value('super.users'))?.[1]?.trim() ?? 'ANONYMOUS'

@@ -1,9 +1,9 @@
 /** Reads, creates and deletes the topics of a broker in this process. */
-import { refuse, requireOptions } from '../base/arguments.ts'
+import { rejectArgument, requireOptions } from '../base/arguments.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
-import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, type TopicImage } from '../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { Nodes } from './nodes.ts'
+import type { LiveNodes } from './live-nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
 
 /** A topic at the time of the call. */
@@ -43,20 +43,20 @@ export interface NewTopic extends NewTopicOptions {
 
 /** Throws a `TypeError` for an unknown option, such as `numPartitions` of kafkajs, which would be ignored. */
 export function newTopicOf(name: string, options: NewTopicOptions): NewTopic {
-  if (typeof name !== 'string') refuse('the name of a topic', name, 'a string')
+  if (typeof name !== 'string') rejectArgument('the name of a topic', name, 'a string')
   requireOptions(options, ['partitions', 'config'], 'a topic')
   return { name, ...options }
 }
 
 /** Returns topics sorted by name. Internal topics are included only if `withInternal` is true. */
-export function viewTopics(nodes: Nodes, withInternal: boolean): TopicView[] {
+export function viewTopics(nodes: LiveNodes, withInternal: boolean): TopicView[] {
   return [...nodes.newest.cluster.metadata.topics]
     .map(topic => viewOf(nodes, topic))
     .filter(({ isInternal }) => withInternal || !isInternal)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-export function findTopic(nodes: Nodes, name: string): TopicView | undefined {
+export function findTopicView(nodes: LiveNodes, name: string): TopicView | undefined {
   const topic = nodes.newest.cluster.metadata.findTopic(name)
   return topic && viewOf(nodes, topic)
 }
@@ -65,18 +65,18 @@ export function findTopic(nodes: Nodes, name: string): TopicView | undefined {
  * Creates topics. If some topics cannot be created, throws a `KafkaError` for the first of them. The others
  * may have been created nevertheless.
  */
-export async function createTopics(nodes: Nodes, topics: readonly NewTopic[]): Promise<void> {
+export async function createTopics(nodes: LiveNodes, topics: readonly NewTopic[]): Promise<void> {
   if (topics.length === 0) return
   let attempts = 0
   await nodes.onController(context => {
     // If the controller died, it may have created the topics before.
     const mayExist = attempts++ > 0
-    return createTopicsThere(context, topics, mayExist)
+    return createTopicsOnController(context, topics, mayExist)
   })
 }
 
 /** Creates topics on the broker that is the controller. With `mayExist`, existing topics are no error. */
-export async function createTopicsThere(
+export async function createTopicsOnController(
   { topicCreation }: BrokerContext,
   topics: readonly NewTopic[],
   mayExist = false,
@@ -96,15 +96,15 @@ export async function createTopicsThere(
   }
 }
 
-export async function deleteTopic(nodes: Nodes, name: string): Promise<void> {
+export async function deleteTopic(nodes: LiveNodes, name: string): Promise<void> {
   const topic = nodes.newest.cluster.metadata.findTopic(name)
   if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
   nodes.newest.internalTopics.requireDeletable(topic, true)
-  await nodes.onController(context => deleteTopicsThere(context, [topic]))
+  await nodes.onController(context => deleteTopicsOnController(context, [topic]))
 }
 
 /** Deletes topics on the broker that is the controller. */
-export async function deleteTopicsThere(
+export async function deleteTopicsOnController(
   { cluster }: BrokerContext,
   topics: readonly TopicImage[],
 ): Promise<void> {
@@ -119,14 +119,14 @@ function unlessGone(error: unknown): void {
   if (!(error instanceof KafkaError && error.error === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
 }
 
-function viewOf(nodes: Nodes, topic: TopicImage): TopicView {
+function viewOf(nodes: LiveNodes, topic: TopicImage): TopicView {
   const { cluster, internalTopics } = nodes.newest
   const { name, topicId } = topic
   return {
     name,
     id: topicId,
     isInternal: internalTopics.isInternal(name),
-    config: Object.fromEntries(cluster.metadata.configsOf(ConfigResource.TOPIC, name)),
+    config: Object.fromEntries(cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name)),
     partitions: topic.partitions.map((_, partition) => {
       const open = nodes.findPartition(topic, partition) // undefined while the topic is being created
       return {

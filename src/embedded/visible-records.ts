@@ -6,18 +6,18 @@ import { readIsolated } from '../broker/fetching/read-committed.ts'
 import { type FetchedRecords, readFetched } from '../client/fetched-records.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
 import { untilLoaded } from '../cluster/partitions/remote-reader.ts'
-import type { Nodes } from './nodes.ts'
+import type { LiveNodes } from './live-nodes.ts'
 
 /** The values of a consumer's `isolation.level`. */
 export const ISOLATIONS = ['read_committed', 'read_uncommitted'] as const
-export type Isolation = (typeof ISOLATIONS)[number]
+export type ReadIsolation = (typeof ISOLATIONS)[number]
 
 const READ_BYTES = 64 << 10
 /** Tests poll the lag, so a large one must not cost a pass over the log. */
 const COUNTED_MAX = 1_000
 const MARKER_WAIT_MS = 1_000
 
-function endOf(partition: Partition, isolation: Isolation): number {
+function endOf(partition: Partition, isolation: ReadIsolation): number {
   return isolation === 'read_committed' ? partition.lastStableOffset : partition.highWatermark
 }
 
@@ -25,7 +25,7 @@ function endOf(partition: Partition, isolation: Isolation): number {
 export async function* visibleRecords(
   partition: Partition,
   from: number,
-  isolation: Isolation,
+  isolation: ReadIsolation,
 ): AsyncGenerator<FetchedRecords> {
   const level = IsolationLevel[isolation === 'read_committed' ? 'READ_COMMITTED' : 'READ_UNCOMMITTED']
   const end = endOf(partition, isolation)
@@ -52,7 +52,7 @@ export async function* visibleRecords(
 export async function countUnread(
   partition: Partition,
   from: number,
-  isolation: Isolation = 'read_committed',
+  isolation: ReadIsolation = 'read_committed',
 ): Promise<number> {
   let count = 0
   for await (const { records, nextOffset } of visibleRecords(partition, from, isolation)) {
@@ -66,7 +66,7 @@ export async function countUnread(
  * Waits a moment for the markers of decided transactions. A producer hears of its commit before they are
  * written, and its test expects the records at once.
  */
-export async function awaitMarkers(nodes: Nodes, partition: Partition): Promise<void> {
+export async function awaitMarkers(nodes: LiveNodes, partition: Partition): Promise<void> {
   const { clock } = nodes
   const deadline = clock.mono() + MARKER_WAIT_MS
   const end = partition.highWatermark
@@ -80,7 +80,7 @@ export async function awaitMarkers(nodes: Nodes, partition: Partition): Promise<
 }
 
 /** Returns whether the oldest open transaction of a partition is not decided yet. */
-async function isHeldByOngoing(nodes: Nodes, partition: Partition): Promise<boolean> {
+async function isHeldByOngoing(nodes: LiveNodes, partition: Partition): Promise<boolean> {
   const open = partition.producers().filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0)
   const [oldest] = open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)
   const request = {

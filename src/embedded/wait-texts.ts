@@ -1,16 +1,16 @@
 /** Says what a broker has instead of that which a test has waited for. The texts have a bounded length. */
-import { suggestion } from '../base/did-you-mean.ts'
+import { didYouMean } from '../base/did-you-mean.ts'
 import type { TopicRecord } from './records.ts'
 
 const ITEMS_MAX = 5
 const VALUE_CHARS_MAX = 200
 
-export function countOf(count: number, noun: string): string {
+export function countText(count: number, noun: string): string {
   return `${count === 0 ? 'no' : count} ${noun}${count === 1 ? '' : 's'}`
 }
 
 export function describeMissing(noun: 'topic' | 'group', name: string, others: readonly string[]): string {
-  const hint = suggestion(name, others) || (others.length > 0 ? `, only ${listed(others)}` : '')
+  const hint = didYouMean(name, others) || (others.length > 0 ? `, only ${listed(others)}` : '')
   return `there is no such ${noun}${hint}`
 }
 
@@ -24,7 +24,7 @@ export function describeRecords(records: readonly TopicRecord<unknown, unknown>[
       `  partition ${partition}, offset ${offset}: key ${shown(key)}, value ${shown(value)}`,
   )
   const lead = records.length > ITEMS_MAX ? `; the last ${ITEMS_MAX} are:` : records.length > 0 ? ':' : ''
-  return [`it has ${countOf(records.length, 'record')}${more}${lead}`, ...lines].join('\n')
+  return [`it has ${countText(records.length, 'record')}${more}${lead}`, ...lines].join('\n')
 }
 
 export function namePartitions(partitions: readonly { topic: string; partition: number }[]): string {

@@ -4,7 +4,7 @@ import type { RawClient } from '../../test/support/clients/raw-client.ts'
 import { fetchOnce, startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
-import { type Readable, waitsOf } from './waits.ts'
+import { type WaitTarget, waitsOf } from './waits.ts'
 
 const withOrders = { topics: [{ name: 'orders', partitions: 2 }] }
 /** A wait with these options looks once. */
@@ -72,7 +72,7 @@ describe('a wait for records', () => {
     const { broker } = await startLiveBroker({ topics: [{ name: 'orders', partitions }] })
     await broker.produce('orders', { partition: 3, value: 'tea' })
     let reads = 0
-    const counting: Readable = {
+    const counting: WaitTarget = {
       topics: () => broker.topics(),
       topic: name => broker.topic(name),
       groups: () => broker.groups(),

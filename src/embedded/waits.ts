@@ -5,13 +5,13 @@
  * A wait that times out says what the broker had instead.
  */
 
-import { refuse, requireOptions, requireWhole } from '../base/arguments.ts'
+import { rejectArgument, requireInteger, requireOptions } from '../base/arguments.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import type { GroupView } from './groups.ts'
-import type { Encoding, ReadOptions, TopicRecord } from './records.ts'
+import type { ReadEncoding, ReadOptions, TopicRecord } from './records.ts'
 import type { TopicView } from './topics.ts'
-import { countOf, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
+import { countText, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
 
 /** The options of all waits. */
 export interface WaitOptions {
@@ -121,7 +121,7 @@ export interface Waits {
 type AnyRecord = TopicRecord<unknown, unknown>
 
 /** The methods of a broker that a wait uses. */
-export interface Readable {
+export interface WaitTarget {
   topics(): TopicView[]
   topic(name: string): TopicView | undefined
   records(topic: string, options: ReadOptions): Promise<AnyRecord[]>
@@ -145,13 +145,17 @@ class TimeoutError extends Error {
 }
 
 /** Returns the waits for a broker or a cluster. */
-export function waitsOf(broker: Readable, clock: Clock): Waits {
+export function waitsOf(broker: WaitTarget, clock: Clock): Waits {
   return {
-    async waitForRecords(topic: string, count: number, options: RecordWaitOptions & { as?: Encoding } = {}) {
-      requireWhole('count', count, 1)
+    async waitForRecords(
+      topic: string,
+      count: number,
+      options: RecordWaitOptions & { as?: ReadEncoding } = {},
+    ) {
+      requireInteger('count', count, 1)
       requireOptions(options, READ_OPTIONS, 'waitForRecords')
       const reader = new TopicReader(broker, topic, options)
-      return until(clock, `${countOf(count, 'record')} in ${topic}`, options, async () => {
+      return until(clock, `${countText(count, 'record')} in ${topic}`, options, async () => {
         await reader.readNew()
         return reader.count >= count ? { found: reader.records } : { missing: () => reader.describe() }
       })
@@ -160,9 +164,9 @@ export function waitsOf(broker: Readable, clock: Clock): Waits {
     async waitForRecord(
       topic: string,
       matches: Matcher,
-      options: RecordWaitOptions & { as?: Encoding } = {},
+      options: RecordWaitOptions & { as?: ReadEncoding } = {},
     ) {
-      if (typeof matches !== 'function') refuse('matches', matches, 'a function that takes a record')
+      if (typeof matches !== 'function') rejectArgument('matches', matches, 'a function that takes a record')
       requireOptions(options, READ_OPTIONS, 'waitForRecord')
       const reader = new TopicReader(broker, topic, options)
       return until(clock, `a matching record in ${topic}`, options, async () => {
@@ -173,7 +177,7 @@ export function waitsOf(broker: Readable, clock: Clock): Waits {
 
     async waitForGroup(id: string, options: GroupWaitOptions = {}) {
       requireOptions(options, ['members', 'timeoutMs'], 'waitForGroup')
-      if (options.members !== undefined) requireWhole('members', options.members, 1)
+      if (options.members !== undefined) requireInteger('members', options.members, 1)
       const look = () => lookAtGroup(broker, id, group => whyNotReady(group, options.members))
       const group = await until(clock, `the group ${id} to be ready`, options, look)
       if (sharesClientId(group, await broker.groups())) await pause(clock, SETTLE_MS, 'embedded-wait')
@@ -199,7 +203,8 @@ async function until<T>(
   { timeoutMs = TIMEOUT_MS }: WaitOptions,
   look: () => Promise<Look<T>>,
 ): Promise<T> {
-  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) refuse('timeoutMs', timeoutMs, 'a number from 0')
+  if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0))
+    rejectArgument('timeoutMs', timeoutMs, 'a number from 0')
   const deadline = clock.mono() + timeoutMs
   for (let retries = 0; ; retries++) {
     const isLast = clock.mono() >= deadline
@@ -213,14 +218,14 @@ async function until<T>(
 /** Reads each record of a topic once, and only the partitions that have grown. */
 class TopicReader {
   count = 0
-  readonly #broker: Readable
+  readonly #broker: WaitTarget
   readonly #name: string
   readonly #options: ReadOptions
   #topicId: string | undefined
   /** For each partition, its records and the end that it had when they were read. */
   #partitions: { records: AnyRecord[]; endOffset: number }[] = []
 
-  constructor(broker: Readable, name: string, { timeoutMs: _, ...options }: RecordWaitOptions) {
+  constructor(broker: WaitTarget, name: string, { timeoutMs: _, ...options }: RecordWaitOptions) {
     this.#broker = broker
     this.#name = name
     this.#options = options
@@ -270,7 +275,7 @@ class TopicReader {
 }
 
 async function lookAtGroup(
-  broker: Readable,
+  broker: WaitTarget,
   id: string,
   findProblem: (group: GroupView) => string | undefined,
 ): Promise<Look<GroupView>> {
@@ -293,7 +298,7 @@ function whyNotReady(group: GroupView, wanted: number | undefined): string | und
 }
 
 function stateOf({ state, members }: GroupView): string {
-  return `it is ${state} with ${countOf(members.length, 'member')}`
+  return `it is ${state} with ${countText(members.length, 'member')}`
 }
 
 /**

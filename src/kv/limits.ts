@@ -2,7 +2,7 @@
 import { KvError, type KvErrorName } from './errors.ts'
 
 /** Maximum values. Sizes are in bytes. */
-export interface LimitValues {
+export interface KvLimitValues {
   /** Size of a request that is written to the log. */
   readonly requestBytes: number
   /** Requests of all clients that are not answered yet. */
@@ -22,28 +22,28 @@ export interface LimitValues {
   /** Size of the store. Infinite if there is no limit. */
   readonly quota: number
 }
-export type LimitName = keyof LimitValues
+export type KvLimitName = keyof KvLimitValues
 
-export class Limits {
-  readonly max: LimitValues
-  readonly #hits = new Map<LimitName, number>()
+export class KvLimits {
+  readonly max: KvLimitValues
+  readonly #hits = new Map<KvLimitName, number>()
 
-  constructor(max: LimitValues) {
+  constructor(max: KvLimitValues) {
     this.max = max
   }
 
   /** Counts that a limit was reached. */
-  note(name: LimitName): void {
+  recordHit(name: KvLimitName): void {
     this.#hits.set(name, this.hitsOf(name) + 1)
   }
 
   /** Counts that a limit was reached, and throws the error for the client. */
-  refuse(name: LimitName, error: KvErrorName): never {
-    this.note(name)
+  refuse(name: KvLimitName, error: KvErrorName): never {
+    this.recordHit(name)
     throw new KvError(error)
   }
 
-  hitsOf(name: LimitName): number {
+  hitsOf(name: KvLimitName): number {
     return this.#hits.get(name) ?? 0
   }
 }

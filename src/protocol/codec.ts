@@ -17,14 +17,14 @@ import { Reader } from './reader.ts'
 import type { AnyMessage, Decoded, Encodable, Fields, Message } from './schema.ts'
 import { Writer } from './writer.ts'
 
-export type Decode<F extends Fields> = (reader: Reader) => Decoded<F>
-export type Encode<F extends Fields> = (writer: Writer, message: Encodable<F>) => void
+export type MessageDecoder<F extends Fields> = (reader: Reader) => Decoded<F>
+export type MessageEncoder<F extends Fields> = (writer: Writer, message: Encodable<F>) => void
 
-export function decoderOf<F extends Fields>(message: Message<F>, version: number): Decode<F> {
+export function decoderOf<F extends Fields>(message: Message<F>, version: number): MessageDecoder<F> {
   return message.decoders[version] ?? compileDecoder(message, version)
 }
 
-export function encoderOf<F extends Fields>(message: Message<F>, version: number): Encode<F> {
+export function encoderOf<F extends Fields>(message: Message<F>, version: number): MessageEncoder<F> {
   return message.encoders[version] ?? compileEncoder(message, version)
 }
 
@@ -71,17 +71,17 @@ export function encode<F extends Fields>(message: Message<F>, version: number, v
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
-function compileDecoder<F extends Fields>(message: Message<F>, version: number): Decode<F> {
+function compileDecoder<F extends Fields>(message: Message<F>, version: number): MessageDecoder<F> {
   requireVersion(message, version)
   const { source, constants } = decoderSource(message, version)
-  const decoder = new Function('constants', source)(constants) as Decode<F>
+  const decoder = new Function('constants', source)(constants) as MessageDecoder<F>
   message.decoders[version] = decoder
   return decoder
 }
 
-function compileEncoder<F extends Fields>(message: Message<F>, version: number): Encode<F> {
+function compileEncoder<F extends Fields>(message: Message<F>, version: number): MessageEncoder<F> {
   requireVersion(message, version)
-  const encoder = new Function(encoderSource(message, version))() as Encode<F>
+  const encoder = new Function(encoderSource(message, version))() as MessageEncoder<F>
   message.encoders[version] = encoder
   return encoder
 }

@@ -9,10 +9,10 @@ import {
   Compression,
   type CompressionName,
   compress,
-  compressAside,
+  compressAsync,
   compressionName,
   decompress,
-  decompressAside,
+  decompressAsync,
 } from './compression.ts'
 import { type ErrorName, KafkaError } from './errors.ts'
 
@@ -115,7 +115,7 @@ describe.each(codecs)('%s, in other threads,', name => {
   test('returns the same result for large and small inputs', async () => {
     for (const size of [0, 1, 100, 5_000, 40_000, 300_000]) {
       for (const input of [random.bytes(size), repetitive(random, size)]) {
-        const output = await decompressAside(codec, compress(codec, input))
+        const output = await decompressAsync(codec, compress(codec, input))
         expect(output.equals(input), `${size} bytes`).toBe(true)
       }
     }
@@ -124,7 +124,7 @@ describe.each(codecs)('%s, in other threads,', name => {
   test('compresses to the same bytes, at every level', async () => {
     for (const input of [Buffer.alloc(0), random.bytes(10), repetitive(random, 200_000)]) {
       for (const level of [undefined, 1, 9])
-        expect((await compressAside(codec, input, level)).equals(compress(codec, input, level))).toBe(true)
+        expect((await compressAsync(codec, input, level)).equals(compress(codec, input, level))).toBe(true)
     }
   })
 
@@ -134,14 +134,14 @@ describe.each(codecs)('%s, in other threads,', name => {
     inputs.push(inputs[1]!.subarray(0, 20_000))
     for (const input of inputs) {
       const expected = outcomeOf(() => decompress(codec, input))
-      const outcome = await decompressAside(codec, input).then(output => `${output.length} bytes`, String)
+      const outcome = await decompressAsync(codec, input).then(output => `${output.length} bytes`, String)
       expect(outcome).toEqual(expected)
     }
   })
 
   test('does not block the event loop', async () => {
     const input = compress(codec, random.bytes(MIB))
-    const output = decompressAside(codec, input)
+    const output = decompressAsync(codec, input)
     expect(await isSettledBeforeNextTurn(output)).toBe(false)
     expect((await output).length).toBe(MIB)
   })
@@ -150,7 +150,7 @@ describe.each(codecs)('%s, in other threads,', name => {
 test('snappy: a frame of many small blocks does not block the event loop', async () => {
   const head = compress(Compression.snappy, Buffer.alloc(0))
   const blocks = Array<Buffer>(1_000).fill(Buffer.from('00000003010061', 'hex'))
-  const output = decompressAside(Compression.snappy, Buffer.concat([head, ...blocks]))
+  const output = decompressAsync(Compression.snappy, Buffer.concat([head, ...blocks]))
   expect(await isSettledBeforeNextTurn(output)).toBe(false)
   expect((await output).equals(Buffer.alloc(1_000, 'a'))).toBe(true)
 })

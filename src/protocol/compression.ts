@@ -4,19 +4,19 @@
  *
  * The size of the output is limited, both in bytes and relative to the size of the input. The limits do not
  * rely on the size that the input announces. They take effect before or during decompression.
- * `decompressAside` uses Node's thread pool for large inputs, with the same limits and errors. It
+ * `decompressAsync` uses Node's thread pool for large inputs, with the same limits and errors. It
  * decompresses synchronously only if both the input and the output are small.
  *
  * docs/decisions/0003-compression-codecs.md explains the choice of libraries.
  */
 import type * as Zlib from 'node:zlib'
-import { compressLz4, compressLz4Aside, decompressLz4, decompressLz4Aside } from './compression/lz4.ts'
+import { compressLz4, compressLz4Async, decompressLz4, decompressLz4Async } from './compression/lz4.ts'
 import { OutputTooLarge } from './compression/output-too-large.ts'
 import {
   compressSnappy,
-  compressSnappyAside,
+  compressSnappyAsync,
   decompressSnappy,
-  decompressSnappyAside,
+  decompressSnappyAsync,
   hasManySnappyBlocks,
 } from './compression/snappy.ts'
 import { withFittingWindows } from './compression/zstd.ts'
@@ -25,7 +25,7 @@ import { KafkaError, LimitError } from './errors.ts'
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
 export type CompressionName = keyof typeof Compression
 
-export interface InflateLimits {
+export interface DecompressionLimits {
   readonly outputBytesMax: number
   readonly ratioMax: number
   /**
@@ -39,15 +39,17 @@ const BYTES_SETTING = 'loggerhead.decompressed.batch.bytes'
 const RATIO_SETTING = 'loggerhead.decompressed.batch.ratio'
 
 /** Default limits: the output may have 32 MiB, and may be 1,000 times as large as the input. */
-export const INFLATE_LIMITS: InflateLimits = { outputBytesMax: 32 * 1024 * 1024, ratioMax: 1000 }
+export const DECOMPRESSION_LIMITS: DecompressionLimits = { outputBytesMax: 32 * 1024 * 1024, ratioMax: 1000 }
 
 /**
  * Returns the limits for reading stored batches. The ratio does not apply: compaction and a topic's own codec
  * can raise it after the batch was accepted. Nor does a size limit that was lowered below the default.
  */
-export function storedLimits({ outputBytesMax }: InflateLimits = INFLATE_LIMITS): InflateLimits {
+export function storedBatchLimits({
+  outputBytesMax,
+}: DecompressionLimits = DECOMPRESSION_LIMITS): DecompressionLimits {
   return {
-    outputBytesMax: Math.max(outputBytesMax, INFLATE_LIMITS.outputBytesMax),
+    outputBytesMax: Math.max(outputBytesMax, DECOMPRESSION_LIMITS.outputBytesMax),
     ratioMax: Number.MAX_SAFE_INTEGER,
   }
 }
@@ -63,53 +65,53 @@ const RATIO_FREE_BYTES = 1024 * 1024
  * Inputs with fewer bytes than this are decompressed synchronously. Passing them to another thread would take
  * longer than decompressing them (20 to 60 µs in a measurement).
  */
-const ASIDE_BYTES_MIN = 4096
+const ASYNC_BYTES_MIN = 4096
 
 /** The largest input and output of `decompressIfSmall`. They take about half a millisecond. */
 export const SMALL_INPUT_BYTES = 64 << 10
 export const SMALL_OUTPUT_BYTES = 256 << 10
 /** Each chunk of output is a round trip to the thread pool. */
-const ASIDE_CHUNK_BYTES_MIN = 64 << 10
+const ASYNC_CHUNK_BYTES_MIN = 64 << 10
 
 interface Codec {
   readonly name: CompressionName
   compress(bytes: Buffer, level: number | undefined): Buffer
-  compressAside(bytes: Buffer, level: number | undefined): Promise<Buffer>
+  compressAsync(bytes: Buffer, level: number | undefined): Promise<Buffer>
   decompress(bytes: Buffer, outputBytesMax: number): Buffer
-  decompressAside(bytes: Buffer, outputBytesMax: number): Promise<Buffer>
+  decompressAsync(bytes: Buffer, outputBytesMax: number): Promise<Buffer>
 }
 
 const CODECS: readonly Codec[] = [
   {
     name: 'none',
     compress: bytes => bytes,
-    compressAside: async bytes => bytes,
+    compressAsync: async bytes => bytes,
     decompress: bytes => bytes,
-    decompressAside: async bytes => bytes,
+    decompressAsync: async bytes => bytes,
   },
   {
     name: 'gzip',
     compress: (bytes, level) => zlib().gzipSync(bytes, gzipOptions(level)),
-    compressAside: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
-    decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, inflateOptions(bytes, outputBytesMax)),
-    decompressAside: (bytes, outputBytesMax) =>
+    compressAsync: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
+    decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, decompressOptions(bytes, outputBytesMax)),
+    decompressAsync: (bytes, outputBytesMax) =>
       settled(done =>
-        zlib().gunzip(bytes, inflateOptions(bytes, outputBytesMax, ASIDE_CHUNK_BYTES_MIN), done),
+        zlib().gunzip(bytes, decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN), done),
       ),
   },
   {
     name: 'snappy',
     compress: compressSnappy,
-    compressAside: compressSnappyAside,
+    compressAsync: compressSnappyAsync,
     decompress: decompressSnappy,
-    decompressAside: decompressSnappyAside,
+    decompressAsync: decompressSnappyAsync,
   },
   {
     name: 'lz4',
     compress: compressLz4,
-    compressAside: compressLz4Aside,
+    compressAsync: compressLz4Async,
     decompress: decompressLz4,
-    decompressAside: decompressLz4Aside,
+    decompressAsync: decompressLz4Async,
   },
   {
     // If the data is truncated, Node 22 returns the part that it could decompress. If the data consists of
@@ -117,15 +119,15 @@ const CODECS: readonly Codec[] = [
     // the batch is refused later.
     name: 'zstd',
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
-    compressAside: (bytes, level) =>
+    compressAsync: (bytes, level) =>
       settled(done => zlib().zstdCompress(bytes, zstdOptions(bytes, level), done)),
     decompress: (bytes, outputBytesMax) =>
       zlib().zstdDecompressSync(
         withFittingWindows(bytes, outputBytesMax),
-        inflateOptions(bytes, outputBytesMax),
+        decompressOptions(bytes, outputBytesMax),
       ),
-    decompressAside: (bytes, outputBytesMax) => {
-      const options = inflateOptions(bytes, outputBytesMax, ASIDE_CHUNK_BYTES_MIN)
+    decompressAsync: (bytes, outputBytesMax) => {
+      const options = decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN)
       return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
     },
   },
@@ -140,15 +142,19 @@ export function compress(codec: number, bytes: Buffer, level?: number): Buffer {
 }
 
 /** Does the same as `compress`, but in another thread. Do not change the bytes until the promise settles. */
-export async function compressAside(codec: number, bytes: Buffer, level?: number): Promise<Buffer> {
-  return requireCodec(codec).compressAside(bytes, level)
+export async function compressAsync(codec: number, bytes: Buffer, level?: number): Promise<Buffer> {
+  return requireCodec(codec).compressAsync(bytes, level)
 }
 
 /**
  * Decompresses bytes. Throws INVALID_RECORD if the bytes are malformed or the output exceeds the limits.
  * Throws UNSUPPORTED_COMPRESSION_TYPE if the library of the codec does not exist for this platform.
  */
-export function decompress(codec: number, bytes: Buffer, limits: InflateLimits = INFLATE_LIMITS): Buffer {
+export function decompress(
+  codec: number,
+  bytes: Buffer,
+  limits: DecompressionLimits = DECOMPRESSION_LIMITS,
+): Buffer {
   const { name, decompress: run } = requireCodec(codec)
   try {
     return run(bytes, outputBytesMaxOf(bytes, limits))
@@ -164,7 +170,7 @@ export function decompress(codec: number, bytes: Buffer, limits: InflateLimits =
 export function decompressIfSmall(
   codec: number,
   bytes: Buffer,
-  limits: InflateLimits = INFLATE_LIMITS,
+  limits: DecompressionLimits = DECOMPRESSION_LIMITS,
 ): Buffer | undefined {
   if (bytes.length > SMALL_INPUT_BYTES) return undefined
   if (codec === Compression.snappy && hasManySnappyBlocks(bytes)) return undefined
@@ -184,14 +190,14 @@ export function decompressIfSmall(
  * promise settles, the caller may also read `bytes` or send them to a client, but must not change them or
  * return their buffer to a pool.
  */
-export async function decompressAside(
+export async function decompressAsync(
   codec: number,
   bytes: Buffer,
-  limits: InflateLimits = INFLATE_LIMITS,
+  limits: DecompressionLimits = DECOMPRESSION_LIMITS,
 ): Promise<Buffer> {
-  const small = bytes.length < ASIDE_BYTES_MIN && decompressIfSmall(codec, bytes, limits)
+  const small = bytes.length < ASYNC_BYTES_MIN && decompressIfSmall(codec, bytes, limits)
   if (small) return small
-  const { name, decompressAside: run } = requireCodec(codec)
+  const { name, decompressAsync: run } = requireCodec(codec)
   try {
     return await run(bytes, outputBytesMaxOf(bytes, limits))
   } catch (error) {
@@ -209,16 +215,21 @@ function requireCodec(codec: number): Codec {
   return found
 }
 
-export function outputBytesMaxOf(bytes: Buffer, limits: InflateLimits): number {
+export function outputBytesMaxOf(bytes: Buffer, limits: DecompressionLimits): number {
   return Math.min(limits.outputBytesMax, outputBytesMaxByRatio(bytes, limits))
 }
 
-function outputBytesMaxByRatio(bytes: Buffer, limits: InflateLimits): number {
+function outputBytesMaxByRatio(bytes: Buffer, limits: DecompressionLimits): number {
   return Math.max(RATIO_FREE_BYTES, bytes.length * limits.ratioMax)
 }
 
 /** Converts an error of a codec or its library to an error that the client can receive. */
-function refusalOf(error: unknown, name: CompressionName, bytes: Buffer, limits: InflateLimits): KafkaError {
+function refusalOf(
+  error: unknown,
+  name: CompressionName,
+  bytes: Buffer,
+  limits: DecompressionLimits,
+): KafkaError {
   const { code, message } = error as NodeJS.ErrnoException
   const isTooLarge = code === 'ERR_BUFFER_TOO_LARGE'
   if (!isTooLarge && !(error instanceof OutputTooLarge)) {
@@ -250,7 +261,7 @@ function zlib(): typeof Zlib {
   return process.getBuiltinModule('node:zlib')
 }
 
-interface InflateOptions {
+interface DecompressOptions {
   readonly maxOutputLength: number
   readonly chunkSize: number
 }
@@ -259,7 +270,7 @@ interface InflateOptions {
  * Makes the chunks for the output four times as large as the input. The output of most batches then fits into
  * one chunk, and no chunks have to be joined.
  */
-function inflateOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin = 1024): InflateOptions {
+function decompressOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin = 1024): DecompressOptions {
   const chunkSize = Math.min(Math.max(chunkBytesMin, bytes.length * 4), 1024 * 1024)
   return { maxOutputLength: outputBytesMax, chunkSize }
 }

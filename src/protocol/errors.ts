@@ -203,7 +203,7 @@ export function errorName(code: number): ErrorName | undefined {
 const MESSAGE_LENGTH_MAX = 1_000
 
 /** Shortens an error message so that it can be sent as a string of Kafka's protocol. */
-export function shortened(message: string): string {
+export function truncateMessage(message: string): string {
   return message.length > MESSAGE_LENGTH_MAX ? `${message.slice(0, MESSAGE_LENGTH_MAX)}…` : message
 }
 
@@ -211,7 +211,7 @@ export function shortened(message: string): string {
 const KEPT_LENGTH_MAX = 255
 
 /** Returns a name from a request, or a copy of its beginning. A slice would keep all of it in memory. */
-export function clipped(name: string): string {
+export function truncateName(name: string): string {
   return name.length <= KEPT_LENGTH_MAX ? name : Buffer.from(`${name.slice(0, KEPT_LENGTH_MAX)}…`).toString()
 }
 
@@ -241,7 +241,7 @@ export class KafkaError extends Error {
   constructor(error: ErrorName, message: string = error, options?: { cause?: unknown }) {
     const { stackTraceLimit } = Error
     Error.stackTraceLimit = 0
-    super(shortened(message), options)
+    super(truncateMessage(message), options)
     Error.stackTraceLimit = stackTraceLimit
     this.error = error
   }

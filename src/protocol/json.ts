@@ -10,14 +10,20 @@ import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64, may
 import { isUuid } from './uuid.ts'
 import { EncodeError } from './writer.ts'
 
-export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
+export type MessageJson =
+  | null
+  | boolean
+  | number
+  | string
+  | readonly MessageJson[]
+  | { readonly [key: string]: MessageJson }
 
 /** Converts a decoded message to JSON. */
 export function messageToJson(
   message: AnyMessage,
   version: number,
   decoded: Readonly<Record<string, unknown>>,
-): Json {
+): MessageJson {
   return structToJson(message.fields, version, decoded)
 }
 
@@ -25,12 +31,20 @@ export function messageToJson(
  * Converts JSON to a message that can be encoded. If a field is missing, unknown or of the wrong type, throws
  * an `EncodeError` that contains the name of the field.
  */
-export function messageFromJson(message: AnyMessage, version: number, json: Json): Record<string, unknown> {
+export function messageFromJson(
+  message: AnyMessage,
+  version: number,
+  json: MessageJson,
+): Record<string, unknown> {
   return structFromJson(message.fields, version, json, '')
 }
 
-function structToJson(fields: Fields, version: number, values: Readonly<Record<string, unknown>>): Json {
-  const json: Record<string, Json> = {}
+function structToJson(
+  fields: Fields,
+  version: number,
+  values: Readonly<Record<string, unknown>>,
+): MessageJson {
+  const json: Record<string, MessageJson> = {}
   for (const [name, field] of Object.entries(fields)) {
     if (!hasVersion(field, version)) continue
     const value = values[name]
@@ -40,7 +54,7 @@ function structToJson(fields: Fields, version: number, values: Readonly<Record<s
   return json
 }
 
-function toJson(field: AnyField, version: number, value: unknown): Json {
+function toJson(field: AnyField, version: number, value: unknown): MessageJson {
   if (value === null) return null
   switch (field.kind) {
     case 'struct':
@@ -53,7 +67,7 @@ function toJson(field: AnyField, version: number, value: unknown): Json {
     case 'float64':
       return Number.isFinite(value) ? (value as number) : String(value)
     default:
-      return value as Json
+      return value as MessageJson
   }
 }
 
@@ -75,7 +89,12 @@ function isDefault(field: AnyField, version: number, value: unknown): boolean {
   }
 }
 
-function structFromJson(fields: Fields, version: number, json: Json, path: string): Record<string, unknown> {
+function structFromJson(
+  fields: Fields,
+  version: number,
+  json: MessageJson,
+  path: string,
+): Record<string, unknown> {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) fail(path, 'an object', json)
   const values: Record<string, unknown> = {}
   for (const name of Object.keys(json)) {
@@ -85,14 +104,14 @@ function structFromJson(fields: Fields, version: number, json: Json, path: strin
   }
   for (const [name, field] of Object.entries(fields)) {
     if (!hasVersion(field, version)) continue
-    const value = (json as Record<string, Json>)[name]
+    const value = (json as Record<string, MessageJson>)[name]
     if (value !== undefined) values[name] = fromJson(field, version, value, join(path, name))
     else if (!field.omittable) throw new EncodeError(`${join(path, name)}: missing`)
   }
   return values
 }
 
-function fromJson(field: AnyField, version: number, json: Json, path: string): unknown {
+function fromJson(field: AnyField, version: number, json: MessageJson, path: string): unknown {
   if (json === null) {
     if (version < field.nullableFrom)
       throw new EncodeError(`${path}: null is not allowed in version ${version}`)
@@ -103,7 +122,7 @@ function fromJson(field: AnyField, version: number, json: Json, path: string): u
       return structFromJson(field.fields!, version, json, path)
     case 'array':
       if (!Array.isArray(json)) fail(path, 'an array', json)
-      return json.map((each: Json, i) => fromJson(field.element!, version, each, `${path}[${i}]`))
+      return json.map((each: MessageJson, i) => fromJson(field.element!, version, each, `${path}[${i}]`))
     case 'bool':
       return typeof json === 'boolean' ? json : fail(path, 'true or false', json)
     case 'string':
@@ -118,7 +137,7 @@ function fromJson(field: AnyField, version: number, json: Json, path: string): u
   }
 }
 
-function bytesFromJson(json: Json, path: string): Buffer {
+function bytesFromJson(json: MessageJson, path: string): Buffer {
   const bytes = typeof json === 'string' ? Buffer.from(json, 'base64') : Buffer.alloc(0)
   // `Buffer.from` ignores characters that do not belong to base64. So the bytes are encoded again. If the
   // result differs from the text, the text was not valid base64.
@@ -137,7 +156,7 @@ const ranges: Readonly<Record<string, readonly [number, number]>> = {
   int64: [Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER],
 }
 
-function numberFromJson(field: AnyField, json: Json, path: string): number {
+function numberFromJson(field: AnyField, json: MessageJson, path: string): number {
   const { kind } = field
   if (kind === 'float64') {
     if (typeof json === 'string' && Object.hasOwn(floats, json)) return floats[json]!
@@ -151,7 +170,7 @@ function numberFromJson(field: AnyField, json: Json, path: string): number {
   return json
 }
 
-function fail(path: string, wanted: string, json: Json): never {
+function fail(path: string, wanted: string, json: MessageJson): never {
   const text = JSON.stringify(json)
   throw new EncodeError(
     `${path || 'message'}: ${text.length > 60 ? `${text.slice(0, 60)}…` : text} is not ${wanted}`,

@@ -7,7 +7,7 @@ export interface KeyedRecord {
   value: Buffer | null
 }
 
-export interface NewRecord extends KeyedRecord {
+export interface StateRecord extends KeyedRecord {
   timestamp: number
 }
 
@@ -18,12 +18,12 @@ export interface LoggedRecord extends KeyedRecord {
 }
 
 /** The end of a transaction in the log. */
-export interface LoggedEnd extends Pick<TransactionEnd, 'producerId' | 'isCommit'> {
+export interface LoggedMarker extends Pick<TransactionEnd, 'producerId' | 'isCommit'> {
   offset: number
 }
 
-export type LoggedEntry = LoggedRecord | LoggedEnd
+export type LoggedEntry = LoggedRecord | LoggedMarker
 
-export function isEnd(entry: LoggedEntry): entry is LoggedEnd {
+export function isTransactionMarker(entry: LoggedEntry): entry is LoggedMarker {
   return 'isCommit' in entry
 }

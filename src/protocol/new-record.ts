@@ -3,8 +3,8 @@
  * the caller's thread, because a copy for another thread loses the classes of the values. So each broker
  * stores the same bytes. Programs see headers by name, and records have them as a list.
  */
-import { type Bytes, bytesOf, isObject, refuse, requireOptions } from '../base/arguments.ts'
-import type { Header } from './record-cursor.ts'
+import { type Bytes, isObject, rejectArgument, requireBytes, requireOptions } from '../base/arguments.ts'
+import type { RecordHeader } from './record-cursor.ts'
 import type { HeaderInput } from './record-writer.ts'
 
 /** A record to append. */
@@ -36,15 +36,15 @@ const FIELDS = ['key', 'value', 'headers', 'timestamp', 'partition'] as const
 
 /** Throws a `TypeError` if a part of the record would be lost. */
 export function encodeRecord(record: NewRecord): EncodedRecord {
-  if (!isObject(record)) refuse('a record', record, "an object such as { value: 'tea' }")
+  if (!isObject(record)) rejectArgument('a record', record, "an object such as { value: 'tea' }")
   requireOptions(record, FIELDS, 'a record')
   const { key, value, headers = {}, timestamp, partition } = record
   const encodedHeaders = Object.entries(headers).map(([name, values]) => [
     name,
-    [values].flat().map(each => bytesOf(each, `the header ${name}`)),
+    [values].flat().map(each => requireBytes(each, `the header ${name}`)),
   ])
   return {
-    key: key == null ? null : bytesOf(key, 'key'),
+    key: key == null ? null : requireBytes(key, 'key'),
     value: encodeValue(value),
     headers: Object.fromEntries(encodedHeaders),
     timestamp: timestamp === undefined ? undefined : millisecondsOf(timestamp),
@@ -57,7 +57,7 @@ export function listHeaders(headers: EncodedRecord['headers']): HeaderInput[] {
 }
 
 /** Returns the values of headers by name. If several headers have the same name, they are in a list. */
-export function headersByName<Text>(headers: readonly Header[], decode: (bytes: Buffer) => Text) {
+export function headersByName<Text>(headers: readonly RecordHeader[], decode: (bytes: Buffer) => Text) {
   const byName = new Map<string, Text | null | (Text | null)[]>()
   for (const { key, value } of headers) {
     const name = key.toString()
@@ -72,17 +72,19 @@ export function headersByName<Text>(headers: readonly Header[], decode: (bytes: 
 /** Also accepts a `Date`, and the digits that kafkajs has in the place of a number. */
 function millisecondsOf(timestamp: number): number {
   const ms = Number(timestamp)
-  return Number.isSafeInteger(ms) ? ms : refuse('timestamp', timestamp, 'whole milliseconds since 1970')
+  return Number.isSafeInteger(ms)
+    ? ms
+    : rejectArgument('timestamp', timestamp, 'whole milliseconds since 1970')
 }
 
 function encodeValue(value: NewRecord['value']): Buffer | null {
   if (value == null) return null
   const expected = 'a string, a Uint8Array, or something that JSON can represent'
   if (typeof value === 'string' || ArrayBuffer.isView(value))
-    return bytesOf(value as Bytes, 'value', expected)
+    return requireBytes(value as Bytes, 'value', expected)
   const json = typeof value === 'bigint' ? undefined : JSON.stringify(value)
   // JSON would turn a Map, an ArrayBuffer or a promise into `{}`, and NaN into `null`.
   const isLost =
     json === undefined || json === 'null' || (json === '{}' && Symbol.toStringTag in Object(value))
-  return isLost ? refuse('value', value, expected) : Buffer.from(json)
+  return isLost ? rejectArgument('value', value, expected) : Buffer.from(json)
 }

@@ -1,7 +1,14 @@
 import { expect, test } from 'vitest'
-import { type Gap, offsetsBetween, pastGap, shiftOffset, withGap, withoutOffsets } from './offset-gaps.ts'
+import {
+  type OffsetGap,
+  offsetsBetween,
+  pastGap,
+  shiftOffset,
+  withGap,
+  withoutOffsets,
+} from './offset-gaps.ts'
 
-const gapsOf = (...pairs: [number, number][]): Gap[] => pairs.map(([start, end]) => ({ start, end }))
+const gapsOf = (...pairs: [number, number][]): OffsetGap[] => pairs.map(([start, end]) => ({ start, end }))
 const gaps = gapsOf([2, 5], [6, 9])
 
 test('only an offset inside a gap moves to its end', () => {

@@ -11,12 +11,12 @@ import { type Decoded, int64 } from './schema.ts'
 
 /** `end` is exclusive. */
 export const gapFields = { start: int64, end: int64 }
-export type Gap = Readonly<Decoded<typeof gapFields>>
+export type OffsetGap = Readonly<Decoded<typeof gapFields>>
 
-export const NO_GAPS: readonly Gap[] = []
+export const NO_GAPS: readonly OffsetGap[] = []
 
 /** Returns the end of the gap that has an offset, or else the offset itself. */
-export function pastGap(gaps: readonly Gap[], offset: number): number {
+export function pastGap(gaps: readonly OffsetGap[], offset: number): number {
   return gaps.find(({ start, end }) => start <= offset && offset < end)?.end ?? offset
 }
 
@@ -38,7 +38,7 @@ export function shiftOffset(offset: number, shift: number, gaps = NO_GAPS): numb
 }
 
 /** Adds a gap, and joins it with those that it touches. */
-export function withGap(gaps: readonly Gap[], added: Gap): Gap[] {
+export function withGap(gaps: readonly OffsetGap[], added: OffsetGap): OffsetGap[] {
   const before = gaps.filter(({ end }) => end < added.start)
   const after = gaps.filter(({ start }) => start > added.end)
   const joined = [added, ...gaps.slice(before.length, gaps.length - after.length)]
@@ -47,7 +47,7 @@ export function withGap(gaps: readonly Gap[], added: Gap): Gap[] {
 }
 
 /** Removes the offsets from `from` to before `to` from the gaps. */
-export function withoutOffsets(gaps: readonly Gap[], from: number, to: number): readonly Gap[] {
+export function withoutOffsets(gaps: readonly OffsetGap[], from: number, to: number): readonly OffsetGap[] {
   if (from >= to) return gaps
   return gaps
     .flatMap(({ start, end }) => [

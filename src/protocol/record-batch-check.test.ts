@@ -5,7 +5,7 @@ import { decompress } from './compression.ts'
 import { type ErrorName, InvalidRecordsError, KafkaError } from './errors.ts'
 import { buildBatch } from './record.ts'
 import * as batch from './record-batch.ts'
-import { type BatchRules, checkBatch, findDamage, RecordWalk } from './record-batch-check.ts'
+import { type BatchRules, checkBatch, findCorruption, RecordValidator } from './record-batch-check.ts'
 import type { RecordInput } from './record-writer.ts'
 
 const NOW = 1_700_000_000_000
@@ -24,7 +24,7 @@ const FIRST_RECORD = batch.BATCH_HEADER_BYTES
 
 test.each(namedBatchVectors())('accepts batches written by Kafka, %s', (_name, vector) => {
   const bytes = Buffer.from(vector.hex, 'hex')
-  expect(findDamage(bytes, 0, bytes.length)).toBeUndefined()
+  expect(findCorruption(bytes, 0, bytes.length)).toBeUndefined()
   if (vector.control || vector.timestampType === 'LogAppendTime') return
   batch.stampBatch(bytes, 0, 0, -1)
   expect(prove(bytes)).toBe(vector.maxTimestamp)
@@ -55,10 +55,10 @@ const lies: [lie: string, error: ErrorName, bytes: Buffer][] = [
   ['an unknown high attribute', 'INVALID_RECORD', attributes(0x4000)],
   ['codec 5', 'INVALID_RECORD', attributes(5)],
   ['codec 7', 'INVALID_RECORD', attributes(7)],
-  ['a control flag', 'INVALID_RECORD', attributes(batch.Attribute.CONTROL)],
-  ['a delete horizon', 'INVALID_RECORD', attributes(batch.Attribute.DELETE_HORIZON)],
-  ['the flag for LogAppendTime', 'INVALID_TIMESTAMP', attributes(batch.Attribute.LOG_APPEND_TIME)],
-  ['a transaction without a producer', 'INVALID_RECORD', attributes(batch.Attribute.TRANSACTIONAL)],
+  ['a control flag', 'INVALID_RECORD', attributes(batch.BatchAttribute.CONTROL)],
+  ['a delete horizon', 'INVALID_RECORD', attributes(batch.BatchAttribute.DELETE_HORIZON)],
+  ['the flag for LogAppendTime', 'INVALID_TIMESTAMP', attributes(batch.BatchAttribute.LOG_APPEND_TIME)],
+  ['a transaction without a producer', 'INVALID_RECORD', attributes(batch.BatchAttribute.TRANSACTIONAL)],
   ['count 0', 'INVALID_RECORD', field(batch.RECORD_COUNT_AT, 0)],
   ['count −1', 'INVALID_RECORD', field(batch.RECORD_COUNT_AT, -1)],
   ['a count too high', 'INVALID_RECORD', field(batch.RECORD_COUNT_AT, 3)],
@@ -209,8 +209,8 @@ function prove(bytes: Buffer, by: BatchRules = rules): number {
   checkBatch(bytes, 0, bytes.length, by)
   const codec = batch.codecOf(bytes, 0)
   if (codec === 0) return walkRecords(bytes, 0, by, NOW)
-  const inflated = decompress(codec, bytes.subarray(FIRST_RECORD))
-  return walkRecords(bytes, 0, by, NOW, inflated)
+  const decompressed = decompress(codec, bytes.subarray(FIRST_RECORD))
+  return walkRecords(bytes, 0, by, NOW, decompressed)
 }
 
 function errorOf(run: () => unknown): ErrorName | 'none' {
@@ -275,8 +275,14 @@ function records(bytes: number[]): Buffer {
   return changed
 }
 
-function walkRecords(bytes: Buffer, at: number, by: BatchRules, nowMs: number, inflated?: Buffer): number {
-  const walk = new RecordWalk().open(bytes, at, inflated)
+function walkRecords(
+  bytes: Buffer,
+  at: number,
+  by: BatchRules,
+  nowMs: number,
+  decompressed?: Buffer,
+): number {
+  const walk = new RecordValidator().open(bytes, at, decompressed)
   while (!walk.step(by, nowMs));
   return walk.largestTimestamp
 }

@@ -1,22 +1,22 @@
 /**
  * Checks record batches before they enter a log.
  *
- * - `findDamage` checks only whether the bytes are intact: length, magic and checksum. This is enough for
+ * - `findCorruption` checks only whether the bytes are intact: length, magic and checksum. This is enough for
  *   recovery, and for the search for damaged batches.
  * - `checkBatch` also checks the header of a batch from a producer.
- * - `RecordWalk` checks each record, in steps and without allocating memory.
+ * - `RecordValidator` checks each record, in steps and without allocating memory.
  *
  * Invalid batches are refused with the same errors as in Kafka. docs/formats/record-batch.md lists these
  * errors.
  */
 import { type InvalidRecord, InvalidRecordsError, KafkaError, LimitError } from './errors.ts'
 import {
-  Attribute,
   attributesOf,
   BATCH_HEADER_BYTES,
   BATCH_LENGTH_AT,
   BATCH_LENGTH_END,
   BATCH_MAGIC,
+  BatchAttribute,
   baseOffsetOf,
   baseSequenceOf,
   baseTimestampOf,
@@ -57,7 +57,7 @@ export interface BatchRules {
    */
   readonly timestampAfterMaxMs: number
   /** Largest size of a record of a compressed batch in bytes (`max.decompressed.message.bytes`). */
-  readonly inflatedRecordBytesMax?: number
+  readonly decompressedRecordBytesMax?: number
   /** Set if the disk has room only for tombstones: the text of the KAFKA_STORAGE_ERROR for other records. */
   readonly valueRefusal?: string
 }
@@ -69,7 +69,7 @@ const ATTRIBUTE_BITS_KNOWN = 0x7f
  * Returns a description of the damage to the batch at position `at`, or undefined if the batch is intact. An
  * intact batch has a plausible length, ends before `end`, and has magic 2 and the right checksum.
  */
-export function findDamage(buffer: Buffer, at: number, end: number): string | undefined {
+export function findCorruption(buffer: Buffer, at: number, end: number): string | undefined {
   const available = end - at
   if (available < BATCH_LENGTH_END) return `${available} bytes are too few for a batch`
   const length = buffer.readInt32BE(at + BATCH_LENGTH_AT)
@@ -89,11 +89,11 @@ export function findDamage(buffer: Buffer, at: number, end: number): string | un
  *
  * The caller compares this size with the number of bytes received, because Produce does not allow more bytes
  * after the batch. The timestamps in the header are not checked, because some clients write wrong ones.
- * `RecordWalk` determines the largest timestamp from the records.
+ * `RecordValidator` determines the largest timestamp from the records.
  */
 export function checkBatch(buffer: Buffer, at: number, end: number, rules: BatchRules): number {
   refuseIncomplete(buffer, at, end)
-  const damage = findDamage(buffer, at, end)
+  const damage = findCorruption(buffer, at, end)
   if (damage !== undefined) throw new KafkaError('CORRUPT_MESSAGE', damage)
   const bytes = batchBytesOf(buffer, at)
   if (bytes > rules.batchBytesMax) {
@@ -119,7 +119,7 @@ const LISTED_MAX = 10_000
 const LISTED_BYTES = 6
 
 /** Checks the records of a batch whose header `checkBatch` has accepted. It can be opened again and again. */
-export class RecordWalk {
+export class RecordValidator {
   /** The largest timestamp so far, or −1. The header of the batch may claim another one. */
   largestTimestamp = NO_TIMESTAMP
   /** Number of records and headers that were checked. */
@@ -153,7 +153,7 @@ export class RecordWalk {
   /** Checks the next records, and returns whether the batch is finished. Throws if it is invalid. */
   step(rules: BatchRules, nowMs: number): boolean {
     const cursor = this.#cursor
-    const recordBytesMax = (this.#isCompressed && rules.inflatedRecordBytesMax) || Infinity
+    const recordBytesMax = (this.#isCompressed && rules.decompressedRecordBytesMax) || Infinity
     const { valueRefusal } = rules
     const endItems = this.items + STEP_ITEMS
     let timelyDelta = Number.NaN
@@ -169,12 +169,12 @@ export class RecordWalk {
       if (cursor.offsetDelta !== index) failRecord(index, `it has offset delta ${cursor.offsetDelta}`)
       if (cursor.position - position > recordBytesMax) requireRecordFits(cursor, position, recordBytesMax)
       if (valueRefusal && cursor.valueBytes >= 0) throw new KafkaError('KAFKA_STORAGE_ERROR', valueRefusal)
-      if (cursor.keyBytes < 0 && rules.requireKeys) this.#noteInvalid(index, undefined, nowMs)
+      if (cursor.keyBytes < 0 && rules.requireKeys) this.#markInvalid(index, undefined, nowMs)
       else if (cursor.timestampDelta !== timelyDelta) {
         const timestamp = this.#baseTimestamp + cursor.timestampDelta
         if (timestamp > this.largestTimestamp) this.largestTimestamp = timestamp
         if (isTimely(timestamp, rules, nowMs)) timelyDelta = cursor.timestampDelta
-        else this.#noteInvalid(index, timestamp, nowMs)
+        else this.#markInvalid(index, timestamp, nowMs)
       }
     }
     if (!cursor.isAtEnd)
@@ -190,7 +190,7 @@ export class RecordWalk {
   }
 
   /** Notes a record with a timestamp that is out of range, or else one without a key. */
-  #noteInvalid(batchIndex: number, timestamp: number | undefined, nowMs: number): void {
+  #markInvalid(batchIndex: number, timestamp: number | undefined, nowMs: number): void {
     this.#invalid ??= { listed: [], count: 0, hasUntimely: false }
     const invalid = this.#invalid
     invalid.hasUntimely ||= timestamp !== undefined
@@ -242,10 +242,10 @@ function checkAttributes(buffer: Buffer, at: number): void {
   if (isControl(buffer, at)) {
     throw new KafkaError('INVALID_RECORD', 'clients are not allowed to write control records')
   }
-  if ((attributes & Attribute.DELETE_HORIZON) !== 0) {
+  if ((attributes & BatchAttribute.DELETE_HORIZON) !== 0) {
     throw new KafkaError('INVALID_RECORD', 'clients are not allowed to set a delete horizon')
   }
-  if ((attributes & Attribute.LOG_APPEND_TIME) !== 0) {
+  if ((attributes & BatchAttribute.LOG_APPEND_TIME) !== 0) {
     throw new KafkaError(
       'INVALID_TIMESTAMP',
       'clients are not allowed to set the timestamp type LogAppendTime',

@@ -3,7 +3,7 @@ import { batchVectors, namedBatchVectors } from '../../test/support/fixtures/bat
 import { Compression } from './compression.ts'
 import { buildBatch } from './record.ts'
 import * as batch from './record-batch.ts'
-import { findDamage } from './record-batch-check.ts'
+import { findCorruption } from './record-batch-check.ts'
 
 test.each(namedBatchVectors())('reads headers written by Kafka, %s', (_name, vector) => {
   const bytes = Buffer.concat([Buffer.alloc(3), Buffer.from(vector.hex, 'hex'), Buffer.alloc(5)])
@@ -52,7 +52,7 @@ test('stampBatch sets offset and epoch, and the checksum stays valid', () => {
   expect(batch.baseOffsetOf(bytes, 7)).toBe(2 ** 53 - 2)
   expect(batch.lastOffsetOf(bytes, 7)).toBe(2 ** 53 - 1)
   expect(batch.leaderEpochOf(bytes, 7)).toBe(2 ** 31 - 1)
-  expect(findDamage(bytes, 7, bytes.length)).toBeUndefined()
+  expect(findCorruption(bytes, 7, bytes.length)).toBeUndefined()
 })
 
 test('stampLogAppendTime sets type, timestamp and checksum', () => {
@@ -62,7 +62,7 @@ test('stampLogAppendTime sets type, timestamp and checksum', () => {
   expect(batch.maxTimestampOf(bytes, 0)).toBe(1_700_000_000_123)
   expect(batch.baseTimestampOf(bytes, 0)).toBe(5)
   expect(batch.codecOf(bytes, 0)).toBe(Compression.gzip)
-  expect(findDamage(bytes, 0, bytes.length)).toBeUndefined()
+  expect(findCorruption(bytes, 0, bytes.length)).toBeUndefined()
 })
 
 test('setMaxTimestamp keeps the timestamp type', () => {
@@ -70,7 +70,7 @@ test('setMaxTimestamp keeps the timestamp type', () => {
   batch.setMaxTimestamp(bytes, 0, -7)
   expect(batch.maxTimestampOf(bytes, 0)).toBe(-7)
   expect(batch.timestampTypeOf(bytes, 0)).toBe('CreateTime')
-  expect(findDamage(bytes, 0, bytes.length)).toBeUndefined()
+  expect(findCorruption(bytes, 0, bytes.length)).toBeUndefined()
 })
 
 test('batchPositions finds the complete batches of a buffer', () => {

@@ -45,7 +45,7 @@ export const BASE_SEQUENCE_AT = 53
 export const RECORD_COUNT_AT = 57
 
 /** Bits of the attributes. The lowest three bits are the number of the compression codec. */
-export const Attribute = {
+export const BatchAttribute = {
   CODEC_MASK: 0x07,
   LOG_APPEND_TIME: 0x08,
   TRANSACTIONAL: 0x10,
@@ -88,19 +88,19 @@ export function attributesOf(buffer: Buffer, at: number): number {
 
 /** Returns the number of the compression codec: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
 export function codecOf(buffer: Buffer, at: number): number {
-  return buffer[at + ATTRIBUTES_AT + 1]! & Attribute.CODEC_MASK
+  return buffer[at + ATTRIBUTES_AT + 1]! & BatchAttribute.CODEC_MASK
 }
 
 export function timestampTypeOf(buffer: Buffer, at: number): TimestampType {
-  return hasAttribute(buffer, at, Attribute.LOG_APPEND_TIME) ? 'LogAppendTime' : 'CreateTime'
+  return hasAttribute(buffer, at, BatchAttribute.LOG_APPEND_TIME) ? 'LogAppendTime' : 'CreateTime'
 }
 
 export function isTransactional(buffer: Buffer, at: number): boolean {
-  return hasAttribute(buffer, at, Attribute.TRANSACTIONAL)
+  return hasAttribute(buffer, at, BatchAttribute.TRANSACTIONAL)
 }
 
 export function isControl(buffer: Buffer, at: number): boolean {
-  return hasAttribute(buffer, at, Attribute.CONTROL)
+  return hasAttribute(buffer, at, BatchAttribute.CONTROL)
 }
 
 /**
@@ -108,7 +108,7 @@ export function isControl(buffer: Buffer, at: number): boolean {
  * the time after which compaction may delete the tombstones and transaction markers in the batch (KIP-534).
  */
 export function hasDeleteHorizon(buffer: Buffer, at: number): boolean {
-  return hasAttribute(buffer, at, Attribute.DELETE_HORIZON)
+  return hasAttribute(buffer, at, BatchAttribute.DELETE_HORIZON)
 }
 
 export function lastOffsetDeltaOf(buffer: Buffer, at: number): number {
@@ -132,12 +132,12 @@ export function producerIdOf(buffer: Buffer, at: number): number {
 }
 
 /** A producer with its epoch. A higher epoch fences all lower ones of the same id. */
-export interface Producer {
+export interface ProducerIdAndEpoch {
   readonly producerId: number
   readonly producerEpoch: number
 }
 
-export function producerOf(buffer: Buffer, at: number): Producer {
+export function producerOf(buffer: Buffer, at: number): ProducerIdAndEpoch {
   return { producerId: producerIdOf(buffer, at), producerEpoch: producerEpochOf(buffer, at) }
 }
 
@@ -183,7 +183,7 @@ export function stampBatch(buffer: Buffer, at: number, baseOffset: number, leade
 
 /** Sets the timestamp of all records to `nowMs`, as `message.timestamp.type=LogAppendTime` requires. */
 export function stampLogAppendTime(buffer: Buffer, at: number, nowMs: number): void {
-  buffer[at + ATTRIBUTES_AT + 1]! |= Attribute.LOG_APPEND_TIME
+  buffer[at + ATTRIBUTES_AT + 1]! |= BatchAttribute.LOG_APPEND_TIME
   setMaxTimestamp(buffer, at, nowMs)
 }
 

@@ -7,10 +7,10 @@
  */
 import { KafkaError } from './errors.ts'
 import { type BatchOptions, buildBatch } from './record.ts'
-import type { Producer } from './record-batch.ts'
+import type { ProducerIdAndEpoch } from './record-batch.ts'
 
 /** The end of a transaction, as its coordinator decides it. */
-export interface TransactionEnd extends Producer {
+export interface TransactionEnd extends ProducerIdAndEpoch {
   readonly isCommit: boolean
   /** The term of the coordinator. */
   readonly coordinatorEpoch: number

@@ -15,7 +15,7 @@
  */
 import { KafkaError } from './errors.ts'
 
-export interface Header {
+export interface RecordHeader {
   /**
    * Name of the header. The name is usually text, but is kept as bytes. Otherwise a name that is not valid
    * UTF-8 would change when the record is copied to another batch.
@@ -214,7 +214,7 @@ export class RecordCursor {
     return { count: this.headerCount, bytes: this.#bytes.subarray(this.#headersAt, this.#position) }
   }
 
-  get headers(): Header[] {
+  get headers(): RecordHeader[] {
     return this.lastHeaders(this.headerCount)
   }
 
@@ -222,8 +222,8 @@ export class RecordCursor {
    * Returns the last headers. It allocates nothing for the others, and goes on where `checkHeaders` has
    * stopped.
    */
-  lastHeaders(most: number): Header[] {
-    const headers: Header[] = []
+  lastHeaders(most: number): RecordHeader[] {
+    const headers: RecordHeader[] = []
     if (most === 0) return headers
     const skipped = Math.max(0, this.headerCount - most)
     const checked = this.headerCount - this.uncheckedHeaders

@@ -6,7 +6,7 @@ import { Compression, type CompressionName } from './compression.ts'
 import { KafkaError } from './errors.ts'
 import { type BatchRecord, buildBatch, iterateRecords, openRecords, readRecords } from './record.ts'
 import * as batch from './record-batch.ts'
-import { findDamage } from './record-batch-check.ts'
+import { findCorruption } from './record-batch-check.ts'
 import { buildControlBatch, buildEndTransactionMarker, ControlType, controlTypeOf } from './record-control.ts'
 import type { RecordInput } from './record-writer.ts'
 
@@ -27,7 +27,7 @@ test.each(namedBatchVectors())('reads and rebuilds batches written by Kafka, %s'
     isControl: vector.control,
   })
   if (vector.compression === 'none') expect(rebuilt.toString('hex')).toBe(vector.hex)
-  expect(findDamage(rebuilt, 0, rebuilt.length)).toBeUndefined()
+  expect(findCorruption(rebuilt, 0, rebuilt.length)).toBeUndefined()
   expect(rebuilt.subarray(21, 61)).toEqual(bytes.subarray(21, 61))
   expect(readRecords(rebuilt).map(inVectorForm)).toEqual(vector.records)
 })
@@ -53,7 +53,7 @@ test.each(compressions)('recompresses from %s to every other codec', from => {
   })
   for (const to of compressions) {
     const changed = recompressed(original, Compression[to])
-    expect(findDamage(changed, 0, changed.length)).toBeUndefined()
+    expect(findCorruption(changed, 0, changed.length)).toBeUndefined()
     expect(batch.codecOf(changed, 0)).toBe(Compression[to])
     expect(changed.subarray(23, 61)).toEqual(original.subarray(23, 61))
     expect(readRecords(changed).map(inVectorForm)).toEqual(records.map(inVectorForm))

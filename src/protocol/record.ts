@@ -5,12 +5,11 @@
  * batch has its own buffer, which has exactly the size of the batch. record-cursor.ts describes the format of
  * a record.
  */
-import type { InflateLimits } from './compression.ts'
-import { Compression, type CompressionName, compress, decompress, storedLimits } from './compression.ts'
+import type { DecompressionLimits } from './compression.ts'
+import { Compression, type CompressionName, compress, decompress, storedBatchLimits } from './compression.ts'
 import { KafkaError } from './errors.ts'
 import {
   ATTRIBUTES_AT,
-  Attribute,
   attributesOf,
   BASE_SEQUENCE_AT,
   BASE_TIMESTAMP_AT,
@@ -18,6 +17,7 @@ import {
   BATCH_LENGTH_AT,
   BATCH_LENGTH_END,
   BATCH_MAGIC,
+  BatchAttribute,
   baseOffsetOf,
   baseTimestampOf,
   batchBytesOf,
@@ -40,10 +40,10 @@ import {
   timestampTypeOf,
   writeInt64,
 } from './record-batch.ts'
-import { type Header, RecordCursor } from './record-cursor.ts'
+import { RecordCursor, type RecordHeader } from './record-cursor.ts'
 import { type RecordInput, recordBytes, writeRecord } from './record-writer.ts'
 
-const STORED_LIMITS = storedLimits()
+const STORED_LIMITS = storedBatchLimits()
 
 /** A record that was read from a batch. */
 export interface BatchRecord {
@@ -51,7 +51,7 @@ export interface BatchRecord {
   readonly timestamp: number
   readonly key: Buffer | null
   readonly value: Buffer | null
-  readonly headers: readonly Header[]
+  readonly headers: readonly RecordHeader[]
   /** Set if the record has earlier headers, which were beyond the reader's limit. */
   readonly lacksHeaders?: true
 }
@@ -100,7 +100,11 @@ export interface OpenBatch {
  * Decompresses the records of a batch if necessary, and returns a cursor to read them. Call `cursor.next()`
  * once for each record.
  */
-export function openRecords(buffer: Buffer, at: number, limits: InflateLimits = STORED_LIMITS): OpenBatch {
+export function openRecords(
+  buffer: Buffer,
+  at: number,
+  limits: DecompressionLimits = STORED_LIMITS,
+): OpenBatch {
   const codec = codecOf(buffer, at)
   const start = at + BATCH_HEADER_BYTES
   const end = at + batchBytesOf(buffer, at)
@@ -115,7 +119,7 @@ export function openRecords(buffer: Buffer, at: number, limits: InflateLimits = 
 }
 
 /** Like `openRecords`, for a batch whose records the caller has already decompressed. */
-export function openInflated(buffer: Buffer, at: number, records: Buffer): OpenBatch {
+export function openDecompressed(buffer: Buffer, at: number, records: Buffer): OpenBatch {
   return withCursor(buffer, at, new RecordCursor().open(records, 0, records.length))
 }
 
@@ -134,7 +138,7 @@ function withCursor(buffer: Buffer, at: number, cursor: RecordCursor): OpenBatch
 export function* iterateRecords(
   buffer: Buffer,
   at = 0,
-  limits: InflateLimits = STORED_LIMITS,
+  limits: DecompressionLimits = STORED_LIMITS,
 ): Generator<BatchRecord, void> {
   const batch = openRecords(buffer, at, limits)
   for (let index = 0; index < batch.count; index++) {
@@ -145,7 +149,11 @@ export function* iterateRecords(
     throw new KafkaError('INVALID_RECORD', `batch holds more than ${batch.count} records`)
 }
 
-export function readRecords(buffer: Buffer, at = 0, limits: InflateLimits = STORED_LIMITS): BatchRecord[] {
+export function readRecords(
+  buffer: Buffer,
+  at = 0,
+  limits: DecompressionLimits = STORED_LIMITS,
+): BatchRecord[] {
   return [...iterateRecords(buffer, at, limits)]
 }
 
@@ -231,7 +239,7 @@ export function withRecords(batch: Buffer, codec: number, compressed: Buffer): B
   const bytes = withHeaderRoom(compressed)
   batch.copy(bytes, 0, 0, BATCH_HEADER_BYTES)
   bytes.writeInt32BE(bytes.length - BATCH_LENGTH_END, BATCH_LENGTH_AT)
-  bytes.writeInt16BE((attributesOf(batch, 0) & ~Attribute.CODEC_MASK) | codec, ATTRIBUTES_AT)
+  bytes.writeInt16BE((attributesOf(batch, 0) & ~BatchAttribute.CODEC_MASK) | codec, ATTRIBUTES_AT)
   stampCrc(bytes, 0)
   return bytes
 }
@@ -267,10 +275,10 @@ function withHeaderRoom(compressed: Buffer): Buffer {
 function attributesFrom(codec: number, options: BatchOptions): number {
   return (
     codec |
-    (options.timestampType === 'LogAppendTime' ? Attribute.LOG_APPEND_TIME : 0) |
-    (options.isTransactional ? Attribute.TRANSACTIONAL : 0) |
-    (options.isControl ? Attribute.CONTROL : 0) |
-    (options.deleteHorizonMs === undefined ? 0 : Attribute.DELETE_HORIZON)
+    (options.timestampType === 'LogAppendTime' ? BatchAttribute.LOG_APPEND_TIME : 0) |
+    (options.isTransactional ? BatchAttribute.TRANSACTIONAL : 0) |
+    (options.isControl ? BatchAttribute.CONTROL : 0) |
+    (options.deleteHorizonMs === undefined ? 0 : BatchAttribute.DELETE_HORIZON)
   )
 }
 

@@ -34,7 +34,7 @@ export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
  */
 export const OWN_TAGS = 10_000
 
-export type Kind =
+export type FieldKind =
   | 'int8'
   | 'int16'
   | 'uint16'
@@ -51,7 +51,7 @@ export type Kind =
   | 'struct'
 
 interface Shape {
-  readonly kind: Kind
+  readonly kind: FieldKind
   /** The type of an array's elements. */
   readonly element?: AnyField
   /** The fields of a struct. */
@@ -104,7 +104,7 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   declare readonly write: Write
   declare readonly optional: Optional
 
-  readonly kind: Kind
+  readonly kind: FieldKind
   readonly element?: AnyField
   readonly fields?: Fields
   readonly firstVersion: number

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { type Vector, vectors } from '../../test/support/fixtures/kafka-reference.ts'
 import { findAnyMessage } from './catalogue.ts'
 import { decode, encode } from './codec.ts'
-import { type Json, messageFromJson, messageToJson } from './json.ts'
+import { type MessageJson, messageFromJson, messageToJson } from './json.ts'
 import type { Fields } from './schema.ts'
 
 const byName = Map.groupBy(vectors(), vector => vector.name)
@@ -27,11 +27,11 @@ test.each([...byName])('%s is decoded and encoded as in Kafka', (_name, group) =
  * Returns the message of a test vector without the tagged fields that have their default values, because
  * `messageToJson` leaves out such fields.
  */
-function withoutDefaults({ name, message }: Vector): Json {
-  const strip = (fields: Fields, json: Json): Json => {
-    if (Array.isArray(json)) return json.map((each: Json) => strip(fields, each))
+function withoutDefaults({ name, message }: Vector): MessageJson {
+  const strip = (fields: Fields, json: MessageJson): MessageJson => {
+    if (Array.isArray(json)) return json.map((each: MessageJson) => strip(fields, each))
     if (typeof json !== 'object' || json === null) return json
-    const entries = Object.entries(json as Record<string, Json>).flatMap(([key, value]) => {
+    const entries = Object.entries(json as Record<string, MessageJson>).flatMap(([key, value]) => {
       const field = fields[key]!
       if (field.tag !== undefined && isDefault(value, field.fallback)) return []
       const inner = field.fields ?? field.element?.fields
@@ -42,7 +42,7 @@ function withoutDefaults({ name, message }: Vector): Json {
   return strip(findAnyMessage(name)!.fields, message)
 }
 
-function isDefault(value: Json, fallback: unknown): boolean {
+function isDefault(value: MessageJson, fallback: unknown): boolean {
   return JSON.stringify(value) === JSON.stringify(fallback)
 }
 

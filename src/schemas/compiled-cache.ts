@@ -7,7 +7,7 @@
  * - A compilation takes steps in proportion to the memory that it keeps, so its steps measure its size.
  * - The entries of a cache do not keep its owner alive.
  */
-import type { Budget } from './format.ts'
+import type { SchemaBudget } from './format.ts'
 
 const BYTES_MAX = 128 << 20
 
@@ -23,7 +23,7 @@ export class CompiledCache<Key, Value> {
   }
 
   /** Returns the value of a key. If there is none, `compile` makes it, and takes its steps from `budget`. */
-  get(key: Key, budget: Budget, compile: () => Value): Value {
+  get(key: Key, budget: SchemaBudget, compile: () => Value): Value {
     const entries = entriesByCache.get(this)
     if (entries?.has(key)) return entries.get(key) as Value
     if (bytes > BYTES_MAX) {

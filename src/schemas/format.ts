@@ -6,7 +6,7 @@
  * - Stored texts and verdicts are those of Confluent's registry, also where another one would be wiser.
  * - Whatever the input is, a format returns, or throws a `SchemaError`. Its time and memory grow with the
  * size
- *   of its input, or with the steps that it takes from a `Budget`.
+ *   of its input, or with the steps that it takes from a `SchemaBudget`.
  */
 
 export type SchemaType = 'AVRO' | 'JSON' | 'PROTOBUF'
@@ -16,10 +16,10 @@ export interface SchemaSource {
   readonly type: SchemaType
   readonly text: string
   /** The schemas that it refers to, directly or not. Each name comes once, and after those that it needs. */
-  readonly dependencies: readonly Dependency[]
+  readonly dependencies: readonly SchemaDependency[]
 }
 
-export interface Dependency {
+export interface SchemaDependency {
   /** The name of the reference: a full name in Avro, a `$ref` in JSON Schema, an import in Protobuf. */
   readonly name: string
   readonly text: string
@@ -31,7 +31,7 @@ export interface Dependency {
 export type MessageIndexes = readonly number[]
 
 /** A reason why a reader cannot read all that a writer may write. */
-export interface Difference {
+export interface SchemaDifference {
   /** Confluent's name for it, such as `READER_FIELD_MISSING_DEFAULT_VALUE`. */
   readonly kind: string
   /** The place in the schema, such as `/fields/2`. */
@@ -47,11 +47,11 @@ export interface Difference {
  *     lookup   less, so that a client still finds a schema from before a rule
  *     stored   only what is needed to use it: it is in the registry already, or it is imported
  */
-export type Checks = 'new' | 'lookup' | 'stored'
+export type SchemaStrictness = 'new' | 'lookup' | 'stored'
 
-export interface Format<Parsed extends Schema = Schema> {
+export interface SchemaFormat<Parsed extends Schema = Schema> {
   /** Parses and checks a schema. Throws a `SchemaError` that names the place of a fault. */
-  parse(source: Omit<SchemaSource, 'type'>, budget: Budget, checks?: Checks): Parsed
+  parse(source: Omit<SchemaSource, 'type'>, budget: SchemaBudget, checks?: SchemaStrictness): Parsed
   /**
    * Returns why `reader` cannot read what `writer` writes, or nothing if it can. `newer` is the one that a
    * user wants to register, and so the one to which the advice refers. `isLenient` is Confluent's
@@ -61,9 +61,9 @@ export interface Format<Parsed extends Schema = Schema> {
     reader: Parsed,
     writer: Parsed,
     newer: 'reader' | 'writer',
-    budget: Budget,
+    budget: SchemaBudget,
     isLenient?: boolean,
-  ): Difference[]
+  ): SchemaDifference[]
 }
 
 /**
@@ -85,15 +85,15 @@ export interface Schema {
   /** Returns the name that the strategies with a record name put into a subject, if the schema has one. */
   recordName(indexes: MessageIndexes): string | undefined
   /** Throws a `SchemaError` unless the payload is one value of the schema, and ends with it. */
-  check(payload: Buffer, indexes: MessageIndexes, budget: Budget): void
+  check(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget): void
   /** Returns the value of a payload for a program. It has only what `structuredClone` can copy. */
-  decode(payload: Buffer, indexes: MessageIndexes, budget: Budget): unknown
+  decode(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget): unknown
   /** Returns the value of a payload as one line of JSON, from which `encode` makes the same value again. */
-  toJson(payload: Buffer, indexes: MessageIndexes, budget: Budget, style?: JsonStyle): string
+  toJson(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget, style?: JsonStyle): string
   /**
    * Returns the payload for a value in JSON. Throws a `SchemaError` that names the field that does not fit.
    */
-  encode(json: string, indexes: MessageIndexes, budget: Budget): Buffer
+  encode(json: string, indexes: MessageIndexes, budget: SchemaBudget): Buffer
 }
 
 /** A schema or a payload is invalid. The message is for the user who has sent it. */
@@ -121,15 +121,15 @@ export interface SchemaLimits {
   readonly stepsMax: number
 }
 
-export const DEFAULT_LIMITS: SchemaLimits = { depthMax: 200, stepsMax: 2_000_000 }
+export const DEFAULT_SCHEMA_LIMITS: SchemaLimits = { depthMax: 200, stepsMax: 2_000_000 }
 
 /** The work that one operation may still do. */
-export class Budget {
+export class SchemaBudget {
   readonly limits: SchemaLimits
   /** The steps that were taken so far. */
   steps = 0
 
-  constructor(limits = DEFAULT_LIMITS) {
+  constructor(limits = DEFAULT_SCHEMA_LIMITS) {
     this.limits = limits
   }
 

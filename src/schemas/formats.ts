@@ -1,9 +1,9 @@
 /**
  * The list of the formats. Each is loaded when it is first needed, because its libraries take long to load.
  */
-import type { Format, SchemaType } from './format.ts'
+import type { SchemaFormat, SchemaType } from './format.ts'
 
-const LOADERS: Readonly<Record<SchemaType, () => Promise<Format>>> = {
+const LOADERS: Readonly<Record<SchemaType, () => Promise<SchemaFormat>>> = {
   AVRO: async () => (await import('./avro/avro.ts')).avro,
   JSON: async () => (await import('./json/json-schema.ts')).jsonSchema,
   PROTOBUF: async () => (await import('./protobuf/protobuf.ts')).protobuf,
@@ -11,9 +11,9 @@ const LOADERS: Readonly<Record<SchemaType, () => Promise<Format>>> = {
 
 export const SCHEMA_TYPES = Object.keys(LOADERS) as readonly SchemaType[]
 
-const loaded: Partial<Record<SchemaType, Promise<Format>>> = {}
+const loaded: Partial<Record<SchemaType, Promise<SchemaFormat>>> = {}
 
-export function loadFormat(type: SchemaType): Promise<Format> {
+export function loadFormat(type: SchemaType): Promise<SchemaFormat> {
   loaded[type] ??= LOADERS[type]()
   return loaded[type]
 }

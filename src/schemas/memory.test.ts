@@ -1,17 +1,17 @@
 /** Tests that a thread keeps a bounded memory for its schemas. What it has dropped, it must make again. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { avro } from './avro/avro.ts'
-import { Budget, DEFAULT_LIMITS, type Schema } from './format.ts'
+import { DEFAULT_SCHEMA_LIMITS, type Schema, SchemaBudget } from './format.ts'
 import { jsonSchema } from './json/json-schema.ts'
 import { protobuf } from './protobuf/protobuf.ts'
 import { checkPayloads, nameRecord } from './tasks.ts'
 
 const sourceOf = (text: string) => ({ text, dependencies: [] })
-const json = (schema: object) => jsonSchema.parse(sourceOf(JSON.stringify(schema)), new Budget())
-const proto = (text: string) => protobuf.parse(sourceOf(`syntax = "proto3"; ${text}`), new Budget())
+const json = (schema: object) => jsonSchema.parse(sourceOf(JSON.stringify(schema)), new SchemaBudget())
+const proto = (text: string) => protobuf.parse(sourceOf(`syntax = "proto3"; ${text}`), new SchemaBudget())
 
 function stepsOf(schema: Schema, payload: string): number {
-  const budget = new Budget()
+  const budget = new SchemaBudget()
   schema.check(Buffer.from(payload), [], budget)
   return budget.steps
 }
@@ -55,7 +55,11 @@ test('a parsed schema counts by its full names, even if its text is short', { ta
   const parse = vi.spyOn(avro, 'parse')
   onTestFinished(() => parse.mockRestore())
   const use = (key: string) =>
-    nameRecord.run({ source: { ...sourceOf(text), type: 'AVRO', key }, indexes: [], limits: DEFAULT_LIMITS })
+    nameRecord.run({
+      source: { ...sourceOf(text), type: 'AVRO', key },
+      indexes: [],
+      limits: DEFAULT_SCHEMA_LIMITS,
+    })
 
   for (const key of 'aabcdefg') await use(key)
   expect(parse).toHaveBeenCalledTimes(7)
@@ -71,7 +75,7 @@ test('a batch parses each of its schemas once, even one that is not cached, and 
     indexes: [index],
   }))
   const spans = Int32Array.from(messages.flatMap((_, index) => [index, 0, 0]))
-  const job = { messages, spans, bytes: Buffer.alloc(0), limits: DEFAULT_LIMITS, stepsMax: 1_000 }
+  const job = { messages, spans, bytes: Buffer.alloc(0), limits: DEFAULT_SCHEMA_LIMITS, stepsMax: 1_000 }
 
   expect(await checkPayloads.run(job)).toMatchObject({ faults: [0, 1, 2, 3].map(payload => ({ payload })) })
   expect(parse).toHaveBeenCalledTimes(2)

@@ -4,34 +4,34 @@
  *
  * Invariants:
  * - The output of a task depends only on its input. The cache of parsed schemas only saves time.
- * - A task returns an invalid schema or payload as a `Fault`. Whatever it throws is a bug.
+ * - A task returns an invalid schema or payload as a `SchemaFailure`. Whatever it throws is a bug.
  */
 import { LRUCache } from 'lru-cache'
-import { JsonError, parseJson } from '../base/json/json-parser.ts'
-import type { Task } from '../base/thread.ts'
+import { JsonError, parseLosslessJson } from '../base/json/json-parser.ts'
+import type { ThreadTask } from '../base/thread.ts'
 import {
-  Budget,
-  type Checks,
-  type Difference,
   type MessageIndexes,
   type Schema,
+  SchemaBudget,
+  type SchemaDifference,
   SchemaError,
   SchemaLimitError,
   type SchemaLimits,
   type SchemaSource,
+  type SchemaStrictness,
 } from './format.ts'
 import { loadFormat } from './formats.ts'
-import { budgetFor } from './record-decoder.ts'
+import { budgetFor } from './schema-record-decoder.ts'
 import { writePrefix } from './wire-format.ts'
 
 /** A `SchemaError` as plain data. */
-export interface Fault {
+export interface SchemaFailure {
   readonly fault: string
   readonly limit: keyof SchemaLimits | undefined
 }
 
 /** The input of every task on schemas. */
-export interface Job {
+export interface SchemaTaskInput {
   readonly limits: SchemaLimits
 }
 
@@ -47,15 +47,15 @@ export type SchemaLookup = KeyedSource | { readonly fault: string }
 const cache = new LRUCache<string, Schema>({ maxSize: 128 << 20 })
 
 /** Returns a parsed schema, from the cache of this thread if it is there. */
-export async function parse(
+export async function parseCached(
   source: KeyedSource,
-  { limits }: Job,
-  checks: Checks = 'stored',
+  { limits }: SchemaTaskInput,
+  checks: SchemaStrictness = 'stored',
 ): Promise<Schema> {
   const key = `${source.key} ${checks} ${limits.depthMax} ${limits.stepsMax}`
   const known = cache.get(key)
   if (known) return known
-  const budget = new Budget(limits)
+  const budget = new SchemaBudget(limits)
   const schema = (await loadFormat(source.type)).parse(source, budget, checks)
   cache.set(key, schema, { size: bytesOf(source, budget.steps) })
   return schema
@@ -75,7 +75,7 @@ export function lengthOf({ text, dependencies }: SchemaSource): number {
   return dependencies.reduce((sum, one) => sum + one.name.length + one.text.length, text.length)
 }
 
-function faultOf(error: unknown): Fault {
+function schemaFailureOf(error: unknown): SchemaFailure {
   if (!(error instanceof SchemaError)) throw error
   return { fault: error.message, limit: error instanceof SchemaLimitError ? error.limit : undefined }
 }
@@ -83,39 +83,39 @@ function faultOf(error: unknown): Fault {
 function task<Input, Output>(
   name: string,
   run: (input: Input) => Promise<Output>,
-): Task<Input, Output | Fault> {
-  return { name, run: input => run(input).catch(faultOf) }
+): ThreadTask<Input, Output | SchemaFailure> {
+  return { name, run: input => run(input).catch(schemaFailureOf) }
 }
 
 /** Checks a schema. Returns the text to store, and what `Schema.identity` says of that text. */
 export const prepareSchema = task(
   'prepare-schema',
-  async (job: Job & { source: KeyedSource; checks: Checks; normalizes: boolean }) => {
+  async (job: SchemaTaskInput & { source: KeyedSource; checks: SchemaStrictness; normalizes: boolean }) => {
     const { source, checks, normalizes } = job
-    const schema = await parse(source, job, checks)
+    const schema = await parseCached(source, job, checks)
     if (!normalizes) return { text: schema.canonical(), identity: schema.identity() }
     const text = schema.normalized()
-    const normalized = await parse({ ...source, text, key: `${source.key} normalized` }, job)
+    const normalized = await parseCached({ ...source, text, key: `${source.key} normalized` }, job)
     return { text, identity: normalized.identity() }
   },
 )
 
 export const formatSchema = task(
   'format-schema',
-  async (job: Job & { source: KeyedSource; format: string }) => ({
-    text: (await parse(job.source, job)).formatted(job.format),
+  async (job: SchemaTaskInput & { source: KeyedSource; format: string }) => ({
+    text: (await parseCached(job.source, job)).formatted(job.format),
   }),
 )
 
 export const nameRecord = task(
   'name-record',
-  async (job: Job & { source: KeyedSource; indexes: MessageIndexes }) => ({
-    name: (await parse(job.source, job)).recordName(job.indexes),
+  async (job: SchemaTaskInput & { source: KeyedSource; indexes: MessageIndexes }) => ({
+    name: (await parseCached(job.source, job)).recordName(job.indexes),
   }),
 )
 
 /** The directions in which a new schema must fit the old ones. */
-export interface Demand {
+export interface CompatibilityDirections {
   /** Whether it must read what they write. */
   readonly isBackward: boolean
   /** Whether they must read what it writes. */
@@ -129,13 +129,15 @@ export interface Demand {
  */
 export const compareSchemas = task(
   'compare-schemas',
-  async (job: Job & Demand & { newer: KeyedSource; olders: readonly KeyedSource[] }) => {
+  async (
+    job: SchemaTaskInput & CompatibilityDirections & { newer: KeyedSource; olders: readonly KeyedSource[] },
+  ) => {
     const { isBackward, isForward, isLenient, limits } = job
     const format = await loadFormat(job.newer.type)
-    const newer = await parse(job.newer, job)
+    const newer = await parseCached(job.newer, job)
     let [fitting, steps] = [0, 0]
     const compare = (reader: Schema, writer: Schema) => {
-      const budget = new Budget(limits)
+      const budget = new SchemaBudget(limits)
       const found = format.differences(
         reader,
         writer,
@@ -147,8 +149,8 @@ export const compareSchemas = task(
       return found
     }
     for (; fitting < job.olders.length && steps < limits.stepsMax; fitting++) {
-      const older = await parse(job.olders[fitting]!, job)
-      const differences: Difference[] = [
+      const older = await parseCached(job.olders[fitting]!, job)
+      const differences: SchemaDifference[] = [
         ...(isBackward ? compare(newer, older) : []),
         ...(isForward ? compare(older, newer) : []),
       ]
@@ -169,7 +171,7 @@ const FAULTS_MAX = 100
 export const checkPayloads = task(
   'check-payloads',
   async (
-    job: Job & {
+    job: SchemaTaskInput & {
       messages: readonly { source: KeyedSource; indexes: MessageIndexes }[]
       bytes: Buffer
       spans: Int32Array
@@ -178,15 +180,15 @@ export const checkPayloads = task(
     },
   ) => {
     const { messages, bytes, spans, limits, stepsMax } = job
-    const budget = new Budget({ ...limits, stepsMax })
-    const faults: (Fault & { payload: number })[] = []
+    const budget = new SchemaBudget({ ...limits, stepsMax })
+    const faults: (SchemaFailure & { payload: number })[] = []
     const isOver = () => faults.length === FAULTS_MAX || faults.at(-1)?.limit !== undefined
     const messageOf = (payload: number) => messages[spans[3 * payload]!]!
     const payloads = Array.from({ length: spans.length / 3 }, (_, payload) => payload)
     // The schemas take turns, because together they may be larger than the caches.
     for (const group of Map.groupBy(payloads, payload => messageOf(payload).source.key).values()) {
       if (isOver()) break
-      const schema = await parse(messageOf(group[0]!).source, job).catch(faultOf)
+      const schema = await parseCached(messageOf(group[0]!).source, job).catch(schemaFailureOf)
       for (const payload of group) {
         if (isOver()) break
         const value = bytes.subarray(spans[3 * payload + 1], spans[3 * payload + 2])
@@ -194,7 +196,7 @@ export const checkPayloads = task(
           if ('fault' in schema) faults.push({ ...schema, payload })
           else schema.check(value, messageOf(payload).indexes, budget)
         } catch (error) {
-          faults.push({ ...faultOf(error), payload })
+          faults.push({ ...schemaFailureOf(error), payload })
         }
       }
     }
@@ -205,9 +207,11 @@ export const checkPayloads = task(
 /** Returns the key or the value for a text in JSON, with the id of its schema in front. */
 export const encodePayload = task(
   'encode-payload',
-  async (job: Job & { id: number; source: KeyedSource; json: string; message: string | undefined }) => {
+  async (
+    job: SchemaTaskInput & { id: number; source: KeyedSource; json: string; message: string | undefined },
+  ) => {
     const { id, source, json, message, limits } = job
-    const schema = await parse(source, job)
+    const schema = await parseCached(source, job)
     const indexes =
       message === undefined || source.type !== 'PROTOBUF'
         ? []
@@ -222,14 +226,14 @@ export const encodePayload = task(
 export const parseBody = task('parse-body', async (body: Buffer) => {
   const text = body.toString()
   try {
-    parseJson(text, { valuesMax: 10_000, depthMax: 20, allowsDuplicates: true })
+    parseLosslessJson(text, { valuesMax: 10_000, depthMax: 20, allowsDuplicates: true })
   } catch (error) {
     throw error instanceof JsonError ? new SchemaError(error.message) : error
   }
   return { value: JSON.parse(text) as unknown }
 })
 
-export const SCHEMA_TASKS: readonly Task<never, unknown>[] = [
+export const SCHEMA_TASKS: readonly ThreadTask<never, unknown>[] = [
   prepareSchema,
   formatSchema,
   nameRecord,

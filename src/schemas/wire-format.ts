@@ -7,7 +7,7 @@
  * Only Protobuf has indexes: their number and each of them as a zigzag varint, or one byte 0 for the first
  * message. A header counts before a prefix, and then the whole key or value is the payload.
  */
-import type { Header } from '../protocol/record-cursor.ts'
+import type { RecordHeader } from '../protocol/record-cursor.ts'
 import type { MessageIndexes, SchemaType } from './format.ts'
 
 export type RecordPart = 'key' | 'value'
@@ -33,7 +33,7 @@ export function readSchemaId(bytes: Buffer, isHeader: boolean): number | string 
 
 /** The parts of a record that may name a schema. */
 export interface TaggedRecord extends Readonly<Record<RecordPart, Buffer | null>> {
-  readonly headers: readonly Header[]
+  readonly headers: readonly RecordHeader[]
 }
 
 /** Returns the id or the GUID that a key or a value names, with the header if that has it. */

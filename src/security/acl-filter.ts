@@ -1,5 +1,5 @@
 /** Selects access rules, as DescribeAcls and DeleteAcls do. */
-import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'
+import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from './acl.ts'
 import { WILDCARD } from './acls.ts'
 
 /** A rule in which a null, or the code for any value, matches everything. */
@@ -20,8 +20,8 @@ export function matchesAcl(filter: AclFilter, acl: Acl): boolean {
     (resourceType === ResourceType.ANY || resourceType === acl.resourceType) &&
     (principal === null || principal === acl.principal) &&
     (host === null || host === acl.host) &&
-    (operation === Operation.ANY || operation === acl.operation) &&
-    (permission === Permission.ANY || permission === acl.permission) &&
+    (operation === AclOperation.ANY || operation === acl.operation) &&
+    (permission === AclPermission.ANY || permission === acl.permission) &&
     matchesPattern(filter, acl)
   )
 }

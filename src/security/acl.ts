@@ -25,10 +25,10 @@ export const ResourceType = {
 
 export const PatternType = { ANY: 1, MATCH: 2, LITERAL: 3, PREFIXED: 4 } as const
 
-export const Permission = { ANY: 1, DENY: 2, ALLOW: 3 } as const
+export const AclPermission = { ANY: 1, DENY: 2, ALLOW: 3 } as const
 
 /** Each code is also the position of the operation's bit in `authorizedOperations`. */
-export const Operation = {
+export const AclOperation = {
   ANY: 1,
   ALL: 2,
   READ: 3,
@@ -50,7 +50,7 @@ export const Operation = {
 export const CLUSTER_NAME = 'kafka-cluster'
 
 /** Returns the name of a code in one of the tables above, or `UNKNOWN`. */
-export function nameOf(table: Readonly<Record<string, number>>, code: number): string {
+export function aclCodeName(table: Readonly<Record<string, number>>, code: number): string {
   return Object.keys(table).find(name => table[name] === code) ?? 'UNKNOWN'
 }
 
@@ -59,6 +59,6 @@ export function aclText(acl: Acl): string {
   const { principal, host, resourceName, patternType } = acl
   const from = host === '*' ? '' : ` from ${host}`
   const name = patternType === PatternType.PREFIXED ? `${resourceName}… (prefix)` : resourceName
-  const what = `${nameOf(Operation, acl.operation)} on ${nameOf(ResourceType, acl.resourceType)} ${name}`
-  return `${nameOf(Permission, acl.permission)} ${principal}${from} ${what}`
+  const what = `${aclCodeName(AclOperation, acl.operation)} on ${aclCodeName(ResourceType, acl.resourceType)} ${name}`
+  return `${aclCodeName(AclPermission, acl.permission)} ${principal}${from} ${what}`
 }

@@ -12,15 +12,15 @@ import { type Acl, PatternType } from './acl.ts'
 export const WILDCARD = '*'
 
 /** A rule with the clients to which it applies: all whose `addressOf` begins with `address`. */
-export interface Rule {
+export interface IndexedAcl {
   readonly acl: Acl
   readonly address: string
 }
 
-const NO_RULES: readonly Rule[] = []
+const NO_RULES: readonly IndexedAcl[] = []
 
 export class Acls {
-  readonly #rules = new Map<string, Rule>()
+  readonly #rules = new Map<string, IndexedAcl>()
   /** The rules by type of resource and principal. */
   readonly #byPrincipal = new Map<string, PatternIndex>()
   /** The rules of all principals, by type of resource. */
@@ -54,8 +54,8 @@ export class Acls {
   }
 
   /**
-   * Returns the narrowest range that a rule names and that contains a host, in the form of `Rule.address`.
-   * The same rules apply to all hosts with the same result.
+   * Returns the narrowest range that a rule names and that contains a host, in the form of
+   * `IndexedAcl.address`. The same rules apply to all hosts with the same result.
    */
   placeOf(host: string): string {
     let place = addressOf(host)
@@ -90,8 +90,8 @@ export class Acls {
 
 /** Some rules for one type of resource, by the names to which they apply. */
 export class PatternIndex {
-  readonly #literal = new Map<string, Set<Rule>>()
-  readonly #prefixed = new Map<string, Set<Rule>>()
+  readonly #literal = new Map<string, Set<IndexedAcl>>()
+  readonly #prefixed = new Map<string, Set<IndexedAcl>>()
   /** The lengths of the prefixes, each with the number of rules. */
   readonly #lengths = new Map<number, number>()
 
@@ -110,19 +110,19 @@ export class PatternIndex {
   }
 
   /** Yields the rules that apply to a resource. */
-  *find(name: string): Generator<Rule, void> {
+  *find(name: string): Generator<IndexedAcl, void> {
     if (name !== WILDCARD) yield* this.#literal.get(name) ?? NO_RULES
     yield* this.findForPrefix(name)
   }
 
   /** Yields the rules that apply to every resource whose name begins with `prefix`. */
-  *findForPrefix(prefix: string): Generator<Rule, void> {
+  *findForPrefix(prefix: string): Generator<IndexedAcl, void> {
     yield* this.#literal.get(WILDCARD) ?? NO_RULES
     for (const length of this.#lengths.keys())
       if (length <= prefix.length) yield* this.#prefixed.get(prefix.slice(0, length)) ?? NO_RULES
   }
 
-  replay(rule: Rule, isRemoved: boolean): void {
+  replay(rule: IndexedAcl, isRemoved: boolean): void {
     const { patternType, resourceName } = rule.acl
     const isPrefix = patternType === PatternType.PREFIXED
     const byName = isPrefix ? this.#prefixed : this.#literal
@@ -151,7 +151,7 @@ export function aclKey(acl: Acl): string {
   return JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permission])
 }
 
-function index(indexes: Map<string, PatternIndex>, key: string, rule: Rule, isRemoved: boolean): void {
+function index(indexes: Map<string, PatternIndex>, key: string, rule: IndexedAcl, isRemoved: boolean): void {
   const rules = indexes.get(key) ?? new PatternIndex()
   rules.replay(rule, isRemoved)
   if (rules.isEmpty) indexes.delete(key)

@@ -12,9 +12,9 @@ function open() {
 test('a flood is summed up, and hides neither other actions nor other clients', async () => {
   const { audit, clock, lines } = open()
   const ann = { user: 'ann', host: '10.0.0.7' }
-  for (let i = 1; i <= 1_000; i++) audit.note(ann, { action: 'DeleteObject', target: `${i}` })
-  audit.note(ann, { action: 'DeleteBucket', target: 'x'.repeat(10_000) })
-  audit.note({ ...ann, user: 'bob' }, { action: 'DeleteObject', target: 'b' })
+  for (let i = 1; i <= 1_000; i++) audit.record(ann, { action: 'DeleteObject', target: `${i}` })
+  audit.record(ann, { action: 'DeleteBucket', target: 'x'.repeat(10_000) })
+  audit.record({ ...ann, user: 'bob' }, { action: 'DeleteObject', target: 'b' })
   await clock.advance(60_000)
   expect(lines.slice(100)).toMatchObject([
     { action: 'DeleteBucket', target: `${'x'.repeat(500)}…` },
@@ -27,7 +27,7 @@ test('a flood is summed up, and hides neither other actions nor other clients', 
 test('many addresses do not multiply the lines, and a stop logs what was counted', () => {
   const { audit, lines } = open()
   for (let i = 0; i < 1_000; i++)
-    audit.note({ user: 'ann', host: `::${i}` }, { action: 'REMOVE', target: 'a' })
+    audit.record({ user: 'ann', host: `::${i}` }, { action: 'REMOVE', target: 'a' })
   audit.close()
   expect([lines.length, lines.at(-1)!.skipped]).toEqual([133, 867])
 })

@@ -21,7 +21,7 @@ export interface AuditEntry {
 }
 
 /** A client. It has no user if it has not logged in. */
-export interface Actor {
+export interface AuditActor {
   readonly user: string | undefined
   readonly host: string
 }
@@ -29,7 +29,7 @@ export interface Actor {
 interface Tally {
   lines: number
   skipped: number
-  last: readonly [Actor, AuditEntry]
+  last: readonly [AuditActor, AuditEntry]
 }
 
 const WINDOW_MS = 60_000
@@ -52,7 +52,7 @@ export class AuditLog {
     this.#clock = clock
   }
 
-  note(actor: Actor, entry: AuditEntry): void {
+  record(actor: AuditActor, entry: AuditEntry): void {
     if (!this.#isClosed) this.#timer ??= this.#clock.after(WINDOW_MS, () => this.#endWindow(), 'audit')
     const clients = this.#tallies.get(entry.action) ?? new Map<string, Tally>()
     const own = `${actor.host} ${actor.user}`
@@ -76,7 +76,11 @@ export class AuditLog {
     this.#timer = undefined
   }
 
-  #write({ user = 'ANONYMOUS', host }: Actor, { action, target, detail }: AuditEntry, skipped = 0): void {
+  #write(
+    { user = 'ANONYMOUS', host }: AuditActor,
+    { action, target, detail }: AuditEntry,
+    skipped = 0,
+  ): void {
     const who = { user: shorten(user), client: host.replace(/^\//, '') }
     const what = { action, target: shorten(target), ...(detail && { detail: shorten(detail) }) }
     const text = `${action} of ${JSON.stringify(what.target)} by ${JSON.stringify(who.user)}`

@@ -7,13 +7,13 @@ import { byEffort } from '../../test/support/harness/effort.ts'
 import { seed } from '../../test/support/harness/seeds.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
-import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'
+import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from './acl.ts'
 import { Acls } from './acls.ts'
 import { Authorizer, type Principal } from './authorizer.ts'
 
 const SEQUENCES = byEffort({ quick: 1_000, ci: 5_000, long: 100_000 })
 const CHANGES = 12
-const { READ, WRITE, DESCRIBE, ALL } = Operation
+const { READ, WRITE, DESCRIBE, ALL } = AclOperation
 
 /** Decides by reading all rules, one after another. */
 function isAllowed(rules: readonly Acl[], client: Principal, operation: number, name: string): boolean {
@@ -28,9 +28,9 @@ function isAllowed(rules: readonly Acl[], client: Principal, operation: number, 
       (acl.host === '*' || acl.host === client.host),
   )
   const denies = ({ permission, operation: own }: Acl) =>
-    permission === Permission.DENY && (own === ALL || own === operation)
+    permission === AclPermission.DENY && (own === ALL || own === operation)
   const allows = ({ permission, operation: own }: Acl) =>
-    permission === Permission.ALLOW &&
+    permission === AclPermission.ALLOW &&
     (own === ALL || own === operation || (operation === DESCRIBE && (own === READ || own === WRITE)))
   return !applying.some(denies) && applying.some(allows)
 }
@@ -60,7 +60,7 @@ test(`removing a rule never affects another one (LOGGERHEAD_SEED=${seed})`, () =
           principal: oneOf('User:*', 'User:ann', 'User:bob'),
           host: oneOf('*', '*', '10.0.0.1'),
           operation: oneOf(READ, WRITE, DESCRIBE, ALL),
-          permission: oneOf(Permission.ALLOW, Permission.ALLOW, Permission.DENY),
+          permission: oneOf(AclPermission.ALLOW, AclPermission.ALLOW, AclPermission.DENY),
         }
         const isKnown = rules.some(other => JSON.stringify(other) === JSON.stringify(added))
         if (!isKnown) rules.push(added)

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { silentLogger } from '../base/logger.ts'
-import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'
+import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from './acl.ts'
 import { Acls } from './acls.ts'
 import { Authorizer, type AuthorizerSettings } from './authorizer.ts'
 
 const { TOPIC, GROUP } = ResourceType
-const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALL, ALTER_CONFIGS, DESCRIBE_CONFIGS } = Operation
+const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALL, ALTER_CONFIGS, DESCRIBE_CONFIGS } = AclOperation
 const ann = { user: 'ann', host: '/10.0.0.1' }
 
 /** Returns a rule that allows Ann to read the topic `orders`, with the given differences. */
@@ -17,11 +17,11 @@ function rule(differences: Partial<Acl> = {}): Acl {
     principal: 'User:ann',
     host: '*',
     operation: READ,
-    permission: Permission.ALLOW,
+    permission: AclPermission.ALLOW,
     ...differences,
   }
 }
-const deny = (differences: Partial<Acl> = {}) => rule({ permission: Permission.DENY, ...differences })
+const deny = (differences: Partial<Acl> = {}) => rule({ permission: AclPermission.DENY, ...differences })
 
 function authorizerWith(rules: readonly Acl[], settings: Partial<AuthorizerSettings> = {}) {
   const acls = new Acls()
@@ -83,7 +83,7 @@ test('some operations include the description of the resource, and CREATE does n
     const authorizer = authorizerWith([rule({ operation })])
     return [DESCRIBE, DESCRIBE_CONFIGS].filter(one => authorizer.allows(ann, one, TOPIC, 'orders'))
   }
-  for (const operation of [READ, WRITE, DELETE, Operation.ALTER])
+  for (const operation of [READ, WRITE, DELETE, AclOperation.ALTER])
     expect(included(operation)).toEqual([DESCRIBE])
   expect(included(ALTER_CONFIGS)).toEqual([DESCRIBE_CONFIGS])
   expect(included(CREATE)).toEqual([])
@@ -139,7 +139,7 @@ test('logs and counts refusals, with the name shortened', () => {
   const limited = (_cause: string, fields: object) => void lines.push(fields)
   const logger = { ...silentLogger, limited }
   const authorizer = new Authorizer(new Acls(), { superUsers: new Set(), allowsWithoutRules: false }, logger)
-  authorizer.noteRefusal(ann, READ, TOPIC, 'x'.repeat(2_000))
+  authorizer.recordDenial(ann, READ, TOPIC, 'x'.repeat(2_000))
   const expected = { event: 'access-denied', user: 'ann', client: '/10.0.0.1', operation: 'READ' }
   expect(lines).toEqual([{ ...expected, resourceType: 'TOPIC', resource: `${'x'.repeat(1_000)}…` }])
   expect([authorizer.refusals.get('TOPIC'), authorizer.refusals.get('GROUP')]).toEqual([1, 0])

@@ -6,15 +6,15 @@
  */
 
 import type { Logger } from '../base/logger.ts'
-import type { Owner } from '../base/owner-quota.ts'
-import { shortened } from '../protocol/errors.ts'
-import { type Acl, nameOf, Operation, Permission, ResourceType } from './acl.ts'
-import { type Acls, type PatternIndex, type Rule, WILDCARD } from './acls.ts'
+import type { QuotaOwner } from '../base/owner-quota.ts'
+import { truncateMessage } from '../protocol/errors.ts'
+import { type Acl, AclOperation, AclPermission, aclCodeName, ResourceType } from './acl.ts'
+import { type Acls, type IndexedAcl, type PatternIndex, WILDCARD } from './acls.ts'
 import type { UserIdentity } from './credentials.ts'
-import type { Attempt, RefusalLog, Verdict } from './refusal-log.ts'
+import type { AccessAttempt, AccessDecision, DenialLog } from './denial-log.ts'
 
 /** The number of refusals for each type of resource, before there was any. */
-export const NO_REFUSALS: ReadonlyMap<string, number> = new Map(
+export const NO_DENIALS: ReadonlyMap<string, number> = new Map(
   Object.keys(ResourceType).flatMap(name => (name === 'ANY' ? [] : [[name, 0]])),
 )
 
@@ -35,18 +35,18 @@ export interface Principal extends UserIdentity {
 
 /** Operations by the names of resources. The code of an operation is the position of its bit. */
 type Decisions = Map<string, number>
-type FindRules = (rules: PatternIndex) => Generator<Rule, void>
+type FindRules = (rules: PatternIndex) => Generator<IndexedAcl, void>
 
 /** The principal of the rules that apply to everyone. */
 const EVERYONE = 'User:*'
-const ALL_OPERATIONS = 2 ** (Operation.TWO_PHASE_COMMIT + 1) - 2 ** Operation.ALL
+const ALL_OPERATIONS = 2 ** (AclOperation.TWO_PHASE_COMMIT + 1) - 2 ** AclOperation.ALL
 /** The operation that each of these includes. Only rules that allow include others. */
 const INCLUDED: ReadonlyMap<number, number> = new Map([
-  [Operation.READ, Operation.DESCRIBE],
-  [Operation.WRITE, Operation.DESCRIBE],
-  [Operation.DELETE, Operation.DESCRIBE],
-  [Operation.ALTER, Operation.DESCRIBE],
-  [Operation.ALTER_CONFIGS, Operation.DESCRIBE_CONFIGS],
+  [AclOperation.READ, AclOperation.DESCRIBE],
+  [AclOperation.WRITE, AclOperation.DESCRIBE],
+  [AclOperation.DELETE, AclOperation.DESCRIBE],
+  [AclOperation.ALTER, AclOperation.DESCRIBE],
+  [AclOperation.ALTER_CONFIGS, AclOperation.DESCRIBE_CONFIGS],
 ])
 /** Decisions about longer names are not remembered. Topics have none. */
 const NAME_LENGTH_MAX = 249
@@ -55,8 +55,8 @@ export class Authorizer {
   readonly #acls: Acls
   readonly #logger: Logger
   /** How often clients were refused something, by the name of the type of resource. */
-  readonly refusals = new Map(NO_REFUSALS)
-  readonly log: RefusalLog | undefined
+  readonly refusals = new Map(NO_DENIALS)
+  readonly log: DenialLog | undefined
   readonly #settings: Required<AuthorizerSettings>
   /** The decisions by user, address and type of resource. */
   readonly #decisions = new Map<string, Map<string, Map<number, Decisions>>>()
@@ -68,7 +68,7 @@ export class Authorizer {
   /** The state of the rules from which everything remembered follows. */
   #changes = 0
 
-  constructor(acls: Acls, settings: AuthorizerSettings, logger: Logger, log?: RefusalLog) {
+  constructor(acls: Acls, settings: AuthorizerSettings, logger: Logger, log?: DenialLog) {
     this.log = log
     this.#logger = logger
     this.#acls = acls
@@ -109,21 +109,21 @@ export class Authorizer {
   }
 
   /** Returns the reason for what `allows` decides. */
-  explain({ user, host, operation, resourceType, name }: Omit<Attempt, 'isNamed'>): Verdict {
+  explain({ user, host, operation, resourceType, name }: Omit<AccessAttempt, 'isNamed'>): AccessDecision {
     const find = (rules: PatternIndex) => rules.find(name)
     if (this.#settings.superUsers.has(principalOf(user))) return { reason: 'super-user' }
     if (this.#isUnguarded(resourceType, find)) return { reason: 'unguarded' }
-    let verdict: Verdict = { reason: 'no-rule' }
+    let verdict: AccessDecision = { reason: 'no-rule' }
     for (const rule of this.#rulesFor(user, this.#placeOf(host), resourceType, find)) {
       if ((operationsOf(rule) & (1 << operation)) === 0) continue
-      if (rule.permission !== Permission.ALLOW) return { reason: 'deny', rule }
+      if (rule.permission !== AclPermission.ALLOW) return { reason: 'deny', rule }
       if (!verdict.rule) verdict = { reason: 'allow', rule }
     }
     return verdict
   }
 
   /** Logs and counts that a client was refused something. */
-  noteRefusal(
+  recordDenial(
     { user, host }: Principal,
     operation: number,
     resourceType: number,
@@ -132,10 +132,10 @@ export class Authorizer {
   ): void {
     const attempt = { user, host, operation, resourceType, name, isNamed }
     this.log?.add(attempt, this.explain(attempt))
-    const type = nameOf(ResourceType, resourceType)
+    const type = aclCodeName(ResourceType, resourceType)
     this.refusals.set(type, (this.refusals.get(type) ?? 0) + 1)
-    const what = nameOf(Operation, operation)
-    const resource = shortened(name)
+    const what = aclCodeName(AclOperation, operation)
+    const resource = truncateMessage(name)
     this.#logger.limited(
       `access-denied ${user} ${type}`,
       { event: 'access-denied', user, client: host, operation: what, resourceType: type, resource },
@@ -162,7 +162,7 @@ export class Authorizer {
     let allowed = 0
     let denied = 0
     for (const acl of this.#rulesFor(user, place, resourceType, find)) {
-      if (acl.permission === Permission.ALLOW) allowed |= operationsOf(acl)
+      if (acl.permission === AclPermission.ALLOW) allowed |= operationsOf(acl)
       else denied |= operationsOf(acl)
     }
     return allowed & ~denied
@@ -215,8 +215,8 @@ function principalOf(user: string): string {
 
 /** Returns the operations that a rule allows or denies, as a field of bits. */
 function operationsOf({ operation, permission }: Acl): number {
-  const included = (permission === Permission.ALLOW && INCLUDED.get(operation)) || operation
-  return operation === Operation.ALL ? ALL_OPERATIONS : (1 << operation) | (1 << included)
+  const included = (permission === AclPermission.ALLOW && INCLUDED.get(operation)) || operation
+  return operation === AclOperation.ALL ? ALL_OPERATIONS : (1 << operation) | (1 << included)
 }
 
 /** Returns the value of a key. If there is none, adds the one that `create` returns. */
@@ -230,6 +230,6 @@ function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value
 }
 
 /** Returns who owns the state that a user creates. Clients without a login cannot be told apart. */
-export function ownerOf(user: string): Owner {
+export function ownerOf(user: string): QuotaOwner {
   return user === 'ANONYMOUS' ? undefined : user
 }

@@ -1,13 +1,13 @@
 import { createLocalJWKSet, exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
-import { type FindKey, signedTokens, type TokenRules, unsignedTokens } from './bearer-tokens.ts'
+import { type FindKey, type JwtRules, signedTokens, unsignedTokens } from './bearer-tokens.ts'
 import { TokenError } from './sasl/oauth-bearer.ts'
 
 const clock = new ManualClock()
 const now = clock.wall() / 1_000
 const claims = { sub: 'alice', iat: now - 10, exp: now + 100 }
-const rules: TokenRules = {
+const rules: JwtRules = {
   audiences: [],
   issuer: null,
   clockSkewSeconds: 30,
@@ -28,7 +28,7 @@ describe('with keys', () => {
 
   const sign = (payload: JWTPayload, key = pair.privateKey, kid = 'one') =>
     new SignJWT(payload).setProtectedHeader({ alg: 'ES256', kid }).sign(key)
-  const check = (token: string, changes: Partial<TokenRules> = {}) =>
+  const check = (token: string, changes: Partial<JwtRules> = {}) =>
     signedTokens({ ...rules, ...changes }, findKey, clock)(token)
 
   test('accepts a signed token until it expires', async () => {

@@ -14,7 +14,7 @@ import type { Login } from './sasl/mechanism.ts'
 import { type CheckToken, TokenError } from './sasl/oauth-bearer.ts'
 
 /** The rules for the claims of a token. */
-export interface TokenRules {
+export interface JwtRules {
   /** The token must be for one of these services. Empty if any service is accepted. */
   readonly audiences: readonly string[]
   /** The identity provider that must have issued the token. Null if any is accepted. */
@@ -37,7 +37,7 @@ const ALGORITHMS = [
 ]
 
 /** Accepts tokens with a signature by a known key. */
-export function signedTokens(rules: TokenRules, findKey: FindKey, clock: Clock): CheckToken {
+export function signedTokens(rules: JwtRules, findKey: FindKey, clock: Clock): CheckToken {
   const loading = import('jose')
   return async token => {
     const { jwtVerify } = await loading
@@ -48,7 +48,7 @@ export function signedTokens(rules: TokenRules, findKey: FindKey, clock: Clock):
 }
 
 /** Accepts tokens without a signature, so everybody can log in as anybody. Only for development. */
-export function unsignedTokens(rules: TokenRules, clock: Clock): CheckToken {
+export function unsignedTokens(rules: JwtRules, clock: Clock): CheckToken {
   const loading = import('jose')
   return async token => {
     const { UnsecuredJWT } = await loading
@@ -60,7 +60,7 @@ export function unsignedTokens(rules: TokenRules, clock: Clock): CheckToken {
   }
 }
 
-function claimOptions({ audiences, issuer, clockSkewSeconds }: TokenRules, clock: Clock) {
+function claimOptions({ audiences, issuer, clockSkewSeconds }: JwtRules, clock: Clock) {
   return {
     ...(audiences.length > 0 && { audience: [...audiences] }),
     ...(issuer !== null && { issuer }),
@@ -71,7 +71,7 @@ function claimOptions({ audiences, issuer, clockSkewSeconds }: TokenRules, clock
 }
 
 /** The login ends when the token would no longer be accepted. */
-function loginOf(claims: Jose.JWTPayload, { nameClaim, scopeClaim, clockSkewSeconds }: TokenRules): Login {
+function loginOf(claims: Jose.JWTPayload, { nameClaim, scopeClaim, clockSkewSeconds }: JwtRules): Login {
   const user = claims[nameClaim]
   if (typeof user !== 'string' || user.trim() === '')
     throw new TokenError(`the claim ${nameClaim} has no name`)

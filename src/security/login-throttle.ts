@@ -52,7 +52,7 @@ const COUNTS = 4_096
 const FAMILIAR_MAX = 10_000
 
 /** An attempt that waits for an answer. */
-export interface Guess {
+export interface LoginAttempt {
   /** Notes that the password was wrong. Returns how many failures there were lately. */
   failed(): number
   end(): void
@@ -76,13 +76,13 @@ export class LoginThrottle {
   }
 
   /** Lets a client try a password. Throws a `TooManyLoginsError` if it must try later. */
-  begin(user: string, host: string): Guess {
+  begin(user: string, host: string): LoginAttempt {
     const familiar = this.#familiarLimits(user, host)
     const own = familiar ?? [...this.#networkLimits(user, host), [this.#names.of(user), WAITING_MAX.name]]
     const all: Limit[] = familiar ?? [...own, [this.#strangers, WAITING_MAX.strangers]]
     if (all.some(isFull)) throw new TooManyLoginsError()
     return {
-      failed: () => Math.max(...own.map(([attempts]) => this.#noteFailure(attempts))),
+      failed: () => Math.max(...own.map(([attempts]) => this.#recordFailure(attempts))),
       end: occupy(all),
     }
   }
@@ -137,7 +137,7 @@ export class LoginThrottle {
   }
 
   /** Returns how many failures there were lately, with this one. */
-  #noteFailure(attempts: Attempts): number {
+  #recordFailure(attempts: Attempts): number {
     const now = this.#now()
     if (now - attempts.failedMs > MEMORY_MS) attempts.failures = 0
     attempts.failedMs = now

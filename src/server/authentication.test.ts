@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { usersOf } from '../../test/support/fakes/users.ts'
 import type { HttpError } from '../base/http/http.ts'
 import { silentLogger } from '../base/logger.ts'
-import { Metadata } from '../cluster/metadata/metadata.ts'
-import { SettingsInForce } from '../settings/in-force.ts'
+import { MetadataImage } from '../cluster/metadata/metadata-image.ts'
+import { EffectiveSettings } from '../settings/effective-settings.ts'
 import { loadConfig } from '../settings/load.ts'
 import { authenticateAsListener } from './authentication.ts'
 
@@ -32,10 +32,10 @@ test.each([
   'with %s and %j, a client of a service at %s without a password gets %s',
   async (listeners, more, clientHost, outcome) => {
     const config = loadConfig({ overrides: { listeners, ...more } })
-    const metadata = new Metadata()
+    const metadata = new MetadataImage()
     const context = {
       config,
-      settings: new SettingsInForce(config, metadata),
+      settings: new EffectiveSettings(config, metadata),
       logger: silentLogger,
       users: usersOf(config, metadata),
     }

@@ -9,15 +9,15 @@
 import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import { admissionOf, admissionPolicyOf, userOfCertificate } from '../broker/authentication/admission.ts'
-import type { Account } from '../broker/authentication/users.ts'
+import type { UserAccount } from '../broker/authentication/users.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ANONYMOUS } from '../broker/requests/session.ts'
-import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
+import { AclOperation, CLUSTER_NAME, ResourceType } from '../security/acl.ts'
 import { sourceOfUser, unstoredUserId } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'
-import { loginOriginOf, readBasic } from '../security/password-logins.ts'
-import { json } from '../services/router.ts'
+import { loginOriginOf, parseBasicAuth } from '../security/password-authenticator.ts'
+import { jsonResponse } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
@@ -37,29 +37,29 @@ export async function requirePassword(
   login: { user: string; password: string },
   { header, clientHost: host }: Credentials,
   context: Authenticator['context'],
-): Promise<Account> {
+): Promise<UserAccount> {
   const account = await context.users.checkPassword(login, loginOriginOf(header, host)).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
-    throw new HttpError(json(429, { error: 'too many wrong passwords: try again later' }))
+    throw new HttpError(jsonResponse(429, { error: 'too many wrong passwords: try again later' }))
   })
   if (!account) {
     const fields = { event: 'login-failed', client: host }
     context.logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
-    throw new HttpError(json(401, { error: 'the name or the password is wrong' }, CHALLENGE))
+    throw new HttpError(jsonResponse(401, { error: 'the name or the password is wrong' }, CHALLENGE))
   }
   if (account.isAdmitted || admissionOf(host, context).withPasswords.length === 0) return account
   const error = `${login.user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
-  throw new HttpError(json(403, { error }))
+  throw new HttpError(jsonResponse(403, { error }))
 }
 
-export function callerOf({ user, userId }: Account, host: string): Caller {
+export function httpCallerOf({ user, userId }: UserAccount, host: string): Caller {
   return { user, userId, host, proof: sourceOfUser(userId) === 'jaas' ? 'jaas' : 'password' }
 }
 
 /** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
 function requireBasic({ header }: Credentials): { user: string; password: string } {
-  const login = readBasic(header('authorization'))
-  if (!login) throw new HttpError(json(401, { error: 'log in with a name and password' }, CHALLENGE))
+  const login = parseBasicAuth(header('authorization'))
+  if (!login) throw new HttpError(jsonResponse(401, { error: 'log in with a name and password' }, CHALLENGE))
   return login
 }
 
@@ -81,9 +81,11 @@ export async function authenticateAsListener(
   const host = request.clientHost
   const { reachable, withPasswords, withTokens, withCertificates, isOpen } = admissionOf(host, context)
   if (context.config.listeners.length === 0)
-    throw new HttpError(json(403, { error: 'this node is only a controller: use the address of a broker' }))
+    throw new HttpError(
+      jsonResponse(403, { error: 'this node is only a controller: use the address of a broker' }),
+    )
   if (reachable.length === 0)
-    throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
+    throw new HttpError(jsonResponse(403, { error: 'the listeners serve only their own machine' }))
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
   if (port !== undefined && request.header('authorization') === undefined) {
     const user = userOfCertificate({ subject: request.header(CERTIFICATE_SUBJECT), host, port }, context)
@@ -92,20 +94,20 @@ export async function authenticateAsListener(
   }
   const token = bearerTokenOf(request)
   if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0))
-    return callerOf(await requirePassword(requireBasic(request), request, context), host)
+    return httpCallerOf(await requirePassword(requireBasic(request), request, context), host)
   if (withTokens.length === 0) {
     const remedy =
       port === undefined || withCertificates.length === 0
         ? ', and this port accepts only passwords and tokens'
         : `: show one to an https:// address that has their truststore, and listener.name.${port}.ssl.client.auth=required`
-    throw new HttpError(json(403, { error: `the listeners demand certificates${remedy}` }))
+    throw new HttpError(jsonResponse(403, { error: `the listeners demand certificates${remedy}` }))
   }
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
     if (user !== undefined)
       return { user, userId: context.users.idOf(user, 'external'), host, proof: 'oauth' }
   }
-  throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
+  throw new HttpError(jsonResponse(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
 }
 
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
@@ -130,11 +132,14 @@ export async function authorizeMetrics(
 ): Promise<void> {
   const { authorizer, config } = context
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return
-  const client = callerOf(await requirePassword(requireBasic(request), request, context), request.clientHost)
-  const right = [Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
+  const client = httpCallerOf(
+    await requirePassword(requireBasic(request), request, context),
+    request.clientHost,
+  )
+  const right = [AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return
-  authorizer.noteRefusal(client, ...right)
-  throw new HttpError(json(403, { error: `${client.user} has no right to describe the cluster` }))
+  authorizer.recordDenial(client, ...right)
+  throw new HttpError(jsonResponse(403, { error: `${client.user} has no right to describe the cluster` }))
 }
 
 /**

@@ -2,22 +2,22 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
-import { CONSOLE_PORT, ConsoleScene } from '../../test/support/fixtures/console-fixture.ts'
+import { CONSOLE_PORT, ConsoleFixture } from '../../test/support/fixtures/console-fixture.ts'
 import { AUTHORIZER } from '../../test/support/fixtures/console-users.ts'
 import { createBroker } from '../index.ts'
 import { webConsole } from '../services/console/definition.ts'
 
-const statusOf = async ({ cluster }: ConsoleScene, line: string, headers = {}) =>
+const statusOf = async ({ cluster }: ConsoleFixture, line: string, headers = {}) =>
   (await cluster.portOf(1, CONSOLE_PORT).fetch(line, '', headers)).status
 
 test('another site can link to the page, but cannot frame it or reach the API', () =>
-  ConsoleScene.play(async scene => {
+  ConsoleFixture.play(async fixture => {
     const from = (dest: string) => ({ 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': dest })
-    expect(await statusOf(scene, 'GET /', from('document'))).not.toBe(403)
-    expect(await statusOf(scene, 'GET /', from('iframe'))).toBe(403)
-    expect(await statusOf(scene, 'GET /api/v1/session', from('document'))).toBe(403)
-    expect(await statusOf(scene, 'GET /api/v1/session', { 'sec-fetch-site': 'same-site' })).toBe(403)
-    expect(await statusOf(scene, 'POST /api/v1/live', { origin: 'http://evil.example' })).toBe(403)
+    expect(await statusOf(fixture, 'GET /', from('document'))).not.toBe(403)
+    expect(await statusOf(fixture, 'GET /', from('iframe'))).toBe(403)
+    expect(await statusOf(fixture, 'GET /api/v1/session', from('document'))).toBe(403)
+    expect(await statusOf(fixture, 'GET /api/v1/session', { 'sec-fetch-site': 'same-site' })).toBe(403)
+    expect(await statusOf(fixture, 'POST /api/v1/live', { origin: 'http://evil.example' })).toBe(403)
   }))
 
 test.each([
@@ -26,10 +26,10 @@ test.each([
   ['with that name', { settings: { 'loggerhead.http.names': 'a.example' } }, 200],
   ['with logins', { users: {} }, 401],
 ])('a port %s answers the name of a web site with the right status', (_, options, status) =>
-  ConsoleScene.play(async scene => {
+  ConsoleFixture.play(async fixture => {
     const host = { ':authority': 'a.example:9644' }
-    expect(await statusOf(scene, 'GET /api/v1/session', host)).toBe(status)
-    expect(await statusOf(scene, 'GET /health/live', host)).toBe(200)
+    expect(await statusOf(fixture, 'GET /api/v1/session', host)).toBe(status)
+    expect(await statusOf(fixture, 'GET /health/live', host)).toBe(200)
   }, options),
 )
 
@@ -39,7 +39,7 @@ test.each([
   [{ listeners: 'PLAINTEXT://localhost:9092,CONTROLLER://broker-1:9093' }, false],
 ])('with %j, the notice of the open port names the console: %s', async (settings, isNamed) => {
   const { logger, lines } = loggedLines()
-  await ConsoleScene.play(async () => {}, { settings, logger })
+  await ConsoleFixture.play(async () => {}, { settings, logger })
   expect(lines.find(line => line.includes('http-open'))!.includes('console')).toBe(isNamed)
 })
 
@@ -49,12 +49,12 @@ test('health and metrics do not load the console', () => {
     loads++
     return webConsole.load()
   }
-  return ConsoleScene.play(
-    async scene => {
+  return ConsoleFixture.play(
+    async fixture => {
       for (const path of ['/health/live', '/health/ready', '/metrics', '/other'])
-        await statusOf(scene, `GET ${path}`)
+        await statusOf(fixture, `GET ${path}`)
       expect(loads).toBe(0)
-      await scene.call('GET /session', {})
+      await fixture.call('GET /session', {})
       expect(loads).toBe(1)
     },
     { services: [{ ...webConsole, load }] },

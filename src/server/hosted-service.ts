@@ -15,7 +15,7 @@ import type { Address } from '../base/network.ts'
 import { SAME_THREAD, type Thread } from '../base/thread.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { blobTopicOf } from '../blob-log/node/blob-topic.ts'
-import type { Broker, StartOptions } from '../broker/broker.ts'
+import type { Broker, BrokerStartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
@@ -23,7 +23,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { isHttp, registeredEndpoints } from '../services/endpoints.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
-import { json, statusOf } from '../services/router.ts'
+import { httpStatusOfError, jsonResponse } from '../services/router.ts'
 import {
   PastTopics,
   type Service,
@@ -35,7 +35,7 @@ import type { SchemaRules } from '../settings/schema-settings.ts'
 import type { InternalTopic } from '../state-machines/internal-topic.ts'
 import type { PartitionSharedLog } from '../state-machines/partition-shared-log.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
-import { type Siblings, serviceHostOf } from './service-host.ts'
+import { type SiblingServices, serviceHostOf } from './service-host.ts'
 
 export class HostedService {
   readonly definition: ServiceDefinition
@@ -48,8 +48,8 @@ export class HostedService {
   readonly #readAsset: ServiceHost['readAsset']
   readonly #pastTopics: PastTopics
   readonly #outages: OutageControl | undefined
-  readonly #siblings: Siblings
-  readonly #world: Pick<StartOptions, 'host' | 'network'>
+  readonly #siblings: SiblingServices
+  readonly #world: Pick<BrokerStartOptions, 'host' | 'network'>
   readonly #blobTopic: InternalTopic | undefined
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
@@ -61,9 +61,9 @@ export class HostedService {
   /** `broker` resolves when the broker has started. */
   constructor(
     definition: ServiceDefinition,
-    options: StartOptions & { pastTopics?: PastTopics; outages?: OutageControl | undefined },
+    options: BrokerStartOptions & { pastTopics?: PastTopics; outages?: OutageControl | undefined },
     broker: Promise<Broker>,
-    siblings: Siblings,
+    siblings: SiblingServices,
   ) {
     const { config, clock, random, logger } = options
     for (const name of Object.keys(definition.settings))
@@ -132,7 +132,7 @@ export class HostedService {
   }
 
   /** Loads the service if it needs a topic of which this broker has a replica. */
-  noteReplica(topic: string): void {
+  trackReplica(topic: string): void {
     const { loadsWith = [] } = this.definition
     if (loadsWith.includes(topic) || this.topics.some(({ name }) => name === topic)) void this.load()
   }
@@ -154,12 +154,12 @@ export class HostedService {
   }
 
   /** Answers on the port for health while the broker does not run, if the service can. */
-  standIn(
+  serveFallback(
     request: HttpRequest,
     status: string,
     reason: string | undefined,
   ): Promise<HttpResponse> | undefined {
-    return this.definition.standIn?.(request, { status, reason, readAsset: this.#readAsset })
+    return this.definition.serveFallback?.(request, { status, reason, readAsset: this.#readAsset })
   }
 
   /** Returns the running service. Rejects with an error after which producers try again. */
@@ -277,13 +277,13 @@ export class HostedService {
    */
   async #respond(service: Service, request: HttpRequest): Promise<HttpResponse> {
     try {
-      return (await service.http?.(request)) ?? json(404, { error: 'not found' })
+      return (await service.http?.(request)) ?? jsonResponse(404, { error: 'not found' })
     } catch (error) {
       if (error instanceof KafkaError)
-        return json(statusOf(error), { error: error.error, message: error.message })
+        return jsonResponse(httpStatusOfError(error), { error: error.error, message: error.message })
       if (isConnectionError(error)) {
         const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
-        return json(503, { error: name, message: error.message })
+        return jsonResponse(503, { error: name, message: error.message })
       }
       if (!(error instanceof HttpError) && !request.signal.aborted) this.#logBug(error)
       throw error

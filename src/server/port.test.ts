@@ -12,7 +12,7 @@ import { Certificates } from '../certificates/certificates.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { parseEndpoint } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
-import { type Flag, loadConfig } from '../settings/load.ts'
+import { loadConfig, type SettingFlag } from '../settings/load.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openPort, unavailable } from './port.ts'
 
@@ -26,7 +26,7 @@ interface Service extends Partial<Port> {
 async function open(
   settings: Record<string, string | boolean> = {},
   failures: Record<string, string> = {},
-  flags: readonly Flag[] = [],
+  flags: readonly SettingFlag[] = [],
   { load = async () => ({ http: async () => ({ status: 200 }) }), ...described }: Service = {},
 ) {
   const lines: string[] = []

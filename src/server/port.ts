@@ -24,7 +24,7 @@ import type { ListenerTls, ListenerTlsOptions } from '../certificates/listener-t
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import { type Endpoint, formatEndpoint, hasTls } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, WEBHOOK_HEADER } from '../services/port.ts'
-import { json } from '../services/router.ts'
+import { jsonResponse } from '../services/router.ts'
 import { bindHosts, isLoopback } from '../settings/listeners.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
 import { refuseCrossSite } from './cross-site.ts'
@@ -165,7 +165,10 @@ export async function bindEndpoints(
 
 /** A port may trust the machines of the cluster. A subscription would lend this trust to its creator. */
 function refuseWebhooks(handler: HttpHandler): HttpHandler {
-  const refusal = json(403, { error: 'SINK_IS_BROKER', message: 'a port of Loggerhead cannot be a sink' })
+  const refusal = jsonResponse(403, {
+    error: 'SINK_IS_BROKER',
+    message: 'a port of Loggerhead cannot be a sink',
+  })
   return request =>
     request.header(WEBHOOK_HEADER) === undefined ? handler(request) : Promise.resolve(refusal)
 }
@@ -210,7 +213,7 @@ export function unavailable(text: string, own?: Port['unavailable']): PortHandle
     http: async () =>
       own
         ? { status: 503, headers: { 'content-type': own.contentType }, body: own.body }
-        : json(503, { error: text }),
+        : jsonResponse(503, { error: text }),
     grpc: { get: () => refuse, keys: () => new Map().keys() },
   }
 }

@@ -10,7 +10,7 @@
 import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
 import { withoutReasons } from '../broker/metrics/health.ts'
-import { json, router } from '../services/router.ts'
+import { jsonResponse, router } from '../services/router.ts'
 
 /** The health of a broker. */
 export interface HealthReport {
@@ -22,7 +22,7 @@ export interface HealthReport {
 }
 
 /** The functions that provide the health and the metrics of the broker. */
-export interface Sources {
+export interface MonitoringSources {
   health(): HealthReport
   /** Returns all metrics as text, or undefined while the broker is starting. */
   metrics(): Promise<string> | undefined
@@ -36,23 +36,23 @@ export interface Sources {
 const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Returns the handler of all these paths. */
-export function healthRoutes(sources: Sources): HttpHandler {
+export function healthRoutes(sources: MonitoringSources): HttpHandler {
   // Scrapes that overlap share their text, and all get it in the same turn.
   const encoded = new WeakMap<Promise<string>, Buffer>()
   const own = router({
     async 'GET /health/live'() {
       const { status, isLive } = sources.health()
-      return json(isLive ? 200 : 503, { status })
+      return jsonResponse(isLive ? 200 : 503, { status })
     },
     async 'GET /health/ready'(request) {
       const { status, isReady, checks } = sources.health()
       const isHidden = checks.some(({ reason }) => reason) && !(await sources.mayReadReasons(request))
-      return json(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
+      return jsonResponse(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
     },
     async 'GET /metrics'(request) {
       await sources.authorize(request)
       const rendering = sources.metrics()
-      if (!rendering) return json(503, { error: 'the broker is starting' })
+      if (!rendering) return jsonResponse(503, { error: 'the broker is starting' })
       const text = await rendering
       const body = encoded.get(rendering) ?? Buffer.from(text)
       encoded.set(rendering, body)

@@ -16,13 +16,13 @@ import {
 import { NO_BODY } from '../base/http/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
-import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
+import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroker } from '../broker/broker.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
 import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
-import { json } from '../services/router.ts'
+import { jsonResponse } from '../services/router.ts'
 import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
 import { authorizeMetrics, mayReadReasons } from './authentication.ts'
@@ -30,9 +30,9 @@ import { hostNamesOf } from './cross-site.ts'
 import { consoleModeOf, openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
-import { findObstacle, notServedText } from './port-reach.ts'
-import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
-import type { Siblings } from './service-host.ts'
+import { notServedText, validatePortAccess } from './port-access.ts'
+import { type HealthReport, healthRoutes, type MonitoringSources } from './routes.ts'
+import type { SiblingServices } from './service-host.ts'
 
 const CONSOLE_OFF = {
   error: 'CONSOLE_OFF',
@@ -40,7 +40,7 @@ const CONSOLE_OFF = {
     'this port serves only health and metrics, because loggerhead.console.mode=off: restart one broker with loggerhead.console.mode=on, and make sure that its listeners demand a login or that only you can reach it',
 }
 
-export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
+export interface ServedBrokerOptions extends Omit<BrokerStartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
   services?: Services
   /** By default, the broker has its own. */
@@ -75,7 +75,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
   const blobs = lazyBlobs(started.promise)
-  const siblingsFor = (asker: ServiceDefinition): Siblings => ({
+  const siblingsFor = (asker: ServiceDefinition): SiblingServices => ({
     ...siblingsOf(name => services.find(({ port }) => port?.name === name), asker, options),
     blobs,
     httpPorts: () => [healthPort, ...services].flatMap(one => one?.addresses ?? []).map(({ port }) => port),
@@ -87,7 +87,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
-  const extensions: Extensions = {
+  const extensions: BrokerExtensions = {
     topics: services.flatMap(({ topics }) => topics),
     limits: definitions.flatMap(({ limits = [] }) => limits),
     async onLocked(limiter, certificates) {
@@ -107,7 +107,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     },
     onJoining: reason => phase.join(reason),
     onReplica(topic) {
-      for (const service of services) service.noteReplica(topic)
+      for (const service of services) service.trackReplica(topic)
     },
     health: () => services.flatMap(service => service.health()),
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
@@ -170,9 +170,10 @@ function accessTo(
 }
 
 /** Returns a function that loads the code of blob logs when it is first called. */
-function lazyBlobs(broker: Promise<Broker>): Siblings['blobs'] {
-  let blobs: ReturnType<Siblings['blobs']> | undefined
-  const load = async () => new (await import('../blob-log/node/blobs.ts')).Blobs((await broker).context)
+function lazyBlobs(broker: Promise<Broker>): SiblingServices['blobs'] {
+  let blobs: ReturnType<SiblingServices['blobs']> | undefined
+  const load = async () =>
+    new (await import('../blob-log/node/blob-log-host.ts')).BlobLogHost((await broker).context)
   return () => {
     blobs ??= load()
     return blobs
@@ -183,7 +184,7 @@ function lazyBlobs(broker: Promise<Broker>): Siblings['blobs'] {
 function lazySubscriptions(
   services: readonly HostedService[],
   broker: Promise<Broker>,
-): Extensions['subscriptions'] {
+): BrokerExtensions['subscriptions'] {
   const bus = services.find(({ port }) => port?.name === 'events')
   if (!bus) return undefined
   const load = async () => (await bus.require()).subscriptionStates!
@@ -202,14 +203,15 @@ function siblingsOf(
   find: (port: string) => HostedService | undefined,
   asker: ServiceDefinition,
   options: ServedBrokerOptions,
-): Omit<Siblings, 'httpPorts' | 'blobs'> {
-  const requireReach: Siblings['requireReach'] = (name, { host }) => {
+): Omit<SiblingServices, 'httpPorts' | 'blobs'> {
+  const requireReach: SiblingServices['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
     const entrance = asker.port && find(asker.port.name)?.port?.endpoints
     const message = port
-      ? findObstacle(port, host, options, entrance)
+      ? validatePortAccess(port, host, options, entrance)
       : `this broker has no service for ${name}`
-    if (message !== undefined) throw new HttpError(json(403, { error: 'PORT_NOT_REACHABLE', message }))
+    if (message !== undefined)
+      throw new HttpError(jsonResponse(403, { error: 'PORT_NOT_REACHABLE', message }))
   }
   return {
     requireReach,
@@ -252,7 +254,7 @@ function serveCalls({ context: { cluster } }: Broker, services: readonly HostedS
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */
-class Phase implements Sources {
+class Phase implements MonitoringSources {
   readonly #services: readonly HostedService[]
   readonly #isOnlyForMonitoring: boolean
   #broker: Broker | undefined
@@ -305,12 +307,17 @@ class Phase implements Sources {
     const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
     const service = prober ?? this.#services.find(({ definition }) => definition.httpPaths?.test(path))
     if (!service) return undefined
-    if (!prober && this.#isOnlyForMonitoring) return Promise.resolve(json(404, CONSOLE_OFF))
+    if (!prober && this.#isOnlyForMonitoring) return Promise.resolve(jsonResponse(404, CONSOLE_OFF))
     if (!prober && service.port?.endpoints.length === 0)
-      return Promise.resolve(json(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }))
+      return Promise.resolve(
+        jsonResponse(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }),
+      )
     if (!this.#isRunning) {
       const status = this.#status(false)
-      return service.standIn(request, status, this.#waitsFor()) ?? Promise.resolve(json(503, { status }))
+      return (
+        service.serveFallback(request, status, this.#waitsFor()) ??
+        Promise.resolve(jsonResponse(503, { status }))
+      )
     }
     return service.load().then(({ http }) => http(prober ? { ...request, body: NO_BODY } : request))
   }

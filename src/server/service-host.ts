@@ -1,23 +1,23 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
 import type { Address } from '../base/network.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
-import type { Blobs } from '../blob-log/node/blobs.ts'
+import type { BlobLogHost } from '../blob-log/node/blob-log-host.ts'
 import { findAccessKey } from '../broker/authentication/access-keys.ts'
 import { admissionOf, admissionPolicyOf } from '../broker/authentication/admission.ts'
 import type { Broker } from '../broker/broker.ts'
 import { leaderLogOf } from '../broker/fetching/leader-log.ts'
-import { askingOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
+import { accessContextOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type {
-  Member,
-  Membership,
   RequiredRight,
   ServiceContext,
   ServiceHost,
+  ServiceMember,
+  ServiceMembership,
   ServiceTopic,
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
@@ -27,12 +27,12 @@ import { consoleModeOf } from './health-port.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export interface Siblings
+export interface SiblingServices
   extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events' | 'objects' | 'exports'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */
-  blobs(): Promise<Blobs>
+  blobs(): Promise<BlobLogHost>
 }
 
 /** `port` has the endpoints on which the service listens now. */
@@ -43,7 +43,7 @@ export function serviceHostOf(
       ServiceHost,
       'network' | 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog' | 'blobLogs'
     > &
-    Siblings & { ipAddresses(): string[] },
+    SiblingServices & { ipAddresses(): string[] },
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
@@ -55,13 +55,13 @@ export function serviceHostOf(
     membership: membershipOf(broker, port, () =>
       addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
     ),
-    insight: broker.insight,
+    introspection: broker.introspection,
     logger: context.logger,
     audit: context.audit,
     turnBudget: new TurnQueue(context.clock),
     allowsFaults: broker.allowsFaults,
     faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
-    noteLimit: setting => context.limitHits.note<string>(setting),
+    recordLimitHit: setting => context.limitHits.record<string>(setting),
     authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, context),
     userIdOf: (user, source) => context.users.idOf(user, source),
@@ -112,7 +112,7 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     isQuiet: boolean,
   ) => {
     if (users.hasEnded(principal)) return false
-    const asking = askingOf(context, principal)
+    const asking = accessContextOf(context, principal)
     if (isOnBlobLog) return isGrantedByRules(asking, operation, resource.name, isQuiet)
     return (isQuiet ? isAllowed : isGranted)(asking, operation, resource.type, resource.name)
   }
@@ -120,7 +120,7 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     authorize: (principal, right) => check(principal, right, false),
     allows: (principal, right) => check(principal, right, true),
     authorizeBlobLog: (principal, ...rest) =>
-      !users.hasEnded(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
+      !users.hasEnded(principal) && isGrantedByRules(accessContextOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || admissionPolicyOf(context).isProtected,
       find: accessKeyId => findAccessKey(context, accessKeyId),
@@ -129,7 +129,7 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
   }
 }
 
-/** Implements `Membership.addresses`. */
+/** Implements `ServiceMembership.addresses`. */
 function addressesOf({ context, listeners }: Broker, httpPorts: number[], ips: string[]): Address[] {
   const { cluster, config } = context
   const bound = [...listeners, ...(config.quorum ? [config.quorum.listener] : [])]
@@ -144,8 +144,8 @@ function addressesOf({ context, listeners }: Broker, httpPorts: number[], ips: s
 function membershipOf(
   { context: { cluster, config }, readiness }: Broker,
   port: Port | undefined,
-  addresses: Membership['addresses'],
-): Membership {
+  addresses: ServiceMembership['addresses'],
+): ServiceMembership {
   const schemeOf = (protocol: string | undefined) => (protocol === 'SSL' ? 'https' : 'http')
   const own = port ? announcedEndpoints(config, port) : []
   const peerEndpointsOf = (nodeId: number): Endpoint[] | undefined => {
@@ -155,7 +155,7 @@ function membershipOf(
   }
   const { metadata, assignments } = cluster
   const { memberChanges } = assignments
-  const members = (): Member[] => {
+  const members = (): ServiceMember[] => {
     const voters = assignments.wantedVoters
     // If the voters are only controllers, clients would otherwise see nothing but observers.
     const showsVotes = voters.some(id => metadata.brokers.has(id))

@@ -14,13 +14,13 @@ import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ANONYMOUS } from '../broker/requests/session.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { readLogin } from '../security/signed-login.ts'
-import { json } from '../services/router.ts'
+import { jsonResponse } from '../services/router.ts'
 import type { Sessions } from '../services/service.ts'
 import {
   type Authenticator,
   authenticateAsListener,
   bearerTokenOf,
-  callerOf,
+  httpCallerOf,
   requirePassword,
 } from './authentication.ts'
 
@@ -49,7 +49,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const scope = await ticketScope(principal, subject, lifetimeMs)
       if (scope && !users.hasEnded(principal))
         return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
-      throw new HttpError(json(403, { error: `the user ${principal.user} can no longer log in` }))
+      throw new HttpError(jsonResponse(403, { error: `the user ${principal.user} can no longer log in` }))
     },
 
     async redeemTicket(ticket, subject, host) {
@@ -61,7 +61,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
         return { user: login.user, userId: scope.userId, host }
       // Without a challenge, a browser does not ask its user for a password.
       throw new HttpError(
-        json(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
+        jsonResponse(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
       )
     },
 
@@ -72,7 +72,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
 
     async open(login, request) {
       if (!takesPasswords(request.clientHost))
-        throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
+        throw new HttpError(jsonResponse(403, { error: 'no listener takes a password from this client' }))
       const account = await requirePassword(login, request, context)
       return signedLogins.sign(account.user, { ...account, purpose })
     },
@@ -89,8 +89,8 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (!login || !takesPasswords(host)) return authenticateAsListener(request, broker)
       const scope = await sessionScope(login.user, host)
       if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
-        throw new HttpError(json(401, { error: 'the session has ended: log in again' }))
-      return callerOf(scope, host)
+        throw new HttpError(jsonResponse(401, { error: 'the session has ended: log in again' }))
+      return httpCallerOf(scope, host)
     },
   }
 }

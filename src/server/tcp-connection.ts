@@ -17,7 +17,7 @@ import { ConnectionClock, failConnection } from '../base/connection-fault.ts'
 import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
 import type { OwnerQuota } from '../base/owner-quota.ts'
-import { StallWatch } from '../base/stall-watch.ts'
+import { StallMonitor } from '../base/stall-monitor.ts'
 import type { TlsServer } from '../base/tls.ts'
 import type { TurnQueue } from '../base/turn-queue.ts'
 import type { Principal } from '../security/authorizer.ts'
@@ -34,20 +34,20 @@ const KEEP_ALIVE_MS = 5_000
 const LINGER_MS = 5_000
 
 /** A client's memory for requests of up to `SMALL_BYTES_MAX`, and for larger ones. */
-export type Accounts = Readonly<Record<'small' | 'large', MemoryAccount>>
+export type TcpMemoryAccounts = Readonly<Record<'small' | 'large', MemoryAccount>>
 
 /** The parts that the connections of a port share. */
-export interface TcpShared {
+export interface TcpPortContext {
   readonly clock: Clock
   readonly buffers: BufferPool
   readonly turns: TurnQueue
   /** The buffers of bytes that no read has taken yet, by the client's address. */
   readonly unread: OwnerQuota
   readonly unreadBytesMax: number
-  accountsOf(host: string): Accounts
+  accountsOf(host: string): TcpMemoryAccounts
   /** Returns the user with a certificate's subject, if a rule names one. */
   userOf(subject: string): string | undefined
-  logFault(host: string, reason: string): void
+  logViolation(host: string, reason: string): void
 }
 
 export class TcpConnection implements TcpClient {
@@ -57,12 +57,12 @@ export class TcpConnection implements TcpClient {
   readonly events: ConnectionEvents
   #connection: Connection
   readonly #clock: Clock
-  readonly #shared: TcpShared
+  readonly #shared: TcpPortContext
   readonly #closing = new AbortController()
-  readonly #accounts: Accounts
+  readonly #accounts: TcpMemoryAccounts
   /** The memory of the buffers from `allocate`, with the account that counts it. */
   readonly #allocated = new Map<ArrayBufferLike, MemoryAccount>()
-  readonly #stall = new StallWatch()
+  readonly #stall = new StallMonitor()
   /** The promises that wait for the network. */
   readonly #waits = new Set<PromiseWithResolvers<void>>()
   #reading: (PromiseWithResolvers<Buffer> & { readonly target: Buffer; filled: number }) | undefined
@@ -77,7 +77,12 @@ export class TcpConnection implements TcpClient {
   /** Set when the handler has ended. */
   #linger: Timer | undefined
 
-  constructor(connection: Connection, shared: TcpShared, tls: TlsServer | undefined, onClose: () => void) {
+  constructor(
+    connection: Connection,
+    shared: TcpPortContext,
+    tls: TlsServer | undefined,
+    onClose: () => void,
+  ) {
     this.host = connection.remote.host
     this.signal = this.#closing.signal
     this.startTls = tls && (consent => this.#startTls(tls, consent))
@@ -162,7 +167,7 @@ export class TcpConnection implements TcpClient {
     const isFilling = this.#reading !== undefined && this.#allocated.has(this.#reading.target.buffer)
     this.#stall.check(isFilling || pendingBytes > 0, this.#receivedBytes + sendProgress)
     if (!this.#stall.isStalled || !this.#allocated.values().some(account => account.isInTheWay)) return
-    this.#shared.logFault(this.host, 'the client holds memory that others need, and makes no progress')
+    this.#shared.logViolation(this.host, 'the client holds memory that others need, and makes no progress')
     this.close()
   }
 
@@ -186,7 +191,7 @@ export class TcpConnection implements TcpClient {
       const { buffers, unread, unreadBytesMax } = this.#shared
       // A socket hands over its bytes before it can be paused, so only closing it bounds them.
       if (!unread.allows(this.host, count, unreadBytesMax)) {
-        this.#shared.logFault(
+        this.#shared.logViolation(
           this.host,
           'too many connections send faster than they are served: raise loggerhead.request.memory.bytes',
         )

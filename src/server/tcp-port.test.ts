@@ -61,13 +61,13 @@ async function inMemory(tcp: TcpHandler) {
   const clock = new ManualClock()
   const machines = new MemoryNetwork({ clock })
   const network = machines.host('broker')
-  const scene = await open(network, clock, tcp, { 'loggerhead.request.memory.bytes': 4 * MIB })
+  const fixture = await open(network, clock, tcp, { 'loggerhead.request.memory.bytes': 4 * MIB })
   const dial = (...parts: (string | Buffer)[]) => dialFrom('broker', ...parts)
   async function dialFrom(host: string, ...parts: (string | Buffer)[]) {
     const seen = { chunks: [] as Buffer[], isClosed: false }
     const dialling = machines
       .host(host)
-      .connect(host === 'broker' ? scene.address : { ...scene.address, host: 'broker' }, () => ({
+      .connect(host === 'broker' ? fixture.address : { ...fixture.address, host: 'broker' }, () => ({
         data: bytes => void seen.chunks.push(Buffer.from(bytes)),
         drain() {},
         close: () => Object.assign(seen, { isClosed: true }),
@@ -82,7 +82,7 @@ async function inMemory(tcp: TcpHandler) {
     await clock.advance(ms)
     for (let i = 0; i < 100; i++) await clock.settle()
   }
-  return { ...scene, pass, dial, dialFrom }
+  return { ...fixture, pass, dial, dialFrom }
 }
 
 const sizeOf = (bytes: number) => Buffer.from(Uint32Array.of(bytes).buffer)
@@ -197,7 +197,7 @@ describe('STARTTLS', () => {
   const [server, ca] = [certificateText('server.pem'), certificateText('authority.pem')]
 
   async function dial(first: string) {
-    const scene = await open(
+    const fixture = await open(
       new NodeNetwork(),
       new NodeClock(),
       async client => {
@@ -214,9 +214,9 @@ describe('STARTTLS', () => {
         'listener.name.volumes.ssl.client.auth': 'requested',
       },
     )
-    const socket = connect(scene.address)
+    const socket = connect(fixture.address)
     socket.write(first)
-    return { ...scene, socket }
+    return { ...fixture, socket }
   }
 
   test.each([

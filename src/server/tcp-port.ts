@@ -14,14 +14,14 @@ import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
 import { OwnerQuota } from '../base/owner-quota.ts'
-import { STALL_CHECK_MS } from '../base/stall-watch.ts'
+import { STALL_CHECK_MS } from '../base/stall-monitor.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { PrincipalRules } from '../security/principal-rules.ts'
 import type { Port, PortHandlers } from '../services/port.ts'
 import { ProtocolViolation } from '../services/tcp-client.ts'
 import { bindEndpoints, type OpenPort, type PortContext, textsOf } from './port.ts'
-import { type Accounts, TcpConnection, type TcpShared } from './tcp-connection.ts'
+import { TcpConnection, type TcpMemoryAccounts, type TcpPortContext } from './tcp-connection.ts'
 
 const REFUSED: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
@@ -85,7 +85,7 @@ class PortMemory {
   readonly buffers: BufferPool
   readonly small: MemoryPool
   readonly large: MemoryPool
-  readonly #byHost = new Map<string, Accounts>()
+  readonly #byHost = new Map<string, TcpMemoryAccounts>()
 
   constructor({ config, clock }: PortContext) {
     const bytes = config.value('loggerhead.request.memory.bytes')
@@ -96,7 +96,7 @@ class PortMemory {
     this.large = pool(3 / 4)
   }
 
-  accountsOf(host: string): Accounts {
+  accountsOf(host: string): TcpMemoryAccounts {
     const accounts = this.#byHost.get(host) ?? {
       small: new MemoryAccount(this.small),
       large: new MemoryAccount(this.large),
@@ -115,7 +115,7 @@ function sharedOf(
   { config, clock, logger }: PortContext,
   { name, title }: Port,
   memory: PortMemory,
-): TcpShared {
+): TcpPortContext {
   const rules = PrincipalRules.parse(config.valueFor(name, 'ssl.principal.mapping.rules'))
   return {
     clock,
@@ -125,20 +125,20 @@ function sharedOf(
     unreadBytesMax: 4 * config.value('loggerhead.request.memory.bytes'),
     accountsOf: host => memory.accountsOf(host),
     userOf: subject => rules?.nameOf(subject),
-    logFault(client, reason) {
+    logViolation(client, reason) {
       const fields = { event: 'client-dropped', listener: name, client, reason }
       logger.limited(`${name} ${client}`, fields, `${title} closes a connection: ${reason}`)
     },
   }
 }
 
-async function serve(client: TcpConnection, service: TcpService, shared: TcpShared): Promise<void> {
+async function serve(client: TcpConnection, service: TcpService, shared: TcpPortContext): Promise<void> {
   const { signal } = client
   try {
     await (await service.load()).tcp?.(client)
   } catch (error) {
     const isDueToClose = signal.aborted && (error === signal.reason || error instanceof KafkaError)
-    if (error instanceof ProtocolViolation) shared.logFault(client.host, error.message)
+    if (error instanceof ProtocolViolation) shared.logViolation(client.host, error.message)
     else if (!isDueToClose) service.logBug(error)
   }
   client.end()

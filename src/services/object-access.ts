@@ -21,7 +21,7 @@ export interface ObjectAccess {
   list(
     bucket: string,
     page: { prefix: string; after: string; max: number },
-  ): Promise<{ prefixes: string[]; objects: ListedObject[]; last?: string | undefined }>
+  ): Promise<{ prefixes: string[]; objects: ObjectSummary[]; last?: string | undefined }>
   describe(bucket: string, key: string): Promise<DescribedObject>
   /** Yields the bytes of an object. */
   read(bucket: string, key: string): AsyncIterable<Buffer>
@@ -32,11 +32,11 @@ export interface BucketSummary extends Record<'logBytes' | 'liveBytes', number> 
   readonly configuration?: { readonly versioning: string; readonly notifiedTopics: string[] }
 }
 
-export interface ListedObject extends Record<'size' | 'modifiedMs', number> {
+export interface ObjectSummary extends Record<'size' | 'modifiedMs', number> {
   readonly key: string
 }
 
-export interface DescribedObject extends ListedObject {
+export interface DescribedObject extends ObjectSummary {
   readonly etag: string
   readonly versionId: string | undefined
   readonly partCount: number | undefined

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest } from '../base/http/http.ts'
-import { json, router } from './router.ts'
+import { jsonResponse, router } from './router.ts'
 
 const handler = router({ 'GET /a': async () => ({ status: 200 }), 'PUT /a': async () => ({ status: 201 }) })
 
@@ -21,8 +21,9 @@ test.each([
 
 test('a handler gets the decoded parameters and the query, and a broken parameter is refused', async () => {
   const users = router({
-    'GET /users/me': async () => json(200, ['me']),
-    'GET /users/:name': async (_, { parameters, query }) => json(200, [parameters.name, query.get('q')]),
+    'GET /users/me': async () => jsonResponse(200, ['me']),
+    'GET /users/:name': async (_, { parameters, query }) =>
+      jsonResponse(200, [parameters.name, query.get('q')]),
   })
   const get = (url: string) => users({ method: 'GET', url } as HttpRequest)
   expect((await get('/users/a%2Fb?q=c?d')).body).toBe('["a/b","c?d"]\n')

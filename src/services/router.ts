@@ -39,8 +39,8 @@ export function router(handlers: Routes<RouteHandler>): HttpHandler {
       return found.handler(request, { parameters: found.parameters, query })
     }
     const { methods } = found
-    if (methods.length === 0) return json(404, { error: 'not found', paths })
-    return json(
+    if (methods.length === 0) return jsonResponse(404, { error: 'not found', paths })
+    return jsonResponse(
       405,
       { error: `${path} supports only ${methods.join(' and ')}` },
       { allow: methods.join(', ') },
@@ -82,19 +82,19 @@ function parametersOf(pattern: readonly string[], segments: readonly string[]): 
     try {
       if (part.startsWith(':')) parameters[part.slice(1)] = decodeURIComponent(segments[index]!)
     } catch {
-      throw new HttpError(json(400, { error: `${part} is not percent-encoded UTF-8` }))
+      throw new HttpError(jsonResponse(400, { error: `${part} is not percent-encoded UTF-8` }))
     }
   }
   return parameters
 }
 
-export function json(status: number, body: object, more: HttpResponse['headers'] = {}): HttpResponse {
+export function jsonResponse(status: number, body: object, more: HttpResponse['headers'] = {}): HttpResponse {
   const headers = { 'content-type': 'application/json; charset=utf-8', ...more }
   return { status, headers, body: `${JSON.stringify(body)}\n` }
 }
 
 /** Returns the status that tells a client whether to try again after an error of the broker. */
-export function statusOf({ error }: KafkaError): number {
+export function httpStatusOfError({ error }: KafkaError): number {
   if (/_AUTHORIZATION_FAILED$|^SASL_AUTHENTICATION_FAILED$/.test(error)) return 403
   if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return 404
   if (error === 'MESSAGE_TOO_LARGE' || error === 'RECORD_LIST_TOO_LARGE') return 413

@@ -17,27 +17,27 @@ import type { Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import type { Thread } from '../base/thread.ts'
 import type { World } from '../base/world.ts'
-import type { BlobLogs, BlobMachine, Leadership } from '../blob-log/blob-log.ts'
+import type { BlobLeadership, BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import type { AppliedFault } from '../broker/dispatch/broker-context.ts'
 import type { LeaderLog } from '../broker/fetching/leader-log.ts'
-import type { Insight } from '../broker/introspection/insight.ts'
+import type { Introspection } from '../broker/introspection/introspection.ts'
 import type { CertificateCommand } from '../certificates/certificate-status.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
-import type { TopicImage } from '../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { KvNode } from '../kv/node/kv-node.ts'
 import type { SchemaSource } from '../schemas/format.ts'
 import type { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { UserSource } from '../security/credentials.ts'
-import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
+import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
 import type { SchemaRules } from '../settings/schema-settings.ts'
 import type { Setting } from '../settings/setting.ts'
 import type { InternalTopic, StateMachine } from '../state-machines/internal-topic.ts'
 import type { ReplicatedLog } from '../state-machines/replicated-log.ts'
-import type { SharedLog, SharedTopic } from '../state-machines/shared-log.ts'
+import type { SharedLog, SharedLogTopic } from '../state-machines/shared-log.ts'
 import type { SubscriptionStates } from '../tiering/subscription-states.ts'
 import type { BusAccess } from './bus-access.ts'
 import type { Endpoint } from './endpoints.ts'
@@ -73,12 +73,12 @@ export interface ServiceDefinition {
   /** The paths that it serves on `loggerhead.http.port`, unless `loggerhead.console.mode` is `off`. */
   readonly httpPaths?: RegExp
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
-  standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
+  serveFallback?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
   /** The kind of its blob logs, whose topics are `PREFIXNAME`. `load` then has their `blobMachine`. */
   readonly blobLog?: { readonly prefix: `__${string}.`; readonly noun: string }
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
-  readonly sharedTopic?: SharedTopic
+  readonly sharedTopic?: SharedLogTopic
   /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
   readonly checksRecords?: boolean
   /** Internal topics of others. The service is loaded when one of them exists, as for its own. */
@@ -114,7 +114,7 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   /** The routes behind `http`, by method and full path. The permission matrix calls each of them. */
   readonly routes?: Routes<{ readonly right: unknown }>
   /** Called when this broker begins to lead one of the service's blob logs. */
-  leadBlobLog?(leadership: Leadership<Machine>): void
+  leadBlobLog?(leadership: BlobLeadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
   /** Answers `ServiceHost.callBroker` and `SharedLog.callLeader`. Callers get only the code of an error. */
@@ -161,7 +161,7 @@ export interface ServiceContext<Settings extends SettingGroup = Record<never, Se
     value<Name extends keyof Settings>(
       name: Name,
     ): Settings[Name] extends Setting<infer Value> ? Value : never
-    value<Name extends EffectiveName>(name: Name): ValueOf<Name>
+    value<Name extends EffectiveName>(name: Name): SettingValueOf<Name>
   }
   readonly logger: Logger
 }
@@ -172,11 +172,11 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** The name in the service's definition. */
   readonly name: string
   readonly metrics: Metrics
-  readonly membership: Membership
+  readonly membership: ServiceMembership
   /** The way to servers outside the cluster. The service must check an address that a client has chosen. */
   readonly network: Pick<Network, 'connect' | 'lookUp'>
   /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
-  readonly insight: Pick<Insight, 'ask' | 'askAll'>
+  readonly introspection: Pick<Introspection, 'ask' | 'askAll'>
   /** Whether the broker runs in development mode, or is embedded. */
   readonly allowsFaults: boolean
   /** Returns the faults that apply to a request of S3, and counts it. Undefined without any faults. */
@@ -193,7 +193,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */
   readonly isHttpPortReadOnly: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
-  noteLimit(setting: (keyof Settings & string) | EffectiveName): void
+  recordLimitHit(setting: (keyof Settings & string) | EffectiveName): void
   /**
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
    * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617), a token (RFC 6750) or a client
@@ -318,14 +318,14 @@ export interface Sessions {
 }
 
 /** The brokers of the cluster. */
-export interface Membership {
+export interface ServiceMembership {
   readonly clusterId: string
   readonly nodeId: number
   readonly hasController: boolean
   /** Tells when this broker has caught up with the others after its start. */
   readonly readiness: Pick<Readiness, 'reason' | 'whenReady'>
   /** Returns the registered and the announced brokers in the order of their ids, this one included. */
-  members(): readonly Member[]
+  members(): readonly ServiceMember[]
   /**
    * Returns where nodes of the cluster listen, as far as this one knows: each of its own ports with each
    * address of its machine, and all that the others have registered. A host may be a name.
@@ -337,7 +337,7 @@ export interface Membership {
   traffic(): readonly PeerTraffic[]
 }
 
-export interface Member {
+export interface ServiceMember {
   readonly nodeId: number
   /** The value of its `loggerhead.node.name`, or an empty text. */
   readonly name: string

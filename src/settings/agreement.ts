@@ -10,13 +10,18 @@
  */
 import { assert } from '../base/assert.ts'
 import { Subscribers } from '../base/subscribers.ts'
-import { ConfigResource, type Metadata } from '../cluster/metadata/metadata.ts'
-import { type EffectiveName, type SettingsReader, synonymsOf, type ValueOf } from './broker-settings.ts'
-import { findDynamicValue, type SettingsInForce } from './in-force.ts'
+import { ConfigResourceCode, type MetadataImage } from '../cluster/metadata/metadata-image.ts'
+import {
+  type EffectiveName,
+  type SettingsReader,
+  type SettingValueOf,
+  synonymsOf,
+} from './broker-settings.ts'
+import { type EffectiveSettings, findDynamicValue } from './effective-settings.ts'
 import type { Config } from './load.ts'
 import { inMs } from './topic-settings.ts'
 
-type NameWith<T> = { [N in EffectiveName]: ValueOf<N> extends T ? N : never }[EffectiveName]
+type NameWith<T> = { [N in EffectiveName]: SettingValueOf<N> extends T ? N : never }[EffectiveName]
 type Texts = ReadonlyMap<string, string>
 
 /** Brokers that were given the same values. Usually these are all brokers. */
@@ -36,14 +41,14 @@ export function registeredSettingsOf({ table, given }: Config): { name: string; 
 export class SettingsAgreement {
   /** Called when `all` has gained or lost an entry. */
   readonly onChange = new Subscribers()
-  readonly #own: SettingsInForce
-  readonly #metadata: Metadata
+  readonly #own: EffectiveSettings
+  readonly #metadata: MetadataImage
   readonly #ownKey: string
   /** The other brokers, by the values that they were given. */
   readonly #variants = new Map<string, Variant>()
 
   /** `metadata` must be empty. */
-  constructor(own: SettingsInForce, metadata: Metadata) {
+  constructor(own: EffectiveSettings, metadata: MetadataImage) {
     this.#own = own
     this.#metadata = metadata
     this.#ownKey = JSON.stringify([registeredSettingsOf(own.config), []])
@@ -86,7 +91,7 @@ export class SettingsAgreement {
     })
   }
 
-  #valuesOf<N extends EffectiveName>(name: N): ValueOf<N>[] {
+  #valuesOf<N extends EffectiveName>(name: N): SettingValueOf<N>[] {
     assert(this.#own.config.table.get(name)!.setting.mustAgree, `brokers do not register ${name}`)
     return this.all.map(settings => settings.value(name))
   }
@@ -95,7 +100,7 @@ export class SettingsAgreement {
     const { config } = this.#own
     if (nodeId === config.nodeId) return
     const registered = this.#metadata.brokers.get(nodeId)?.settings
-    const changed = [...this.#metadata.configsOf(ConfigResource.BROKER, String(nodeId))].filter(
+    const changed = [...this.#metadata.configsOf(ConfigResourceCode.BROKER, String(nodeId))].filter(
       ([name]) => config.table.get(name)?.setting.mustAgree,
     )
     const key = registered ? JSON.stringify([registered, changed]) : ''
@@ -114,7 +119,7 @@ export class SettingsAgreement {
 }
 
 /** Returns the settings of another broker. For those that need not agree, it has the values of `own`. */
-function readerOf(own: SettingsInForce, given: Texts, changed: Texts): SettingsReader {
+function readerOf(own: EffectiveSettings, given: Texts, changed: Texts): SettingsReader {
   const find = (name: string) => {
     const setting = own.config.table.get(name)?.setting
     if (!setting?.mustAgree) return undefined
@@ -124,7 +129,7 @@ function readerOf(own: SettingsInForce, given: Texts, changed: Texts): SettingsR
   }
   return {
     isInCluster: true,
-    value: name => (find(name) ?? { value: own.value(name) }).value as ValueOf<typeof name>,
+    value: name => (find(name) ?? { value: own.value(name) }).value as SettingValueOf<typeof name>,
     text: name => (find(name) ?? { text: own.text(name) }).text,
   }
 }

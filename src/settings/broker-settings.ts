@@ -14,7 +14,7 @@ import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { protocolSettings } from './protocol-settings.ts'
 import { boolean, double, int, list, long, password, type Setting, short, string } from './setting.ts'
-import { storeSettings } from './tiering/store-settings.ts'
+import { objectStoreSettings } from './tiering/object-store-settings.ts'
 import { tierSettings } from './tiering/tier-settings.ts'
 import { tlsSettings } from './tls-settings.ts'
 import { tokenSettings } from './token-settings.ts'
@@ -32,7 +32,7 @@ export const RACK_AWARE_SELECTOR = 'org.apache.kafka.common.replica.RackAwareRep
 export const kafkaSettings = {
   ...authorizerSettings,
   ...protocolSettings,
-  ...storeSettings,
+  ...objectStoreSettings,
   ...tierSettings,
   ...tlsSettings,
   ...tokenSettings,
@@ -413,23 +413,24 @@ export const kafkaSettings = {
  * The settings that have an effect. The broker can read no others, because the types only allow these names.
  * So no code can depend on a setting that is documented as ignored.
  */
-type EffectiveSettings = typeof kafkaSettings & typeof loggerheadSettings
-export type EffectiveName = keyof EffectiveSettings
-export type ValueOf<N extends EffectiveName> = EffectiveSettings[N] extends Setting<infer T> ? T : never
+type SupportedSettings = typeof kafkaSettings & typeof loggerheadSettings
+export type EffectiveName = keyof SupportedSettings
+export type SettingValueOf<N extends EffectiveName> =
+  SupportedSettings[N] extends Setting<infer T> ? T : never
 
 /**
- * Reads settings. `Config` returns the settings at startup, and `SettingsInForce` returns the current ones.
+ * Reads settings. `Config` returns the settings at startup, and `EffectiveSettings` returns the current ones.
  */
 export interface SettingsReader {
   /** Whether this node has others, or lets them join. */
   readonly isInCluster: boolean
   /** Returns the parsed value. */
-  value<N extends EffectiveName>(name: N): ValueOf<N>
+  value<N extends EffectiveName>(name: N): SettingValueOf<N>
   /** Returns the value as Kafka reports it, or null if it is not set. */
   text(name: string): string | null
 }
 
-export interface TableEntry {
+export interface SettingsTableEntry {
   readonly name: string
   readonly setting: Setting
   /**
@@ -441,7 +442,7 @@ export interface TableEntry {
 }
 
 /** Settings by name, in alphabetical order. */
-export type SettingsTable = ReadonlyMap<string, TableEntry>
+export type SettingsTable = ReadonlyMap<string, SettingsTableEntry>
 
 /** The settings of the broker itself. `Config.table` also has those of the services. */
 export const settingsTable: SettingsTable = tableOf([
@@ -462,11 +463,14 @@ export function settingsTableWith(groups: readonly Readonly<Record<string, Setti
   return table
 }
 
-function tableOf(entries: TableEntry[]): SettingsTable {
+function tableOf(entries: SettingsTableEntry[]): SettingsTable {
   return new Map(entries.sort((a, b) => (a.name < b.name ? -1 : 1)).map(entry => [entry.name, entry]))
 }
 
-function entriesOf(settings: Record<string, Setting>, ignored?: TableEntry['ignored']): TableEntry[] {
+function entriesOf(
+  settings: Record<string, Setting>,
+  ignored?: SettingsTableEntry['ignored'],
+): SettingsTableEntry[] {
   return Object.entries(settings).map(([name, setting]) => ({ name, setting, ignored }))
 }
 

@@ -4,7 +4,7 @@
  */
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { int, list, refusalOf, type Setting } from './setting.ts'
+import { int, invalidValueText, list, type Setting } from './setting.ts'
 
 const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 3_600_000
@@ -40,7 +40,7 @@ export function parseClientMetricsSettings(
     const setting = findClientMetricsSetting(name)
     if (!setting) throw new KafkaError('INVALID_REQUEST', `Unknown client metrics configuration: ${name}`)
     const parsed = setting.parse(text)
-    if (!parsed) throw new KafkaError('INVALID_CONFIG', refusalOf(name, text, setting))
+    if (!parsed) throw new KafkaError('INVALID_CONFIG', invalidValueText(name, text, setting))
     given.set(name, parsed.text)
   }
   const interval = Number(given.get('interval.ms') ?? INTERVAL_MS_MIN)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { Metadata } from '../cluster/metadata/metadata.ts'
-import { describeBroker, describeTopic } from './describe.ts'
-import { SettingsInForce } from './in-force.ts'
+import { MetadataImage } from '../cluster/metadata/metadata-image.ts'
+import { describeBrokerConfigs, describeTopicConfigs } from './describe.ts'
+import { EffectiveSettings } from './effective-settings.ts'
 import { loadConfig } from './load.ts'
 import { parseTopicSettings } from './topic-settings.ts'
 
@@ -16,23 +16,23 @@ const overrides = {
   'node.id': '7',
 }
 const config = settingsFrom({ overrides })
-const broker = new Map(describeBroker(config).map(row => [row.name, row]))
+const broker = new Map(describeBrokerConfigs(config).map(row => [row.name, row]))
 const topic = topicRows([])
 
 /** Returns the settings of a broker that has just started. */
-function settingsFrom(sources: Parameters<typeof loadConfig>[0] = {}): SettingsInForce {
-  return new SettingsInForce(loadConfig(sources), new Metadata())
+function settingsFrom(sources: Parameters<typeof loadConfig>[0] = {}): EffectiveSettings {
+  return new EffectiveSettings(loadConfig(sources), new MetadataImage())
 }
 
 function topicRows(wanted: { name: string; value: string }[]) {
-  return new Map(describeTopic(config, parseTopicSettings(config, wanted)).map(row => [row.name, row]))
+  return new Map(describeTopicConfigs(config, parseTopicSettings(config, wanted)).map(row => [row.name, row]))
 }
 
 /**
  * Returns the value, the source and the synonyms of a setting in a short form. The expected results come from
  * a real Kafka 4.3 broker with the same settings.
  */
-function brief(row: ReturnType<typeof describeBroker>[number] | undefined) {
+function brief(row: ReturnType<typeof describeBrokerConfigs>[number] | undefined) {
   return [
     row?.value,
     row?.configSource,
@@ -74,7 +74,7 @@ test('lists synonyms of lower precedence after the setting, and none before it',
   ])
   expect(brief(topic.get('retention.ms'))).toEqual(['18000000', 5])
   const times = { 'log.retention.minutes': '9', 'log.retention.hours': '5' }
-  const rows = new Map(describeBroker(settingsFrom({ overrides: times })).map(row => [row.name, row]))
+  const rows = new Map(describeBrokerConfigs(settingsFrom({ overrides: times })).map(row => [row.name, row]))
   const [minutes, hours, fallback] = [
     'log.retention.minutes=9 4',
     'log.retention.hours=5 4',
@@ -140,6 +140,6 @@ test('reports the type, and whether the setting is read-only', () => {
 })
 
 test('reports syncs before each ack as the default', () => {
-  const rows = new Map(describeTopic(settingsFrom(), new Map()).map(row => [row.name, row]))
+  const rows = new Map(describeTopicConfigs(settingsFrom(), new Map()).map(row => [row.name, row]))
   expect(brief(rows.get('flush.messages'))).toEqual(['1', 5, 'log.flush.interval.messages=1 5'])
 })

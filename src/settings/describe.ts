@@ -5,8 +5,8 @@ import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'
 import { clientMetricsSettings } from './client-metrics-settings.ts'
+import { type EffectiveSettings, findDynamicSetting, isDynamic } from './effective-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
-import { findDynamicSetting, isDynamic, type SettingsInForce } from './in-force.ts'
 import { isSchemaSetting } from './schema-settings.ts'
 import { type Setting, typeCodes } from './setting.ts'
 import { isSourceSetting } from './tiering/source-settings.ts'
@@ -47,7 +47,7 @@ export interface DescribedConfig {
 }
 
 /** Returns all settings of the broker, followed by the unknown settings that have a value. */
-export function describeBroker(settings: SettingsInForce): DescribedConfig[] {
+export function describeBrokerConfigs(settings: EffectiveSettings): DescribedConfig[] {
   const { config, own, shared } = settings
   const given = new Set([...config.given.keys(), ...own.keys(), ...shared.keys()])
   const unknown = [...given].filter(name => !config.table.has(name))
@@ -56,7 +56,7 @@ export function describeBroker(settings: SettingsInForce): DescribedConfig[] {
 }
 
 /** Returns the settings that clients have set for all brokers. */
-export function describeAllBrokers(settings: SettingsInForce): DescribedConfig[] {
+export function describeClusterConfigs(settings: EffectiveSettings): DescribedConfig[] {
   return Array.from(settings.shared, ([name, written]) => {
     const row = describeBrokerSetting(settings, name)
     const synonyms = row.synonyms.filter(({ source }) => source === ConfigSource.DYNAMIC_DEFAULT_BROKER)
@@ -70,8 +70,8 @@ export function describeAllBrokers(settings: SettingsInForce): DescribedConfig[]
 }
 
 /** `defaults` is the result for no overrides. A caller with many topics passes it, so they share its rows. */
-export function describeTopic(
-  settings: SettingsInForce,
+export function describeTopicConfigs(
+  settings: EffectiveSettings,
   overrides: TopicOverrides,
   defaults: readonly DescribedConfig[] = [],
 ): DescribedConfig[] {
@@ -89,8 +89,8 @@ export function describeTopic(
   })
 }
 
-export function describeGroup(
-  settings: SettingsInForce,
+export function describeGroupConfigs(
+  settings: EffectiveSettings,
   overrides: ReadonlyMap<string, string>,
 ): DescribedConfig[] {
   return Object.entries(groupSettings).map(([name, setting]) => {
@@ -146,14 +146,14 @@ function describeOverride(
   }
 }
 
-function describeBrokerSetting(settings: SettingsInForce, name: string): DescribedConfig {
+function describeBrokerSetting(settings: EffectiveSettings, name: string): DescribedConfig {
   const { table } = settings.config
   const setting = findSetting(name, table)
   const synonyms = brokerSynonyms(settings, name)
   const isSensitive = isHidden(name, table)
   return {
     name,
-    value: isSensitive ? null : valueInForce(settings, name),
+    value: isSensitive ? null : effectiveValue(settings, name),
     readOnly: !isDynamic(name),
     configSource: synonyms[0]?.source ?? ConfigSource.DEFAULT,
     isSensitive,
@@ -176,7 +176,7 @@ function docOf(brokerSetting: string | null, table = settingsTable): string | nu
  * list begins with the first value that belongs to `name`, and omits the values of synonyms before it. If
  * only `log.roll.hours` is set, the list for `log.roll.ms` is therefore empty.
  */
-function brokerSynonyms(settings: SettingsInForce, name: string): ConfigSynonym[] {
+function brokerSynonyms(settings: EffectiveSettings, name: string): ConfigSynonym[] {
   const names = synonymsOf(name)
   const { own, shared, config } = settings
   const { table } = config
@@ -214,7 +214,7 @@ function findSetting(name: string, table: SettingsTable): Setting | undefined {
 /** The two settings that contain the id of the node. Kafka reports the same value for both. */
 const nodeIds: Record<string, string> = { 'broker.id': 'node.id', 'node.id': 'broker.id' }
 
-function valueInForce(settings: SettingsInForce, name: string): string | null {
+function effectiveValue(settings: EffectiveSettings, name: string): string | null {
   return name in nodeIds ? String(settings.config.nodeId) : settings.text(name)
 }
 

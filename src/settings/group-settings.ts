@@ -8,13 +8,13 @@
  */
 
 import type { HostProcess } from '../base/host-process.ts'
-import { ConfigResource, type Metadata } from '../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, type MetadataImage } from '../cluster/metadata/metadata-image.ts'
 import { GROUP_SETTINGS, type GroupSettings } from '../coordinator/groups/group-settings.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { SettingsAgreement } from './agreement.ts'
 import { type SettingsReader, settingsTable } from './broker-settings.ts'
 import type { Config } from './load.ts'
-import { boolean, int, list, refusalOf, type Setting, string } from './setting.ts'
+import { boolean, int, invalidValueText, list, type Setting, string } from './setting.ts'
 
 const startOffset = {
   test: /^(earliest|latest|by_duration:P(?!$)(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?)$/,
@@ -89,7 +89,7 @@ export function parseGroupSettings(
     const setting = findGroupSetting(name)
     if (!setting) throw new KafkaError('INVALID_CONFIG', `Unknown group config name: ${name}`)
     const parsed = setting.parse(text)
-    if (!parsed) throw new KafkaError('INVALID_CONFIG', refusalOf(name, text, setting))
+    if (!parsed) throw new KafkaError('INVALID_CONFIG', invalidValueText(name, text, setting))
     given.set(name, parsed.text)
   }
   for (const [name, text] of given) requireWithinBounds(settings, name, text)
@@ -136,13 +136,13 @@ export function coordinatorSettingsOf(parts: {
   host: HostProcess
   settings: SettingsReader
   agreement: SettingsAgreement
-  metadata: Metadata
-  limitHits: { note: GroupSettings['onLimit'] }
-  rebalances: { note: GroupSettings['onRebalanced'] }
+  metadata: MetadataImage
+  limitHits: { record: GroupSettings['onLimit'] }
+  rebalances: { record: GroupSettings['onRebalanced'] }
 }): Partial<GroupSettings> {
   const { config, settings, metadata, limitHits, rebalances } = parts
   const assignors = config.value('group.consumer.assignors')
-  const ownOf = (groupId: string) => metadata.configsOf(ConfigResource.GROUP, groupId)
+  const ownOf = (groupId: string) => metadata.configsOf(ConfigResourceCode.GROUP, groupId)
   const straggler = config.value('loggerhead.group.straggler.delay.ms')
   const isDev = config.value('loggerhead.dev') && !config.isGiven('loggerhead.group.straggler.delay.ms')
   return {
@@ -160,8 +160,8 @@ export function coordinatorSettingsOf(parts: {
       config.isGiven(MEMORY)
         ? config.value(MEMORY)
         : Math.min(config.value(MEMORY), Math.floor(parts.host.heapBytesMax / 4)),
-    onLimit: limit => limitHits.note(limit),
-    onRebalanced: (type, ms) => rebalances.note(type, ms),
+    onLimit: limit => limitHits.record(limit),
+    onRebalanced: (type, ms) => rebalances.record(type, ms),
     consumerAssignors: assignors.length > 0 ? assignors : GROUP_SETTINGS.consumerAssignors,
     migrationPolicy: config
       .value('group.consumer.migration.policy')

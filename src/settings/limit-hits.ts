@@ -11,7 +11,7 @@ import { FrameError } from '../protocol/frame.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import type { EffectiveName } from './broker-settings.ts'
 
-export const LIMITS = [
+export const BROKER_LIMITS = [
   'connections.max.idle.ms',
   'group.consumer.max.size',
   'group.max.size',
@@ -67,24 +67,24 @@ export const LIMITS = [
   'loggerhead.transaction.partitions.max',
 ] as const satisfies readonly EffectiveName[]
 
-export type Limit = (typeof LIMITS)[number]
+export type BrokerLimit = (typeof BROKER_LIMITS)[number]
 
 /** Counts how often each limit was reached. */
 export class LimitHits {
   readonly #counts: Map<string, number>
-  readonly #readers = new Map<Limit, () => number>()
+  readonly #readers = new Map<BrokerLimit, () => number>()
 
   /** `more` has the limits of services. */
   constructor(more: readonly string[] = []) {
-    this.#counts = new Map([...LIMITS, ...more].map(limit => [limit, 0]))
+    this.#counts = new Map([...BROKER_LIMITS, ...more].map(limit => [limit, 0]))
   }
 
-  note<OfService extends string = never>(limit: Limit | NoInfer<OfService>): void {
+  record<OfService extends string = never>(limit: BrokerLimit | NoInfer<OfService>): void {
     this.#add(limit)
   }
 
   /** Adds one to the count of the limit that caused an error. Does nothing if the error has another cause. */
-  noteError(error: unknown): void {
+  recordError(error: unknown): void {
     const isOurs = error instanceof LimitError || error instanceof DecodeError || error instanceof FrameError
     if (isOurs) this.#add(error.limit)
   }
@@ -92,13 +92,13 @@ export class LimitHits {
   /**
    * Registers a function that returns how often a limit was reached. Used for limits that other code counts.
    */
-  readFrom(limit: Limit, read: () => number): void {
+  readFrom(limit: BrokerLimit, read: () => number): void {
     this.#readers.set(limit, read)
   }
 
   *[Symbol.iterator](): IterableIterator<[limit: string, times: number]> {
     for (const [limit, times] of this.#counts) {
-      yield [limit, times + (this.#readers.get(limit as Limit)?.() ?? 0)]
+      yield [limit, times + (this.#readers.get(limit as BrokerLimit)?.() ?? 0)]
     }
   }
 

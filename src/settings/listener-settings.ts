@@ -3,7 +3,7 @@
  * `listener.name.internal.ssl.client.auth` is `ssl.client.auth` for the listener INTERNAL. A setting of a
  * login can also name the mechanism: `listener.name.internal.plain.sasl.jaas.config`.
  */
-import { settingsTable, type TableEntry } from './broker-settings.ts'
+import { type SettingsTableEntry, settingsTable } from './broker-settings.ts'
 
 const LISTENER_PREFIX = /^listener\.name\.[^.]*\.(.*)$/
 
@@ -29,7 +29,7 @@ export function namesFor(listener: string, name: string, mechanism?: string): re
  * Returns the setting that a name means, with or without the prefixes of a listener and a mechanism. Returns
  * undefined if the setting is unknown.
  */
-export function findMeantSetting(name: string, table = settingsTable): TableEntry | undefined {
+export function findMeantSetting(name: string, table = settingsTable): SettingsTableEntry | undefined {
   if (!name.startsWith('listener.name.')) return table.get(name)
   // The name of a listener may contain dots. So each part that follows a dot can be the setting.
   const parts = name.split('.').slice(3)

@@ -9,7 +9,7 @@
  *   other, so a node that joins without one gets it on a free port.
  */
 import { type Address, formatAddress } from '../base/network.ts'
-import { itemsOf, SettingError } from './setting.ts'
+import { SettingError, splitCommaList } from './setting.ts'
 
 /**
  * The listener name of the clients with which services act for their users. No real listener can have it,
@@ -215,7 +215,7 @@ function parseListener(setting: string, text: string): Endpoint {
 /** Returns the protocols of `listener.security.protocol.map`, by listener. */
 export function parseProtocolMap(text: string): Map<string, SecurityProtocol> {
   return new Map(
-    itemsOf(text).map(pair => {
+    splitCommaList(text).map(pair => {
       const [name = '', protocol = ''] = pair.split(':').map(part => part.trim().toUpperCase())
       const known = knownProtocols.find(one => one === protocol)
       if (name !== '' && known) return [name, known]

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type ConfigSources, isSecret, loadConfig } from './load.ts'
+import { type ConfigSources, isSecretSetting, loadConfig } from './load.ts'
 
 const file = (text: string) => [{ path: 'server.properties', text }]
 const flag = (name: string, text: string) => ({ name, text, flag: '--set' })
@@ -63,8 +63,8 @@ test('the value for a listener is checked like that of the setting, and a passwo
   expect(problemsOf({ files })).toEqual([
     'listener.name.a.ssl.client.auth=maybe (server.properties:1): must be one of required, requested, none',
   ])
-  expect(isSecret('listener.name.a.ssl.key.password')).toBe(true)
-  expect(isSecret('listener.name.a.ssl.client.auth')).toBe(false)
+  expect(isSecretSetting('listener.name.a.ssl.key.password')).toBe(true)
+  expect(isSecretSetting('listener.name.a.ssl.client.auth')).toBe(false)
 })
 
 test('a later file takes precedence, and the environment over all files', () => {

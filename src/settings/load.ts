@@ -8,15 +8,15 @@
  * environment variables itself, but gets their contents from the caller.
  */
 
-import { suggestion } from '../base/did-you-mean.ts'
+import { didYouMean } from '../base/did-you-mean.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
   type EffectiveName,
   type SettingsReader,
   type SettingsTable,
+  type SettingsTableEntry,
+  type SettingValueOf,
   settingsTable,
-  type TableEntry,
-  type ValueOf,
 } from './broker-settings.ts'
 import { clusterWarnings } from './cluster-warnings.ts'
 import { containerSettings, type EnvironmentSetting, environmentSettings } from './environment.ts'
@@ -41,11 +41,11 @@ import {
   requireSecretForLogin,
 } from './quorum.ts'
 import { certificateProblems } from './security/certificate-sources.ts'
-import { findHalfKey, idleSecurityWarnings } from './security/idle-settings.ts'
+import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { type Setting, SettingError } from './setting.ts'
-import { storeProblems, storeWarnings } from './tiering/store-checks.ts'
-import { withStoreSynonyms } from './tiering/store-synonyms.ts'
-import { findTierDefaultProblems } from './tiering/topic-rules.ts'
+import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
+import { withObjectStoreSynonyms } from './tiering/object-store-synonyms.ts'
+import { validateTierDefaults } from './tiering/topic-rules.ts'
 
 export interface ConfigFile {
   path: string
@@ -58,13 +58,13 @@ export interface ConfigSources {
   /** The files in the format of `server.properties`. Later ones take precedence. */
   files?: readonly ConfigFile[]
   env?: NodeJS.ProcessEnv
-  flags?: readonly Flag[]
+  flags?: readonly SettingFlag[]
   /** The settings from a program that embeds the broker. */
   overrides?: Readonly<Record<string, string | number | boolean>>
 }
 
 /** A setting from the command line. */
-export interface Flag {
+export interface SettingFlag {
   name: string
   text: string
   /** The option that was used, such as `--port`. */
@@ -94,7 +94,7 @@ export interface GivenSetting extends RawSetting {
 }
 
 /** A message that the broker logs when it starts. */
-export interface Notice {
+export interface StartupNotice {
   level: 'info' | 'warn'
   text: string
 }
@@ -135,7 +135,7 @@ export function loadConfig(sources: ConfigSources = {}): Config {
   const { table = settingsTable } = sources
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
-  const all: readonly RawSetting[] = withStoreSynonyms(rawSettings(sources, problems), problems)
+  const all: readonly RawSetting[] = withObjectStoreSynonyms(rawSettings(sources, problems), problems)
   for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
     const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
@@ -177,7 +177,7 @@ export class Config implements SettingsReader {
   readonly logDirs: readonly string[]
   readonly nodeId: number
   /** Messages that the broker logs once when it starts. */
-  readonly notices: readonly Notice[]
+  readonly notices: readonly StartupNotice[]
 
   /** Throws `ConfigError` if settings contradict each other. */
   constructor(given: ReadonlyMap<string, GivenSetting>, table: SettingsTable) {
@@ -188,7 +188,11 @@ export class Config implements SettingsReader {
     this.logDirs = this.value('log.dirs') ?? this.value('log.dir')
     const problems = contradictions(this)
     const { listeners, quorum, notices } = this.#listen(problems)
-    problems.push(...loginProblems(listeners, this), ...storeProblems(this), ...findHalfKey(this.given))
+    problems.push(
+      ...loginProblems(listeners, this),
+      ...objectStoreProblems(this),
+      ...validateS3Key(this.given),
+    )
     this.listeners = listeners
     this.quorum = quorum
     const lacks = certificateProblems(this)
@@ -198,9 +202,9 @@ export class Config implements SettingsReader {
     if (problems.length > 0) throw new ConfigError(problems)
     const warnings = [
       ...loginWarnings(listeners, this),
-      ...idleSecurityWarnings(this),
+      ...unusedSecurityWarnings(this),
       ...clusterWarnings(this),
-      ...storeWarnings(this),
+      ...objectStoreWarnings(this),
     ]
     this.notices = [
       ...ignoredNotices(this),
@@ -213,8 +217,8 @@ export class Config implements SettingsReader {
     return this.quorum !== null
   }
 
-  value<N extends EffectiveName>(name: N): ValueOf<N> {
-    return this.anyValue(name) as ValueOf<N>
+  value<N extends EffectiveName>(name: N): SettingValueOf<N> {
+    return this.anyValue(name) as SettingValueOf<N>
   }
 
   /** Returns the value of any setting in the table, also of one that the broker does not know. */
@@ -227,9 +231,9 @@ export class Config implements SettingsReader {
    * Returns the value for one listener: that of `listener.name.NAME.SETTING`, or else that of the setting
    * itself. With a SASL mechanism, `listener.name.NAME.MECHANISM.SETTING` takes precedence.
    */
-  valueFor<N extends EffectiveName>(listener: string, name: N, mechanism?: string): ValueOf<N> {
+  valueFor<N extends EffectiveName>(listener: string, name: N, mechanism?: string): SettingValueOf<N> {
     const given = namesFor(listener, name, mechanism).find(one => this.given.has(one))
-    return given === undefined ? this.value(name) : (this.given.get(given)!.value as ValueOf<N>)
+    return given === undefined ? this.value(name) : (this.given.get(given)!.value as SettingValueOf<N>)
   }
 
   /** Returns whether a listener has its own value of a setting. */
@@ -325,7 +329,7 @@ export class Config implements SettingsReader {
    * Returns a warning for each advertised port on which the broker does not listen. In a container such ports
    * are normal, because the ports of a container can be published under other numbers.
    */
-  #unserved(listeners: readonly ListenerConfig[]): Notice[] {
+  #unserved(listeners: readonly ListenerConfig[]): StartupNotice[] {
     if (this.value('loggerhead.container')) return []
     const setting = `advertised.listeners${sourceOf(this, 'advertised.listeners')}`
     return unservedEndpoints(listeners).map(({ advertised, listener }) => ({
@@ -396,7 +400,7 @@ function problemLine(name: string, raw: string, origin: string, { type, allowed 
  * Returns whether the value of a setting must never be shown. This is the case for passwords, and for unknown
  * settings, because they might be passwords.
  */
-export function isSecret(name: string, table = settingsTable): boolean {
+export function isSecretSetting(name: string, table = settingsTable): boolean {
   const entry = findMeantSetting(name, table)
   return entry === undefined || entry.setting.type === 'PASSWORD'
 }
@@ -440,7 +444,7 @@ function contradictions(config: Config): string[] {
       `must not be above ${shown('log.cleaner.max.compaction.lag.ms')}`,
     )
   }
-  problems.push(...findTierDefaultProblems(config))
+  problems.push(...validateTierDefaults(config))
   const retention = 'loggerhead.kv.compaction.retention'
   if (config.value('loggerhead.kv.compaction.mode') === 'revision' && !/^\d+$/.test(config.value(retention)))
     refuse(retention, `must be a whole number, because of ${shown('loggerhead.kv.compaction.mode')}`)
@@ -464,18 +468,18 @@ export function findUnknownLogDirs({ logDirs }: Config, cordoned: readonly strin
  * Returns one message for each kind of setting without effect. Settings whose value is the default are not
  * mentioned.
  */
-function ignoredNotices({ given, table }: Config): Notice[] {
+function ignoredNotices({ given, table }: Config): StartupNotice[] {
   const changed = [...given.values()].filter(({ name, text }) => text !== table.get(name)?.setting.default)
   const notice = (
-    level: Notice['level'],
+    level: StartupNotice['level'],
     what: string,
-    isMeant: (entry?: TableEntry) => boolean,
-  ): Notice[] => {
+    isMeant: (entry?: SettingsTableEntry) => boolean,
+  ): StartupNotice[] => {
     const names = changed
       .filter(({ name }) => isMeant(findMeantSetting(name, table)))
       .map(
         ({ name, origin }) =>
-          `${name} (${origin}${findMeantSetting(name, table) ? '' : suggestion(name, table.keys())})`,
+          `${name} (${origin}${findMeantSetting(name, table) ? '' : didYouMean(name, table.keys())})`,
       )
     return names.length === 0 ? [] : [{ level, text: `${what}: ${names.join(', ')}` }]
   }

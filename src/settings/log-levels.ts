@@ -5,7 +5,7 @@
  */
 import type { Logger, LogLevel } from '../base/logger.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { ConfigOperation, type Operation } from './alter.ts'
+import { type ConfigEdit, ConfigOperation } from './config-alterations.ts'
 
 /** Keeps the levels of the loggers `root` and `loggerhead`. */
 export class LogLevels {
@@ -38,7 +38,7 @@ export class LogLevels {
   }
 
   /** Changes the levels of loggers. If one of the operations is not allowed, throws and changes no level. */
-  alter(operations: readonly Operation[], validateOnly: boolean): void {
+  alter(operations: readonly ConfigEdit[], validateOnly: boolean): void {
     for (const operation of operations) requireAllowed(operation)
     if (validateOnly) return
     for (const { name, operation, value } of operations) {
@@ -79,7 +79,7 @@ const TO_KAFKA: Readonly<Record<LogLevel, string>> = {
   silent: 'OFF',
 }
 
-function requireAllowed({ name, operation, value }: Operation): void {
+function requireAllowed({ name, operation, value }: ConfigEdit): void {
   const { SET, DELETE, APPEND, SUBTRACT } = ConfigOperation
   if (operation === APPEND || operation === SUBTRACT) {
     const word = operation === APPEND ? 'APPEND' : 'SUBTRACT'

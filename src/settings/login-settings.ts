@@ -1,5 +1,5 @@
 /** Checks the settings for logins, for each listener with SASL. */
-import type { EffectiveName, ValueOf } from './broker-settings.ts'
+import type { EffectiveName, SettingValueOf } from './broker-settings.ts'
 import { isLoopback, type ListenerConfig } from './listeners.ts'
 
 /** The mechanisms that the broker knows. */
@@ -7,7 +7,7 @@ const KNOWN = ['OAUTHBEARER', 'PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 
 /** Reads the settings of one listener. */
 interface ListenerSettings {
-  valueFor<N extends EffectiveName>(listener: string, name: N): ValueOf<N>
+  valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
 }
 
 /** Returns what is wrong with the mechanisms of the listeners. */

@@ -13,7 +13,7 @@
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import { JaasError, parseJaasFile } from './jaas-file.ts'
 import { namesFor } from './listener-settings.ts'
-import { type Config, ConfigError, type ConfigSources, type Flag, loadConfig } from './load.ts'
+import { type Config, ConfigError, type ConfigSources, loadConfig, type SettingFlag } from './load.ts'
 
 const SECRETS = '/etc/kafka/secrets'
 /** The variables of Apache and Confluent whose value is the name of a store in `SECRETS`. */
@@ -40,7 +40,7 @@ const JAAS_PROPERTY = 'java.security.auth.login.config'
 /** Like `loadConfig`, but also reads the files. Throws a `ConfigError` if one of them cannot be used. */
 export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): Promise<Config> {
   // The settings may be invalid without these secrets, so they come first.
-  const own: Flag[] = []
+  const own: SettingFlag[] = []
   for (const [flag, name] of Object.entries(OWN_SECRETS))
     if (given.env?.[flag]) own.push({ name, text: await readSecret(disk, given.env[flag], flag), flag })
   const sources = { ...given, flags: [...own, ...(given.flags ?? [])] }
@@ -60,7 +60,7 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
 }
 
 class SecretFiles {
-  readonly found = new Map<string, Flag>()
+  readonly found = new Map<string, SettingFlag>()
   readonly #config: Config
   readonly #env: NodeJS.ProcessEnv
   readonly #disk: Disk

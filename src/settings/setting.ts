@@ -24,7 +24,7 @@ export const typeCodes = {
   PASSWORD: 9,
 } as const
 
-export interface Parsed<T> {
+export interface ParsedSetting<T> {
   value: T
   /** The value in Kafka's spelling: `007` becomes `7`, and `compact , delete` becomes `compact,delete`. */
   text: string
@@ -53,11 +53,11 @@ export interface Setting<T = unknown> {
    */
   readonly doc: string | null
   /** Returns the parsed value, or undefined if the text is not allowed. */
-  parse(text: string): Parsed<T> | undefined
+  parse(text: string): ParsedSetting<T> | undefined
 }
 
 /** Returns the error message for a client that has sent a value that is not allowed. */
-export function refusalOf(name: string, text: string, { type, allowed }: Setting): string {
+export function invalidValueText(name: string, text: string, { type, allowed }: Setting): string {
   const shown = type === 'PASSWORD' ? '[hidden]' : text
   return `Invalid value ${shown} for configuration ${name}: must be ${allowed}`
 }
@@ -196,7 +196,7 @@ function setting<T>(
   fallback: unknown,
   rules: Rules,
   allowed: string,
-  parse: (text: string) => Parsed<T> | undefined,
+  parse: (text: string) => ParsedSetting<T> | undefined,
 ): Setting<T> {
   const { dynamic = false, mustAgree = false, doc = null, kafka } = rules
   const base = { type, default: asText(fallback), dynamic, mustAgree, allowed, doc, parse }
@@ -247,7 +247,7 @@ function doubleAsText(value: number): string {
 }
 
 /** Returns the items between the commas of a text, without the empty ones. */
-export function itemsOf(text = ''): string[] {
+export function splitCommaList(text = ''): string[] {
   return text
     .split(',')
     .map(item => item.trim())

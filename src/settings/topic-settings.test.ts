@@ -26,7 +26,7 @@ test('the log has Kafka’s defaults, but syncs before each ack', () => {
 test('the rules for producers have Kafka’s defaults', () => {
   expect(settingsOf({}).rules).toEqual({
     batchBytesMax: 1_048_588,
-    inflatedRecordBytesMax: 2_147_483_639,
+    decompressedRecordBytesMax: 2_147_483_639,
     requireKeys: false,
     timestampBeforeMaxMs: Infinity,
     timestampAfterMaxMs: 3_600_000,

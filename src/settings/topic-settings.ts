@@ -18,14 +18,14 @@ import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
   kafkaSettings,
   type SettingsReader,
+  type SettingsTableEntry,
   settingsTable,
   synonymsOf,
-  type TableEntry,
 } from './broker-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { isSchemaSetting, schemaSettings } from './schema-settings.ts'
-import { boolean, list, long, refusalOf, type Setting } from './setting.ts'
+import { boolean, invalidValueText, list, long, type Setting } from './setting.ts'
 import { isSourceSetting, sourceSettings } from './tiering/source-settings.ts'
 
 export interface TopicSetting<T = unknown> {
@@ -119,7 +119,7 @@ const ownSettings = [
 ]
 
 /** Returns the reason why a topic setting has no effect. Returns undefined if it has an effect. */
-export function whyIgnored(name: string): TableEntry['ignored'] {
+export function whyIgnored(name: string): SettingsTableEntry['ignored'] {
   if (ownSettings.includes(name) || isSchemaSetting(name) || isSourceSetting(name)) return undefined
   const broker = findTopicSetting(name)?.broker
   return broker ? settingsTable.get(broker)!.ignored : 'planned'
@@ -143,10 +143,10 @@ export function parseTopicSettings(
     const found = findTopicSetting(name)
     if (!found) throw new KafkaError('INVALID_CONFIG', `Unknown topic config name: ${name}`)
     const parsed = found.setting.parse(value!)
-    if (!parsed) throw new KafkaError('INVALID_CONFIG', refusalOf(name, value!, found.setting))
+    if (!parsed) throw new KafkaError('INVALID_CONFIG', invalidValueText(name, value!, found.setting))
     overrides.set(name, parsed.text)
   }
-  const read = topicReader(settings, overrides)
+  const read = topicSettingsReader(settings, overrides)
   const [min, max] = [read('min.compaction.lag.ms'), read('max.compaction.lag.ms')]
   if (min > max) {
     const problem = `min.compaction.lag.ms=${min} is above max.compaction.lag.ms=${max}`
@@ -192,10 +192,13 @@ export function inMs(name: string, text: string): string {
   return Number(text) < 0 ? '-1' : String(Number(text) * factor)
 }
 
-export type TopicReader = <N extends TopicSettingName>(name: N) => TopicValueOf<N>
+export type TopicSettingsReader = <N extends TopicSettingName>(name: N) => TopicValueOf<N>
 
 /** Returns a function that reads the values in force for a topic. */
-export function topicReader(settings: SettingsReader, overrides: TopicOverrides): TopicReader {
+export function topicSettingsReader(
+  settings: SettingsReader,
+  overrides: TopicOverrides,
+): TopicSettingsReader {
   return <N extends TopicSettingName>(name: N) => {
     const found: TopicSetting = topicSettings[name]
     const text = overrides.get(name) ?? topicDefaultText(settings, found)
@@ -205,7 +208,7 @@ export function topicReader(settings: SettingsReader, overrides: TopicOverrides)
 
 /** Returns the settings that the log of a partition needs. */
 export function logSettingsOf(settings: SettingsReader, overrides: TopicOverrides): LogSettings {
-  const read = topicReader(settings, overrides)
+  const read = topicSettingsReader(settings, overrides)
   const isCompacted = read('cleanup.policy').includes('compact')
   const maxCompactionLagMs = read('max.compaction.lag.ms')
   const tier = read('remote.storage.enable') ? tierSettingsOf(read, overrides) : undefined
@@ -235,7 +238,7 @@ export function logSettingsOf(settings: SettingsReader, overrides: TopicOverride
   }
 }
 
-function tierSettingsOf(read: TopicReader, overrides: TopicOverrides): TierSettings {
+function tierSettingsOf(read: TopicSettingsReader, overrides: TopicOverrides): TierSettings {
   const limitOf = (unit: 'ms' | 'bytes') => {
     const local = read(`local.retention.${unit}`)
     const limit = local === -2 ? read(`retention.${unit}`) : local
@@ -255,7 +258,7 @@ function tierSettingsOf(read: TopicReader, overrides: TopicOverrides): TierSetti
   }
 }
 
-function copyLagOf(read: TopicReader, local: TierSettings['local']): TierSettings['copyLag'] {
+function copyLagOf(read: TopicSettingsReader, local: TierSettings['local']): TierSettings['copyLag'] {
   const lagOf = (own: number, retention: number) => (own >= 0 ? own : retention >= 0 ? retention : Infinity)
   const ms = lagOf(read('remote.copy.lag.ms'), local.retentionMs)
   const bytes = lagOf(read('remote.copy.lag.bytes'), local.retentionBytes)
@@ -276,7 +279,7 @@ function copyLagOf(read: TopicReader, local: TierSettings['local']): TierSetting
  *   failure could elect a leader without it.
  */
 export function keepsAcksSynced(settings: SettingsReader, overrides: TopicOverrides): boolean {
-  const everyRecords = topicReader(settings, overrides)('flush.messages')
+  const everyRecords = topicSettingsReader(settings, overrides)('flush.messages')
   if (settings.isInCluster) return everyRecords !== 1
   const isAllowed = settings.value('loggerhead.unsynced.acks') || settings.value('loggerhead.dev')
   return !isAllowed && everyRecords === Infinity
@@ -284,11 +287,11 @@ export function keepsAcksSynced(settings: SettingsReader, overrides: TopicOverri
 
 /** Returns the rules for batches that producers send to a partition. */
 export function partitionRulesOf(settings: SettingsReader, overrides: TopicOverrides): PartitionRules {
-  const read = topicReader(settings, overrides)
+  const read = topicSettingsReader(settings, overrides)
   const stampsAppendTime = read('message.timestamp.type') === 'LogAppendTime'
   return {
     batchBytesMax: read('max.message.bytes'),
-    inflatedRecordBytesMax: read('max.decompressed.message.bytes'),
+    decompressedRecordBytesMax: read('max.decompressed.message.bytes'),
     requireKeys: read('cleanup.policy').includes('compact'),
     timestampBeforeMaxMs: stampsAppendTime ? Infinity : read('message.timestamp.before.max.ms'),
     timestampAfterMaxMs: stampsAppendTime ? Infinity : read('message.timestamp.after.max.ms'),
@@ -301,7 +304,7 @@ export function partitionRulesOf(settings: SettingsReader, overrides: TopicOverr
   }
 }
 
-function compressionOf(read: TopicReader): Pick<PartitionRules, 'codec' | 'compressionLevel'> {
+function compressionOf(read: TopicSettingsReader): Pick<PartitionRules, 'codec' | 'compressionLevel'> {
   const type = read('compression.type')
   if (type === 'producer') return { codec: undefined, compressionLevel: undefined }
   const codec = Compression[type === 'uncompressed' ? 'none' : type]

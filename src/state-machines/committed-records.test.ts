@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { append, openOneLog, rollWith } from '../../test/support/fixtures/one-log.ts'
 import { serve } from '../../test/support/fixtures/one-partition.ts'
-import { isEnd } from '../protocol/logged-entry.ts'
-import { readCommitted } from './committed-records.ts'
+import { isTransactionMarker } from '../protocol/logged-entry.ts'
+import { readCommittedRecords } from './committed-records.ts'
 
 test('a reader goes on where the log begins now if it begins again meanwhile', async () => {
   const one = await openOneLog()
@@ -15,8 +15,12 @@ test('a reader goes on where the log begins now if it begins again meanwhile', a
     await append(one, [{ key: 'new', value: '' }])
   }
   one.disk.fail({ on: 'read', wait })
-  const parts = await Array.fromAsync(readCommitted(partition, 0), ({ start, end, entries }) => {
-    return { start, end, keys: entries.map(entry => (isEnd(entry) ? 'end' : String(entry.key))) }
+  const parts = await Array.fromAsync(readCommittedRecords(partition, 0), ({ start, end, entries }) => {
+    return {
+      start,
+      end,
+      keys: entries.map(entry => (isTransactionMarker(entry) ? 'end' : String(entry.key))),
+    }
   })
   expect(parts).toEqual([{ start: 10, end: 11, keys: ['new'] }])
   await one.close()

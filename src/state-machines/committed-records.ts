@@ -23,14 +23,14 @@ const READ_BYTES = 256 << 10
  * records before it are deleted while they are read. The buffers are valid only until the next part is
  * requested.
  */
-export async function* readCommitted(
+export async function* readCommittedRecords(
   partition: Partition,
   fromOffset: number,
   partBytes?: number,
 ): AsyncIterable<CommittedPart> {
   let offset = Math.max(fromOffset, partition.log.startOffset)
   while (offset < partition.log.committedEnd) {
-    const slice = await readPart(partition, offset, partBytes)
+    const slice = await readCommittedPart(partition, offset, partBytes)
     if (!slice) {
       offset = Math.max(offset, partition.log.startOffset)
       continue
@@ -67,7 +67,7 @@ function* entriesOf(batch: Buffer, at: number, fromOffset: number): Iterable<Log
  * Reads committed records from an offset on. Resolves with undefined if they were deleted meanwhile, or if
  * the partition has moved to another directory.
  */
-export async function readPart(
+export async function readCommittedPart(
   partition: Partition,
   offset: number,
   bytesMax = READ_BYTES,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 import { backUpHost, restoreHost } from '../../test/support/fixtures/simulated-restore.ts'
-import { ConfigResource } from '../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { CreatePartitions } from '../protocol/messages/create-partitions.ts'
 import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
@@ -15,7 +15,7 @@ test('a client that asks for the topic of the store before anybody has used it c
     await cluster.ask(2, Metadata, { topics: [{ name: '__kv' }], allowAutoTopicCreation: true })
     const { metadata } = cluster.brokers.get(2)!.context.cluster
     expect(metadata.findTopic('__kv')!.partitions.map(({ voters }) => voters.length)).toEqual([3])
-    expect(metadata.configsOf(ConfigResource.TOPIC, '__kv').get('max.message.bytes')).toBe('16777216')
+    expect(metadata.configsOf(ConfigResourceCode.TOPIC, '__kv').get('max.message.bytes')).toBe('16777216')
     const topics = [{ name: '__kv', count: 2, assignments: null }]
     const { results } = await cluster.ask(2, CreatePartitions, {
       topics,
@@ -44,7 +44,7 @@ test('without access rules, another machine neither reads, configures nor delete
       .context.topicCreation.createOnUse('__kv', { replicationFactor: 3 })
     const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }]
     const read = { maxWaitMs: 0, minBytes: 0, maxBytes: 1_000, topics: [{ topicId, partitions }] }
-    const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: '__kv', configs: [] }]
+    const resources = [{ resourceType: ConfigResourceCode.TOPIC, resourceName: '__kv', configs: [] }]
     const removal = { topics: [{ name: null, topicId }], timeoutMs: 1_000 }
     const outcomes = [
       (await cluster.ask(2, Fetch, read)).responses[0]!.partitions[0]!,

@@ -9,20 +9,20 @@
 
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/clock.ts'
-import type { Owner } from '../base/owner-quota.ts'
+import type { QuotaOwner } from '../base/owner-quota.ts'
 import { Subscribers } from '../base/subscribers.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
-import type { TopicImage } from '../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
-import { identityOf } from '../cluster/partitions/partitions.ts'
+import { logIdentityOf } from '../cluster/partitions/partitions.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
+import { configsOf, findInternalTopic, type InternalTopicTable } from './internal-topic-table.ts'
 import { type LeaderDuties, PartitionReplicatedLog } from './partition-replicated-log.ts'
-import type { TopicAdmin, WantedTopic } from './topic-admin.ts'
-import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
+import type { RequestedTopic, TopicAdmin } from './topic-admin.ts'
 
 const TOPIC_ID_BYTES = 16
 const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
@@ -39,13 +39,13 @@ export interface TopicOwner {
   /** Called when this broker no longer has a replica, or the topic is deleted. */
   leave?(partition: Pick<Partition, 'topic' | 'topicId' | 'index'>): void
   /** Returns why the topic must not be deleted now. */
-  findNeed?(): string | undefined
+  validateDeletion?(): string | undefined
   /** Resolves with the log that serves requests of other replicas. */
   openLog?(partition: Partition): Promise<PartitionReplicatedLog>
 }
 
 export interface InternalTopicsOptions {
-  readonly table: TopicTable
+  readonly table: InternalTopicTable
   readonly config: Config
   readonly cluster: Cluster
   readonly topicCreation: TopicAdmin
@@ -64,9 +64,9 @@ export class InternalTopics {
     const { partitions, onTopicDeleted, peers } = options.cluster
     partitions.onLead.subscribe(partition => this.#lead(partition))
     partitions.onFollow.subscribe(partition => this.#follow(partition))
-    partitions.onLeave.subscribe(partition => this.#findOwner(partition.topic)?.leave?.(partition))
+    partitions.onLeave.subscribe(partition => this.#findFolderOwner(partition.topic)?.leave?.(partition))
     onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
-      for (const index of partitions.keys()) this.#findOwner(topic)?.leave?.({ topic, topicId, index })
+      for (const index of partitions.keys()) this.#findFolderOwner(topic)?.leave?.({ topic, topicId, index })
     })
     peers.handle(PeerMethod.CALL_LEADER, ({ body }) => {
       const topic = options.cluster.metadata.findTopicById(body.toString('base64url', 0, TOPIC_ID_BYTES))
@@ -75,7 +75,7 @@ export class InternalTopics {
   }
 
   find(name: string): InternalTopic | undefined {
-    return findInternal(this.#options.table, name)
+    return findInternalTopic(this.#options.table, name)
   }
 
   isInternal(name: string): boolean {
@@ -92,15 +92,15 @@ export class InternalTopics {
 
   /** Throws POLICY_VIOLATION unless a client may delete a topic. For `isConfirmed`, see `DeleteTopics`. */
   requireDeletable(topic: TopicImage, isConfirmed: boolean): void {
-    const need = this.#findNeed(topic, isConfirmed)
+    const need = this.#validateDeletion(topic, isConfirmed)
     if (need) throw new KafkaError('POLICY_VIOLATION', `${topic.name} cannot be deleted: ${need}`)
   }
 
-  #findNeed(topic: TopicImage, isConfirmed: boolean): string | undefined {
+  #validateDeletion(topic: TopicImage, isConfirmed: boolean): string | undefined {
     const { name, partitions } = topic
     if (name === SCHEMAS_TOPIC) return isConfirmed ? undefined : HAS_SCHEMAS
     const owner = this.#owners.get(name)
-    if (owner?.findNeed) return owner.findNeed()
+    if (owner?.validateDeletion) return owner.validateDeletion()
     if (!this.isServiceLog(name)) return this.find(name)?.need
     // A service cannot delete what it cannot open, and the name would be taken for good.
     const isUnavailable = partitions.every((_, index) => {
@@ -123,7 +123,9 @@ export class InternalTopics {
   /** Tells the owners about the partitions that this broker already has. */
   async start(): Promise<void> {
     const { cluster, table } = this.#options
-    const blobLogs = [...cluster.metadata.topics].filter(({ name }) => findInternal(table, name)?.isBlobLog)
+    const blobLogs = [...cluster.metadata.topics].filter(
+      ({ name }) => findInternalTopic(table, name)?.isBlobLog,
+    )
     const names = [...this.#owners.keys(), ...blobLogs.map(({ name }) => name)]
     const partitions = names.flatMap(name => cluster.partitions.ofTopic(name))
     const led = partitions.filter(({ replica }) => replica.isServing)
@@ -151,7 +153,7 @@ export class InternalTopics {
   }
 
   /** Creates a blob log of the kind that `topic` describes. Rejects if it exists. */
-  async createBlobLog(topic: InternalTopic, name: string, owner?: Owner): Promise<TopicImage> {
+  async createBlobLog(topic: InternalTopic, name: string, owner?: QuotaOwner): Promise<TopicImage> {
     return this.#options.topicCreation.createNew(name, { ...this.#shapeOf(topic), owner })
   }
 
@@ -172,7 +174,7 @@ export class InternalTopics {
     }
   }
 
-  #shapeOf(topic: InternalTopic): Partial<WantedTopic> {
+  #shapeOf(topic: InternalTopic): Partial<RequestedTopic> {
     const { config, cluster } = this.#options
     if (!topic.create) return {}
     const { brokers } = cluster.metadata
@@ -201,21 +203,21 @@ export class InternalTopics {
   }
 
   #ownerOf({ topic, topicId }: Partition): TopicOwner | undefined {
-    const owner = this.#findOwner(topic)
+    const owner = this.#findFolderOwner(topic)
     // The leader of a deleted topic steps down after its owner has left. The owner must not open it again.
     if (!owner || !this.#options.cluster.metadata.findTopicById(topicId)) return undefined
     this.onReplica.notify(topic)
     return owner
   }
 
-  #findOwner(topic: string): TopicOwner | undefined {
+  #findFolderOwner(topic: string): TopicOwner | undefined {
     return this.#owners.get(this.find(topic)?.name ?? '')
   }
 
   #askLeader(partition: Partition, request: readonly Buffer[], timeoutMs: number): Promise<Buffer> {
     const { cluster } = this.#options
     const topic = cluster.metadata.findTopicById(partition.topicId)
-    const leader = topic && cluster.quorum?.replicas.leaders.find(identityOf(topic, partition.index))
+    const leader = topic && cluster.quorum?.replicas.leaders.find(logIdentityOf(topic, partition.index))
     if (!leader || leader.nodeId === cluster.nodeId) throw new KafkaError('NOT_COORDINATOR')
     const own = this.find(topic.name)?.peerMethod
     const bytes = Buffer.concat(own ? request : [addressOf(partition), ...request])
@@ -224,7 +226,7 @@ export class InternalTopics {
 
   async #serve(topic: string, index: number, request: Buffer): Promise<Buffer> {
     const partition = this.#options.cluster.partitions.find(topic, index)
-    const owner = this.#findOwner(topic)
+    const owner = this.#findFolderOwner(topic)
     if (!partition || !owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
     const { leaderEpoch } = partition
     const log = await owner.openLog(partition) // this takes long if the state is being rebuilt

@@ -7,8 +7,8 @@
 import { assert } from '../base/assert.ts'
 import { type Clock, nextTurn, type Timer } from '../base/clock.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { isEnd, type LoggedRecord } from '../protocol/logged-entry.ts'
-import type { CommittedPart, Replay, ReplicatedLog } from './replicated-log.ts'
+import { isTransactionMarker, type LoggedRecord } from '../protocol/logged-entry.ts'
+import type { CommittedPart, ReplayHandle, ReplicatedLog } from './replicated-log.ts'
 
 const TIMEOUT_MS = 5_000
 
@@ -31,7 +31,7 @@ export interface LogReplayOptions {
   readonly clock: Clock
 }
 
-export class LogReplay implements Replay {
+export class LogReplay implements ReplayHandle {
   readonly #options: LogReplayOptions
   readonly #waiters = new Set<Waiter>()
   #appliedEnd: number
@@ -89,7 +89,7 @@ export class LogReplay implements Replay {
       if ('applyPart' in apply) await apply.applyPart(part)
       else
         for (const entry of entries) {
-          if (!isEnd(entry)) apply(entry)
+          if (!isTransactionMarker(entry)) apply(entry)
           this.#appliedEnd = entry.offset + 1
         }
       this.#appliedEnd = end

@@ -19,10 +19,10 @@ import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import type { KeyedRecord } from '../protocol/logged-entry.ts'
 import { buildBatch } from '../protocol/record.ts'
-import { readUnsigned, writeUnsigned } from '../storage/int64.ts'
-import { readCommitted } from './committed-records.ts'
+import { readUint64, writeUint64 } from '../storage/int64.ts'
+import { readCommittedRecords } from './committed-records.ts'
 import { LogReplay, type LogReplayOptions } from './log-replay.ts'
-import type { CommittedPart, Replay, ReplicatedLog } from './replicated-log.ts'
+import type { CommittedPart, ReplayHandle, ReplicatedLog } from './replicated-log.ts'
 
 const APPEND = 1
 const READ_INDEX = 2
@@ -99,7 +99,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   }
 
   read(fromOffset: number, partBytes?: number): AsyncIterable<CommittedPart> {
-    return readCommitted(this.partition, fromOffset, partBytes)
+    return readCommittedRecords(this.partition, fromOffset, partBytes)
   }
 
   watch(notify: () => void): void {
@@ -108,7 +108,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     this.#watch(notify)
   }
 
-  replay(apply: LogReplayOptions['apply'], fromOffset = 0): Replay {
+  replay(apply: LogReplayOptions['apply'], fromOffset = 0): ReplayHandle {
     const requireRecords = (offset: number) => this.#requireRecords(offset)
     const replay = new LogReplay({ log: this, apply, fromOffset, requireRecords, clock: this.#options.clock })
     this.#replays.push(replay)
@@ -209,13 +209,13 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     const { replica } = this.partition
     const response = Buffer.allocUnsafe(12)
     response.writeUInt32BE(replica.term)
-    writeUnsigned(response, replica.majorityEnd, 4)
+    writeUint64(response, replica.majorityEnd, 4)
     return response
   }
 
   /** Takes in what `#committed` has returned, on this broker or on another one. Returns the end. */
   #hearCommitted(response: Buffer): number {
-    const end = readUnsigned(response, 4)
+    const end = readUint64(response, 4)
     this.partition.replica.heardCommitted(response.readUInt32BE(0), end)
     return end
   }

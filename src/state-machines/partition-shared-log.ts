@@ -10,24 +10,31 @@
  *     4     leader       any           the response of the service
  */
 
-import { type Clock, pause, withinTime } from '../base/clock.ts'
+import { type Clock, pause, withTimeout } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
+import { COSTLY_STEP_RECORDS, Decompressor } from '../protocol/decompressor.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
-import { COSTLY_STEP_RECORDS, Inflater } from '../protocol/inflater.ts'
-import type { NewRecord } from '../protocol/logged-entry.ts'
+import type { StateRecord } from '../protocol/logged-entry.ts'
 import { buildBatch, currentRecord, type OpenBatch } from '../protocol/record.ts'
 import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../protocol/record-batch.ts'
-import type { SettingsInForce } from '../settings/in-force.ts'
-import { inflateLimitsOf } from '../settings/inflate-limits.ts'
-import { readUnsigned, unsignedBytesOf } from '../storage/int64.ts'
+import { decompressionLimitsOf } from '../settings/decompression-limits.ts'
+import type { EffectiveSettings } from '../settings/effective-settings.ts'
+import { encodeUint64, readUint64 } from '../storage/int64.ts'
 import { offsetsTopic } from './broker-topics.ts'
-import { readPart } from './committed-records.ts'
+import { readCommittedPart } from './committed-records.ts'
 import type { InternalTopics } from './internal-topics.ts'
-import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
+import type {
+  SharedLog,
+  SharedLogPart,
+  SharedLogPosition,
+  SharedLogTopic,
+  SharedRecord,
+  TopicForm,
+} from './shared-log.ts'
 
 const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
 const TOPIC_ID_BYTES = 16
@@ -52,7 +59,7 @@ const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.
 export interface SharedLogContext {
   readonly cluster: Cluster
   readonly internalTopics: InternalTopics
-  readonly settings: SettingsInForce
+  readonly settings: EffectiveSettings
   readonly clock: Clock
   readonly random: Random
   /** Returns why nothing may be appended to a partition at the moment, if that is so. */
@@ -60,18 +67,22 @@ export interface SharedLogContext {
 }
 
 export class PartitionSharedLog implements SharedLog {
-  readonly #topic: SharedTopic
-  readonly #inflater: Inflater
+  readonly #topic: SharedLogTopic
+  readonly #decompressor: Decompressor
   readonly #parts: SharedLogContext
   readonly #serveCall: (request: Buffer) => Promise<Buffer>
   /** The first edition of each log. It is random, so that no other broker or process has the same. */
   readonly #editions = new WeakMap<Partition['log'], number>()
   #isClosed = false
 
-  constructor(topic: SharedTopic, parts: SharedLogContext, serveCall: (request: Buffer) => Promise<Buffer>) {
+  constructor(
+    topic: SharedLogTopic,
+    parts: SharedLogContext,
+    serveCall: (request: Buffer) => Promise<Buffer>,
+  ) {
     this.#topic = topic
     this.#parts = parts
-    this.#inflater = new Inflater(parts.clock, inflateLimitsOf(parts.settings))
+    this.#decompressor = new Decompressor(parts.clock, decompressionLimitsOf(parts.settings))
     this.#serveCall = serveCall
   }
 
@@ -110,17 +121,17 @@ export class PartitionSharedLog implements SharedLog {
     })
   }
 
-  readIndex(): Promise<LogPlace | undefined> {
+  readIndex(): Promise<SharedLogPosition | undefined> {
     return this.#retry(true, async () => {
       // Another broker may have created the topic a moment ago.
       if (!this.#image) await this.#askController()
       const { topicId } = this
       if (topicId === undefined) return undefined
-      return { topicId, offset: readUnsigned(await this.#askLeader(READ_INDEX, NOTHING, TIMEOUT_MS), 0) }
+      return { topicId, offset: readUint64(await this.#askLeader(READ_INDEX, NOTHING, TIMEOUT_MS), 0) }
     })
   }
 
-  async read({ topicId, offset }: LogPlace, wantedEnd: number): Promise<SharedPart> {
+  async read({ topicId, offset }: SharedLogPosition, wantedEnd: number): Promise<SharedLogPart> {
     const response = await this.#retry(true, async () => {
       if (topicId !== this.topicId) throw new KafkaError('UNKNOWN_TOPIC_ID')
       const local = this.#partition
@@ -129,10 +140,10 @@ export class PartitionSharedLog implements SharedLog {
         local && wantedEnd <= this.localEnd
           ? await this.#read(local, offset).catch(() => undefined)
           : undefined
-      return own ?? this.#askLeader(READ, unsignedBytesOf(offset), TIMEOUT_MS)
+      return own ?? this.#askLeader(READ, encodeUint64(offset), TIMEOUT_MS)
     })
     const { records, cutAt } = await this.#decode(response.subarray(PART_HEAD_BYTES), offset)
-    const field = (index: number) => readUnsigned(response, 8 * index)
+    const field = (index: number) => readUint64(response, 8 * index)
     const start = Math.min(field(3), records[0]?.offset ?? field(0))
     if (start > offset) {
       const timestamp = records[0]?.timestamp ?? this.#parts.clock.wall()
@@ -157,9 +168,9 @@ export class PartitionSharedLog implements SharedLog {
       const take = (batch: OpenBatch) =>
         batch.baseOffset + batch.cursor.offsetDelta < from ||
         records.push({ ...currentRecord(batch, 0), ...marker }) < PART_RECORDS_MAX
-      const isWhole = await this.#inflater.open(batches, at, batch => {
+      const isWhole = await this.#decompressor.open(batches, at, batch => {
         bytes += batch.cursor.end - batch.cursor.position
-        return this.#inflater.walk(batch, () => take(batch), COSTLY_STEP_RECORDS)
+        return this.#decompressor.walk(batch, () => take(batch), COSTLY_STEP_RECORDS)
       })
       if (!isWhole || (bytes >= PART_BYTES_MAX && records.length > 0))
         return { records, cutAt: records.at(-1)!.offset + 1 }
@@ -167,7 +178,7 @@ export class PartitionSharedLog implements SharedLog {
     return { records }
   }
 
-  async append(records: readonly NewRecord[], { topicId, term, offset }: NonNullable<SharedLog['tail']>) {
+  async append(records: readonly StateRecord[], { topicId, term, offset }: NonNullable<SharedLog['tail']>) {
     const partition = this.#partition
     if (partition?.topicId !== topicId) return undefined
     const refusal = this.#parts.refusesAppends(partition)
@@ -195,9 +206,9 @@ export class PartitionSharedLog implements SharedLog {
       throw new KafkaError('NOT_COORDINATOR')
     const content = request.subarray(1 + TOPIC_ID_BYTES)
     if (kind === CALL) return this.#serveCall(content)
-    if (kind === READ) return this.#read(partition, readUnsigned(content, 0))
+    if (kind === READ) return this.#read(partition, readUint64(content, 0))
     await partition.replica.confirm()
-    return unsignedBytesOf(partition.replica.majorityEnd)
+    return encodeUint64(partition.replica.majorityEnd)
   }
 
   close(): void {
@@ -218,7 +229,7 @@ export class PartitionSharedLog implements SharedLog {
     const edition = this.#editionOf(partition)
     const slice =
       offset < partition.log.committedEnd
-        ? await readPart(partition, offset, READ_BYTES).catch(refuseAsStorage)
+        ? await readCommittedPart(partition, offset, READ_BYTES).catch(refuseAsStorage)
         : undefined
     // After a compaction during the read, nobody knows which edition the batches have. The caller asks again.
     const kept = edition === this.#editionOf(partition) ? slice : undefined
@@ -227,7 +238,7 @@ export class PartitionSharedLog implements SharedLog {
       partition.log.committedEnd,
       edition,
       partition.log.startOffset,
-    ].map(unsignedBytesOf)
+    ].map(encodeUint64)
     const response = Buffer.concat([...head, ...(kept?.parts ?? [])])
     for (const ref of slice?.refs ?? []) ref.release()
     return response
@@ -246,7 +257,7 @@ export class PartitionSharedLog implements SharedLog {
       this.#requestOf(KNOW_TOPICS),
       TIMEOUT_MS,
     )
-    await withinTime(clock, TIMEOUT_MS, asking, () => new KafkaError('REQUEST_TIMED_OUT'), 'know-topics')
+    await withTimeout(clock, TIMEOUT_MS, asking, () => new KafkaError('REQUEST_TIMED_OUT'), 'know-topics')
   }
 
   #askLeader(kind: number, content: Buffer, timeoutMs: number): Promise<Buffer> {

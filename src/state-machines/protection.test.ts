@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../test/support/fixtures/console-fixture.ts'
-import { RegistryScene } from '../../test/support/fixtures/registry-fixture.ts'
+import { ConsoleFixture } from '../../test/support/fixtures/console-fixture.ts'
+import { RegistryFixture } from '../../test/support/fixtures/registry-fixture.ts'
 import { alterConfigs } from '../client/admin/configs.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../client/topics.ts'
-import { ConfigResource } from '../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { errorName } from '../protocol/errors.ts'
 import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import { WriteTxnMarkers } from '../protocol/messages/write-txn-markers.ts'
@@ -17,22 +17,22 @@ const HARMFUL = new Map([
   ['confluent.value.schema.validation', 'true'],
 ])
 
-const play = (story: (scene: RegistryScene) => Promise<void>) =>
-  RegistryScene.play(story, () => ({ 'log.retention.check.interval.ms': 1_000, 'num.partitions': 3 }), 1)
+const play = (story: (fixture: RegistryFixture) => Promise<void>) =>
+  RegistryFixture.play(story, () => ({ 'log.retention.check.interval.ms': 1_000, 'num.partitions': 3 }), 1)
 
 test('no stored setting of _schemas erases schemas or blocks new ones', () =>
-  play(async scene => {
-    const { cluster } = scene
-    await scene.register(1, 'orders', '"int"')
+  play(async fixture => {
+    const { cluster } = fixture
+    await fixture.register(1, 'orders', '"int"')
     const { admin } = cluster.brokers.get(1)!.context.cluster
-    await admin.alterConfigs(ConfigResource.TOPIC, '_schemas', () => HARMFUL, false)
+    await admin.alterConfigs(ConfigResourceCode.TOPIC, '_schemas', () => HARMFUL, false)
     await cluster.client.requireTopic('_schemas')
     await trimPartitions(cluster.client, [{ topic: '_schemas', partition: 0, offset: 1 }])
     await cluster.pause(60_000)
     await cluster.brokers.get(1)!.close()
     await cluster.start(1)
-    expect(await scene.call(1, 'GET /subjects')).toEqual(['orders'])
-    expect(await scene.register(1, 'other', '"long"')).toMatchObject({ id: 2 })
+    expect(await fixture.call(1, 'GET /subjects')).toEqual(['orders'])
+    expect(await fixture.register(1, 'other', '"long"')).toMatchObject({ id: 2 })
   }))
 
 test('a setting that _schemas would ignore is left out at its creation, and refused later', () =>
@@ -60,8 +60,8 @@ test('a setting that _schemas would ignore is left out at its creation, and refu
   }))
 
 test('a client can create _schemas, but only in the shape that a registry needs, and cannot change that', () =>
-  play(async scene => {
-    const { cluster } = scene
+  play(async fixture => {
+    const { cluster } = fixture
     expect(errorName((await cluster.createTopic('_schemas', [[1], [1]])).errorCode)).toBe(
       'INVALID_PARTITIONS',
     )
@@ -70,18 +70,18 @@ test('a client can create _schemas, but only in the shape that a registry needs,
     const refusal = await alterConfigs(cluster.client, { type: 'topic', name: '_schemas' }, [change])
     const [growth] = await growTopics(cluster.client, new Map([['_schemas', 2]]))
     expect([refusal?.error, growth!.error?.error]).toEqual(['INVALID_CONFIG', 'INVALID_PARTITIONS'])
-    expect(await scene.register(1, 'orders', '"int"')).toMatchObject({ id: 1 })
+    expect(await fixture.register(1, 'orders', '"int"')).toMatchObject({ id: 1 })
   }))
 
 test.each(['__consumer_offsets', '__transaction_state', '__share_group_state', '__kv'])(
   'the partitions of %s ignore settings that would lose or refuse records',
   name =>
-    play(async scene => {
-      const { cluster, internalTopics } = scene.cluster.brokers.get(1)!.context
+    play(async fixture => {
+      const { cluster, internalTopics } = fixture.cluster.brokers.get(1)!.context
       await internalTopics.require(internalTopics.find(name)!)
       const partition = cluster.partitions.require(name, 0)
       const { isCompacted } = partition.log.settings
-      await cluster.admin.alterConfigs(ConfigResource.TOPIC, name, () => HARMFUL, false)
+      await cluster.admin.alterConfigs(ConfigResourceCode.TOPIC, name, () => HARMFUL, false)
       expect(partition.log.settings).toMatchObject({
         isCompacted,
         retentionMs: -1,
@@ -106,10 +106,10 @@ test("another machine can neither create the log of the key-value store nor writ
   }))
 
 test("rights on all topics are not enough to delete the brokers' state, or to choose its replicas", () =>
-  ConsoleScene.play(
-    async scene => {
+  ConsoleFixture.play(
+    async fixture => {
       const names = ['_schemas', '__consumer_offsets']
-      const ann = await scene.cluster.brokers
+      const ann = await fixture.cluster.brokers
         .get(1)!
         .clientFor({ user: 'ann', host: '10.0.0.7' }, { clientId: 'test' })
       const topics = names.map(name => ({
@@ -124,11 +124,11 @@ test("rights on all topics are not enough to delete the brokers' state, or to ch
         'NONE',
         'CLUSTER_AUTHORIZATION_FAILED',
       ])
-      await scene.createTopic('__consumer_offsets')
+      await fixture.createTopic('__consumer_offsets')
       const errors = async () =>
         (await deleteTopics(ann, names, { isConfirmed: true })).map(({ error }) => error?.error)
       expect(await errors()).toEqual(['TOPIC_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED'])
-      await scene.grant({ ann: ['ALTER CLUSTER'] })
+      await fixture.grant({ ann: ['ALTER CLUSTER'] })
       expect(await errors()).toEqual([undefined, undefined])
     },
     { users: { ann: ['ALL TOPIC *'] } },

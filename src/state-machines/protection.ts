@@ -7,15 +7,15 @@
  */
 
 import { ACCEPTED_LOSS } from '../cluster/partitions/loss-record.ts'
-import type { TopicSettings } from '../cluster/partitions/partitions.ts'
+import type { PartitionConfig } from '../cluster/partitions/partitions.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../protocol/internal/topic-names.ts'
-import type { PartitionSettings } from '../settings/followers.ts'
 import type { Config } from '../settings/load.ts'
+import type { PartitionSettings } from '../settings/reconfigurables.ts'
 import { isSchemaSetting } from '../settings/schema-settings.ts'
 import type { TopicOverrides } from '../settings/topic-settings.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
-import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
+import { configsOf, findInternalTopic, type InternalTopicTable } from './internal-topic-table.ts'
 
 const FIXED_SETTINGS = Object.entries({
   'retention.ms': '-1',
@@ -25,16 +25,16 @@ const FIXED_SETTINGS = Object.entries({
 })
 
 export class TopicProtection {
-  readonly #table: TopicTable
+  readonly #table: InternalTopicTable
   readonly #config: Config
 
-  constructor(table: TopicTable, config: Config) {
+  constructor(table: InternalTopicTable, config: Config) {
     this.#table = table
     this.#config = config
   }
 
   /** Computes the settings of any topic's partitions. */
-  settingsOf(name: string, overrides: TopicOverrides, partitions: PartitionSettings): TopicSettings {
+  settingsOf(name: string, overrides: TopicOverrides, partitions: PartitionSettings): PartitionConfig {
     const protection = this.#protect(name, overrides)
     if (!protection) return partitions.of(name, overrides)
     const { topic, effective, batchBytesMin } = protection
@@ -78,7 +78,7 @@ export class TopicProtection {
 
   /** Returns the overrides that take effect, or undefined for an ordinary topic. */
   #protect(name: string, overrides: TopicOverrides) {
-    const topic = findInternal(this.#table, name)
+    const topic = findInternalTopic(this.#table, name)
     if (!topic && name !== SCHEMAS_TOPIC) return undefined
     const required: Record<string, string | number> = topic
       ? configsOf(topic, this.#config)

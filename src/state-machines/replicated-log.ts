@@ -16,7 +16,7 @@ export interface CommittedPart {
 }
 
 /** Applies the committed records of a log to a state, in their order. */
-export interface Replay {
+export interface ReplayHandle {
   /**
    * Resolves when all records below an offset are applied. Rejects with REQUEST_TIMED_OUT after five seconds,
    * or with the error of a record that cannot be read or applied. No record is ever skipped.
@@ -56,7 +56,7 @@ export interface ReplicatedLog {
    * Calls `apply` for each committed record from an offset on, now and later. It must copy the buffers that
    * it keeps.
    */
-  replay(apply: (record: LoggedRecord) => void, fromOffset?: number): Replay
+  replay(apply: (record: LoggedRecord) => void, fromOffset?: number): ReplayHandle
   /**
    * Appends records as one batch, wherever the leader is. Resolves when they are committed, with an offset
    * above theirs. With `term`, this broker must lead in that term.

@@ -8,16 +8,16 @@
  * - A record that was committed before a call of `readIndex` is below its result, on any broker.
  * - `append` appends only at the place on which its caller has decided.
  */
-import type { NewRecord } from '../protocol/logged-entry.ts'
+import type { StateRecord } from '../protocol/logged-entry.ts'
 
-export interface SharedTopic {
+export interface SharedLogTopic {
   readonly name: string
   /** The settings with which it is created. It gets as many replicas as `__consumer_offsets`. */
   readonly configs: Readonly<Record<string, string>>
 }
 
 /** A place in a log. A topic that was deleted and created again has another id. */
-export interface LogPlace {
+export interface SharedLogPosition {
   readonly topicId: string
   readonly offset: number
 }
@@ -33,7 +33,7 @@ export interface SharedRecord {
 }
 
 /** Some whole batches of one replica. */
-export interface SharedPart {
+export interface SharedLogPart {
   readonly records: readonly SharedRecord[]
   /** The offset at which to go on. */
   readonly end: number
@@ -62,20 +62,20 @@ export interface SharedLog {
   /** End of what this broker's replica knows to be committed. 0 without a replica. */
   readonly localEnd: number
   /** The end of the log, with the records that are not committed yet. Undefined unless this broker leads. */
-  readonly tail: (LogPlace & { readonly term: number }) | undefined
+  readonly tail: (SharedLogPosition & { readonly term: number }) | undefined
   /** Creates the topic, unless it exists. */
   create(): Promise<void>
   /** Resolves with the end of what is committed (ReadIndex), or with undefined if there is no such topic. */
-  readIndex(): Promise<LogPlace | undefined>
+  readIndex(): Promise<SharedLogPosition | undefined>
   /**
    * Returns the next part for a reader that wants the log from a place up to `wantedEnd`. Reads this broker's
    * replica if that has it all, and asks the leader otherwise. Rejects with UNKNOWN_TOPIC_ID if the topic is
    * gone.
    */
-  read(from: LogPlace, wantedEnd: number): Promise<SharedPart>
+  read(from: SharedLogPosition, wantedEnd: number): Promise<SharedLogPart>
   /** Appends one batch if `tail` is still the same, and resolves with undefined otherwise. */
   append(
-    records: readonly NewRecord[],
+    records: readonly StateRecord[],
     tail: NonNullable<SharedLog['tail']>,
   ): Promise<{ committed: Promise<void> } | undefined>
   /**

@@ -3,13 +3,13 @@
  */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
-import { ConfigResource } from '../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { Produce } from '../protocol/messages/produce.ts'
 import { buildBatch } from '../protocol/record.ts'
 import type { InternalTopic, StateMachine } from './internal-topic.ts'
-import type { Replay, ReplicatedLog } from './replicated-log.ts'
+import type { ReplayHandle, ReplicatedLog } from './replicated-log.ts'
 
 const TOPIC = '__notes'
 const NODES = [1, 2, 3]
@@ -22,7 +22,7 @@ const ADMINISTRATOR = {
 /** A machine that notes what happens to it. */
 class Notes implements StateMachine {
   readonly log: ReplicatedLog
-  readonly replay: Replay
+  readonly replay: ReplayHandle
   readonly events: string[] = []
   readonly keys: string[] = []
   refused: string | undefined
@@ -185,7 +185,7 @@ test.each([
       async cluster => {
         const machine = await machineOf(cluster, 1)
         const configs = [{ name: 'cleanup.policy', configOperation: 0, value: other }]
-        const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: TOPIC, configs }]
+        const resources = [{ resourceType: ConfigResourceCode.TOPIC, resourceName: TOPIC, configs }]
         const { responses } = await cluster.ask(1, IncrementalAlterConfigs, {
           resources,
           validateOnly: false,
@@ -195,7 +195,7 @@ test.each([
         const { admin } = [...cluster.brokers.values()].find(({ context }) => context.cluster.isController)!
           .context.cluster
         await admin.alterConfigs(
-          ConfigResource.TOPIC,
+          ConfigResourceCode.TOPIC,
           TOPIC,
           present => new Map(present).set('cleanup.policy', other),
           false,
@@ -237,7 +237,7 @@ test('a replay refuses a log that has lost its beginning, and retention is off e
     await (await machineOf(cluster, 1)).add('a', 'b')
     const leader = cluster.leadersOf(TOPIC, 1)[0]!
     const { partitions, metadata } = cluster.brokers.get(leader)!.context.cluster
-    expect(metadata.configsOf(ConfigResource.TOPIC, TOPIC).get('retention.ms')).toBe('-1')
+    expect(metadata.configsOf(ConfigResourceCode.TOPIC, TOPIC).get('retention.ms')).toBe('-1')
     await partitions.require(TOPIC, 0).deleteRecordsBefore(1, { ignoresPolicy: true })
     const { log } = await machineOf(cluster, leader)
     await expect(log.replay(() => {}).reach(2)).rejects.toThrow('has lost its records below offset 1')

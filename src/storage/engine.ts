@@ -30,7 +30,7 @@ export interface KeyValueEngine {
    * every write until it is opened again. Reads still work, unless the failure has left a batch partly
    * applied.
    */
-  write(batch: readonly Operation[], options?: { durable?: boolean }): Promise<void>
+  write(batch: readonly EngineOperation[], options?: { durable?: boolean }): Promise<void>
   /**
    * Makes all earlier batches durable. Rejects with ENOSPC if the disk is full. In that case, the caller may
    * call `sync` again later.
@@ -40,9 +40,9 @@ export interface KeyValueEngine {
    */
   sync(): Promise<void>
   /** Returns the entries from `from` (included) to `to` (excluded), as they are at the time of the call. */
-  scan(range: KeyRange, options?: ScanOptions): Scan
+  scan(range: EngineRange, options?: ScanOptions): EngineScan
   /** Returns a view of the current entries. The engine keeps these entries until the snapshot is released. */
-  snapshot(): Snapshot
+  snapshot(): EngineSnapshot
   stats(): EngineStats
   /** Describes the tree, without reading the disk. An engine without files has no such method. */
   shape?(): EngineShape
@@ -53,7 +53,7 @@ export interface KeyValueEngine {
   close(): Promise<void>
 }
 
-export interface KeyRange {
+export interface EngineRange {
   /** Lower bound of the range (included). If undefined, the range begins with the smallest key. */
   from?: Buffer
   /** Upper bound of the range (excluded). If undefined, the range ends with the largest key. */
@@ -74,7 +74,7 @@ export interface ScanOptions {
 /** The value of every entry in a scan that returns only keys. */
 export const NO_VALUE: Buffer = Buffer.alloc(0)
 
-export interface Entry {
+export interface EngineEntry {
   key: Buffer
   value: Buffer
 }
@@ -83,13 +83,13 @@ export interface Entry {
  * The entries of a range, in order. They can be read only once, either with a `for await` loop or with calls
  * of `take`. The loop closes the scan when it ends, even if the caller leaves the loop early.
  */
-export interface Scan extends AsyncIterable<Entry> {
+export interface EngineScan extends AsyncIterable<EngineEntry> {
   /**
    * Returns the next entries, at most `max`, and fewer if they are large. Returns an empty array at the end
    * of the scan. Returns a promise only if the disk has to be read, or if the scan pauses for other work
    * while it passes a long stretch of deleted entries.
    */
-  take(max: number): readonly Entry[] | Promise<readonly Entry[]>
+  take(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]>
   /**
    * Ends the scan. Until then, the engine keeps replaced and deleted entries that the scan may need. May be
    * called more than once.
@@ -106,7 +106,7 @@ export const VALUE_BYTES_MAX = 256 << 20
 /** Maximum total length of the keys and values in a batch, in bytes. */
 export const BATCH_BYTES_MAX = 2 ** 30
 
-export type Operation =
+export type EngineOperation =
   | { type: 'put'; key: Buffer; value: Buffer }
   | { type: 'delete'; key: Buffer }
   /** Deletes the keys from `from` (included) to `to` (excluded). */
@@ -116,9 +116,9 @@ export type Operation =
  * A view of all entries at the moment when the snapshot was created. Entries that are replaced or deleted
  * later still take space until the snapshot is released.
  */
-export interface Snapshot {
+export interface EngineSnapshot {
   get(key: Buffer): Buffer | undefined | Promise<Buffer | undefined>
-  scan(range: KeyRange, options?: ScanOptions): Scan
+  scan(range: EngineRange, options?: ScanOptions): EngineScan
   /**
    * Releases the snapshot. Must be called exactly once. Scans of the snapshot that are still open can be read
    * to their end.

@@ -8,7 +8,7 @@
  * - The maximum is exceeded only if all open files are in use. The next call of `use` then closes files that
  *   are no longer in use.
  */
-import type { Disk, File, OpenOptions } from '../base/disk.ts'
+import type { Disk, File, FileOpenOptions } from '../base/disk.ts'
 import { Semaphore } from '../base/semaphore.ts'
 
 const OPEN_FILES_MAX = 1_000
@@ -53,7 +53,7 @@ export class FileHandles {
    * Calls `run` with a file, and returns the result of `run`. Opens the file first if it is not open yet. The
    * mode `create` also creates the file if it is missing.
    */
-  async use<T>(path: string, mode: OpenOptions['mode'], run: (file: File) => Promise<T>): Promise<T> {
+  async use<T>(path: string, mode: FileOpenOptions['mode'], run: (file: File) => Promise<T>): Promise<T> {
     const handle = this.#acquire(path, mode)
     try {
       return await run(await handle.file)
@@ -108,7 +108,7 @@ export class FileHandles {
     await Promise.all(paths.map(path => this.close(path)))
   }
 
-  #acquire(path: string, mode: OpenOptions['mode']): Handle {
+  #acquire(path: string, mode: FileOpenOptions['mode']): Handle {
     let handle = this.#handles.get(path)
     if (handle) {
       this.#handles.delete(path) // inserted again below, as the most recently used handle

@@ -9,7 +9,7 @@ import { UnknownVersionError } from './sealed-file.ts'
  * - `missing`: records are missing because the folder was copied while its broker was running.
  * - `note`: only information; nothing needs to be done.
  */
-export interface Finding {
+export interface StorageFinding {
   kind: 'damage' | 'missing' | 'note'
   file: string
   position: number
@@ -20,7 +20,7 @@ export interface Finding {
  * Converts a `CorruptionError`, an `UnknownVersionError` or an I/O error of the disk (EIO) into a finding,
  * which is a result of a check. Rethrows any other error.
  */
-export function findingOf(error: unknown, file = ''): Finding {
+export function findingOf(error: unknown, file = ''): StorageFinding {
   if (error instanceof CorruptionError) {
     const { file, position, reason } = error
     return { kind: 'damage', file, position, reason }
@@ -52,7 +52,7 @@ export async function parseChecked<T>(
   disk: Disk,
   path: string,
   parse: (bytes: Buffer) => T,
-  findings: Finding[],
+  findings: StorageFinding[],
 ): Promise<T | undefined> {
   try {
     const bytes = await readIfExists(disk, path)

@@ -29,7 +29,7 @@
  */
 import { crc32c } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'
-import { readUnsigned, writeInt64, writeUnsigned } from './int64.ts'
+import { readUint64, writeStoredInt64, writeUint64 } from './int64.ts'
 import { UnknownVersionError } from './sealed-file.ts'
 
 export const FRAME_HEADER_BYTES = 48
@@ -69,9 +69,9 @@ export function sealFrame(frame: Buffer, header: FrameHeader, owner: Buffer, pos
   frame.writeUInt32BE(MAGIC, 0)
   frame.writeUInt32BE(header.payloadBytes, 8)
   frame.writeUInt32BE(header.entries, 12)
-  writeUnsigned(frame, 0, 16)
-  writeUnsigned(frame, header.sequence, 24)
-  writeInt64(frame, DURABLE_AT, header.durable)
+  writeUint64(frame, 0, 16)
+  writeUint64(frame, header.sequence, 24)
+  writeStoredInt64(frame, DURABLE_AT, header.durable)
   for (let i = 0; i < OWNER_BYTES; i++) frame[OWNER_AT + i] = owner[i]!
   frame.writeUInt32BE(checksum(frame, 0, end, position), CRC_AT)
   frame.fill(0, end)
@@ -94,7 +94,7 @@ export function findFrame(
   return {
     payloadBytes: announced - FRAME_HEADER_BYTES,
     entries: bytes.readUInt32BE(at + 12),
-    sequence: readUnsigned(bytes, at + 24),
+    sequence: readUint64(bytes, at + 24),
     durable: bytes.readInt32BE(at + DURABLE_AT) * 0x1_0000_0000 + bytes.readUInt32BE(at + DURABLE_AT + 4),
   }
 }

@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../base/random.ts'
 import { bytes, type Encoding, json, number, text, tuple } from './encodings.ts'
 import { openStoreInMemory } from './open.ts'
-import { bufferOf } from './view.ts'
+import { asBuffer } from './store-view.ts'
 
 /** Returns the values in the order of their encoded bytes, decoded again. */
 function sorted<T>(encoding: Encoding<T>, values: readonly T[]): T[] {
-  const encoded = values.map(value => bufferOf(encoding.encode(value)))
+  const encoded = values.map(value => asBuffer(encoding.encode(value)))
   return encoded.sort(Buffer.compare).map(key => encoding.decode(key))
 }
 
@@ -48,6 +48,6 @@ describe('a tuple', () => {
 })
 
 test('values that JSON cannot represent are refused', () => {
-  expect(json().decode(bufferOf(json().encode({ a: [1, null] })))).toEqual({ a: [1, null] })
+  expect(json().decode(asBuffer(json().encode({ a: [1, null] })))).toEqual({ a: [1, null] })
   expect(() => json().encode(undefined)).toThrow('JSON cannot represent undefined')
 })

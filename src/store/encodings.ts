@@ -10,7 +10,7 @@
  *                                    text   end    number
  * ```
  */
-import { refuse } from '../base/arguments.ts'
+import { rejectArgument } from '../base/arguments.ts'
 import { escapeZeros, unescapeZeros } from '../storage/engine/key-escapes.ts'
 
 /**
@@ -48,7 +48,7 @@ type FirstParts<K extends readonly unknown[]> = K extends readonly [infer First,
 export const text: Encoding<string> = {
   encode(value) {
     if (typeof value !== 'string')
-      refuse('the key or value', value, 'text, or the store needs another encoding')
+      rejectArgument('the key or value', value, 'text, or the store needs another encoding')
     // Different strings with unpaired surrogates would get the same bytes.
     if (!value.isWellFormed())
       throw new TypeError('the text has an unpaired surrogate, which UTF-8 cannot encode')
@@ -60,7 +60,7 @@ export const text: Encoding<string> = {
 /** Bytes as they are. */
 export const bytes: Encoding<Buffer> = {
   encode(value) {
-    if (!ArrayBuffer.isView(value)) refuse('the key or value', value, 'a Buffer')
+    if (!ArrayBuffer.isView(value)) rejectArgument('the key or value', value, 'a Buffer')
     return value
   },
   decode: value => value,
@@ -179,5 +179,5 @@ function refuseBytes(encoded: Buffer): never {
 export function requireEncoding(name: string, encoding: Partial<Encoding<unknown>>): void {
   const { encode, decode } = encoding ?? {}
   if (typeof encode === 'function' && typeof decode === 'function') return
-  refuse(name, encoding, 'an encoding, such as text or json()')
+  rejectArgument(name, encoding, 'an encoding, such as text or json()')
 }

@@ -6,20 +6,20 @@
  * - Before any file of a store is read, its folder is locked.
  * - A store that has lost its lock changes no file.
  */
-import { refuse, requireWhole } from '../base/arguments.ts'
+import { rejectArgument, requireInteger } from '../base/arguments.ts'
 import type { Clock } from '../base/clock.ts'
-import { type Disk, hasCode, isClutter, isSystemError, makeDurableDirectory } from '../base/disk.ts'
+import { type Disk, hasCode, isIgnoredFile, isSystemError, makeDurableDirectory } from '../base/disk.ts'
 import { GuardedDisk } from '../base/disks/guarded-disk.ts'
-import { LockWatch } from '../base/lock-watch.ts'
+import { LockMonitor } from '../base/lock-monitor.ts'
 import { OverlayDisk } from '../base/overlay-disk.ts'
 import { TREE_FILE } from '../storage/btree/page-file.ts'
-import { findEngine, findRemains } from '../storage/directory/engine-kind.ts'
+import { findEngine, findEngineLeftovers } from '../storage/directory/engine-kind.ts'
 import type { KeyValueEngine } from '../storage/engine.ts'
 import { MANIFEST_NAME } from '../storage/lsm/manifest.ts'
 import type { Encoding } from './encodings.ts'
 import { Store } from './store.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
-import { StoreState } from './view.ts'
+import { StoreState } from './store-view.ts'
 
 const engineNames = ['lsm', 'btree'] as const
 /** A storage engine: `lsm` is the LSM tree, and `btree` is the B+tree. */
@@ -107,7 +107,7 @@ export async function openStoreIn<K, V>(
       const engine = await openEngine(kind, { ...place, disk: overlay }, options, true)
       return new Store({ ...encodings, engine, state, isDurable, end })
     }
-    state.lock = new LockWatch(clock, lock!, error => {
+    state.lock = new LockMonitor(clock, lock!, error => {
       const text = `${place.folder} can no longer be written: ${error.message}`
       state.refusal ??= new StoreError('UNLOCKABLE', text)
     })
@@ -132,8 +132,8 @@ export async function openStoreIn<K, V>(
 }
 
 function requireValues({ engine, cacheBytes = CACHE_BYTES }: StoreOptions): void {
-  if (engine !== undefined && !engineNames.includes(engine)) refuse('engine', engine, 'lsm or btree')
-  requireWhole('cacheBytes', cacheBytes)
+  if (engine !== undefined && !engineNames.includes(engine)) rejectArgument('engine', engine, 'lsm or btree')
+  requireInteger('cacheBytes', cacheBytes)
 }
 
 /** Opens a store that ends with the process. */
@@ -163,9 +163,9 @@ async function findStore(
 ): Promise<EngineName | undefined> {
   const kind = await findEngine(disk, folder)
   if (kind) return kind
-  const others = (await namesIn(disk, folder)).filter(name => !HARMLESS.has(name) && !isClutter(name))
+  const others = (await namesIn(disk, folder)).filter(name => !HARMLESS.has(name) && !isIgnoredFile(name))
   if (others.length === 0) return undefined
-  const remains = await findRemains(disk, folder, wanted)
+  const remains = await findEngineLeftovers(disk, folder, wanted)
   if (remains) throw remains
   const [, program = 'another program'] =
     Object.entries(OTHER_PROGRAMS).find(([name]) => others.includes(name)) ?? []

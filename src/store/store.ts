@@ -6,10 +6,18 @@
  * - A batch is atomic: after a crash, the store has either all of its operations or none of them.
  * - Closing the store ends all its reads and snapshots, and makes all writes durable.
  */
-import { refuse, requireOptions } from '../base/arguments.ts'
-import type { EngineStats, KeyValueEngine, Operation, Snapshot } from '../storage/engine.ts'
+import { rejectArgument, requireOptions } from '../base/arguments.ts'
+import type { EngineOperation, EngineSnapshot, EngineStats, KeyValueEngine } from '../storage/engine.ts'
 import { StoreError, storeErrorOf } from './store-error.ts'
-import { bufferOf, type Encodings, type Range, rangeNames, rangeOf, type StoreState, View } from './view.ts'
+import {
+  asBuffer,
+  type Encodings,
+  encodedRangeOf,
+  type Range,
+  rangeNames,
+  type StoreState,
+  StoreView,
+} from './store-view.ts'
 import { WriteQueue } from './write-queue.ts'
 
 const SMALLEST_KEY = Buffer.alloc(0)
@@ -40,7 +48,7 @@ export interface StoreParts<K, V> extends Encodings<K, V> {
 }
 
 /** An open store with keys of type `K` and values of type `V`. `openStore` returns it. */
-export class Store<K, V> extends View<K, V> implements AsyncDisposable {
+export class Store<K, V> extends StoreView<K, V> implements AsyncDisposable {
   readonly #parts: StoreParts<K, V>
   readonly #writes: WriteQueue
   #closing: Promise<void> | undefined
@@ -148,24 +156,24 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
     }
   }
 
-  #encode(operation: StoreOperation<K, V>): Operation {
+  #encode(operation: StoreOperation<K, V>): EngineOperation {
     const { keys, values } = this.#parts
     switch (operation.type) {
       case 'put':
         return {
           type: 'put',
-          key: requirePossible(bufferOf(keys.encode(operation.key))),
-          value: bufferOf(values.encode(operation.value)),
+          key: requirePossible(asBuffer(keys.encode(operation.key))),
+          value: asBuffer(values.encode(operation.value)),
         }
       case 'delete':
-        return { type: 'delete', key: bufferOf(keys.encode(operation.key)) }
+        return { type: 'delete', key: asBuffer(keys.encode(operation.key)) }
       case 'clear': {
         requireOptions(operation, [...rangeNames, 'type'], 'clear')
-        const { from = SMALLEST_KEY, to = END_OF_KEYS } = rangeOf(operation, keys)
+        const { from = SMALLEST_KEY, to = END_OF_KEYS } = encodedRangeOf(operation, keys)
         return { type: 'deleteRange', from, to }
       }
       default:
-        return refuse(
+        return rejectArgument(
           'the type of an operation',
           (operation as { type?: unknown }).type,
           'put, delete or clear',
@@ -175,11 +183,11 @@ export class Store<K, V> extends View<K, V> implements AsyncDisposable {
 }
 
 /** A view of all entries at the moment when it was created. */
-export class StoreSnapshot<K, V> extends View<K, V> implements Disposable {
-  readonly #snapshot: Snapshot
+export class StoreSnapshot<K, V> extends StoreView<K, V> implements Disposable {
+  readonly #snapshot: EngineSnapshot
   readonly #state: StoreState
 
-  constructor(snapshot: Snapshot, encodings: Encodings<K, V>, state: StoreState) {
+  constructor(snapshot: EngineSnapshot, encodings: Encodings<K, V>, state: StoreState) {
     super(snapshot, encodings, state)
     this.#snapshot = snapshot
     this.#state = state

@@ -6,8 +6,8 @@
  * - The engine gets the writes in the order of the calls.
  * - The caller may change its buffers as soon as the call returns.
  */
-import type { KeyValueEngine, Operation } from '../storage/engine.ts'
-import type { StoreState } from './view.ts'
+import type { EngineOperation, KeyValueEngine } from '../storage/engine.ts'
+import type { StoreState } from './store-view.ts'
 
 export class WriteQueue {
   readonly #engine: KeyValueEngine
@@ -21,7 +21,7 @@ export class WriteQueue {
     this.#state = state
   }
 
-  write(operations: readonly Operation[], durable: boolean): Promise<void> {
+  write(operations: readonly EngineOperation[], durable: boolean): Promise<void> {
     const written = this.#begin(operations, durable)
     const end = () => this.#unfinished.delete(written)
     this.#unfinished.add(written)
@@ -34,7 +34,7 @@ export class WriteQueue {
     await Promise.allSettled(this.#unfinished)
   }
 
-  #begin(operations: readonly Operation[], durable: boolean): Promise<void> {
+  #begin(operations: readonly EngineOperation[], durable: boolean): Promise<void> {
     const held = this.#held ?? this.#holdIfUnchecked()
     if (!held) return this.#pass(operations, durable)
     const copies = operations.map(copyOf)
@@ -53,7 +53,7 @@ export class WriteQueue {
     return held
   }
 
-  async #pass(operations: readonly Operation[], durable: boolean): Promise<void> {
+  async #pass(operations: readonly EngineOperation[], durable: boolean): Promise<void> {
     this.#state.requireUnrefused()
     try {
       await this.#engine.write(operations, { durable })
@@ -63,7 +63,7 @@ export class WriteQueue {
   }
 }
 
-function copyOf(operation: Operation): Operation {
+function copyOf(operation: EngineOperation): EngineOperation {
   if (operation.type === 'deleteRange')
     return { ...operation, from: Buffer.from(operation.from), to: Buffer.from(operation.to) }
   const key = Buffer.from(operation.key)

@@ -2,21 +2,21 @@
 
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { HealthCheck } from '../base/health-check.ts'
-import { MeteredStore, type StoreTraffic } from '../base/objects/metered-store.ts'
+import { MeteredObjectStore, type ObjectStoreTraffic } from '../base/objects/metered-object-store.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
-import { Leaders } from '../cluster/broker-request.ts'
-import { LACKS_STORE } from '../cluster/membership/cluster-store.ts'
-import { ConfigResource } from '../cluster/metadata/metadata.ts'
+import { InterBrokerClient } from '../cluster/inter-broker-client.ts'
+import { LACKS_OBJECT_STORE } from '../cluster/membership/cluster-object-store.ts'
+import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { MOUNT_SOURCE, REMOTE_READ_ONLY } from '../cluster/metadata/tier-table.ts'
+import { ClusterSnapshotter } from './cluster-snapshotter.ts'
 import { DeleteDelay } from './format/delete-delay.ts'
 import { PieceCache } from './format/piece-cache.ts'
-import { BucketReader } from './leader/bucket-reader.ts'
-import { Tiers } from './leader/tiers.ts'
+import { ArchiverScheduler } from './leader/archiver-scheduler.ts'
+import { RemoteLogReader } from './leader/remote-log-reader.ts'
 import { UploadQuota } from './leader/upload-quota.ts'
-import { openStore } from './open-store.ts'
-import { Snapshots } from './snapshots.ts'
-import { StoreCheck } from './store-check.ts'
+import { ObjectStoreCheck } from './object-store-check.ts'
+import { openConfiguredObjectStore } from './open-object-store.ts'
 import type { TieringContext } from './tiering-context.ts'
 
 export interface TieringOptions {
@@ -31,12 +31,12 @@ export interface TieringOptions {
 const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
 
 export class RunningTiering {
-  readonly store: MeteredStore
-  readonly traffic: StoreTraffic
-  readonly tiers: Tiers
-  readonly #check: StoreCheck
-  readonly reader: BucketReader
-  readonly #snapshots: Snapshots
+  readonly store: MeteredObjectStore
+  readonly traffic: ObjectStoreTraffic
+  readonly tiers: ArchiverScheduler
+  readonly #check: ObjectStoreCheck
+  readonly reader: RemoteLogReader
+  readonly #snapshots: ClusterSnapshotter
 
   constructor({ world, time, pool, context, serveOwn }: TieringOptions) {
     const { config, cluster, clock, logger, turnBudget: turns } = context
@@ -54,11 +54,13 @@ export class RunningTiering {
     }
     const { metadata } = cluster
     const isOwn = (topicId: string) =>
-      !metadata.configsOf(ConfigResource.TOPIC, metadata.findTopicById(topicId)?.name ?? '').has(MOUNT_SOURCE)
-    const store = new MeteredStore(
-      openStore(config, world, undefined, () => !metadata.tiers.hasManifests(isOwn)),
+      !metadata
+        .configsOf(ConfigResourceCode.TOPIC, metadata.findTopicById(topicId)?.name ?? '')
+        .has(MOUNT_SOURCE)
+    const store = new MeteredObjectStore(
+      openConfiguredObjectStore(config, world, undefined, () => !metadata.tiers.hasManifests(isOwn)),
     )
-    const openSource = (url: string) => openStore(config, world, url, () => false)
+    const openSource = (url: string) => openConfiguredObjectStore(config, world, url, () => false)
     const random = world.random.fork('tiering')
     const quota = new UploadQuota(clock, () =>
       context.settings.value('remote.log.manager.copy.max.bytes.per.second'),
@@ -66,16 +68,16 @@ export class RunningTiering {
     this.store = store
     this.traffic = store.traffic
     const parts = { cluster, store, openSource, quota }
-    this.tiers = new Tiers({ ...parts, settings, clock, time, turns, random, logger })
+    this.tiers = new ArchiverScheduler({ ...parts, settings, clock, time, turns, random, logger })
     this.tiers.whyReadOnly = () => {
-      if (cluster.hasOthers && metadata.findBroker(cluster.nodeId)?.lacksStore) return LACKS_STORE
+      if (cluster.hasOthers && metadata.findBroker(cluster.nodeId)?.lacksStore) return LACKS_OBJECT_STORE
       return context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined
     }
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
-    this.#check = new StoreCheck({ store, name, tasks: context.tasks, logger, isReadOnly })
+    this.#check = new ObjectStoreCheck({ store, name, tasks: context.tasks, logger, isReadOnly })
     const cache = openCache(world, pool, context)
-    this.reader = new BucketReader({
+    this.reader = new RemoteLogReader({
       cache,
       clock,
       logger,
@@ -84,9 +86,9 @@ export class RunningTiering {
     cluster.tierRecords.reader = this.reader
     const writableStore = () =>
       config.value('remote.log.storage.system.enable') && !isReadOnly() ? store : undefined
-    this.#snapshots = new Snapshots({
+    this.#snapshots = new ClusterSnapshotter({
       broker: context,
-      leaders: new Leaders(cluster, serveOwn),
+      leaders: new InterBrokerClient(cluster, serveOwn),
       writableStore,
       delay: new DeleteDelay(clock, () => settings.deleteDelayMs),
     })

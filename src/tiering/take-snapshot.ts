@@ -8,9 +8,9 @@
  * be forgotten.
  */
 
-import { type Leaders, requireSuccess } from '../cluster/broker-request.ts'
-import { ConfigResource, goalOf } from '../cluster/metadata/metadata.ts'
-import { LATEST } from '../cluster/partitions/offset-lookup.ts'
+import { type InterBrokerClient, requireSuccess } from '../cluster/inter-broker-client.ts'
+import { ConfigResourceCode, targetNodesOf } from '../cluster/metadata/metadata-image.ts'
+import { LATEST_TIMESTAMP } from '../cluster/partitions/offset-lookup.ts'
 import { NO_START } from '../coordinator/delivery/state-batches.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DescribeShareGroupOffsets } from '../protocol/messages/describe-share-group-offsets.ts'
@@ -37,12 +37,15 @@ export const TOO_LARGE = {
 }
 const OFFSET_STEP = 100_000_000
 const RESOURCES = [
-  ['group', ConfigResource.GROUP],
-  ['client-metrics', ConfigResource.CLIENT_METRICS],
+  ['group', ConfigResourceCode.GROUP],
+  ['client-metrics', ConfigResourceCode.CLIENT_METRICS],
 ] as const
 const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
 
-export async function takeSnapshot(broker: TieringContext, leaders: Leaders): Promise<ClusterSnapshot> {
+export async function takeSnapshot(
+  broker: TieringContext,
+  leaders: InterBrokerClient,
+): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
   // Offsets come first, so that the snapshot has the topic of each of them.
   await addGroups(snapshot, broker, leaders)
@@ -54,13 +57,17 @@ export async function takeSnapshot(broker: TieringContext, leaders: Leaders): Pr
   return snapshot
 }
 
-async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext, leaders: Leaders): Promise<void> {
+async function addTopics(
+  snapshot: ClusterSnapshot,
+  broker: TieringContext,
+  leaders: InterBrokerClient,
+): Promise<void> {
   const { metadata } = broker.cluster
   const elsewhere = await findEndsElsewhere(broker, leaders)
   for (const name of metadata.topicNamesFrom('')) {
     const { topicId, partitions } = metadata.findTopic(name)!
-    const replicationFactor = goalOf(partitions[0]!).length
-    const configs = Object.fromEntries(metadata.configsOf(ConfigResource.TOPIC, name))
+    const replicationFactor = targetNodesOf(partitions[0]!).length
+    const configs = Object.fromEntries(metadata.configsOf(ConfigResourceCode.TOPIC, name))
     const highestOffset = highestOffsetOf(topicId, partitions.length, elsewhere.get(name) ?? 0, broker)
     if (broker.internalTopics.isInternal(name)) snapshot.internalTopics.push({ name, topicId })
     else
@@ -80,7 +87,10 @@ async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext, lead
  * Returns the highest end of each topic among the partitions of which this broker has no replica. It leaves
  * out those whose leader does not respond: one offline partition must not stop all snapshots.
  */
-async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: TieringContext, leaders: Leaders) {
+async function findEndsElsewhere(
+  { cluster, internalTopics, turnBudget }: TieringContext,
+  leaders: InterBrokerClient,
+) {
   const byLeader = new Map<
     number,
     { name: string; partitions: { partitionIndex: number; timestamp: number }[] }[]
@@ -91,7 +101,7 @@ async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: Tierin
       if (cluster.partitions.findById(topicId, partitionIndex)) continue
       const nodeId = leaders.of(topic, partitionIndex)
       if (!byLeader.has(nodeId)) byLeader.set(nodeId, [])
-      byLeader.get(nodeId)!.push({ name, partitions: [{ partitionIndex, timestamp: LATEST }] })
+      byLeader.get(nodeId)!.push({ name, partitions: [{ partitionIndex, timestamp: LATEST_TIMESTAMP }] })
     }
     await turnBudget.pause()
   }
@@ -122,7 +132,11 @@ function highestOffsetOf(
   return highest
 }
 
-async function addGroups(snapshot: ClusterSnapshot, broker: TieringContext, leaders: Leaders): Promise<void> {
+async function addGroups(
+  snapshot: ClusterSnapshot,
+  broker: TieringContext,
+  leaders: InterBrokerClient,
+): Promise<void> {
   const log = broker.cluster.metadata.findTopic(GROUP_TOPIC)
   const coordinators = () => log?.partitions.map((_, index) => leaders.of(log, index)) ?? []
   const before = coordinators()
@@ -175,13 +189,13 @@ function addOffsets(
 async function addQueues(
   { queues }: ClusterSnapshot,
   { groups }: DecodedResponseOf<typeof DescribeShareGroupOffsets>,
-  { cluster, sharing, turnBudget }: TieringContext,
+  { cluster, shareGroups, turnBudget }: TieringContext,
 ): Promise<number> {
   let count = 0
   for (const { groupId, topics } of groups.map(requireSuccess))
     for (const { topicName: topic, topicId, partitions } of topics)
       for (const { partitionIndex: partition } of cluster.metadata.findTopicById(topicId) ? partitions : []) {
-        const state = await sharing.states.peek({ groupId, topicId, partition })
+        const state = await shareGroups.states.peek({ groupId, topicId, partition })
         const { startOffset: offset, stateBatches } = state ?? { startOffset: NO_START, stateBatches: [] }
         queues.push({ group: groupId, topic, partition, offset, stateBatches })
         count += 1 + stateBatches.length
@@ -204,7 +218,7 @@ async function addSettings(
   { cluster: { metadata }, turnBudget }: TieringContext,
 ): Promise<void> {
   // The other settings of brokers belong to their machines, or are secret.
-  const defaults = [...metadata.configsOf(ConfigResource.BROKER, '')].filter(([name]) =>
+  const defaults = [...metadata.configsOf(ConfigResourceCode.BROKER, '')].filter(([name]) =>
     Object.values(topicSettings).some(({ broker }) => broker === name),
   )
   if (defaults.length > 0) settings.push({ type: 'broker', name: '', configs: Object.fromEntries(defaults) })

@@ -3,13 +3,13 @@
 import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
-import type { OutputOf } from '../coordinator/share-coordinator.ts'
+import type { ShareOutputOf } from '../coordinator/share-coordinator.ts'
 import type { ShareKey } from '../coordinator/share-state/share-state.ts'
-import type { KeyValueStore } from '../kv/node/key-value-store.ts'
+import type { LazyKvNode } from '../kv/node/lazy-kv-node.ts'
 import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { Config } from '../settings/load.ts'
 import type { SharedLogContext } from '../state-machines/partition-shared-log.ts'
-import type { DiskSpace } from '../storage/directory/disk-space.ts'
+import type { DiskSpaceMonitor } from '../storage/directory/disk-space-monitor.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PieceCacheOptions } from './format/piece-cache.ts'
 import type { SubscriptionStates } from './subscription-states.ts'
@@ -18,17 +18,17 @@ export interface TieringContext extends SharedLogContext {
   readonly config: Config
   readonly agreement: SettingsAgreement
   readonly directories: readonly LogDirectory[]
-  readonly space: DiskSpace
+  readonly space: DiskSpaceMonitor
   readonly responses: PieceCacheOptions['memory']
   readonly turnBudget: TurnBudget
   readonly logger: Logger
   readonly tasks: BackgroundTasks
-  readonly store: KeyValueStore
+  readonly store: LazyKvNode
   readonly subscriptions: SubscriptionStates | undefined
-  readonly sharing: { readonly states: ShareStateReader }
+  readonly shareGroups: { readonly states: ShareStateReader }
 }
 
 interface ShareStateReader {
   /** Reads the state of a share partition without fencing its leader. Undefined if it has none. */
-  peek(key: ShareKey): Promise<OutputOf<'read'> | undefined>
+  peek(key: ShareKey): Promise<ShareOutputOf<'read'> | undefined>
 }

@@ -4,7 +4,7 @@
  */
 import type { HealthCheck } from '../base/health-check.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { LACKS_STORE } from '../cluster/membership/cluster-store.ts'
+import { LACKS_OBJECT_STORE } from '../cluster/membership/cluster-object-store.ts'
 import type { RunningTiering, TieringOptions } from './running-tiering.ts'
 
 export class Tiering {
@@ -32,7 +32,7 @@ export class Tiering {
     if (this.running) return this.running.health()
     const { hasOthers, metadata, nodeId } = this.#options.context.cluster
     const lacksStore = hasOthers && metadata.findBroker(nodeId)?.lacksStore
-    return lacksStore ? [{ name: 'remote storage', ok: true, reason: LACKS_STORE }] : []
+    return lacksStore ? [{ name: 'remote storage', ok: true, reason: LACKS_OBJECT_STORE }] : []
   }
 
   async close(): Promise<void> {

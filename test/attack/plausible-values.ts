@@ -8,7 +8,7 @@
 import type { Random } from '../../src/base/random.ts'
 import { Compression, type CompressionName } from '../../src/protocol/compression.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import type { Kind } from '../../src/protocol/schema.ts'
+import type { FieldKind } from '../../src/protocol/schema.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
 import type { Values } from './wire-form.ts'
 
@@ -123,7 +123,7 @@ export class PlausibleValues implements Values {
     return this.#random.below(4) === 0
   }
 
-  value(kind: Kind, name: string, path: string): unknown {
+  value(kind: FieldKind, name: string, path: string): unknown {
     const choice = choices[name]
     if (kind === 'float64') return this.#pick([1e9, 0.5e9, 1])
     if (choice) return this.#pick(choice)
@@ -218,7 +218,7 @@ export class EdgyValues extends PlausibleValues {
     this.#random = random
   }
 
-  override value(kind: Kind, name: string, path: string): unknown {
+  override value(kind: FieldKind, name: string, path: string): unknown {
     if (this.#random.below(4) > 0) return super.value(kind, name, path)
     const numbers = edges[kind]
     if (numbers) return numbers[this.#random.below(numbers.length)]
@@ -260,7 +260,7 @@ export class EmptyValues extends PlausibleValues {
     return false
   }
 
-  override value(kind: Kind, name: string, path: string): unknown {
+  override value(kind: FieldKind, name: string, path: string): unknown {
     // The broker sends no response to a Produce request with acks=0.
     return name === 'acks' ? -1 : super.value(kind, name, path)
   }

@@ -5,7 +5,13 @@
  * Each encoded request has a list of the places that an attack can change: counts, lengths, null markers and
  * numbers.
  */
-import { type AnyApi, type AnyField, type Fields, hasVersion, type Kind } from '../../src/protocol/schema.ts'
+import {
+  type AnyApi,
+  type AnyField,
+  type FieldKind,
+  type Fields,
+  hasVersion,
+} from '../../src/protocol/schema.ts'
 import { writeUuid } from '../../src/protocol/uuid.ts'
 
 /**
@@ -49,7 +55,7 @@ export interface Values {
   isNull(path: string): boolean
   /** Returns whether the request contains the tagged field at `path`. */
   isTagged(path: string): boolean
-  value(kind: Kind, name: string, path: string): unknown
+  value(kind: FieldKind, name: string, path: string): unknown
 }
 
 export const CLIENT_ID = 'attacker'
@@ -192,7 +198,7 @@ class FormWriter {
     if (!isNull) this.struct(field.fields!, path, depth)
   }
 
-  #scalar(kind: Kind, name: string, path: string, depth: number): void {
+  #scalar(kind: FieldKind, name: string, path: string, depth: number): void {
     const value = this.#values.value(kind, name, path)
     if (kind === 'uuid') {
       const bytes = Buffer.alloc(16)
@@ -220,7 +226,7 @@ class FormWriter {
   }
 }
 
-function scalarBytes(kind: Kind, value: unknown): Buffer {
+function scalarBytes(kind: FieldKind, value: unknown): Buffer {
   switch (kind) {
     case 'bool':
       return Buffer.from([value ? 1 : 0])

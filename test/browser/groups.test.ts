@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { parseAddress } from '../../src/client/address.ts'
-import { GroupMember } from '../../src/client/group-member.ts'
+import { GroupMembership } from '../../src/client/group-membership.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { listGroups } from '../../src/client/groups.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
@@ -46,7 +46,7 @@ test('hostile names of groups and clients stay text, and such a group can be del
   const bootstrap = [parseAddress(broker.address)!]
   const client = site.own(new KafkaClient({ bootstrap, world: nodeWorld(), clientId }))
   for (const name of [...HOSTILE_TEXTS, '__proto__']) await commitOffsets(client, name, at(0))
-  const member = new GroupMember(client, { group, topics: ['orders'] })
+  const member = new GroupMembership(client, { group, topics: ['orders'] })
   await member.join()
   const page = await site.open(broker, 'groups')
   await page.getByRole('link', { name: 'left\\u202eright\\u0007' }).waitFor()

@@ -14,10 +14,10 @@ import { DeleteAcls } from '../../src/protocol/messages/delete-acls.ts'
 import type { RequestOf } from '../../src/protocol/schema.ts'
 import {
   type Acl,
+  AclOperation,
+  AclPermission,
   aclText,
-  Operation,
   PatternType,
-  Permission,
   ResourceType,
 } from '../../src/security/acl.ts'
 import type { History, Outcome } from './history.ts'
@@ -73,13 +73,13 @@ function rulesFor(topic: string): Acl[] {
     patternType: PatternType.LITERAL,
     principal: 'User:ann',
     host: '*',
-    operation: Operation.READ,
-    permission: Permission.ALLOW,
+    operation: AclOperation.READ,
+    permission: AclPermission.ALLOW,
   }
   return [
     read,
-    { ...read, operation: Operation.WRITE },
-    { ...read, patternType: PatternType.PREFIXED, principal: 'User:*', permission: Permission.DENY },
+    { ...read, operation: AclOperation.WRITE },
+    { ...read, patternType: PatternType.PREFIXED, principal: 'User:*', permission: AclPermission.DENY },
   ]
 }
 
@@ -100,8 +100,8 @@ const everything = {
   patternTypeFilter: PatternType.ANY,
   principalFilter: null,
   hostFilter: null,
-  operation: Operation.ANY,
-  permissionType: Permission.ANY,
+  operation: AclOperation.ANY,
+  permissionType: AclPermission.ANY,
 }
 
 function remove(client: KafkaClient, rule: Acl): Promise<KafkaError | undefined> {

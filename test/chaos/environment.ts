@@ -1,15 +1,21 @@
 /** Lets a workload of `test/workloads` run against real processes. */
 import type { Address } from '../../src/base/network.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
-import { Refusal } from '../../src/blob-log/blob-log.ts'
-import type { BlobKind, BlobStage, EventStage, RegistryStage, Stage } from '../workloads/environment.ts'
+import { CommandError } from '../../src/blob-log/blob-log.ts'
+import type {
+  BlobEnvironment,
+  BlobKind,
+  EventEnvironment,
+  RegistryEnvironment,
+  WorkloadEnvironment,
+} from '../workloads/environment.ts'
 import { type ClusterNode, host } from './cluster.ts'
 import { RotatingClient } from './rotating-client.ts'
 
 /** A client outlasts an election, and gives up on a node that stays paused. */
 const timeoutMs = 3_000
 
-export function stageOf(addresses: readonly Address[]): Stage {
+export function environmentOf(addresses: readonly Address[]): WorkloadEnvironment {
   const { clock, random } = nodeWorld()
   let first = 0
   return {
@@ -20,7 +26,7 @@ export function stageOf(addresses: readonly Address[]): Stage {
   }
 }
 
-export function withRegistry(stage: Stage, nodes: readonly ClusterNode[]): RegistryStage {
+export function withRegistry(stage: WorkloadEnvironment, nodes: readonly ClusterNode[]): RegistryEnvironment {
   return {
     ...stage,
     brokers: () => nodes.map(({ id }) => id),
@@ -40,7 +46,7 @@ export function withRegistry(stage: Stage, nodes: readonly ClusterNode[]): Regis
   }
 }
 
-export function withBus(stage: Stage, nodes: readonly ClusterNode[]): EventStage {
+export function withBus(stage: WorkloadEnvironment, nodes: readonly ClusterNode[]): EventEnvironment {
   const ports = nodes.map(node => ({
     events: { host, port: node.busPort! },
     kv: { host, port: node.storePort! },
@@ -49,7 +55,7 @@ export function withBus(stage: Stage, nodes: readonly ClusterNode[]): EventStage
 }
 
 /** `fault` is the name of the fault that the clients meet. The caller adds `fail`. */
-export function withBlobs(stage: Stage, nodes: readonly ClusterNode[], fault = '') {
+export function withBlobs(stage: WorkloadEnvironment, nodes: readonly ClusterNode[], fault = '') {
   const { network } = nodeWorld()
   const nodeOf = (broker: number) => nodes.find(({ id }) => id === broker)!
   const send = (port: number | undefined, method: string, path: string, input?: unknown) =>
@@ -63,9 +69,9 @@ export function withBlobs(stage: Stage, nodes: readonly ClusterNode[], fault = '
     const response = await send(nodeOf(broker).httpPort, method, path, input)
     const output = JSON.parse(await response.text())
     if (response.ok) return output
-    throw response.status < 500 ? new Refusal(output.error, output.message) : new Error(output.message)
+    throw response.status < 500 ? new CommandError(output.error, output.message) : new Error(output.message)
   }
-  const blobs: Omit<BlobStage, 'fail'> = {
+  const blobs: Omit<BlobEnvironment, 'fail'> = {
     ...stage,
     brokers: () => nodes.map(({ id }) => id),
     route: (kind, _machine, broker) => [network, { host, port: nodeOf(broker).blobPorts![kind] }],

@@ -35,7 +35,7 @@ interface Fault {
   /** Returns why the fault is impossible in this cluster, or undefined if it is possible. */
   readonly obstacle?: (cluster: Cluster) => string | undefined
   /** Causes the fault and ends it. Returns which nodes it has hit. */
-  readonly play: (scene: Scene) => Promise<string>
+  readonly play: (fixture: Scene) => Promise<string>
 }
 
 const isRunningAlone = ({ nodes }: Cluster) => (nodes.length === 1 ? 'there is only one node' : undefined)
@@ -119,10 +119,10 @@ async function cutPowerFor({ draw }: Scene, node: ClusterNode): Promise<string> 
  * Cuts the power of all nodes at the same moment. One of them starts later. The others must have everything
  * without it.
  */
-async function cutPowerOfAll(scene: Scene): Promise<string> {
-  const { nodes } = scene.cluster
-  const late = anyNode(scene)
-  const lateMs = drawMs(scene.draw, 0, 6_000)
+async function cutPowerOfAll(fixture: Scene): Promise<string> {
+  const { nodes } = fixture.cluster
+  const late = anyNode(fixture)
+  const lateMs = drawMs(fixture.draw, 0, 6_000)
   await cutPowerOf(nodes)
   await Promise.all(
     nodes.map(async node => {
@@ -134,10 +134,10 @@ async function cutPowerOfAll(scene: Scene): Promise<string> {
 }
 
 /** Fills the disk of a node. A node that ends because of this is started again when there is space. */
-async function fillDisk(scene: Scene): Promise<string> {
-  const node = anyNode(scene)
+async function fillDisk(fixture: Scene): Promise<string> {
+  const node = anyNode(fixture)
   const disk = node.disk!
-  const fullMs = drawMs(scene.draw, 2_000, 8_000)
+  const fullMs = drawMs(fixture.draw, 2_000, 8_000)
   await disk.fill()
   await sleep(fullMs)
   await disk.free()
@@ -151,15 +151,15 @@ async function fillDisk(scene: Scene): Promise<string> {
  * Takes partitions away from a node and returns them, and kills nodes meanwhile. Sometimes the second move
  * begins before the first one has ended.
  */
-async function moveUnderKills(scene: Scene): Promise<string> {
-  const { cluster, draw, topics } = scene
-  const left = anyNode(scene)
+async function moveUnderKills(fixture: Scene): Promise<string> {
+  const { cluster, draw, topics } = fixture
+  const left = anyNode(fixture)
   const others = cluster.nodes.filter(node => node !== left)
   await moveTo(cluster, topics, others)
-  const first = await killFor(scene, anyNode(scene), moveDownMs)
+  const first = await killFor(fixture, anyNode(fixture), moveDownMs)
   if (draw(2) === 0) await waitForMoves(cluster)
   await moveTo(cluster, topics, cluster.nodes)
-  const second = await killFor(scene, await scene.findLeader(), moveDownMs)
+  const second = await killFor(fixture, await fixture.findLeader(), moveDownMs)
   await waitForMoves(cluster)
   return `away from ${left.name} and back; killed ${first}, and ${second}`
 }
@@ -176,8 +176,8 @@ async function restartAll({ cluster }: Scene): Promise<string> {
 }
 
 export const faults: Readonly<Record<string, Fault>> = {
-  'kill the leader': { weight: 1, play: async scene => killFor(scene, await scene.findLeader()) },
-  'kill a node': { weight: 1, play: scene => killFor(scene, anyNode(scene)) },
+  'kill the leader': { weight: 1, play: async fixture => killFor(fixture, await fixture.findLeader()) },
+  'kill a node': { weight: 1, play: fixture => killFor(fixture, anyNode(fixture)) },
   'kill all nodes': {
     weight: 1,
     restarts: 'all',
@@ -190,43 +190,43 @@ export const faults: Readonly<Record<string, Fault>> = {
   'cut the power of the leader': {
     weight: 1,
     obstacle: hasNoDisks,
-    play: async scene => cutPowerFor(scene, await scene.findLeader()),
+    play: async fixture => cutPowerFor(fixture, await fixture.findLeader()),
   },
   'cut the power of a node': {
     weight: 1,
     obstacle: hasNoDisks,
-    play: scene => cutPowerFor(scene, anyNode(scene)),
+    play: fixture => cutPowerFor(fixture, anyNode(fixture)),
   },
   'cut the power of all nodes': { weight: 1, restarts: 'all', obstacle: hasNoDisks, play: cutPowerOfAll },
   'pause the leader': {
     weight: 1,
     restarts: 'none',
-    play: async scene => pauseFor(scene, await scene.findLeader()),
+    play: async fixture => pauseFor(fixture, await fixture.findLeader()),
   },
-  'pause a node': { weight: 1, restarts: 'none', play: scene => pauseFor(scene, anyNode(scene)) },
+  'pause a node': { weight: 1, restarts: 'none', play: fixture => pauseFor(fixture, anyNode(fixture)) },
   'cut off the leader': {
     weight: 1,
     restarts: 'none',
     obstacle: cannotBeCut,
-    play: async scene => cutFor(scene, await scene.findLeader(), { sends: false, hears: false }),
+    play: async fixture => cutFor(fixture, await fixture.findLeader(), { sends: false, hears: false }),
   },
   'cut off a node': {
     weight: 1,
     restarts: 'none',
     obstacle: cannotBeCut,
-    play: scene => cutFor(scene, anyNode(scene), { sends: false, hears: false }),
+    play: fixture => cutFor(fixture, anyNode(fixture), { sends: false, hears: false }),
   },
   'cut one way: others do not hear the leader': {
     weight: 1,
     restarts: 'none',
     obstacle: cannotBeCut,
-    play: async scene => cutFor(scene, await scene.findLeader(), { sends: false, hears: true }),
+    play: async fixture => cutFor(fixture, await fixture.findLeader(), { sends: false, hears: true }),
   },
   'cut one way: the leader does not hear others': {
     weight: 1,
     restarts: 'none',
     obstacle: cannotBeCut,
-    play: async scene => cutFor(scene, await scene.findLeader(), { sends: true, hears: false }),
+    play: async fixture => cutFor(fixture, await fixture.findLeader(), { sends: true, hears: false }),
   },
   'delay frames with a marker': {
     weight: 1,
@@ -237,52 +237,52 @@ export const faults: Readonly<Record<string, Fault>> = {
   'lose the coordinator of an open transaction': {
     weight: 1,
     obstacle: ({ kind }) => (kind === 'kafka' ? 'Apache Kafka leaves such a transaction open' : undefined),
-    play: scene =>
+    play: fixture =>
       loseCoordinators(
-        scene.cluster,
-        async () => `killed ${await killFor(scene, anyNode(scene), moveDownMs)}`,
+        fixture.cluster,
+        async () => `killed ${await killFor(fixture, anyNode(fixture), moveDownMs)}`,
       ),
   },
   'slow link of the leader': {
     weight: 1,
     restarts: 'none',
     obstacle: cannotBeCut,
-    play: async scene => slowDownFor(scene, await scene.findLeader()),
+    play: async fixture => slowDownFor(fixture, await fixture.findLeader()),
   },
   'wipe the folder of a node': {
     weight: 1,
     obstacle: cluster =>
       isRunningAlone(cluster) ??
       (cluster.kind === 'kafka' ? 'a new folder of Apache Kafka must be formatted first' : undefined),
-    play: async scene => {
-      const node = anyNode(scene)
-      await wipe(scene.cluster, node, drawMs(scene.draw, 0, 3_000))
+    play: async fixture => {
+      const node = anyNode(fixture)
+      await wipe(fixture.cluster, node, drawMs(fixture.draw, 0, 3_000))
       return node.name
     },
   },
   'start a node with a foreign folder': {
     weight: 1,
     obstacle: lacksSelfRepair,
-    play: async scene => {
-      const node = anyNode(scene)
-      await startWithForeignFolder(scene.cluster, node)
+    play: async fixture => {
+      const node = anyNode(fixture)
+      await startWithForeignFolder(fixture.cluster, node)
       return node.name
     },
   },
   'cut a partition with repair': {
     weight: 1,
     obstacle: lacksSelfRepair,
-    play: scene => cutPartition(scene, anyNode(scene)),
+    play: fixture => cutPartition(fixture, anyNode(fixture)),
   },
   'remove the folder of a partition': {
     weight: 1,
     obstacle: lacksSelfRepair,
-    play: scene => removePartition(scene, anyNode(scene)),
+    play: fixture => removePartition(fixture, anyNode(fixture)),
   },
   'restore an old copy of a folder': {
     weight: 1,
     obstacle: lacksSelfRepair,
-    play: scene => restoreOldCopy(scene, anyNode(scene)),
+    play: fixture => restoreOldCopy(fixture, anyNode(fixture)),
   },
   'flip a bit on each node': {
     weight: 1,

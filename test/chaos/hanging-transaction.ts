@@ -1,7 +1,7 @@
 /** Takes the log of the coordinators away while a transaction is open. Its leader must abort it. */
 
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { createTopics, deleteTopics, settle } from '../../src/client/topics.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { createTopics, deleteTopics, waitForMetadata } from '../../src/client/topics.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { until } from '../support/harness/process.ts'
@@ -20,13 +20,14 @@ export function loseCoordinators({ nodes }: Cluster, meanwhile: () => Promise<st
     const times = { transactionTimeoutMs: 10 * patienceMs, requestTimeoutMs: patienceMs }
     const producer = new TransactionalClient(client, { transactionalId: name, protocol: 'new', ...times })
     await createTopics(client, [{ name, partitions: 1, replicationFactor: -1, configs: new Map() }])
-    await settle(client, [name], ({ errorCode }) => errorCode === 0)
+    await waitForMetadata(client, [name], ({ errorCode }) => errorCode === 0)
     await producer.start()
     await producer.send(place, [Buffer.from('hanging')])
     const [deletion] = await deleteTopics(client, [TRANSACTION_TOPIC])
     if (deletion?.error) throw deletion.error
     const played = await meanwhile()
-    const isStable = async () => (await requireOffsets(client, [place], Place.END, 'read-committed'))[0]! > 0
+    const isStable = async () =>
+      (await requireOffsets(client, [place], OffsetSpec.END, 'read-committed'))[0]! > 0
     await until('the transaction to be aborted', () => isStable().catch(() => false), patienceMs)
     await deleteTopics(client, [name])
     return played

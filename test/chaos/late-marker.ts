@@ -9,8 +9,8 @@
 
 import { reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { Reader } from '../../src/client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { ElectionType, ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
@@ -85,8 +85,8 @@ async function moveLeader(client: KafkaClient, topic: string, nodes: number[], a
 
 async function readCommitted(client: KafkaClient, topic: string): Promise<string[]> {
   const place = { topic, partition: 0 }
-  const [endOffset] = await requireOffsets(client, [place], Place.END)
-  const reader = new Reader(client, [{ ...place, offset: 0, endOffset: endOffset! }], {
+  const [endOffset] = await requireOffsets(client, [place], OffsetSpec.END)
+  const reader = new PartitionFetcher(client, [{ ...place, offset: 0, endOffset: endOffset! }], {
     isolation: 'read-committed',
   })
   const values: string[] = []

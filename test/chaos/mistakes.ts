@@ -12,9 +12,9 @@ import { waitForMoves } from './replica-changes.ts'
 import { untilReady } from './rollout.ts'
 
 /** Removes all records of a partition, or of the metadata, with `loggerhead repair`. */
-export function cutPartition(scene: Scene, node: ClusterNode): Promise<string> {
-  return whileKilled(scene, node, async () => {
-    const folder = await anyPartition(scene, node)
+export function cutPartition(fixture: Scene, node: ClusterNode): Promise<string> {
+  return whileKilled(fixture, node, async () => {
+    const folder = await anyPartition(fixture, node)
     const [segment] = (await readdir(join(node.logFolder, folder)))
       .filter(name => name.endsWith('.log'))
       .sort()
@@ -25,23 +25,23 @@ export function cutPartition(scene: Scene, node: ClusterNode): Promise<string> {
   })
 }
 
-export function removePartition(scene: Scene, node: ClusterNode): Promise<string> {
-  return whileKilled(scene, node, async () => {
-    const folder = await anyPartition(scene, node)
+export function removePartition(fixture: Scene, node: ClusterNode): Promise<string> {
+  return whileKilled(fixture, node, async () => {
+    const folder = await anyPartition(fixture, node)
     await rm(join(node.logFolder, folder), { recursive: true })
     return folder
   })
 }
 
 /** Copies the folder of a stopped node, lets the node run on, and puts the copy back. */
-export async function restoreOldCopy(scene: Scene, node: ClusterNode): Promise<string> {
+export async function restoreOldCopy(fixture: Scene, node: ClusterNode): Promise<string> {
   const copy = join(dirname(node.logFile), 'old-copy')
   const [problem] = await node.stop()
   if (problem) throw new Error(problem)
   await cp(node.logFolder, copy, { recursive: true })
   await node.start()
-  await sleep(500 + scene.draw(1_500))
-  return whileKilled(scene, node, async () => {
+  await sleep(500 + fixture.draw(1_500))
+  return whileKilled(fixture, node, async () => {
     await rm(node.logFolder, { recursive: true })
     await cp(copy, node.logFolder, { recursive: true })
     await rm(copy, { recursive: true })

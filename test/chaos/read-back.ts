@@ -6,10 +6,10 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Address } from '../../src/base/network.ts'
 import { findAcls } from '../../src/client/admin/acls.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { Reader } from '../../src/client/reader.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
-import { aclText, Operation, PatternType, Permission, ResourceType } from '../../src/security/acl.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
+import { AclOperation, AclPermission, aclText, PatternType, ResourceType } from '../../src/security/acl.ts'
 import { readBatches } from '../support/clients/wire.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import { type ClusterNode, host } from './cluster.ts'
@@ -27,8 +27,8 @@ const everyRule = {
   patternType: PatternType.ANY,
   principal: null,
   host: null,
-  operation: Operation.ANY,
-  permission: Permission.ANY,
+  operation: AclOperation.ANY,
+  permission: AclPermission.ANY,
 }
 
 /** Runs a task with a client of its own. The client tries for a long time, because no more faults happen. */
@@ -65,11 +65,11 @@ export function readLogs(
   partitions: readonly TopicPartition[],
 ): Promise<LogCopy[]> {
   return withClient(addresses, async client => {
-    const ends = await requireOffsets(client, partitions, Place.END)
-    const logs = new Map(partitions.map(place => [keyOf(place), [] as Entry[]]))
+    const ends = await requireOffsets(client, partitions, OffsetSpec.END)
+    const logs = new Map(partitions.map(place => [topicPartitionKey(place), [] as Entry[]]))
     const positions = partitions.map((place, index) => ({ ...place, offset: 0, endOffset: ends[index]! }))
-    for await (const batch of new Reader(client, positions).batches())
-      logs.get(keyOf(batch))!.push(...entriesOf(batch))
+    for await (const batch of new PartitionFetcher(client, positions).batches())
+      logs.get(topicPartitionKey(batch))!.push(...entriesOf(batch))
     return [...logs].map(([partition, entries]) => ({ source: 'leader', partition, entries }))
   })
 }
@@ -120,5 +120,5 @@ export async function readReplica(
   for (const segment of segments)
     for (const { offset, value } of readBatches(await readFile(join(folder, segment))))
       entries.push({ offset, value: valueIn(value) })
-  return { source: name, partition: keyOf({ topic, partition }), entries }
+  return { source: name, partition: topicPartitionKey({ topic, partition }), entries }
 }

@@ -6,7 +6,7 @@
  * only one copy is left, and nothing that was acknowledged may be missing in the end.
  */
 import { rm } from 'node:fs/promises'
-import { findMoving, reassignPartitions } from '../../src/client/admin/reassignments.ts'
+import { listReassignments, reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import { requireSuccess } from '../../src/client/error-response.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
@@ -55,7 +55,7 @@ export async function moveTo(
 export async function waitForMoves(cluster: Cluster): Promise<void> {
   const complete = new Set<string>()
   await ask(cluster, 'all moves to end', async client => {
-    if ((await findMoving(client)).length > 0) return false
+    if ((await listReassignments(client)).length > 0) return false
     const partitions = (await client.refresh(null)).flatMap(topic =>
       topic.partitions.map(one => ({ ...one, name: `${topic.name} ${one.partition}` })),
     )

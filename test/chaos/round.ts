@@ -28,7 +28,7 @@ import { AccessChurn } from './access-churn.ts'
 import { type FaultTimes, reasonForVoid } from './ack-times.ts'
 import { check, promises } from './checker.ts'
 import { type Cluster, type ClusterNode, host } from './cluster.ts'
-import { stageOf, withBus, withRegistry } from './environment.ts'
+import { environmentOf, withBus, withRegistry } from './environment.ts'
 import { anyNode, faults, type Scene, seconds } from './faults.ts'
 import { Onlooker, onlookerPromises } from './onlooker.ts'
 import { askEach, listRulesOf, listTopicsOf, readLogs, readReplica, waitForReplicas } from './read-back.ts'
@@ -114,7 +114,7 @@ export class Round {
     const endpoints = cluster.nodes.flatMap(({ storePort }) => (storePort ? `${host}:${storePort}` : []))
     if (endpoints.length > 0) this.#store = new StoreWorkload(endpoints, `load-${number}`, draw, hasRegions)
     if (cluster.kind !== 'loggerhead') return
-    const stage = { ...stageOf(this.#addresses), pace: soak ? soakPace : 1 }
+    const stage = { ...environmentOf(this.#addresses), pace: soak ? soakPace : 1 }
     this.#workers = new WorkerWorkload(stage, `jobs-${number}`)
     this.#schemas = new SchemaWorkload(withRegistry(stage, cluster.nodes), `checked-${number}`)
     this.#events = new EventWorkload(withBus(stage, cluster.nodes), `orders-${number}`)
@@ -287,9 +287,9 @@ export class Round {
     const { topic, partitions } = this.#workload
     const topics = this.#store ? [topic, KV_TOPIC] : [topic]
     const spared = faults[name]!.restarts === 'none' ? undefined : this.#soak?.spared
-    const scene = { cluster: this.#cluster, draw: this.#draw, spared }
+    const fixture = { cluster: this.#cluster, draw: this.#draw, spared }
     return {
-      ...scene,
+      ...fixture,
       // The key-value store is on all nodes, so its topic cannot move.
       topics: [
         topic,
@@ -306,7 +306,7 @@ export class Round {
         rotating.renew()
         const leaders = found.flatMap(one => one.partitions.map(({ leader }) => leader))
         const leader = leaders[this.#draw(partitions.length + topics.length - 1)]
-        return this.#cluster.nodes.find(node => node.id === leader && node !== spared) ?? anyNode(scene)
+        return this.#cluster.nodes.find(node => node.id === leader && node !== spared) ?? anyNode(fixture)
       },
     }
   }

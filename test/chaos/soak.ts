@@ -8,7 +8,7 @@
  *                                                                      ▲──────────────────────────────┘
  */
 import { pathToFileURL } from 'node:url'
-import { withinTime } from '../../src/base/clock.ts'
+import { withTimeout } from '../../src/base/clock.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { deleteGroup, listGroups } from '../../src/client/groups.ts'
@@ -158,7 +158,7 @@ export class Soak {
     const round = new Round(this.#cluster, this.#number, { draw, report, soak: { spared, recover } })
     const playing = Promise.race([round.play(plan, folder).catch(this.#fail), stuck.promise])
     const late = () => new Error(`round ${this.#number} does not end`)
-    const isGood = await withinTime(nodeWorld().clock, roundMsMax, playing, late, 'round')
+    const isGood = await withTimeout(nodeWorld().clock, roundMsMax, playing, late, 'round')
     this.#faults += round.faultLines.length
     if (isGood) return
     this.#failed++

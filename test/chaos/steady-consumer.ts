@@ -4,8 +4,8 @@
  */
 
 import type { Address } from '../../src/base/network.ts'
-import { type ReadBatch, Reader } from '../../src/client/reader.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { PartitionFetcher, type ReadBatch } from '../../src/client/partition-fetcher.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import type { Entry, History, Reading } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
@@ -19,7 +19,7 @@ export const entriesOf = ({ records }: Pick<ReadBatch, 'records'>): Entry[] =>
 export class SteadyConsumer {
   readonly #rotating: RotatingClient
   readonly #positions: Map<string, { place: TopicPartition; offset: number; reading: Reading }>
-  #reader: Reader | undefined
+  #reader: PartitionFetcher | undefined
   #isStopping = false
   #running: Promise<void> | undefined
 
@@ -31,9 +31,9 @@ export class SteadyConsumer {
     this.#rotating = new RotatingClient(addresses, { first: 1 })
     this.#positions = new Map(
       partitions.map(place => {
-        const reading = { reader: name, partition: keyOf(place), from: 0, entries: [] }
+        const reading = { reader: name, partition: topicPartitionKey(place), from: 0, entries: [] }
         history.readings.push(reading)
-        return [keyOf(place), { place, offset: 0, reading }]
+        return [topicPartitionKey(place), { place, offset: 0, reading }]
       }),
     )
   }
@@ -65,9 +65,9 @@ export class SteadyConsumer {
 
   async #read(): Promise<void> {
     const positions = [...this.#positions.values()].map(({ place, offset }) => ({ ...place, offset }))
-    this.#reader = new Reader(this.#rotating.client, positions)
+    this.#reader = new PartitionFetcher(this.#rotating.client, positions)
     for await (const batch of this.#reader.batches()) {
-      const position = this.#positions.get(keyOf(batch))!
+      const position = this.#positions.get(topicPartitionKey(batch))!
       position.reading.entries.push(...entriesOf(batch))
       position.offset = batch.nextOffset
     }

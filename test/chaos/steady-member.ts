@@ -8,11 +8,11 @@
  */
 
 import type { Address } from '../../src/base/network.ts'
-import { GroupMember } from '../../src/client/group-member.ts'
+import { GroupMembership } from '../../src/client/group-membership.ts'
 import { fetchCommitted, type PartitionOffset } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Reader } from '../../src/client/reader.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { History, Outcome, Reading } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
@@ -35,8 +35,8 @@ export class SteadyMember {
   readonly group: string
   readonly #options: MemberOptions
   readonly #rotating: RotatingClient
-  #member: GroupMember | undefined
-  #reader: Reader | undefined
+  #member: GroupMembership | undefined
+  #reader: PartitionFetcher | undefined
   #isStopping = false
   #running: Promise<void> | undefined
   #lastCommitMs = -Infinity
@@ -77,7 +77,7 @@ export class SteadyMember {
   async #takePart(client: KafkaClient): Promise<void> {
     const { group, topic } = this.#options
     const rebalancing = () => this.#reader?.stop()
-    const member = new GroupMember(client, {
+    const member = new GroupMembership(client, {
       group,
       topics: [topic],
       sessionTimeoutMs,
@@ -96,10 +96,10 @@ export class SteadyMember {
     const { group } = this.#options
     const beganMs = performance.now()
     const committed = new Map(
-      (await fetchCommitted(client, group)).map(place => [keyOf(place), place.offset] as const),
+      (await fetchCommitted(client, group)).map(place => [topicPartitionKey(place), place.offset] as const),
     )
     const positions = assigned.map(({ topic, partition }) => {
-      return { topic, partition, offset: committed.get(keyOf({ topic, partition })) ?? 0 }
+      return { topic, partition, offset: committed.get(topicPartitionKey({ topic, partition })) ?? 0 }
     })
     this.#record('fetch', positions, beganMs, 'acknowledged')
     return positions
@@ -108,24 +108,24 @@ export class SteadyMember {
   /** Reads until the group rebalances, and commits a few times each second. */
   async #readAndCommit(
     client: KafkaClient,
-    member: GroupMember,
+    member: GroupMembership,
     positions: readonly PartitionOffset[],
   ): Promise<void> {
     const { history, name } = this.#options
     const readings = new Map<string, Reading>()
     for (const place of positions) {
-      const reading = { reader: name, partition: keyOf(place), from: place.offset, entries: [] }
-      readings.set(keyOf(place), reading)
+      const reading = { reader: name, partition: topicPartitionKey(place), from: place.offset, entries: [] }
+      readings.set(topicPartitionKey(place), reading)
       history.readings.push(reading)
     }
     const uncommitted = new Map<string, PartitionOffset>()
     let committedMs = performance.now()
-    this.#reader = new Reader(client, positions, { maxWaitMs: commitEveryMs })
+    this.#reader = new PartitionFetcher(client, positions, { maxWaitMs: commitEveryMs })
     if (this.#isStopping) this.#reader.stop()
     for await (const batch of this.#reader.batches()) {
-      readings.get(keyOf(batch))!.entries.push(...entriesOf(batch))
+      readings.get(topicPartitionKey(batch))!.entries.push(...entriesOf(batch))
       const { topic, partition, nextOffset: offset } = batch
-      uncommitted.set(keyOf(batch), { topic, partition, offset })
+      uncommitted.set(topicPartitionKey(batch), { topic, partition, offset })
       if (performance.now() < committedMs + commitEveryMs) continue
       await this.#commit(member, [...uncommitted.values()])
       uncommitted.clear()
@@ -134,7 +134,7 @@ export class SteadyMember {
     await this.#commit(member, [...uncommitted.values()])
   }
 
-  async #commit(member: GroupMember, offsets: readonly PartitionOffset[]): Promise<void> {
+  async #commit(member: GroupMembership, offsets: readonly PartitionOffset[]): Promise<void> {
     const beganMs = performance.now()
     try {
       await member.commit(offsets)
@@ -157,7 +157,7 @@ export class SteadyMember {
     for (const { offset, ...place } of offsets)
       this.#options.history.offsets.push({
         group,
-        partition: keyOf(place),
+        partition: topicPartitionKey(place),
         action,
         offset,
         outcome,

@@ -10,7 +10,7 @@
 import type { Address } from '../../src/base/network.ts'
 import type { BrokerConnection } from '../../src/client/broker-connection.ts'
 import { requireSuccess } from '../../src/client/error-response.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
@@ -215,7 +215,7 @@ export class SteadyProducer {
       life.open.shift()
       life.isKnown = true
       this.#record(life, batch, 'acknowledged', errorCode === ErrorCode.NONE ? baseOffset : -1)
-      this.#times.add(keyOf(this.target), performance.now(), this.#load.recordsPerBatch)
+      this.#times.add(topicPartitionKey(this.target), performance.now(), this.#load.recordsPerBatch)
       return true
     }
     if (identityErrors.has(errorCode)) this.#endLife()
@@ -224,7 +224,7 @@ export class SteadyProducer {
 
   #record(life: Incarnation, { first }: Batch, outcome: Outcome, offset: number): void {
     const { recordsPerBatch: count } = this.#load
-    const partition = keyOf(this.target)
+    const partition = topicPartitionKey(this.target)
     this.#history.sends.push({ producer: life.name, first, count, partition, outcome, offset })
   }
 }

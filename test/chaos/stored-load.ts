@@ -12,7 +12,7 @@ import { ObjectClients } from '../workloads/blobs/object-clients.ts'
 import { VolumeClients } from '../workloads/blobs/volume-clients.ts'
 import { check } from './checker.ts'
 import { type ClusterNode, host } from './cluster.ts'
-import { stageOf, withBlobs } from './environment.ts'
+import { environmentOf, withBlobs } from './environment.ts'
 import { readLogs, withClient } from './read-back.ts'
 import { Workload } from './workload.ts'
 
@@ -64,7 +64,7 @@ export class StoredLoad {
     const name = `${this.#tiered.topic.replace('tiered', 'kept')}-${++this.#faults}`
     const failOf = (kind: keyof typeof storedPromises) => (problem: unknown) =>
       void this.verdict[kind].push(`${name}, ${fault}: ${problem}`)
-    const stage = withBlobs(stageOf(this.#addresses), this.#nodes, fault)
+    const stage = withBlobs(environmentOf(this.#addresses), this.#nodes, fault)
     const all = {
       objects: new ObjectClients({ ...stage, fail: failOf('objects') }, name),
       volumes: new VolumeClients({ ...stage, fail: failOf('volumes') }, name),

@@ -4,7 +4,7 @@
  */
 
 import type { Address } from '../../src/base/network.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { until } from '../support/harness/process.ts'
 import { AckTimes } from './ack-times.ts'
@@ -89,7 +89,7 @@ export class Workload {
   /** Waits until a record was acknowledged in every partition. */
   async progress(timeoutMs: number): Promise<void> {
     const since = performance.now()
-    const keys = this.partitions.map(keyOf)
+    const keys = this.partitions.map(topicPartitionKey)
     await until('new records in every partition', () => this.times.haveAllMoved(keys, since), timeoutMs, 20)
   }
 

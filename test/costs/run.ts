@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { withinTime } from '../../src/base/clock.ts'
+import { withTimeout } from '../../src/base/clock.ts'
 import { nodeClock } from '../../src/base/node/node-clock.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 import { injectionObstacle } from '../support/harness/injection.ts'
@@ -47,7 +47,7 @@ async function countLoads(program: string, { nodes, settings, loads }: Setup): P
       const hangs = () => new Error(`${name}: no response. Does a request wait for a timer?`)
       const rounds: Costs[] = []
       while (rounds.length < ROUNDS)
-        rounds.push(await withinTime(nodeClock, ROUND_MS_MAX, countRound(brokers, step), hangs, 'round'))
+        rounds.push(await withTimeout(nodeClock, ROUND_MS_MAX, countRound(brokers, step), hangs, 'round'))
       counted.push([name, combine(rounds.slice(1), trimmedMean)])
     }
     return counted

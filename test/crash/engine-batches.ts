@@ -9,7 +9,7 @@ import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { openBtree } from '../../src/storage/btree/btree.ts'
-import type { KeyValueEngine, Operation } from '../../src/storage/engine.ts'
+import type { EngineOperation, KeyValueEngine } from '../../src/storage/engine.ts'
 import { openLsm } from '../../src/storage/lsm/lsm.ts'
 
 export const engineKinds = ['lsm', 'btree'] as const
@@ -50,10 +50,10 @@ export function seenKey(writer: number): Buffer {
   return Buffer.from(`seen/${writer}`)
 }
 
-export function batchOf(round: number, writer: number, number: number): Operation[] {
+export function batchOf(round: number, writer: number, number: number): EngineOperation[] {
   const random = new SeededRandom(Math.imul(round, 0x9e3779b1) + Math.imul(number, 0x85ebca6b) + writer)
   const key = () => Buffer.from(`${writer}/${random.below(KEYS).toString(36).padStart(3, '0')}`)
-  const operations = Array.from({ length: 1 + random.below(12) }, (): Operation => {
+  const operations = Array.from({ length: 1 + random.below(12) }, (): EngineOperation => {
     const kind = random.below(100)
     if (kind === 0) {
       const from = key()

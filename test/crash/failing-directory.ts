@@ -35,9 +35,9 @@ async function failingDirectory(first: 0 | 1, report: Report): Promise<void> {
     await broker.process.start()
     workload = await Workload.start(broker.process)
     await workload.progress()
-    const scene = { broker, workload, roots, volumes }
-    report.judge(`${what}: the other is still served`, await failOne(scene, first))
-    report.judge(`${what}: the process exits when the last one fails`, await failLast(scene, first))
+    const fixture = { broker, workload, roots, volumes }
+    report.judge(`${what}: the other is still served`, await failOne(fixture, first))
+    report.judge(`${what}: the process exits when the last one fails`, await failLast(fixture, first))
     workload.demand()
     for (const volume of volumes) await volume.restorePower()
     await broker.process.start()

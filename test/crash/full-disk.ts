@@ -60,19 +60,19 @@ export async function fullDisk(kind: SmallDiskKind, report: Report): Promise<voi
     workload = await Workload.start(broker.process)
     await workload.progress()
     const connection = await open(broker.process)
-    const scene = { kind, disk, broker, workload, connection }
+    const fixture = { kind, disk, broker, workload, connection }
     report.judge(
       `${kind} filled by producers: slowed down first, then refused at the reserve`,
-      await fillByProduce(scene),
+      await fillByProduce(fixture),
     )
     report.judge(
       `${kind} at the reserve: other requests work, deleting a topic frees space`,
-      await useAtReserve(scene),
+      await useAtReserve(fixture),
     )
-    report.judge(`${kind} completely full: errors, but nothing else fails`, await useFull(scene))
+    report.judge(`${kind} completely full: errors, but nothing else fails`, await useFull(fixture))
     report.judge(
       `${kind} full during a restart: nothing is lost, and writes continue when there is space`,
-      await restartFull(scene),
+      await restartFull(fixture),
     )
     await workload.progress()
     const problems = await workload.finish()

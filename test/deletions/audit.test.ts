@@ -12,13 +12,13 @@ import { isAudited } from '../../src/broker/requests/audited-requests.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { commitOffsets, deleteOffsets } from '../../src/client/group-offsets.ts'
 import { deleteTopics, trimPartitions } from '../../src/client/topics.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { NfsClient } from '../support/clients/nfs-client.ts'
-import { CONSOLE_PORT, ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { CONSOLE_PORT, ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { createFileSystem, exportListeners, NFS_PORT } from '../support/fixtures/export-fixture.ts'
-import { BILLING, PushScene } from '../support/fixtures/push-fixture.ts'
+import { BILLING, PushFixture } from '../support/fixtures/push-fixture.ts'
 import { playS3 } from '../support/fixtures/s3-fixture.ts'
 
 function auditLines() {
@@ -32,10 +32,10 @@ function auditLines() {
 test('requests of Kafka are logged once with their user, unless they are refused, and without secrets', async () => {
   const { lines, logger } = auditLines()
   const users = { ann: ['ALL TOPIC *', 'ALL GROUP *', 'ALL CLUSTER'] } as const
-  const story = async (scene: ConsoleScene) => {
-    await scene.createTopic('t')
-    await scene.cluster.produce('t', ['a', 'b'])
-    const broker = scene.cluster.brokers.values().find(({ context }) => !context.cluster.isController)!
+  const story = async (fixture: ConsoleFixture) => {
+    await fixture.createTopic('t')
+    await fixture.cluster.produce('t', ['a', 'b'])
+    const broker = fixture.cluster.brokers.values().find(({ context }) => !context.cluster.isController)!
     const ann = await broker.clientFor({ user: 'ann', host: '10.0.0.7' }, { clientId: 'test' })
     const { topicId } = await ann.requireTopic('t')
     const place = { topic: 't', partition: 0, offset: 1 }
@@ -47,7 +47,7 @@ test('requests of Kafka are logged once with their user, unless they are refused
     await alterConfigs(ann, { type: 'broker', name: '' }, [{ operation: 'set', name: 'pin', value: '1234' }])
     await commitOffsets(ann, 'g', [place])
     await deleteOffsets(ann, 'g', [place])
-    await scene.as('ann').call('DELETE /group', { name: 'g' })
+    await fixture.as('ann').call('DELETE /group', { name: 'g' })
     await deleteTopics(ann, ['t', 'missing'])
     expect(lines).toEqual([
       'ann@10.0.0.7 DeleteRecords t partition 0 begins at 1',
@@ -59,7 +59,7 @@ test('requests of Kafka are logged once with their user, unless they are refused
       `ann@10.0.0.7 DeleteTopics t id ${topicId}`,
     ])
   }
-  await ConsoleScene.play(story, {
+  await ConsoleFixture.play(story, {
     brokers: 2,
     users,
     logger,
@@ -74,18 +74,18 @@ test('a client hides nothing by raising the log level, by a long value, or by ch
     if (event === 'audit') lines.push(`${target}: ${detail}`)
   }
   const logger = createLogger({ level: 'info', pretty: false, write })
-  const story = async (scene: ConsoleScene) => {
-    const { client } = scene.cluster
+  const story = async (fixture: ConsoleFixture) => {
+    const { client } = fixture.cluster
     const set = (resourceType: number, resourceName: string, values: Record<string, string>) => {
       const configs = Object.entries(values).map(([name, value]) => ({ name, value, configOperation: 0 }))
       const resources = [{ resourceType, resourceName, configs }]
       return client.ask(IncrementalAlterConfigs, { resources, validateOnly: false })
     }
-    await scene.createTopic('t')
-    await set(ConfigResource.BROKER_LOGGER, '1', { root: 'ERROR' })
-    for (let i = 0; i < 120; i++) await set(ConfigResource.TOPIC, 't', { 'retention.bytes': `${i}` })
-    await set(ConfigResource.TOPIC, 't', { 'cleanup.policy': 'delete'.padEnd(600), 'retention.ms': '1' })
-    const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: 't', configs: [] }]
+    await fixture.createTopic('t')
+    await set(ConfigResourceCode.BROKER_LOGGER, '1', { root: 'ERROR' })
+    for (let i = 0; i < 120; i++) await set(ConfigResourceCode.TOPIC, 't', { 'retention.bytes': `${i}` })
+    await set(ConfigResourceCode.TOPIC, 't', { 'cleanup.policy': 'delete'.padEnd(600), 'retention.ms': '1' })
+    const resources = [{ resourceType: ConfigResourceCode.TOPIC, resourceName: 't', configs: [] }]
     await client.ask(AlterConfigs, { resources, validateOnly: false })
     expect([lines[0], ...lines.slice(-2), logger.level]).toEqual([
       'loggers of broker 1: set root=ERROR',
@@ -94,7 +94,7 @@ test('a client hides nothing by raising the log level, by a long value, or by ch
       'error',
     ])
   }
-  await ConsoleScene.play(story, { brokers: 1, users: {}, logger })
+  await ConsoleFixture.play(story, { brokers: 1, users: {}, logger })
 })
 
 test('the deletion of objects, keys, schemas and files is logged', async () => {
@@ -144,12 +144,12 @@ test('the deletion of objects, keys, schemas and files is logged', async () => {
 
 test('the deletion of a subscription is logged', async () => {
   const { lines, logger } = auditLines()
-  const story = async (scene: PushScene) => {
-    await scene.put()
-    await scene.caller.fetch(`DELETE ${BILLING}`)
-    expect((await scene.caller.fetch(`GET ${BILLING}`)).status).toBe(404)
+  const story = async (fixture: PushFixture) => {
+    await fixture.put()
+    await fixture.caller.fetch(`DELETE ${BILLING}`)
+    expect((await fixture.caller.fetch(`GET ${BILLING}`)).status).toBe(404)
   }
-  await PushScene.play(story, { logger })
+  await PushFixture.play(story, { logger })
   expect(lines).toContainEqual(expect.stringContaining('DELETE /subscriptions/:name name=billing'))
 })
 

@@ -13,36 +13,36 @@ import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
 import { DescribeTopicPartitions } from '../../src/protocol/messages/describe-topic-partitions.ts'
 import { ListConfigResources } from '../../src/protocol/messages/list-config-resources.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
-import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 
 const LOGS = ['__bucket.orders', '__files.orders', '__kv', '__push_state', '__volume.orders']
 const OF_KAFKA = ['__share_group_state', '_schemas']
 const settings = { 'share.coordinator.state.topic.num.partitions': 1, 'offsets.topic.num.partitions': 1 }
 
-function play(brokers: number, story: (scene: ConsoleScene) => Promise<void>) {
-  const withLogs = async (scene: ConsoleScene) => {
-    const { internalTopics } = scene.cluster.brokers.get(1)!.context
+function play(brokers: number, story: (fixture: ConsoleFixture) => Promise<void>) {
+  const withLogs = async (fixture: ConsoleFixture) => {
+    const { internalTopics } = fixture.cluster.brokers.get(1)!.context
     for (const name of [...LOGS, ...OF_KAFKA, 'orders']) {
       const kind = internalTopics.find(name)
       if (kind?.isBlobLog) await internalTopics.createBlobLog(kind, name)
-      else await scene.cluster.client.requireTopic(name, { allowCreate: true })
+      else await fixture.cluster.client.requireTopic(name, { allowCreate: true })
     }
-    await story(scene)
+    await story(fixture)
   }
-  return ConsoleScene.play(withLogs, { brokers, settings, users: {} })
+  return ConsoleFixture.play(withLogs, { brokers, settings, users: {} })
 }
 
 test('no request of Kafka deletes the state of a service, or lets it expire', () =>
-  play(2, async scene => {
-    const { client } = scene.cluster
+  play(2, async fixture => {
+    const { client } = fixture.cluster
     for (const name of [...LOGS, ...OF_KAFKA]) {
       const { topicId } = await client.requireTopic(name)
       for (const nodeId of [1, 2]) {
         const request = { topics: [{ name: null, topicId }], timeoutMs: 1_000 }
-        const { responses } = await scene.cluster.ask(nodeId, DeleteTopics, request)
+        const { responses } = await fixture.cluster.ask(nodeId, DeleteTopics, request)
         expect(errorOf(responses[0]!.errorCode)?.error, name).toBe('POLICY_VIOLATION')
       }
-      await expect(scene.call('DELETE /topic', { name })).rejects.toThrow('cannot be deleted')
+      await expect(fixture.call('DELETE /topic', { name })).rejects.toThrow('cannot be deleted')
       const expiry = { operation: 'set', name: 'retention.ms', value: '1' } as const
       for (const refusal of [
         (await trimPartitions(client, [{ topic: name, partition: 0, offset: -1 }]))[0],
@@ -56,7 +56,7 @@ test('no request of Kafka deletes the state of a service, or lets it expire', ()
   }))
 
 test('an operator can give up a bucket whose log is unavailable', () =>
-  ConsoleScene.play(
+  ConsoleFixture.play(
     async ({ cluster }) => {
       const name = '__bucket.lost'
       const assignments = new Map([[0, [3]]])

@@ -6,13 +6,13 @@ import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { allSettings, type Services } from '../../src/services/catalogue.ts'
 import { SERVICES } from '../../src/services/index.ts'
-import { LIMITS } from '../../src/settings/limit-hits.ts'
+import { BROKER_LIMITS } from '../../src/settings/limit-hits.ts'
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 const page = read('docs/reference/limits.md')
 const [named = '', fixed = ''] = page.split('## Fixed')
 
-const ALL_LIMITS = [...LIMITS, ...(SERVICES as Services).flatMap(({ limits = [] }) => limits)]
+const ALL_LIMITS = [...BROKER_LIMITS, ...(SERVICES as Services).flatMap(({ limits = [] }) => limits)]
 
 const codesIn = (text = '') => [...text.matchAll(/`([^`]+)`/g)].map(([, code]) => code!)
 const cellsOf = (line: string) => line.split('|').slice(1, -1)
@@ -94,10 +94,10 @@ test('fixed limits have the values of the source', () => {
       'EXPIRES_SECONDS_MAX = 7 * 86_400',
     ],
     'searches of the console that read at a time': [
-      'src/services/console/records/topic-reader.ts',
+      'src/services/console/records/topic-scanner.ts',
       'READERS_MAX = 2',
     ],
-    'length of the value of a setting': ['src/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
+    'length of the value of a setting': ['src/settings/config-alterations.ts', 'VALUE_LENGTH_MAX = 32_767'],
     'characters in all settings of one topic or other resource': [
       'src/cluster/controller/limits.ts',
       'CONFIGS_LENGTH_MAX = 256 << 10',
@@ -124,7 +124,7 @@ test('fixed limits have the values of the source', () => {
       'ELECTIONS_MAX = 1_000',
     ],
     "answer of one broker to another one's console": [
-      'src/broker/introspection/insight.ts',
+      'src/broker/introspection/introspection.ts',
       'ANSWER_BYTES_MAX = 1 << 20',
     ],
     'rebalances that a broker remembers for the console': [
@@ -196,11 +196,11 @@ test('fixed limits have the values of the source', () => {
       'BYTES_MAX = 256 << 20',
     ],
     'listings of buckets, directories and extents on one broker at a time': [
-      'src/blob-log/node/blobs.ts',
+      'src/blob-log/node/blob-log-host.ts',
       'LISTINGS_MAX = 4',
     ],
     'reads from the logs of buckets, volumes and file systems on one broker at a time': [
-      'src/blob-log/node/blobs.ts',
+      'src/blob-log/node/blob-log-host.ts',
       'READS_MAX = 64',
     ],
     'requests of NBD, or of NFS, that are under way on one broker': [
@@ -214,11 +214,11 @@ test('fixed limits have the values of the source', () => {
       'STREAM_BODY_BYTES_MAX = 128 << 10',
     ],
     'writes of all open HTTP transactions, and the keys that they have read': [
-      'src/services/etcd/http/transactions.ts',
+      'src/services/etcd/http/http-transactions.ts',
       'ALL_BYTES_MAX = 64 << 20',
     ],
     'commits of HTTP transactions whose answers are kept': [
-      'src/services/etcd/http/transactions.ts',
+      'src/services/etcd/http/http-transactions.ts',
       'ANSWERS_MAX = 10_000',
     ],
     'connections with HTTP/1.1 to the key-value store, or to another service': [
@@ -244,7 +244,7 @@ test('fixed limits have the values of the source', () => {
       'ACME_NAMES_MAX = 25',
     ],
     'connections to the controller listener that have not proved the secret': [
-      'src/cluster/links/strangers.ts',
+      'src/cluster/links/pre-auth-limiter.ts',
       'STRANGERS_MAX = 200',
     ],
     'size of a key store or trust store': ['src/certificates/listener-tls.ts', 'STORE_BYTES_MAX = 4 << 20'],
@@ -283,7 +283,7 @@ test('fixed limits have the values of the source', () => {
     'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
     'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
     'reads from the object store that clients wait for': [
-      'src/tiering/leader/bucket-reader.ts',
+      'src/tiering/leader/remote-log-reader.ts',
       'LOADS_MAX = 1_000',
     ],
     'requests to the object store for read-ahead': [
@@ -291,7 +291,7 @@ test('fixed limits have the values of the source', () => {
       'REQUESTS_MAX = 16',
     ],
     'searches by time that wait for the object store': [
-      'src/tiering/leader/bucket-reader.ts',
+      'src/tiering/leader/remote-log-reader.ts',
       'SEARCHES_MAX = 20_000',
     ],
     'group offsets in a snapshot of the cluster': ['src/tiering/take-snapshot.ts', 'OFFSETS_MAX = 500_000'],

@@ -13,15 +13,15 @@ import { Http2Output } from '../../src/base/grpc/http2-output.ts'
 import { Http2Stream } from '../../src/base/grpc/http2-stream.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
+import { ChunkFloodLimiter } from '../../src/base/node/http/chunk-flood-limiter.ts'
 import { Http1Body } from '../../src/base/node/http/http1-body.ts'
-import { TinyPieces } from '../../src/base/node/http/tiny-pieces.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { ClientConnection } from '../../src/broker/connections/client-connection.ts'
 import { Dispatcher } from '../../src/broker/dispatch/dispatch.ts'
 import { AcmeCertificate } from '../../src/certificates/acme-certificate.ts'
 import { freePorts } from '../../src/cli/local-cluster/free-ports.ts'
 import { Reassembly } from '../../src/cluster/links/fragments.ts'
-import { Handshake } from '../../src/cluster/links/peer-handshake.ts'
+import { PeerHandshake } from '../../src/cluster/links/peer-handshake.ts'
 import { createBroker } from '../../src/index.ts'
 import { Watches } from '../../src/kv/server/watches.ts'
 import { encodeRequest } from '../../src/protocol/header.ts'
@@ -108,8 +108,8 @@ const CLIENTS = {
 test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
   ['Kafka', 'bytes arrive', () => vi.spyOn(ClientConnection.prototype, 'receive')],
   ['Kafka', 'a request is served', () => vi.spyOn(Dispatcher.prototype, 'dispatch')],
-  ['Kafka', 'responses are flushed', () => vi.spyOn(Dispatcher.prototype, 'note')],
-  ['HTTP/1', 'a request begins', () => vi.spyOn(TinyPieces.prototype, 'watch')],
+  ['Kafka', 'responses are flushed', () => vi.spyOn(Dispatcher.prototype, 'record')],
+  ['HTTP/1', 'a request begins', () => vi.spyOn(ChunkFloodLimiter.prototype, 'watch')],
   ['HTTP/1', 'a request ends', () => vi.spyOn(Http1Body.prototype, 'release')],
   ['HTTP/2', 'a client is accepted', () => vi.spyOn(GrpcServer.prototype, 'accept')],
   ['HTTP/2', 'bytes arrive', () => vi.spyOn(Http2Connection.prototype, 'data')],
@@ -118,7 +118,7 @@ test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
   ['NBD', 'the handler reads', () => vi.spyOn(TcpConnection.prototype, 'read')],
   ['NBD', 'the handler ends', () => vi.spyOn(TcpConnection.prototype, 'end')],
   ['NFS', 'the handler ends', () => vi.spyOn(TcpConnection.prototype, 'end')],
-  ['peer', 'a greeting arrives', () => vi.spyOn(Handshake.prototype, 'take')],
+  ['peer', 'a greeting arrives', () => vi.spyOn(PeerHandshake.prototype, 'take')],
   ['peer', 'a connection ends', () => vi.spyOn(Reassembly.prototype, 'clear')],
   ['ACME', 'a challenge is answered', () => vi.spyOn(AcmeCertificate.prototype, 'answerHttp')],
   ['ACME', 'a request ends', () => vi.spyOn(Http1Body.prototype, 'release')],

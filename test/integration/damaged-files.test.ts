@@ -166,8 +166,8 @@ function casesOf(paths: readonly string[]) {
 }
 
 /** Lets the brokers return to the same disks again and again, each time with another damage. */
-async function tryDamages(scene: Scene, whole: readonly unknown[]): Promise<void> {
-  const { cluster, host } = scene
+async function tryDamages(fixture: Scene, whole: readonly unknown[]): Promise<void> {
+  const { cluster, host } = fixture
   const isAlone = cluster.nodes.length === 1
   const disks: MemoryDisk[] = Array.from(cluster.hosts.values(), takeSnapshot)
   const restore = () => {
@@ -188,11 +188,11 @@ async function tryDamages(scene: Scene, whole: readonly unknown[]): Promise<void
       expect.soft(isDeepStrictEqual(await contentsOf(disk, '/data'), before), `${name}: unchanged`).toBe(true)
       continue
     }
-    let seen = await scene.look()
+    let seen = await fixture.look()
     for (let tries = 0; tries < 10 && outcome !== 'reported' && !isDeepStrictEqual(seen, whole); tries++) {
       if (isAlone && !seen.includes(LOST)) break // only a replica may be behind for a while
       await cluster.pause(1_000)
-      seen = await scene.look()
+      seen = await fixture.look()
     }
     const isInHealth = cluster.brokers
       .get(1)!
@@ -204,7 +204,7 @@ async function tryDamages(scene: Scene, whole: readonly unknown[]): Promise<void
   }
 }
 
-const ENDINGS: Record<string, (scene: Scene) => Promise<unknown>> = {
+const ENDINGS: Record<string, (fixture: Scene) => Promise<unknown>> = {
   'a kill': async () => {},
   'a clean stop': ({ cluster }) => cluster.brokers.get(1)!.close(),
   'a restore': async ({ host }) => restoreHost(host, await backUpHost(host, ['/data'])),
@@ -220,13 +220,13 @@ test.each([
   { timeout: 600_000 },
   (brokers, ending) =>
     SimulatedCluster.playOn({ brokers, settings: id => settingsOf(id, brokers) }, async cluster => {
-      const scene = new Scene(cluster)
-      await scene.fill()
-      await scene.write()
+      const fixture = new Scene(cluster)
+      await fixture.fill()
+      await fixture.write()
       await cluster.pause(100)
-      const whole = await scene.look()
+      const whole = await fixture.look()
       expect(whole).not.toContain(LOST)
-      await ENDINGS[ending]!(scene)
-      await tryDamages(scene, whole)
+      await ENDINGS[ending]!(fixture)
+      await tryDamages(fixture, whole)
     }),
 )

@@ -55,9 +55,9 @@ test.each(packedIn(FOLDERS))(
 
 test.runIf(process.env.PACK_AS)('packs the folders of this version', async () => {
   const folder = await temporaryFolder()
-  const scene = await openBroker({ folder })
-  await createKinds(scene)
-  writeFileSync(`${folder}/notes.json`, JSON.stringify({ ...scene.notes, timeMs: Date.now() }))
+  const fixture = await openBroker({ folder })
+  await createKinds(fixture)
+  writeFileSync(`${folder}/notes.json`, JSON.stringify({ ...fixture.notes, timeMs: Date.now() }))
   const packer = fileURLToPath(new URL('../support/harness/pack-data-folder.ts', import.meta.url))
   const pack = (end: string) =>
     execFileSync(process.execPath, [
@@ -66,7 +66,7 @@ test.runIf(process.env.PACK_AS)('packs the folders of this version', async () =>
       `${FOLDERS}all-kinds/${process.env.PACK_AS}-${end}.json.gz`,
     ])
   pack('killed') // the broker is in this process, so it writes nothing meanwhile
-  await scene.broker.close()
+  await fixture.broker.close()
   pack('stopped')
 })
 
@@ -78,9 +78,9 @@ test.each(packedIn(`${FOLDERS}all-kinds`))(
     // The broker goes on at the time of its folder. Otherwise its records, tokens and leases would expire.
     const shiftMs = notes.timeMs - Date.now()
     const clock = new NodeClock({ source: { ...realTime, wall: () => Date.now() + shiftMs } })
-    const scene = await openBroker({ folder, notes, clock })
+    const fixture = await openBroker({ folder, notes, clock })
     const findLosses = async () =>
-      Object.entries(await findKinds(scene)).filter(([, found]) => found !== 'kept')
+      Object.entries(await findKinds(fixture)).filter(([, found]) => found !== 'kept')
     // All of this is only in memory.
     await expect.poll(findLosses, { timeout: 60_000 }).toEqual([
       ['faults, cuts and dead brokers', 'lost'],

@@ -15,18 +15,18 @@ import { trimPartitions } from '../../src/client/topics.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'
 import { ManualClock } from '../support/fakes/manual-clock.ts'
-import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const settings = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
 
 /** Returns the reasons of a check on all brokers, and expects the same ones in all three views. */
-async function reasonsOf(scene: ConsoleScene, check: string): Promise<string> {
-  const { cluster } = scene
+async function reasonsOf(fixture: ConsoleFixture, check: string): Promise<string> {
+  const { cluster } = fixture
   const { warnings } = await readHealth(cluster.client)
   const lines = warnings.filter(line => line.startsWith(`${check} on broker`))
-  const overview = JSON.stringify(await scene.call('GET /overview', {}))
+  const overview = JSON.stringify(await fixture.call('GET /overview', {}))
   for (const line of lines) {
     const [, nodeId, reason] = /on broker (\d)[^:]*: (.*)/.exec(line)!
     const { body } = await cluster.portOf(Number(nodeId), 9644).fetch('GET /health/ready')
@@ -36,9 +36,9 @@ async function reasonsOf(scene: ConsoleScene, check: string): Promise<string> {
 }
 
 test('health names the groups and queues whose next records were deleted, until they go on', () =>
-  ConsoleScene.play(
-    async scene => {
-      const { cluster } = scene
+  ConsoleFixture.play(
+    async fixture => {
+      const { cluster } = fixture
       await cluster.createTopic('orders', [[1], [2]])
       // The coordinator lacks a replica of at least one of the two partitions.
       const moveTo = async (offset: number) => {
@@ -52,18 +52,18 @@ test('health names the groups and queues whose next records were deleted, until 
         [0, 1].map(partition => ({ ...ORDERS, partition, offset: 3 })),
       )
       await cluster.pause(31_000)
-      expect(await reasonsOf(scene, 'groups')).toMatch(/2 offsets of orders-0.*readers.*orders-1.*workers/)
+      expect(await reasonsOf(fixture, 'groups')).toMatch(/2 offsets of orders-0.*readers.*orders-1.*workers/)
       await moveTo(3)
       await cluster.pause(31_000)
-      expect(await reasonsOf(scene, 'groups')).toBe('')
+      expect(await reasonsOf(fixture, 'groups')).toBe('')
     },
     { brokers: 3, settings },
   ))
 
 test('health names a partition that a repair has cut, and a slow disk', () =>
-  ConsoleScene.play(async scene => {
-    const { cluster } = scene
-    await scene.createTopic('orders')
+  ConsoleFixture.play(async fixture => {
+    const { cluster } = fixture
+    await fixture.createTopic('orders')
     await cluster.produce('orders', ['a'])
     await cluster.brokers.get(1)!.close()
     const host = cluster.hosts.get(1)!
@@ -80,18 +80,18 @@ test('health names a partition that a repair has cut, and a slow disk', () =>
       wait: () => pause(host.clock, 400),
     })
     await write()
-    expect(await reasonsOf(scene, 'lost records')).toContain('orders-0 may lack')
-    expect(await reasonsOf(scene, 'disk speed')).toContain('/data takes')
+    expect(await reasonsOf(fixture, 'lost records')).toContain('orders-0 may lack')
+    expect(await reasonsOf(fixture, 'disk speed')).toContain('/data takes')
     heal()
     await write()
-    expect(await reasonsOf(scene, 'disk speed')).toBe('')
+    expect(await reasonsOf(fixture, 'disk speed')).toBe('')
   }))
 
 test('health reports a consumer that meets deleted records, old timestamps, and a crash', () =>
-  ConsoleScene.play(async scene => {
-    const { cluster } = scene
+  ConsoleFixture.play(async fixture => {
+    const { cluster } = fixture
     const { client } = cluster
-    await scene.createTopic('orders')
+    await fixture.createTopic('orders')
     const fetchAt = (fetchOffset: number) => {
       const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }]
       const { topicId } = cluster.brokers.get(1)!.context.cluster.metadata.findTopic('orders')!
@@ -111,20 +111,20 @@ test('health reports a consumer that meets deleted records, old timestamps, and 
     await trimPartitions(client, [{ ...ORDERS, offset: 3 }])
     await produceAged(3)
     await fetchAt(3)
-    for (const check of ['consumers', 'timestamps', 'crash']) expect(await reasonsOf(scene, check)).toBe('')
+    for (const check of ['consumers', 'timestamps', 'crash']) expect(await reasonsOf(fixture, check)).toBe('')
 
     await fetchAt(1)
-    expect(await reasonsOf(scene, 'consumers')).toContain('2 offsets of orders-0')
+    expect(await reasonsOf(fixture, 'consumers')).toContain('2 offsets of orders-0')
     await produceAged(4)
-    expect(await reasonsOf(scene, 'timestamps')).toContain('to orders')
+    expect(await reasonsOf(fixture, 'timestamps')).toContain('to orders')
     cluster.hosts.get(1)!.cutPower()
     await cluster.start(1)
     await cluster.pause(1_000)
-    expect(await reasonsOf(scene, 'crash')).toContain('/data was not closed')
+    expect(await reasonsOf(fixture, 'crash')).toContain('/data was not closed')
     await cluster.brokers.get(1)!.close()
     await cluster.start(1)
     await cluster.pause(1_000)
-    expect(await reasonsOf(scene, 'crash')).toBe('')
+    expect(await reasonsOf(fixture, 'crash')).toBe('')
   }))
 
 test('development mode gets a warning on a data folder, but not in memory', async () => {

@@ -4,13 +4,13 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { backUpHost } from '../support/fixtures/simulated-restore.ts'
 
 test.each([1, 3])(
   'the backup of one of %i running brokers names a partition whose folder is missing',
   brokers =>
-    ConsoleScene.play(
+    ConsoleFixture.play(
       async ({ cluster }) => {
         const host = cluster.hosts.get(1)!
         await cluster.createTopic('orders', [[1]])
@@ -28,7 +28,7 @@ test.each([1, 3])(
 )
 
 test('a backup does not claim every acknowledged record while a damaged replica lags', () =>
-  ConsoleScene.play(
+  ConsoleFixture.play(
     async ({ cluster }) => {
       const host = cluster.hosts.get(1)!
       await cluster.createTopic('orders', [[1, 2]])

@@ -7,7 +7,7 @@ import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../src/base/network.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
-import { configOf } from '../../src/embedded/broker-options.ts'
+import { brokerConfigOf } from '../../src/embedded/broker-options.ts'
 import { startServedBroker } from '../../src/server/served-broker.ts'
 import { NbdClient, NbdOption } from '../support/clients/nbd-client.ts'
 import { certificateText } from '../support/fixtures/certificates.ts'
@@ -49,7 +49,7 @@ test("nbds:// demands STARTTLS, and the access rules then apply to the certifica
     'ssl.principal.mapping.rules': 'RULE:^.*CN=(.*)$/$1/U',
     'listener.name.volumes.ssl.client.auth': 'requested',
   }
-  const config = configOf({ host: '127.0.0.1', extraConfig })
+  const config = brokerConfigOf({ host: '127.0.0.1', extraConfig })
   const served = await startServedBroker({
     ...nodeWorld(),
     disk: new MemoryDisk(),

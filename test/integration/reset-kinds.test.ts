@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import { KEPT, STATE_KINDS } from '../../src/embedded/reset/kinds.ts'
 import { MetadataRecordType } from '../../src/protocol/internal/cluster-metadata.ts'
 import { SERVICES } from '../../src/services/index.ts'
@@ -15,7 +15,7 @@ const wordFor = (step: unknown) => (step === KEPT ? 'kept' : 'reset')
 test('every type of metadata, internal topic and service belongs to a kind of state', () => {
   const sources = [
     ...Object.keys(MetadataRecordType).map(name => `record ${name}`),
-    ...Object.keys(ConfigResource).map(name => `settings ${name}`),
+    ...Object.keys(ConfigResourceCode).map(name => `settings ${name}`),
     ...BROKER_TOPICS.filter(({ create }) => create).map(({ name }) => `topic ${name}`),
     ...SERVICES.map(({ name }) => `service ${name}`),
   ]
@@ -34,14 +34,16 @@ test.each([false, true])(
   'a reset does to each kind what the table says (keepClients: %s)',
   { tags: 'system' },
   async keepClients => {
-    const scene = await openBroker({ disk: new MemoryDisk(), hasSample: true })
-    await createKinds(scene)
-    expect(await findKinds(scene)).toEqual(Object.fromEntries(STATE_KINDS.map(({ name }) => [name, 'kept'])))
-    await scene.broker.reset({ keepClients })
+    const fixture = await openBroker({ disk: new MemoryDisk(), hasSample: true })
+    await createKinds(fixture)
+    expect(await findKinds(fixture)).toEqual(
+      Object.fromEntries(STATE_KINDS.map(({ name }) => [name, 'kept'])),
+    )
+    await fixture.broker.reset({ keepClients })
     const column = STATE_KINDS.map(({ name, full, keepingClients }) => [
       name,
       (keepClients ? keepingClients : full) === KEPT ? 'kept' : 'lost',
     ])
-    expect(await findKinds(scene)).toEqual(Object.fromEntries(column))
+    expect(await findKinds(fixture)).toEqual(Object.fromEntries(column))
   },
 )

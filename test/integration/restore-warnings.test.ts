@@ -19,7 +19,7 @@ import {
   restoreHost,
   snapshotOf,
 } from '../support/fixtures/simulated-restore.ts'
-import { TierScene } from '../support/fixtures/tier-fixture.ts'
+import { TierFixture } from '../support/fixtures/tier-fixture.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const settings = {
@@ -28,16 +28,16 @@ const settings = {
   'transaction.state.log.num.partitions': 1,
   'share.coordinator.state.topic.num.partitions': 1,
 }
-const play = (story: (scene: TierScene) => Promise<void>) => TierScene.play(story, { settings })
-const backUp = ({ cluster }: TierScene) => backUpHost(cluster.hosts.get(1)!, ['/data'])
+const play = (story: (fixture: TierFixture) => Promise<void>) => TierFixture.play(story, { settings })
+const backUp = ({ cluster }: TierFixture) => backUpHost(cluster.hosts.get(1)!, ['/data'])
 
-function reasonOf({ cluster }: TierScene, check: string): string | undefined {
+function reasonOf({ cluster }: TierFixture, check: string): string | undefined {
   const checks = cluster.brokers.get(1)!.health()
   return checks.find(({ name }) => name === check)?.reason
 }
 
 /** Restores a backup, or else the bucket. */
-async function restore({ cluster, bucket }: TierScene, backup?: KeptBackup): Promise<void> {
+async function restore({ cluster, bucket }: TierFixture, backup?: KeptBackup): Promise<void> {
   await cluster.pause(2_500)
   const host = cluster.hosts.get(1)!
   if (backup) await restoreHost(host, backup)
@@ -50,56 +50,56 @@ async function restore({ cluster, bucket }: TierScene, backup?: KeptBackup): Pro
 }
 
 test.for(['backup', 'bucket'])('health names the groups without a position after the restore of a %s', kind =>
-  play(async scene => {
-    const { client } = scene.cluster
+  play(async fixture => {
+    const { client } = fixture.cluster
     const warningAfter = async (group: string) => {
       await fetchCommitted(client, group, [ORDERS])
-      return reasonOf(scene, 'unplaced groups')
+      return reasonOf(fixture, 'unplaced groups')
     }
-    await scene.createTopic('orders', {}, 2)
-    await scene.upload('orders', 'a', 'b')
+    await fixture.createTopic('orders', {}, 2)
+    await fixture.upload('orders', 'a', 'b')
     await commitOffsets(client, 'known', [{ ...ORDERS, offset: 1 }])
     await commitOffsets(client, 'elsewhere', [{ ...ORDERS, partition: 1, offset: 0 }])
     expect(await warningAfter('new')).toBeUndefined()
-    await restore(scene, kind === 'backup' ? await backUp(scene) : undefined)
+    await restore(fixture, kind === 'backup' ? await backUp(fixture) : undefined)
     for (const group of ['known', 'elsewhere']) expect(await warningAfter(group)).toBeUndefined()
     expect(await warningAfter('manual')).toContain('"manual" has no offset in orders-0')
     await new ConsumerMember(client, 'members', 'ann', ['orders']).settle(2)
     expect(await warningAfter('members')).toContain('"members"')
     await (await new QueueMember(client, 'workers', 'bob', 'orders').settle(2)).fetch(5, 1_000)
-    expect(reasonOf(scene, 'new queues')).toContain('workers')
+    expect(reasonOf(fixture, 'new queues')).toContain('workers')
     const latest = { operation: 'set', name: 'share.auto.offset.reset', value: 'latest' } as const
     await alterConfigs(client, { type: 'group', name: 'tailing' }, [latest])
     await (await new QueueMember(client, 'tailing', 'eve', 'orders').settle(2)).fetch(5, 1_000)
-    expect(reasonOf(scene, 'new queues')).toMatch(/tailing.*after a restore/)
+    expect(reasonOf(fixture, 'new queues')).toMatch(/tailing.*after a restore/)
     const isRecentAfter = (days: number) =>
-      isRecentlyRestored(scene.nodeOf(1).metadata, 'orders', 0, client.clock.wall() + days * 86_400_000)
+      isRecentlyRestored(fixture.nodeOf(1).metadata, 'orders', 0, client.clock.wall() + days * 86_400_000)
     expect([6, 8].map(isRecentAfter)).toEqual([true, false])
   }),
 )
 
 test('health names a transaction that an adoption brings back only in its tiered topic', () =>
-  play(async scene => {
-    const { client } = scene.cluster
-    await scene.createTopic('orders')
-    await scene.cluster.createTopic('plain', [[1]])
+  play(async fixture => {
+    const { client } = fixture.cluster
+    await fixture.createTopic('orders')
+    await fixture.cluster.createTopic('plain', [[1]])
     const producer = await TransactionalProducer.open(client, { transactionalId: 'shop', timeoutMs: 60_000 })
     const record = { key: null, value: Buffer.from('a'), headers: [], timestamp: client.clock.wall() }
     await client.refresh(null)
     for (const topic of ['orders', 'plain']) await producer.send(topic, record)
     await producer.flush()
-    const backup = await backUp(scene)
+    const backup = await backUp(fixture)
     await producer.commit()
-    await restore(scene, backup)
-    await scene.adopt()
-    const committed = (topic: string) => scene.consume(topic, 0, 0, { isolation: 'read-committed' })
+    await restore(fixture, backup)
+    await fixture.adopt()
+    const committed = (topic: string) => fixture.consume(topic, 0, 0, { isolation: 'read-committed' })
     expect([await committed('orders'), await committed('plain')]).toEqual([['a'], []])
-    expect(reasonOf(scene, 'transactions')).toContain('"shop"')
+    expect(reasonOf(fixture, 'transactions')).toContain('"shop"')
   }))
 
 test('health names a partition whose consumer has passed a jump that the backup does not know', () =>
-  play(async scene => {
-    const { cluster } = scene
+  play(async fixture => {
+    const { cluster } = fixture
     await cluster.createTopic('orders', [[1]])
     const { topicId } = await cluster.client.requireTopic('orders')
     const fetchAt = async (fetchOffset: number) => {
@@ -107,14 +107,14 @@ test('health names a partition whose consumer has passed a jump that the backup 
         { topic: 'orders', topicId, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 100 }] },
       ]
       const { responses } = await cluster.client.ask(Fetch, { maxWaitMs: 0, minBytes: 0, topics })
-      return [responses[0]!.partitions[0]!.errorCode, reasonOf(scene, 'reused offsets')]
+      return [responses[0]!.partitions[0]!.errorCode, reasonOf(fixture, 'reused offsets')]
     }
-    const oldest = await backUp(scene)
-    await restore(scene, oldest)
-    const first = scene.leader('orders').highWatermark
-    await restore(scene, await backUp(scene))
-    const second = scene.leader('orders').highWatermark
-    await restore(scene, oldest)
+    const oldest = await backUp(fixture)
+    await restore(fixture, oldest)
+    const first = fixture.leader('orders').highWatermark
+    await restore(fixture, await backUp(fixture))
+    const second = fixture.leader('orders').highWatermark
+    await restore(fixture, oldest)
     expect(await fetchAt(first)).toEqual([ErrorCode.NONE, undefined])
     expect(await fetchAt(second)).toEqual([
       ErrorCode.OFFSET_OUT_OF_RANGE,
@@ -123,22 +123,22 @@ test('health names a partition whose consumer has passed a jump that the backup 
   }))
 
 test('health warns about the copy of a running broker, but not about a backup', () =>
-  play(async scene => {
-    await restore(scene, await backUp(scene))
-    expect(reasonOf(scene, 'live copy')).toBeUndefined()
-    await restore(scene, await snapshotOf(scene.cluster.hosts.get(1)!.disk, ['/data']))
-    expect(reasonOf(scene, 'live copy')).toContain('may lack keys')
+  play(async fixture => {
+    await restore(fixture, await backUp(fixture))
+    expect(reasonOf(fixture, 'live copy')).toBeUndefined()
+    await restore(fixture, await snapshotOf(fixture.cluster.hosts.get(1)!.disk, ['/data']))
+    expect(reasonOf(fixture, 'live copy')).toContain('may lack keys')
   }))
 
 test('health warns about the copy of a running broker after a repair too, until the next start', () =>
-  play(async scene => {
-    const { cluster } = scene
+  play(async fixture => {
+    const { cluster } = fixture
     const host = cluster.hosts.get(1)!
     await restoreHost(host, await snapshotOf(host.disk, ['/data']))
     await repairCopy({ ...host.boot(), root: '/data', isSurelyCopy: false })
     const broker = await cluster.start(1)
-    expect(reasonOf(scene, 'live copy')).toContain('may lack keys')
+    expect(reasonOf(fixture, 'live copy')).toContain('may lack keys')
     await broker.close()
     await cluster.start(1)
-    expect(reasonOf(scene, 'live copy')).toBeUndefined()
+    expect(reasonOf(fixture, 'live copy')).toBeUndefined()
   }))

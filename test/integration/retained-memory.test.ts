@@ -11,7 +11,7 @@ import { nextTurn } from '../../src/base/clock.ts'
 import { TelemetrySeries } from '../../src/broker/telemetry/telemetry-series.ts'
 import { EndTxn } from '../../src/protocol/messages/end-txn.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
-import { Unsynced } from '../../src/storage/log/unsynced.ts'
+import { UnsyncedWrites } from '../../src/storage/log/unsynced-writes.ts'
 import { ManualClock } from '../support/fakes/manual-clock.ts'
 import { createTopic, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
@@ -31,7 +31,7 @@ async function retainedBy(kind: 'heapUsed' | 'arrayBuffers', work: () => Promise
 }
 
 test('a log keeps nothing of its earlier syncs', async () => {
-  const unsynced = new Unsynced(new ManualClock())
+  const unsynced = new UnsyncedWrites(new ManualClock())
   const bytes = await retainedBy('heapUsed', async () => {
     for (let count = 0; count < 100_000; count++) await unsynced.sync(0)
   })

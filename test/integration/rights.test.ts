@@ -14,7 +14,7 @@ import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { Reader } from '../../src/protocol/reader.ts'
-import { type Kind, ZERO_UUID } from '../../src/protocol/schema.ts'
+import { type FieldKind, ZERO_UUID } from '../../src/protocol/schema.ts'
 import { ResourceType } from '../../src/security/acl.ts'
 import { groupNames, PlausibleValues, topicNames } from '../attack/plausible-values.ts'
 import { type Form, formOf, framed } from '../attack/wire-form.ts'
@@ -51,7 +51,7 @@ class ValidValues extends PlausibleValues {
     return path === 'transactionalId' || path === 'cursor'
   }
 
-  override value(kind: Kind, name: string, path: string): unknown {
+  override value(kind: FieldKind, name: string, path: string): unknown {
     if (name === 'acks' || name === 'replicaId' || name === 'replicaEpoch') return -1
     if (name === 'producerId' || name === 'producerEpoch' || name === 'sessionEpoch') return -1
     if (name === 'keyType' || name === 'isolationLevel') return 0

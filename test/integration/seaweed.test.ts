@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openBucket } from '../../src/base/node/s3/open-bucket.ts'
 import type { BucketOptions } from '../../src/base/objects/bucket.ts'
 import { describeObjectStore } from '../../src/base/objects/object-store.contract.ts'
-import { probeStore } from '../../src/base/objects/probe-store.ts'
+import { probeObjectStore } from '../../src/base/objects/probe-object-store.ts'
 import {
   createTopic,
   fetchAll,
@@ -41,7 +41,7 @@ describe.skipIf(!hasSeaweed)('with the program weed', () => {
   describeObjectStore('SeaweedFS', prefix => open({ prefix }))
 
   test('the probe names the rights that a user lacks, a wrong key, and a wrong bucket', async () => {
-    const probe = (changes: Partial<BucketOptions>) => probeStore(open(changes), 'probes/1')
+    const probe = (changes: Partial<BucketOptions>) => probeObjectStore(open(changes), 'probes/1')
     expect(await probe({ credentials: seaweed.reader })).toMatch(/cannot put, delete objects .* s3:PutObject/)
     const wrong = await probe({ credentials: { ...seaweed.credentials, secretAccessKey: 'guessed' } })
     expect(wrong).toMatch(/cannot put, get, list, delete .* check loggerhead.remote.access.key.id/)

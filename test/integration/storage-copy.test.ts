@@ -13,8 +13,8 @@ import { SeededRandom } from '../../src/base/random.ts'
 import { RetentionClock } from '../../src/base/retention-clock.ts'
 import { buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
-import { Cleaner } from '../../src/storage/directory/cleaner.ts'
 import { isLiveCopy } from '../../src/storage/directory/copied-directory.ts'
+import { LogCleaner } from '../../src/storage/directory/log-cleaner.ts'
 import { restoreCopy } from '../../src/storage/directory/restore-copy.ts'
 import { type ModelBatch, readAll } from '../support/checkers/log-model.ts'
 import { ManualClock } from '../support/fakes/manual-clock.ts'
@@ -115,7 +115,7 @@ test('a backup during compaction has no values that were already replaced or del
     const log = world.models.get('red')!.log!
     const time = new RetentionClock(clock)
     const logger = silentLogger
-    const cleaner = new Cleaner({ directories, clock, time, logger, backoffMs: 1, keyBytesMax: 1 << 20 })
+    const cleaner = new LogCleaner({ directories, clock, time, logger, backoffMs: 1, keyBytesMax: 1 << 20 })
     /** The latest value of each key, without deleted keys. */
     const latest = new Map<string, string>()
     for (let i = 0; i < 60; i++) {

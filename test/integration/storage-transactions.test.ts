@@ -15,8 +15,8 @@ import { type FetchedRecord, readFetched } from '../../src/client/fetched-record
 import { buildBatch } from '../../src/protocol/record.ts'
 import { buildEndTransactionMarker } from '../../src/protocol/record-control.ts'
 import { CHECKPOINT_FILE } from '../../src/storage/directory/checkpoint.ts'
-import { Cleaner } from '../../src/storage/directory/cleaner.ts'
-import { RetentionKeeper } from '../../src/storage/directory/retention-keeper.ts'
+import { LogCleaner } from '../../src/storage/directory/log-cleaner.ts'
+import { RetentionEnforcer } from '../../src/storage/directory/retention-enforcer.ts'
 import type { LogSettings } from '../../src/storage/log/log-settings.ts'
 import { FOLDER, type OneLog, openOneLog, ROOT } from '../support/fixtures/one-log.ts'
 import { casesByEffort } from '../support/harness/effort.ts'
@@ -82,8 +82,8 @@ class Run {
   readonly #hasOwnEpochs: boolean
   /** The epoch of each producer, if it is not 0. */
   readonly #epochs = new Map<number, number>()
-  #cleaner!: Cleaner
-  #keeper!: RetentionKeeper
+  #cleaner!: LogCleaner
+  #keeper!: RetentionEnforcer
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed)
@@ -110,8 +110,8 @@ class Run {
     const { directory, log } = this.one
     const options = { directories: [directory], clock: this.one.clock, logger: silentLogger }
     const time = new RetentionClock(this.one.clock)
-    this.#cleaner = new Cleaner({ ...options, time, backoffMs: 15_000, keyBytesMax: 1 << 20 })
-    this.#keeper = new RetentionKeeper({ ...options, time, intervalMs: 300_000 })
+    this.#cleaner = new LogCleaner({ ...options, time, backoffMs: 15_000, keyBytesMax: 1 << 20 })
+    this.#keeper = new RetentionEnforcer({ ...options, time, intervalMs: 300_000 })
     if (!this.isShared) return
     log.onLanded = () => {}
     const state = directory.hardStateOf(IDENTITY)

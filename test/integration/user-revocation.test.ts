@@ -10,11 +10,11 @@ import { createToken } from '../../src/client/admin/delegation-tokens.ts'
 import { listUsers, revokeUsers } from '../../src/client/admin/users.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { ClientLogin } from '../../src/client/login.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
 import { CreateDelegationToken } from '../../src/protocol/messages/create-delegation-token.ts'
 import { unsignedJwt } from '../support/fakes/users.ts'
 import { BUS_PORT, BusClient } from '../support/fixtures/bus-fixture.ts'
-import type { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import type { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { basicLogin, passwordOf } from '../support/fixtures/console-users.ts'
 import { playS3, type SendS3 } from '../support/fixtures/s3-fixture.ts'
 import { SimulatedHost } from '../support/harness/simulation/simulation.ts'
@@ -41,21 +41,21 @@ function play(story: Parameters<typeof playS3>[0], hasJaasUser = (_nodeId: numbe
   return playS3(story, { brokers, users: { stored: [], nobody: [] }, settings })
 }
 
-function kafkaClient({ cluster }: ConsoleScene, login: ClientLogin) {
+function kafkaClient({ cluster }: ConsoleFixture, login: ClientLogin) {
   const world = new SimulatedHost(cluster.simulation, 'application').boot()
   return new KafkaClient({ bootstrap: [{ host: 'broker-1', port: 9094 }], world, login })
 }
 
-function clientOf(scene: ConsoleScene, user: string) {
+function clientOf(fixture: ConsoleFixture, user: string) {
   return kafkaClient(
-    scene,
+    fixture,
     user === 'oauth'
       ? { mechanism: 'OAUTHBEARER', token: async () => unsignedJwt(user) }
       : { mechanism: 'PLAIN', user, password: passwordOf(user) },
   )
 }
 
-function signer(s3: SendS3, { cluster }: ConsoleScene, key: Key, nodeId = 1) {
+function signer(s3: SendS3, { cluster }: ConsoleFixture, key: Key, nodeId = 1) {
   return async (line: string, body = '') => {
     const date = new Date(cluster.client.clock.wall()).toUTCString()
     const mac = createHmac('sha1', key.secretAccessKey).update(line.replace(' ', `\n\n\n${date}\n`))
@@ -65,11 +65,11 @@ function signer(s3: SendS3, { cluster }: ConsoleScene, key: Key, nodeId = 1) {
 }
 
 /** Derives one credential of each kind. Returns a function that lists those which still work. */
-async function deriveAll(s3: SendS3, scene: ConsoleScene, user: User) {
-  const { cluster } = scene
-  const admin = signer(s3, scene, await createAccessKey(cluster.client, 'admin'))
-  const byKey = signer(s3, scene, await createAccessKey(cluster.client, user))
-  const { tokenId, hmac } = await createToken(clientOf(scene, user), {
+async function deriveAll(s3: SendS3, fixture: ConsoleFixture, user: User) {
+  const { cluster } = fixture
+  const admin = signer(s3, fixture, await createAccessKey(cluster.client, 'admin'))
+  const byKey = signer(s3, fixture, await createAccessKey(cluster.client, user))
+  const { tokenId, hmac } = await createToken(clientOf(fixture, user), {
     owner: undefined,
     renewers: [],
     maxLifetimeMs: undefined,
@@ -83,8 +83,8 @@ async function deriveAll(s3: SendS3, scene: ConsoleScene, user: User) {
   await byKey('PUT /photos')
   await byKey('PUT /photos?notification', NOTIFICATION)
   const session =
-    user !== 'oauth' && (await scene.call('POST /login', { user, password: passwordOf(user) })).token
-  const store = await scene.call('POST /keys/login', { user: 'admin', password: passwordOf('admin') })
+    user !== 'oauth' && (await fixture.call('POST /login', { user, password: passwordOf(user) })).token
+  const store = await fixture.call('POST /keys/login', { user: 'admin', password: passwordOf('admin') })
   const authorization = user === 'oauth' ? `Bearer ${unsignedJwt(user)}` : basicLogin(user)
   const bus = new BusClient(cluster, 1)
   await bus.fetch(
@@ -95,7 +95,7 @@ async function deriveAll(s3: SendS3, scene: ConsoleScene, user: User) {
   const { ticket } = (await bus.fetch('POST /events/v1/tickets', { topic: 'events' }, { authorization })).json
   const endOfEvents = async () => {
     await cluster.client.requireTopic('events')
-    return (await requireOffsets(cluster.client, [{ topic: 'events', partition: 0 }], Place.END))[0]!
+    return (await requireOffsets(cluster.client, [{ topic: 'events', partition: 0 }], OffsetSpec.END))[0]!
   }
   return async () => {
     const before = await endOfEvents()
@@ -106,10 +106,10 @@ async function deriveAll(s3: SendS3, scene: ConsoleScene, user: User) {
     stream.cancel()
     const mirror = await bus.fetch('GET /events/v1/mirrors/m', '', { authorization: basicLogin('admin') })
     const works: Record<string, boolean> = {
-      token: await listUsers(kafkaClient(scene, byToken)).then(Boolean, () => false),
+      token: await listUsers(kafkaClient(fixture, byToken)).then(Boolean, () => false),
       key: (await byKey('GET /photos/a')) === 200,
       session:
-        (await scene.sending({ authorization: `Bearer ${session}` }).fetch('GET /session')).status === 200,
+        (await fixture.sending({ authorization: `Bearer ${session}` }).fetch('GET /session')).status === 200,
       ticket: Number(stream.headers[':status']) === 200,
       mirror: mirror.json.status.state === 'following',
       notifications: (await endOfEvents()) > before,
@@ -118,7 +118,7 @@ async function deriveAll(s3: SendS3, scene: ConsoleScene, user: User) {
   }
 }
 
-async function restart({ cluster }: ConsoleScene): Promise<void> {
+async function restart({ cluster }: ConsoleFixture): Promise<void> {
   await cluster.brokers.get(1)!.close()
   await cluster.start(1)
 }
@@ -126,23 +126,23 @@ async function restart({ cluster }: ConsoleScene): Promise<void> {
 test.each(['stored', 'jaas', 'oauth'] as const)(
   'revoking a user (%s) ends all that was derived so far, for good, and the user can start again',
   user =>
-    play(async (s3, scene) => {
+    play(async (s3, fixture) => {
       const all = ALL.filter(kind => kind !== 'session' || user !== 'oauth')
-      await scene.createTopic('events')
-      const working = await deriveAll(s3, scene, user)
-      expect((await revokeUsers(clientOf(scene, 'nobody'), [user])).get(user)).toMatchObject({
+      await fixture.createTopic('events')
+      const working = await deriveAll(s3, fixture, user)
+      expect((await revokeUsers(clientOf(fixture, 'nobody'), [user])).get(user)).toMatchObject({
         error: 'CLUSTER_AUTHORIZATION_FAILED',
       })
       expect(await working()).toEqual(all)
-      const connection = await clientOf(scene, user).toBroker(1)
-      expect(await revokeUsers(scene.cluster.client, [user])).toEqual(new Map())
+      const connection = await clientOf(fixture, user).toBroker(1)
+      expect(await revokeUsers(fixture.cluster.client, [user])).toEqual(new Map())
       await expect(
         connection.request(CreateDelegationToken, { renewers: [], maxLifetimeMs: -1 }),
       ).rejects.toThrow()
       expect(await working()).toEqual([])
-      await restart(scene)
+      await restart(fixture)
       expect(await working()).toEqual([])
-      const workingAgain = await deriveAll(s3, scene, user)
+      const workingAgain = await deriveAll(s3, fixture, user)
       expect(await workingAgain()).toEqual(all)
     }),
 )
@@ -150,13 +150,13 @@ test.each(['stored', 'jaas', 'oauth'] as const)(
 test('nothing that was derived from a JAAS user works after its removal from the settings', () => {
   let isListed = true
   return play(
-    async (s3, scene) => {
-      await scene.createTopic('events')
-      const working = await deriveAll(s3, scene, 'jaas')
-      await restart(scene)
+    async (s3, fixture) => {
+      await fixture.createTopic('events')
+      const working = await deriveAll(s3, fixture, 'jaas')
+      await restart(fixture)
       expect(await working()).toEqual(ALL)
       isListed = false
-      await restart(scene)
+      await restart(fixture)
       expect(await working()).toEqual([])
     },
     () => isListed,
@@ -166,8 +166,8 @@ test('nothing that was derived from a JAAS user works after its removal from the
 test('a controller that lacks a JAAS user refuses its key, which goes on working on other brokers', () => {
   let informed = 0
   return play(
-    async (s3, scene) => {
-      const { cluster } = scene
+    async (s3, fixture) => {
+      const { cluster } = fixture
       const { controllerId } = cluster.brokers.get(1)!.context.cluster
       informed = cluster.nodes.find(nodeId => nodeId !== controllerId)!
       await cluster.brokers.get(informed)!.close()
@@ -180,8 +180,8 @@ test('a controller that lacks a JAAS user refuses its key, which goes on working
       })
       const key = { accessKeyId: created.tokenId, secretAccessKey: String(created.hmac) }
       await cluster.pause(2_000)
-      expect(await signer(s3, scene, key, controllerId)('GET /')).toBe(403)
-      expect(await signer(s3, scene, key, informed)('GET /')).toBe(200)
+      expect(await signer(s3, fixture, key, controllerId)('GET /')).toBe(403)
+      expect(await signer(s3, fixture, key, informed)('GET /')).toBe(200)
       expect(await listAccessKeys(cluster.client)).toHaveLength(1)
     },
     nodeId => nodeId === informed,

@@ -2,8 +2,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { readFetched } from '../../src/client/fetched-records.ts'
 import { AcquiredReader } from '../../src/client/share/acquired-records.ts'
 import { createBroker } from '../../src/index.ts'
+import { Decompressor } from '../../src/protocol/decompressor.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
-import { Inflater } from '../../src/protocol/inflater.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
@@ -128,7 +128,7 @@ test('the readers of streams and queues find the last of a million headers in st
   const batch = buildBatch([{ encodedHeaders, headers: [{ key: 'last', value: null }] }], {
     compression: 'zstd',
   })
-  const limits = { headersMax: 1, inflater: new Inflater(new ManualClock()) }
+  const limits = { headersMax: 1, decompressor: new Decompressor(new ManualClock()) }
   const { result, items, itemsMax } = await countWalkedItems(async () => [
     await Array.fromAsync(readFetched(batch, 0, [], limits)),
     await new AcquiredReader(limits).read(batch, [{ firstOffset: 0, lastOffset: 0, deliveryCount: 1 }]),

@@ -9,7 +9,7 @@ import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-gro
 import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { ShareGroupHeartbeat } from '../../src/protocol/messages/share-group-heartbeat.ts'
 import { fillers, prepareFillers } from '../support/clients/state-fillers.ts'
-import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 
 const NAMES = 8
 const isLong = (key: unknown) => typeof key === 'string' && key.length > 16_383
@@ -34,7 +34,7 @@ function watchCollections(): string[] {
 
 test('long names of groups, members, racks, topics and transactions never pile up in a hash table', () => {
   const places = watchCollections()
-  return ConsoleScene.play(
+  return ConsoleFixture.play(
     async ({ cluster }) => {
       const connect = () =>
         cluster.brokers.get(1)!.clientFor({ user: 'ann', host: '10.0.0.7' }, { clientId: 'test' })

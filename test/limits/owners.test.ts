@@ -6,7 +6,7 @@
 
 import { expect, test } from 'vitest'
 import { growTopics } from '../../src/client/topics.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import { errorName } from '../../src/protocol/errors.ts'
 import { AlterClientQuotas } from '../../src/protocol/messages/alter-client-quotas.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
@@ -15,10 +15,10 @@ import { ShareFetch } from '../../src/protocol/messages/share-fetch.ts'
 import { ShareGroupHeartbeat } from '../../src/protocol/messages/share-group-heartbeat.ts'
 import { fillers, prepareFillers } from '../support/clients/state-fillers.ts'
 import { MemorySink } from '../support/fakes/memory-sink.ts'
-import { type BusClient, BusScene } from '../support/fixtures/bus-fixture.ts'
-import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { type BusClient, BusFixture } from '../support/fixtures/bus-fixture.ts'
+import { ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { basicLogin, type Users } from '../support/fixtures/console-users.ts'
-import { RegistryScene } from '../support/fixtures/registry-fixture.ts'
+import { RegistryFixture } from '../support/fixtures/registry-fixture.ts'
 
 const RIGHTS = ['ALL TOPIC *', 'ALL GROUP *', 'ALL TRANSACTIONAL_ID *'] as const
 const users: Users = { ann: RIGHTS, bob: RIGHTS }
@@ -31,7 +31,7 @@ async function fill<T>(success: T, add: (user: string, name: string) => Promise<
   return [outcome, await add('bob', 'bob-000')]
 }
 
-async function clientOf({ cluster }: ConsoleScene, user: string) {
+async function clientOf({ cluster }: ConsoleFixture, user: string) {
   const client = await cluster.brokers.get(1)!.clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
   await prepareFillers(client)
   await cluster.pause(1_000)
@@ -55,9 +55,9 @@ test.each([
 ] as const)(
   'a user who fills the broker with %s (%i characters) leaves room for another',
   (kind, length, error, settings) =>
-    ConsoleScene.play(
-      async scene => {
-        const [ann, bob] = [await clientOf(scene, 'ann'), await clientOf(scene, 'bob')]
+    ConsoleFixture.play(
+      async fixture => {
+        const [ann, bob] = [await clientOf(fixture, 'ann'), await clientOf(fixture, 'bob')]
         const codes = await fill(0, (user, name) =>
           fillers[kind](user === 'ann' ? ann : bob, name.padEnd(length, 'x')),
         )
@@ -68,14 +68,14 @@ test.each([
 )
 
 test('a user who fills the groups again after each restart still leaves room for another', () =>
-  ConsoleScene.play(
-    async scene => {
+  ConsoleFixture.play(
+    async fixture => {
       for (let round = 0; round < 4; round++) {
-        const [ann, bob] = [await clientOf(scene, 'ann'), await clientOf(scene, 'bob')]
+        const [ann, bob] = [await clientOf(fixture, 'ann'), await clientOf(fixture, 'bob')]
         const codes = await fill(0, (user, name) => fillers.offsets(user === 'ann' ? ann : bob, name + round))
         expect(codes.map(errorName)).toEqual(['GROUP_MAX_SIZE_REACHED', 'NONE'])
-        await scene.cluster.brokers.get(1)!.close()
-        await scene.cluster.start(1)
+        await fixture.cluster.brokers.get(1)!.close()
+        await fixture.cluster.start(1)
       }
     },
     { users, settings: { 'loggerhead.groups.max': 80, 'offsets.topic.num.partitions': 1 } },
@@ -84,7 +84,7 @@ test('a user who fills the groups again after each restart still leaves room for
 test.each([{ 'loggerhead.topics.max': 15 }, { 'loggerhead.partitions.max': 15 }])(
   'a user whose topics are created on first use leaves room for another, also for the next controller: %o',
   limit =>
-    ConsoleScene.play(
+    ConsoleFixture.play(
       async ({ cluster }) => {
         const { controllerId } = cluster.brokers.get(1)!.context.cluster
         const nodeId = cluster.nodes.find(id => id !== controllerId)!
@@ -110,11 +110,11 @@ test.each([{ 'loggerhead.topics.max': 15 }, { 'loggerhead.partitions.max': 15 }]
 )
 
 test('only a super user can fill a broker by adding partitions to a topic', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.createTopic('t')
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.createTopic('t')
       const grow = async (user: string, count: number) => {
-        const client = await scene.cluster.brokers
+        const client = await fixture.cluster.brokers
           .get(1)!
           .clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
         return (await growTopics(client, new Map([['t', count]])))[0]!.error?.error
@@ -129,14 +129,14 @@ test('only a super user can fill a broker by adding partitions to a topic', () =
   ))
 
 test('a user whose share groups fill the broker with partitions leaves room for another', () =>
-  ConsoleScene.play(
-    async scene => {
-      const [ann, bob] = [await clientOf(scene, 'ann'), await clientOf(scene, 'bob')]
+  ConsoleFixture.play(
+    async fixture => {
+      const [ann, bob] = [await clientOf(fixture, 'ann'), await clientOf(fixture, 'bob')]
       const codes = await fill(0, async (user, groupId) => {
         const client = user === 'ann' ? ann : bob
         const member = { groupId, memberId: 'a' }
         await client.ask(ShareGroupHeartbeat, { ...member, memberEpoch: 0, subscribedTopicNames: ['t'] })
-        await scene.cluster.pause(1_000)
+        await fixture.cluster.pause(1_000)
         const topics = [
           {
             topicId: client.view.topicIdOf('t'),
@@ -159,7 +159,7 @@ test.each([
   ['watchers', 'POST /v3/election/observe', (name: string) => ({ name })],
   ['watchers', 'GET /kv/v1/keys/a?wait', () => undefined],
 ] as const)('a user who fills the store with %s through %s leaves room for another', (kind, line, bodyOf) =>
-  ConsoleScene.play(
+  ConsoleFixture.play(
     async ({ cluster }) => {
       const { store } = await (await cluster.brokers.get(1)!.context.store.node()).open()
       const count = () => (kind === 'leases' ? store.region.leases.count : store.watches.count)
@@ -177,9 +177,9 @@ test.each([
 )
 
 test('the offsets of a transaction give their memory back when it ends', () =>
-  ConsoleScene.play(async scene => {
-    const { memory } = scene.cluster.brokers.get(1)!.context.groups
-    const ann = await clientOf(scene, 'ann')
+  ConsoleFixture.play(async fixture => {
+    const { memory } = fixture.cluster.brokers.get(1)!.context.groups
+    const ann = await clientOf(fixture, 'ann')
     await fillers.offsets(ann, 'a')
     const before = memory.usedBytes
     await fillers['offsets in transactions'](ann, 'a')
@@ -189,13 +189,13 @@ test('the offsets of a transaction give their memory back when it ends', () =>
   }))
 
 test('settings above the limit can shrink and be deleted, but cannot grow', () =>
-  ConsoleScene.play(async scene => {
-    const { metadata } = scene.cluster.brokers.get(1)!.context.cluster
-    const resourceType = ConfigResource.GROUP
+  ConsoleFixture.play(async fixture => {
+    const { metadata } = fixture.cluster.brokers.get(1)!.context.cluster
+    const resourceType = ConfigResourceCode.GROUP
     const value = new Map([['streams.rack.aware.assignment.tags', 'x'.repeat(32_000)]])
     for (let index = 0; index < 1_000; index++)
       metadata.replay({ type: 'config', resourceType, resourceName: `g${index}`, value })
-    const ann = await clientOf(scene, 'ann')
+    const ann = await clientOf(fixture, 'ann')
     const deletion = { resources: [{ resourceType, resourceName: 'g1', configs: [] }], validateOnly: false }
     const codes = [
       await fillers['settings of groups'](ann, 'g0'),
@@ -206,7 +206,7 @@ test('settings above the limit can shrink and be deleted, but cannot grow', () =
   }))
 
 test('a quota for a client id of 32 kB is refused', () =>
-  ConsoleScene.play(async ({ cluster }) => {
+  ConsoleFixture.play(async ({ cluster }) => {
     const entity = [{ entityType: 'client-id', entityName: 'x'.repeat(32_000) }]
     const ops = [{ key: 'producer_byte_rate', value: 1, remove: false }]
     const { entries } = await cluster.ask(1, AlterClientQuotas, {
@@ -219,9 +219,9 @@ test('a quota for a client id of 32 kB is refused', () =>
 test.each([{ 'loggerhead.schemas.subjects.max': 10 }, { 'loggerhead.schemas.quota.bytes': 1 << 20 }])(
   'a user who fills the registry leaves room for another: %o',
   limit =>
-    ConsoleScene.play(
+    ConsoleFixture.play(
       async ({ cluster }) => {
-        const registry = new RegistryScene(cluster)
+        const registry = new RegistryFixture(cluster)
         const register = async (user: string, name: string) => {
           const schema = JSON.stringify({ type: 'record', name: 'A', doc: name.padEnd(50_000), fields: [] })
           return (await registry.register(1, name, schema, { authorization: basicLogin(user) })).error_code
@@ -248,12 +248,12 @@ const busFillers: Record<
 }
 
 test.each(Object.keys(busFillers))('a user who fills the event bus with %s leaves room for another', kind =>
-  BusScene.play(
-    async scene => {
-      await scene.console.createTopic('t')
-      const sink = await MemorySink.listen(scene.cluster.simulation.network, scene.cluster.client.clock)
+  BusFixture.play(
+    async fixture => {
+      await fixture.console.createTopic('t')
+      const sink = await MemorySink.listen(fixture.cluster.simulation.network, fixture.cluster.client.clock)
       const add = async (user: string, name: string) => {
-        const { status, text } = await busFillers[kind]!(scene.as(user), name, sink.url)
+        const { status, text } = await busFillers[kind]!(fixture.as(user), name, sink.url)
         return status < 300 ? 'stored' : text
       }
       expect(await fill('stored', add)).toEqual([expect.stringContaining('too many'), 'stored'])

@@ -1,18 +1,18 @@
 import { connect } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Decompressor } from '../../src/protocol/decompressor.ts'
 import { encodeRequest } from '../../src/protocol/header.ts'
-import { Inflater } from '../../src/protocol/inflater.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
-const inflating = () =>
+const decompressing = () =>
   buildBatch([{ value: Buffer.alloc(300_000), timestamp: Date.now() }], { compression: 'gzip' })
 
 test.each([
   ['many partitions', 130, () => buildBatch([{ value: 'v', timestamp: Date.now() }])],
-  ['batches that inflate', 1, inflating],
+  ['batches that inflate', 1, decompressing],
 ])(
   'a producer with acks=0 and %s loses nothing by leaving at once',
   { tags: 'system' },
@@ -32,9 +32,9 @@ test.each([
 
 test('a connection puts only a few batches in the queue for decompression, and they keep their order', async () => {
   const { client } = await startLiveBroker({ topics: ['t'] })
-  const inflate = vi.spyOn(Inflater.prototype, 'inflate')
+  const inflate = vi.spyOn(Decompressor.prototype, 'decompress')
   onTestFinished(() => inflate.mockRestore())
-  const batch = inflating()
+  const batch = decompressing()
   const results = client.together(() => Array.from({ length: 40 }, () => produce(client, 't', batch)))
   await results[0]
   expect(inflate.mock.calls.length).toBeLessThanOrEqual(15)

@@ -1,9 +1,9 @@
 /** Checks what a request to the key-value store may cost, before and after the login. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixOf } from '../../src/base/grpc/grpc-messages.ts'
-import { parseJson } from '../../src/base/json/json-parser.ts'
+import { parseLosslessJson } from '../../src/base/json/json-parser.ts'
 import { PutRequest, TxnRequest } from '../../src/kv/messages.ts'
-import { messageFromJson } from '../../src/protocol/protobuf/json-message.ts'
+import { protobufFromJson } from '../../src/protocol/protobuf/json-message.ts'
 import {
   bytes,
   decodeMessage,
@@ -111,7 +111,7 @@ test.each([3, 100])('a transaction in JSON that is %i levels deep is encoded onc
   }
   const encodings = vi.spyOn(ProtobufWriter.prototype, 'finish')
   onTestFinished(() => encodings.mockRestore())
-  const txn = messageFromJson(TxnRequest, parseJson(text))
+  const txn = protobufFromJson(TxnRequest, parseLosslessJson(text))
   expect(encodings).toHaveBeenCalledTimes(1)
   expect(encodeMessage(TxnRequest, txn)).toEqual(expected)
 })

@@ -4,7 +4,7 @@ import { consolePaths } from '../chaos/onlooker.ts'
 import { NbdClient } from '../support/clients/nbd-client.ts'
 import { NfsClient } from '../support/clients/nfs-client.ts'
 import { PortClient } from '../support/clients/port-client.ts'
-import type { BlobStage } from '../workloads/environment.ts'
+import type { BlobEnvironment } from '../workloads/environment.ts'
 
 export interface Flooder {
   /** Sends the request with a number. Rejects if the service refuses it. */
@@ -12,7 +12,7 @@ export interface Flooder {
   close(): unknown
 }
 
-type Stage = Omit<BlobStage, 'fail'>
+type Stage = Omit<BlobEnvironment, 'fail'>
 
 export const FLOODED_TOPIC = 'flooded'
 const SMALL = Buffer.alloc(4_096, 'small ')

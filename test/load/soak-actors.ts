@@ -7,7 +7,7 @@ import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
-import { GroupMember } from '../../src/client/group-member.ts'
+import { GroupMembership } from '../../src/client/group-membership.ts'
 import { deleteGroup } from '../../src/client/groups.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Producer } from '../../src/client/producer.ts'
@@ -79,8 +79,8 @@ export const groups = (port: number, topic: string) =>
       const rebalancing = () => {
         joining = first.join()
       }
-      const first = new GroupMember(client, { ...options, rebalancing })
-      const second = new GroupMember(other, options)
+      const first = new GroupMembership(client, { ...options, rebalancing })
+      const second = new GroupMembership(other, options)
       await first.join()
       await second.join()
       await joining

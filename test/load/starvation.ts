@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ClusterNode, host, metricsOf, startAll } from '../chaos/cluster.ts'
-import { stageOf, withBlobs } from '../chaos/environment.ts'
+import { environmentOf, withBlobs } from '../chaos/environment.ts'
 import { createLoggerhead } from '../chaos/loggerhead-cluster.ts'
 import { withClient } from '../chaos/read-back.ts'
 import { waitForMoves } from '../chaos/replica-changes.ts'
@@ -31,7 +31,7 @@ export async function starvation(isLong: boolean, report: Report): Promise<void>
   const cluster = await createLoggerhead({ folder, settings, ...shape })
   const { nodes } = cluster
   const addresses = nodes.map(({ port }) => ({ host, port }))
-  const stage = withBlobs(stageOf(addresses), nodes)
+  const stage = withBlobs(environmentOf(addresses), nodes)
   try {
     await startAll(nodes)
     for (const [at, [service, open]] of Object.entries(floods).entries()) {

@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
@@ -32,7 +32,7 @@ test.each(['kill', 'loseDisk'] as const)(
       await createTopic(cluster, 'before')
       await remove(cluster)
       // Tools that use this older request replace all settings with those that they know.
-      const resources = [{ resourceType: ConfigResource.BROKER, resourceName: '', configs: [] }]
+      const resources = [{ resourceType: ConfigResourceCode.BROKER, resourceName: '', configs: [] }]
       await cluster.ask(2, AlterConfigs, { resources, validateOnly: false })
       const { lines, logger } = loggedLines()
       cluster.logger = logger

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { readHealth } from '../../src/cli/cluster-health.ts'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Reader } from '../../src/client/reader.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { runOnTerminal } from '../support/clients/command-line.ts'
@@ -31,7 +31,7 @@ async function write(cluster: SimulatedCluster, id: number, value: string): Prom
 }
 
 async function read(cluster: SimulatedCluster, id: number): Promise<string[]> {
-  const reader = new Reader(
+  const reader = new PartitionFetcher(
     clientOf(cluster, id),
     [{ topic: 't', partition: 0, offset: 0, endOffset: 1 }],
     {},

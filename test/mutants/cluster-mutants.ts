@@ -91,7 +91,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     breaks: 'a broker that should join founds a cluster',
     file: 'src/cluster/membership/quorum.ts',
-    text: 'mayFound ? foundersOf(servers, this.#links.seeds) : []',
+    text: 'mayFound ? initialVoterIdsOf(servers, this.#links.seeds) : []',
     instead: '[nodeId, ...this.#introduced.keys()]',
   },
   {

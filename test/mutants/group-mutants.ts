@@ -36,8 +36,8 @@ export const groupMutants: readonly Mutant[] = [
   {
     breaks: 'the upgrade of a group to the consumer protocol frees a partition that is being revoked',
     file: `${GROUPS}/consumer/conversion.ts`,
-    text: 'idsOf(subscription.ownedPartitions, world.topics)',
-    instead: 'idsOf([], world.topics)',
+    text: 'withTopicIds(subscription.ownedPartitions, world.topics)',
+    instead: 'withTopicIds([], world.topics)',
   },
   {
     breaks: 'a state without the records of consumer groups is not rebuilt',

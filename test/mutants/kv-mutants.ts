@@ -27,13 +27,13 @@ export const kvMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leap of the wall clock ends all leases',
-    file: 'src/kv/replica/leases.ts',
+    file: 'src/kv/replica/lessor.ts',
     text: 'const now = clock.mono()',
     instead: 'const now = clock.wall()',
   },
   {
     breaks: 'a leader that was replaced lets its successor end a lease that was renewed there',
-    file: 'src/kv/replica/region.ts',
+    file: 'src/kv/replica/region-replica.ts',
     text: 'this.#append(batch, term)',
     instead: 'this.#append(batch)',
   },

@@ -43,17 +43,17 @@ export const logMutants: readonly Mutant[] = [
   {
     breaks: 'a truncation leaves no note, so a start reports the removed records as missing',
     file: 'src/storage/log/truncation.ts',
-    text: '  await journal.write(log.identity, { ...place, kind: EntryKind.CUT })\n',
+    text: '  await journal.write(log.identity, { ...place, kind: JournalEntryKind.CUT })\n',
   },
   {
     breaks: 'journaled batches from before a truncation are written again',
-    file: 'src/storage/log/recovery/cut-entries.ts',
-    text: 'if (entry.kind === EntryKind.CUT) kept = kept.flatMap(earlier => cutEntry(earlier, entry))',
+    file: 'src/storage/log/recovery/truncation-entries.ts',
+    text: 'if (entry.kind === JournalEntryKind.CUT) kept = kept.flatMap(earlier => cutEntry(earlier, entry))',
   },
   {
     breaks: 'a log restarts without a note, so a power cut leaves a part of the old one',
     file: 'src/storage/log/restart.ts',
-    text: 'note(EntryKind.RESTART), ',
+    text: 'note(JournalEntryKind.RESTART), ',
   },
   {
     breaks: 'a checkpoint during a restart takes the old files for those of the new log',

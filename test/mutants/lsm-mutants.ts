@@ -20,7 +20,7 @@ export const lsmMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a value file is removed while a table points into it',
-    file: 'src/storage/lsm/levels.ts',
+    file: 'src/storage/lsm/version-set.ts',
     text: 'const needed = new Set(after.files())',
     instead: 'const needed = new Set(after.tables())',
   },
@@ -42,9 +42,9 @@ export const lsmMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the log is removed before the flush is durable',
-    file: 'src/storage/lsm/maintenance.ts',
-    text: 'await flush(full, this.#work)',
-    instead: 'await log.release(walEnd)\n        await flush(full, this.#work)',
+    file: 'src/storage/lsm/lsm-maintenance.ts',
+    text: 'await flushMemtable(full, this.#work)',
+    instead: 'await log.release(walEnd)\n        await flushMemtable(full, this.#work)',
   },
   {
     breaks: 'a delete is dropped while deeper levels have entries that it hides',
@@ -95,7 +95,7 @@ export const lsmMutants: readonly Mutant[] = [
   {
     breaks: 'scans skip a key that was put into a range that they remember as empty',
     file: 'src/storage/lsm/memtable.ts',
-    text: 'empty.notePut(bytes, entry.keyStart, entry.keyEnd)',
+    text: 'empty.onPut(bytes, entry.keyStart, entry.keyEnd)',
     instead: '{}',
   },
   {

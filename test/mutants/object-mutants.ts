@@ -11,7 +11,7 @@ export const objectMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a tombstone goes while an earlier segment has its key',
-    file: 'src/blob-log/garbage-collector.ts',
+    file: 'src/blob-log/blob-garbage-collector.ts',
     text: 'plan!.isFullPass ? floor : 0',
     instead: 'floor',
   },
@@ -22,7 +22,7 @@ export const objectMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a segment is swapped under a reader',
-    file: 'src/blob-log/garbage-collector.ts',
+    file: 'src/blob-log/blob-garbage-collector.ts',
     text: 'views.endUpTo(mark.lastView,',
     instead: 'views.endUpTo(0,',
   },

@@ -41,8 +41,8 @@ export const queueMutants: readonly Mutant[] = [
   {
     breaks: 'the next leader of a queue forgets the dead letters that are not written yet',
     file: PARTITION,
-    text: 'this.#note(range, DeliveryState.ARCHIVING)',
-    instead: 'this.#note(range, DeliveryState.ARCHIVED)',
+    text: 'this.#recordChange(range, DeliveryState.ARCHIVING)',
+    instead: 'this.#recordChange(range, DeliveryState.ARCHIVED)',
   },
   {
     breaks: 'a new queue does not store its start offset',

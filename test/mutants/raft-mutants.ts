@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const group = 'src/cluster/raft/raft-node.ts'
-const leadership = 'src/cluster/raft/leadership.ts'
+const leadership = 'src/cluster/raft/leader-state.ts'
 
 /** Each leaves out one rule of the consensus. The random walks must find that it is missing. */
 export const raftMutants: readonly Mutant[] = [

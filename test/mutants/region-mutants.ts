@@ -13,18 +13,18 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a stamped batch is passed on to the next leader',
-    file: `${REGIONS}/stamper.ts`,
+    file: `${REGIONS}/sequencer.ts`,
     text: '      leadership.require(term)\n      const { outcomes, committed } = region.proposeInTerm(stamped, term)',
     instead: '      const { outcomes, committed } = region.proposeInTerm(stamped, undefined)',
   },
   {
     breaks: 'the oracle answers without confirming that it still leads',
-    file: `${REGIONS}/oracle.ts`,
+    file: `${REGIONS}/timestamp-oracle.ts`,
     text: '    await this.#leadership.confirm(term)\n',
   },
   {
     breaks: 'a new oracle continues after the last revision in its log, not after the ceiling',
-    file: `${REGIONS}/oracle.ts`,
+    file: `${REGIONS}/timestamp-oracle.ts`,
     text: 'this.#last = ceiling',
     instead: 'this.#last = 0',
   },
@@ -36,25 +36,25 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a barrier does not confirm that the leader still leads',
-    file: `${REGIONS}/stamper.ts`,
+    file: `${REGIONS}/sequencer.ts`,
     text: 'await leadership.confirm(term)',
     instead: 'region.committedEnd',
   },
   {
     breaks: 'a barrier does not wait for the batch that waits for its stamps',
-    file: `${REGIONS}/stamper.ts`,
+    file: `${REGIONS}/sequencer.ts`,
     text: '    await this.#asking\n    if',
     instead: '    if',
   },
   {
     breaks: 'a barrier returns the committed end, as ReadIndex does',
-    file: `${REGIONS}/stamper.ts`,
+    file: `${REGIONS}/sequencer.ts`,
     text: '    if (this.#appended?.term === term) await this.#appended.committed\n',
   },
   {
     breaks: 'a replica reads before it has applied the end of the barrier',
-    file: `${REGIONS}/stamper.ts`,
-    text: '    await region.untilSoon(() => region.machine.appliedEnd >= end)\n',
+    file: `${REGIONS}/sequencer.ts`,
+    text: '    await region.untilOrTimeout(() => region.machine.appliedEnd >= end)\n',
   },
   {
     breaks: 'a read does not wait for older locks',
@@ -95,19 +95,19 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a coordinator removes its locks when its decision gets no answer',
-    file: `${REGIONS}/commit.ts`,
+    file: `${REGIONS}/two-phase-committer.ts`,
     text: 'if (error instanceof KvError && !isKvError(error, ...UNSURE)) keep(locked)',
     instead: 'keep(locked)',
   },
   {
     breaks: 'a coordinator begins again when its decision gets no answer',
-    file: `${REGIONS}/commit.ts`,
+    file: `${REGIONS}/two-phase-committer.ts`,
     text: 'keep(locked)\n        throw error',
     instead: 'keep(locked)\n        return repeatable(error)',
   },
   {
     breaks: 'the root forgets a decision when one participant has resolved it',
-    file: `${REGIONS}/commit.ts`,
+    file: `${REGIONS}/two-phase-committer.ts`,
     text: 'await Promise.all(decision.shares',
     instead: 'await Promise.race(decision.shares',
   },
@@ -135,19 +135,19 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the lock of a hand-over stops only writers',
-    file: `${REGIONS}/hand-over.ts`,
+    file: `${REGIONS}/range-migration.ts`,
     text: 'const tail = { writes:',
     instead: 'const tail = { reads:',
   },
   {
     breaks: 'a region loses its last keys while it takes those of its neighbour',
-    file: `${REGIONS}/hand-over.ts`,
+    file: `${REGIONS}/range-migration.ts`,
     text: '{ lock: tail,',
     instead: '{ lock,',
   },
   {
     breaks: 'changes between the first copy and the lock are not copied',
-    file: `${REGIONS}/hand-over.ts`,
+    file: `${REGIONS}/range-migration.ts`,
     text: '      await catchUp(locked!.revision, attempt.id)\n',
   },
   {

@@ -2,9 +2,9 @@
 import type { Mutant } from './mutant.ts'
 
 const REGISTRY = 'src/services/registry'
-const FOLLOWER = `${REGISTRY}/log/follower.ts`
+const FOLLOWER = `${REGISTRY}/log/registry-follower.ts`
 const STORE = `${REGISTRY}/log/store.ts`
-const WRITER = `${REGISTRY}/log/writer.ts`
+const WRITER = `${REGISTRY}/log/registry-writer.ts`
 const SHARED_LOG = 'src/state-machines/partition-shared-log.ts'
 
 export const registryMutants: readonly Mutant[] = [
@@ -24,7 +24,7 @@ export const registryMutants: readonly Mutant[] = [
   {
     breaks: 'the registry reuses the id of a deleted schema',
     file: `${REGISTRY}/state/decisions.ts`,
-    text: '  if (versions.some(isUnsaved)) yield records.ids(highestIds)\n',
+    text: '  if (versions.some(isUnsaved)) yield registryRecords.ids(highestIds)\n',
   },
   {
     breaks: 'the tombstones of the registry have only its own spelling of a key',

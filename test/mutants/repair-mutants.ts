@@ -37,13 +37,13 @@ export const repairMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a restored folder that has run alone is not noticed',
-    file: 'src/cluster/membership/rollbacks.ts',
+    file: 'src/cluster/membership/rollback-detector.ts',
     text: 'runs[runs.findIndex(run => run.processId === processId) + 1]!',
     instead: 'runs.at(-1)!',
   },
   {
     breaks: 'a rollback is not noticed after appends that bypass the journal',
-    file: 'src/cluster/membership/rollbacks.ts',
+    file: 'src/cluster/membership/rollback-detector.ts',
     text: 'now.direct > last.direct && now.sequence === last.sequence',
     instead: 'false',
   },
@@ -61,7 +61,7 @@ export const repairMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a late marker ends the next transaction',
-    file: 'src/broker/transactions/participants.ts',
+    file: 'src/broker/transactions/transaction-participants.ts',
     text: 'index), end, leaderEpoch)',
     instead: 'index), end)',
   },
@@ -72,7 +72,7 @@ export const repairMutants: readonly Mutant[] = [
   },
   {
     breaks: 'readers skip a segment that is missing after a compacted one',
-    file: 'src/storage/log/segment.ts',
+    file: 'src/storage/log/log-segment.ts',
     text: 'guard.endOffset ?? Infinity',
     instead: 'Infinity',
   },

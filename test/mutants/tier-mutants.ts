@@ -4,8 +4,8 @@ import type { Mutant } from './mutant.ts'
 export const tierMutants: readonly Mutant[] = [
   {
     breaks: 'one broker deletes records by a retention that the others do not have',
-    file: 'src/settings/followers.ts',
-    text: '.reduce(keepingMost)',
+    file: 'src/settings/reconfigurables.ts',
+    text: '.reduce(withLongestRetention)',
     instead: '[0]!',
   },
   {
@@ -22,7 +22,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leader uploads records above the last stable offset',
-    file: 'src/tiering/leader/tier-round.ts',
+    file: 'src/tiering/leader/partition-archiver.ts',
     text: '    this.#partition = partition\n',
     instead: `    this.#partition = new Proxy(partition, {
       get: (target, name) => Reflect.get(target, name === 'lastStableOffset' ? 'highWatermark' : name),
@@ -30,7 +30,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leader proposes its refused pieces on top of the version that has won',
-    file: 'src/tiering/leader/tier-round.ts',
+    file: 'src/tiering/leader/partition-archiver.ts',
     text: 'this.#tier.propose(base, { ...record, epoch })',
     instead:
       'this.#tier.propose(this.#tier.record, { ...record, epoch, version: this.#tier.record.version + 1 })',
@@ -49,7 +49,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a missing object is reported as OFFSET_OUT_OF_RANGE',
-    file: 'src/tiering/leader/bucket-reader.ts',
+    file: 'src/tiering/leader/remote-log-reader.ts',
     text: "new KafkaError('KAFKA_STORAGE_ERROR', 'the records",
     instead: "new KafkaError(isOutage ? 'KAFKA_STORAGE_ERROR' : 'OFFSET_OUT_OF_RANGE', 'the records",
   },
@@ -83,7 +83,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a consumer stays for ever at an offset that compaction has removed from the end of the bucket',
-    file: 'src/tiering/leader/bucket-reader.ts',
+    file: 'src/tiering/leader/remote-log-reader.ts',
     text: 'if (count === 0) slice.nextOffset = history.endOffset',
   },
   {
@@ -105,13 +105,13 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a deleted topic leaves the bucket without its delay',
-    file: 'src/tiering/leader/purges.ts',
+    file: 'src/tiering/leader/remote-purger.ts',
     text: 'waitedMs < settings.deleteDelayMs',
     instead: 'false',
   },
   {
     breaks: 'a consumer gets the records that a clone has merged into a piece',
-    file: 'src/tiering/leader/bucket-reader.ts',
+    file: 'src/tiering/leader/remote-log-reader.ts',
     text: 'this.#limitOf(tier, wanted.limit)',
     instead: 'wanted.limit',
   },

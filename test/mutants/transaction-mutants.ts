@@ -22,8 +22,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     breaks: 'an offset of a transaction replaces one that was committed later',
     file: 'src/coordinator/groups/group-store.ts',
-    text: 'value && (!present || readUnsigned(value, 0) > readUnsigned(present, 0))',
-    instead: 'value && (!present || readUnsigned(value, 0) >= 0)',
+    text: 'value && (!present || readUint64(value, 0) > readUint64(present, 0))',
+    instead: 'value && (!present || readUint64(value, 0) >= 0)',
   },
   {
     breaks: 'the last stable offset moves on before the marker is committed',
@@ -41,19 +41,19 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a partition that the coordinator does not know yet gets no marker',
-    file: 'src/broker/transactions/participants.ts',
+    file: 'src/broker/transactions/transaction-participants.ts',
     text: 'if (isThere || !isConfirmed)',
     instead: 'if (isThere)',
   },
   {
     breaks: 'a marker counts in any leader epoch',
-    file: 'src/broker/transactions/participants.ts',
+    file: 'src/broker/transactions/transaction-participants.ts',
     text: 'index), end, leaderEpoch)',
     instead: 'index), end)',
   },
   {
     breaks: 'a leader aborts the transaction that has begun since it asked the coordinators',
-    file: 'src/broker/transactions/participants.ts',
+    file: 'src/broker/transactions/transaction-participants.ts',
     text: 'hasNewEpoch, lastOffset }',
     instead: 'hasNewEpoch }',
   },

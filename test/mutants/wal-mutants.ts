@@ -25,12 +25,12 @@ export const walMutants: readonly Mutant[] = [
   {
     breaks: 'segments are removed before the checkpoint that replaces them is written',
     file: wal,
-    text: 'await writeCheckpoint(disk, folder, { sequence, state })',
-    instead: 'await this.release(sequence)\n    await writeCheckpoint(disk, folder, { sequence, state })',
+    text: 'await writeWalCheckpoint(disk, folder, { sequence, state })',
+    instead: 'await this.release(sequence)\n    await writeWalCheckpoint(disk, folder, { sequence, state })',
   },
   {
     breaks: 'the name of a new segment is not synced',
-    file: 'src/storage/wal/segment.ts',
+    file: 'src/storage/wal/wal-segment.ts',
     text: 'if (position === 0) await disk.syncDirectory(folder)',
   },
   {
@@ -51,7 +51,7 @@ export const walMutants: readonly Mutant[] = [
   {
     breaks: 'segments after a torn one are kept, and later look like its continuation',
     file: recovery,
-    text: 'for (const base of unread.toReversed()) await removeSegment(this.#disk, this.#path(base))',
+    text: 'for (const base of unread.toReversed()) await removeWalSegment(this.#disk, this.#path(base))',
   },
   {
     breaks: 'the checksum of a frame is not compared',

@@ -3,13 +3,13 @@ import { expect, test } from 'vitest'
 import { deleteUser } from '../../src/client/admin/users.ts'
 import { AlterUserScramCredentials } from '../../src/protocol/messages/alter-user-scram-credentials.ts'
 import { ScramMechanism, saltPassword } from '../../src/security/credentials.ts'
-import { CONSOLE_PORT, ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { CONSOLE_PORT, ConsoleFixture } from '../support/fixtures/console-fixture.ts'
 import { basicLogin, passwordOf } from '../support/fixtures/console-users.ts'
 
 const EVERYTHING = ['console', 'metrics', 'store']
 
 /** Returns what serves the super user with this password. */
-async function openedBy({ cluster }: ConsoleScene, password: string): Promise<string[]> {
+async function openedBy({ cluster }: ConsoleFixture, password: string): Promise<string[]> {
   const headers = { authorization: basicLogin('admin', password) }
   const responses = [
     await cluster.portOf(1, CONSOLE_PORT).fetch('GET /api/v1/session', '', headers),
@@ -23,10 +23,10 @@ test.each([
   ['PLAIN', []],
   ['PLAIN,SCRAM-SHA-256', ['store']],
 ])('with %s, a stored password that a JAAS user shadows opens %j', (mechanisms, opened) =>
-  ConsoleScene.play(
-    async scene => {
-      expect(await openedBy(scene, passwordOf('admin'))).toEqual(opened)
-      expect(await openedBy(scene, 'from the file')).toEqual(['console', 'metrics'])
+  ConsoleFixture.play(
+    async fixture => {
+      expect(await openedBy(fixture, passwordOf('admin'))).toEqual(opened)
+      expect(await openedBy(fixture, 'from the file')).toEqual(['console', 'metrics'])
     },
     {
       users: {},
@@ -39,23 +39,26 @@ test.each([
 )
 
 test('the password of a disabled mechanism opens nothing, even as the newest or the only one', () =>
-  ConsoleScene.play(
-    async scene => {
-      const { cluster } = scene
+  ConsoleFixture.play(
+    async fixture => {
+      const { cluster } = fixture
       const mechanism = ScramMechanism.SHA_512
       const salted = await saltPassword(mechanism, 'disabled', cluster.client.random)
       const upsertions = [{ name: 'admin', mechanism, ...salted }]
       await cluster.ask(1, AlterUserScramCredentials, { deletions: [], upsertions })
-      expect(await openedBy(scene, 'disabled')).toEqual([])
-      expect(await openedBy(scene, passwordOf('admin'))).toEqual(EVERYTHING)
+      expect(await openedBy(fixture, 'disabled')).toEqual([])
+      expect(await openedBy(fixture, passwordOf('admin'))).toEqual(EVERYTHING)
       await deleteUser(cluster.client, { name: 'admin', mechanisms: [ScramMechanism.SHA_256] })
-      expect(await openedBy(scene, 'disabled')).toEqual([])
+      expect(await openedBy(fixture, 'disabled')).toEqual([])
     },
     { users: {}, settings: { 'sasl.enabled.mechanisms': 'SCRAM-SHA-256' } },
   ))
 
 test('if no listener takes passwords, a stored one still lets a scraper read the metrics', () =>
-  ConsoleScene.play(async scene => expect(await openedBy(scene, passwordOf('admin'))).toEqual(['metrics']), {
-    users: {},
-    settings: { 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned': true },
-  }))
+  ConsoleFixture.play(
+    async fixture => expect(await openedBy(fixture, passwordOf('admin'))).toEqual(['metrics']),
+    {
+      users: {},
+      settings: { 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned': true },
+    },
+  ))

@@ -7,19 +7,19 @@
 import * as v from 'valibot'
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import { messageToJson } from '../../src/protocol/protobuf/json-message.ts'
+import { protobufToJson } from '../../src/protocol/protobuf/json-message.ts'
 import { encodeMessage, type ProtobufFields } from '../../src/protocol/protobuf/protobuf-message.ts'
 import type { ApiRoute } from '../../src/services/api/route.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
-import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
+import type { KvServingNode } from '../../src/services/etcd/grpc/kv-serving-node.ts'
 import { GATEWAY_ROUTES } from '../../src/services/etcd/http/gateway.ts'
-import { KEY_API_ROUTES } from '../../src/services/etcd/http/store-web.ts'
+import { KEY_API_ROUTES } from '../../src/services/etcd/http/kv-http-api.ts'
 import { MOUNT, NFS } from '../../src/services/files/nfs/messages.ts'
-import { Reader } from '../../src/services/files/nfs/xdr.ts'
+import { XdrReader } from '../../src/services/files/nfs/xdr.ts'
 import { SERVICES } from '../../src/services/index.ts'
 import { OPERATIONS } from '../../src/services/objects/s3/operations/index.ts'
-import { Command, uint } from '../../src/services/volumes/nbd/protocol.ts'
+import { NbdCommand, uint } from '../../src/services/volumes/nbd/protocol.ts'
 import { NbdClient } from '../support/clients/nbd-client.ts'
 import { NfsClient, type ProcedureName } from '../support/clients/nfs-client.ts'
 import type { SentHeaders } from '../support/clients/port-client.ts'
@@ -149,7 +149,7 @@ function messageOf(fields: ProtobufFields): never {
 async function storeProbes({ served }: Target): Promise<Probe[]> {
   const { store, clock } = served.broker.context
   const kv = await store.node()
-  const node = { store: (await kv.open()).store } as StoreNode
+  const node = { store: (await kv.open()).store } as KvServingNode
   const services = etcdServices(node, {
     clock,
     random: new SeededRandom(1),
@@ -166,7 +166,7 @@ async function storeProbes({ served }: Target): Promise<Probe[]> {
   )
   const gateway = Array.from(GATEWAY_ROUTES, ([path, { service, name }]) => {
     const { request } = services[service]![name]!
-    return httpProbe('kv', path, `POST ${path}`, JSON.stringify(messageToJson(request, messageOf(request))))
+    return httpProbe('kv', path, `POST ${path}`, JSON.stringify(protobufToJson(request, messageOf(request))))
   })
   return [...calls, ...gateway, ...Object.keys(KEY_API_ROUTES).map(line => routeProbe('kv', line, {}))]
 }
@@ -212,10 +212,10 @@ function nbdProbes(): Probe[] {
       return outcomeOf(use(client), /ERR_POLICY|EPERM/).finally(() => client.destroy())
     },
   })
-  const commands = Object.entries(Command).map(([name, command]) =>
+  const commands = Object.entries(NbdCommand).map(([name, command]) =>
     probe(name, async client => {
       await client.go(`${NAME}/holder`)
-      return client.request(command, 0, 512, 0, Buffer.alloc(command === Command.WRITE ? 512 : 0, 1))
+      return client.request(command, 0, 512, 0, Buffer.alloc(command === NbdCommand.WRITE ? 512 : 0, 1))
     }),
   )
   return [probe('LIST', client => client.list()), probe('INFO', client => client.info(NAME)), ...commands]
@@ -239,7 +239,7 @@ function nfsProbes(handle: Buffer): Probe[] {
     name: `files ${name}`,
     async send(visitor) {
       // In XDR, the number 1 is valid for every field.
-      const example = args.read(new Reader(Buffer.alloc(1_024, uint(4, 1))))
+      const example = args.read(new XdrReader(Buffer.alloc(1_024, uint(4, 1))))
       const client = await NfsClient.connect(visitor.network, visitor.addressOf('files'))
       const response = client.call(name as ProcedureName, { ...example, ...valid, changes: {} } as never)
       return outcomeOf(response, /^ACCES$/).finally(() => client.close())

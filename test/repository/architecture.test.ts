@@ -234,7 +234,7 @@ describe('a service', () => {
     const findings = ofServices.flatMap(file =>
       file.imports
         .filter(({ path = '' }) => INTERNALS.test(path) && !seams.includes(path))
-        // The types of the views are those of `host.insight`.
+        // The types of the views are those of `host.introspection`.
         .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/introspection/')))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )
@@ -321,7 +321,7 @@ describe('the world outside is handed in:', () => {
       what: 'node:crypto',
       in: [
         /^src\/base\/node\//,
-        /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
+        /^src\/storage\/log\/compaction\/offset-map\.ts$/,
         /^src\/cluster\/links\/peer-proof\.ts$/,
         /^src\/base\/collections\/long-key-map\.ts$/,
         // So are the hashes of passwords.
@@ -329,7 +329,7 @@ describe('the world outside is handed in:', () => {
         // Reading a key store is deterministic as well.
         /^src\/security\/key-store\//,
         // These take their keys, salts and nonces from `Random`. Only signatures differ each time.
-        /^src\/base\/certificates\/authority\.ts$/,
+        /^src\/base\/certificates\/certificate-authority\.ts$/,
         /^src\/(?:certificates\/acme\/|security\/sealed-key\.ts$)/,
       ],
     },
@@ -434,7 +434,7 @@ describe('the world outside is handed in:', () => {
         // These files load a module of Node on first use, with `process.getBuiltinModule`.
         /^src\/base\/collections\/long-key-map\.ts$/,
         /^src\/protocol\/compression\.ts$/,
-        /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
+        /^src\/storage\/log\/compaction\/offset-map\.ts$/,
         /^src\/cluster\/links\/peer-proof\.ts$/,
         /^src\/security\/hashes\.ts$/,
         /^src\/security\/key-store\//,

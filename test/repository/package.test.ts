@@ -391,7 +391,7 @@ function codeLoadedWith(...names: string[]): string {
 
 test('a start loads no file with a service, the Kafka client or an engine', () => {
   const code = codeLoadedWith('start.js', 'cluster-folder.js', 'broker.js')
-  const classes = ['Dispatcher', 'StoreWeb', 'KvStore', 'KafkaClient', 'LsmEngine']
+  const classes = ['Dispatcher', 'KvHttpApi', 'KvStore', 'KafkaClient', 'LsmEngine']
   expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
 })
 
@@ -435,7 +435,7 @@ test('a worker of a queue loads the Kafka client, and no broker', () => {
   const entry = readFileSync(join(installed, 'node_modules', 'loggerhead', 'dist', 'queue.js'), 'utf8')
   const code = codeLoadedWith(...Array.from(entry.matchAll(/"\.\/parts\/(.+)"/g), ([, name]) => name!))
   const sources = Array.from(code.matchAll(/^\/\/ src\/(.+\.ts)$/gm), ([, path]) => path!)
-  expect(sources).toContain('client/share/share-session.ts')
+  expect(sources).toContain('client/share/share-session-handler.ts')
   // SCRAM needs the hashes, and one file has all classes of errors.
   const others = sources.filter(path => !/^(base|protocol|client)\//.test(path))
   expect(others).toEqual(['security/hashes.ts', 'kv/errors.ts'])

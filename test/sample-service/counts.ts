@@ -1,6 +1,6 @@
 /** A replicated state machine that counts. Each record adds one to the count of the user in its key. */
 import type { StateMachine } from '../../src/state-machines/internal-topic.ts'
-import type { Replay, ReplicatedLog } from '../../src/state-machines/replicated-log.ts'
+import type { ReplayHandle, ReplicatedLog } from '../../src/state-machines/replicated-log.ts'
 
 export function open(log: ReplicatedLog): Counts {
   return new Counts(log)
@@ -8,7 +8,7 @@ export function open(log: ReplicatedLog): Counts {
 
 class Counts implements StateMachine {
   readonly #log: ReplicatedLog
-  readonly #replay: Replay
+  readonly #replay: ReplayHandle
   readonly #counts = new Map<string, number>()
 
   constructor(log: ReplicatedLog) {

@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { createAcls } from '../../src/client/admin/acls.ts'
 import { alterQuotas } from '../../src/client/admin/quotas.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { Reader } from '../../src/client/reader.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import { DescribeConfigs } from '../../src/protocol/messages/describe-configs.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../src/security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../src/security/acl.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { guestbook } from './definition.ts'
 
@@ -39,7 +39,11 @@ async function countOf(cluster: SimulatedCluster, nodeId: number, headers = {}):
 async function entriesOf({ client }: SimulatedCluster, endOffset: number): Promise<string[]> {
   const entries: string[] = []
   await client.requireTopic('guestbook')
-  const reader = new Reader(client, [{ topic: 'guestbook', partition: 0, offset: 0, endOffset }], {})
+  const reader = new PartitionFetcher(
+    client,
+    [{ topic: 'guestbook', partition: 0, offset: 0, endOffset }],
+    {},
+  )
   for await (const { records } of reader.batches())
     entries.push(...records.map(({ key, value }) => `${key}: ${value}`))
   return entries
@@ -77,10 +81,10 @@ test('an entry is produced with the rights of its author, also on another broker
         resourceName: 'guestbook',
         patternType: PatternType.LITERAL,
       }
-      const allow = { ...resource, host: '*', permission: Permission.ALLOW }
+      const allow = { ...resource, host: '*', permission: AclPermission.ALLOW }
       await createAcls(cluster.client, [
-        { ...allow, principal: 'User:alice', operation: Operation.WRITE },
-        { ...allow, principal: 'User:bob', operation: Operation.READ },
+        { ...allow, principal: 'User:alice', operation: AclOperation.WRITE },
+        { ...allow, principal: 'User:bob', operation: AclOperation.READ },
       ])
       await cluster.pause(1_000)
       const post = async (headers = {}) =>
@@ -111,7 +115,7 @@ test('an author above the quota gets 503 on every broker, and the entry is not s
     }
     const place = { topic: 'guestbook', partition: 0 }
     await cluster.client.requireTopic(place.topic)
-    expect(await requireOffsets(cluster.client, [place], Place.END)).toEqual([1])
+    expect(await requireOffsets(cluster.client, [place], OffsetSpec.END)).toEqual([1])
   }))
 
 test('its setting takes effect, is described to clients, and is checked at the start', async () => {
@@ -120,7 +124,7 @@ test('its setting takes effect, is described to clients, and is checked at the s
     async cluster => {
       expect((await cluster.portOf(1, PORT).fetch('POST /entries', 'four')).status).toBe(413)
       const resources = [
-        { resourceType: ConfigResource.BROKER, resourceName: '1', configurationKeys: [name] },
+        { resourceType: ConfigResourceCode.BROKER, resourceName: '1', configurationKeys: [name] },
       ]
       const { results } = await cluster.ask(1, DescribeConfigs, { resources, includeDocumentation: true })
       expect(results[0]!.configs).toMatchObject([{ value: '3', documentation: 'Maximum size of an entry.' }])

@@ -6,7 +6,7 @@
  */
 import type { HttpRequest, HttpResponse } from '../../src/base/http/http.ts'
 import { Producer } from '../../src/client/producer.ts'
-import { json, router } from '../../src/services/router.ts'
+import { jsonResponse, router } from '../../src/services/router.ts'
 import type { Service, ServiceHost } from '../../src/services/service.ts'
 import type { settings } from './settings.ts'
 import { countsTopic } from './topics.ts'
@@ -35,7 +35,7 @@ export function open(host: ServiceHost<typeof settings>): Service {
 
   async function readCount(request: HttpRequest): Promise<HttpResponse> {
     const { user } = await host.authenticate(request)
-    return json(200, { user, count: await (await host.machineOf(countsTopic)).of(user) })
+    return jsonResponse(200, { user, count: await (await host.machineOf(countsTopic)).of(user) })
   }
 
   return { http: router({ 'POST /entries': addEntry, 'GET /count': readCount }) }

@@ -4,7 +4,7 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
-import { isReassigning, nodesOf } from '../../src/cluster/metadata/metadata.ts'
+import { isReassigning, nodesOf } from '../../src/cluster/metadata/metadata-image.ts'
 import type { ClusterNodes } from './cluster-nodes.ts'
 import type { Fault } from './fault-plan.ts'
 

@@ -7,7 +7,7 @@ import { expect, test, vi } from 'vitest'
 import { OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { objectStore } from '../../src/services/objects/definition.ts'
 import * as objects from '../../src/services/objects/objects.ts'
-import type { Bucket, BucketMachine } from '../../src/services/objects/state/machine.ts'
+import type { BucketLog, BucketMachine } from '../../src/services/objects/state/machine.ts'
 import { readContent } from '../../src/services/objects/store/blob-reader.ts'
 import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
 import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
@@ -33,15 +33,15 @@ class Scene {
   readonly hosts = new Map<string, ServiceHost<never>>()
   cluster!: SimulatedCluster
 
-  static play(brokers: number, story: (scene: Scene) => Promise<void>, levels = OWN_LEVELS): Promise<void> {
-    const scene = new Scene()
+  static play(brokers: number, story: (fixture: Scene) => Promise<void>, levels = OWN_LEVELS): Promise<void> {
+    const fixture = new Scene()
     const isOld = levels !== OWN_LEVELS
     const open: typeof objects.open = host => {
-      scene.hosts.set(host.settings.value('loggerhead.s3.listeners')[0]!, host as ServiceHost<never>)
+      fixture.hosts.set(host.settings.value('loggerhead.s3.listeners')[0]!, host as ServiceHost<never>)
       return objects.open(host)
     }
     const settings = (nodeId: number) => ({
-      ...((scene.cluster || !isOld) && { 'loggerhead.s3.listeners': urlOf(nodeId) }),
+      ...((fixture.cluster || !isOld) && { 'loggerhead.s3.listeners': urlOf(nodeId) }),
       'loggerhead.blobs.segment.bytes': MIB,
       'loggerhead.journal.bytes': MIB,
       'loggerhead.disk.reserve.bytes': 4 * MIB,
@@ -51,10 +51,10 @@ class Scene {
     return SimulatedCluster.playOn(
       { brokers, settings, services: isOld ? [] : services, levels },
       async cluster => {
-        scene.cluster = cluster
+        fixture.cluster = cluster
         cluster.services = services
-        if (!isOld) await createBucket(await scene.buckets(1), 'b', 'ann')
-        await story(scene)
+        if (!isOld) await createBucket(await fixture.buckets(1), 'b', 'ann')
+        await story(fixture)
       },
     )
   }
@@ -76,7 +76,7 @@ class Scene {
     return this.hosts.get(urlOf(nodeId))!.blobLogs<BucketMachine>()
   }
 
-  put(bucket: Bucket, key: string, body: number | AsyncIterable<Buffer>) {
+  put(bucket: BucketLog, key: string, body: number | AsyncIterable<Buffer>) {
     const parts = typeof body === 'number' ? [bodyOf(key, body)] : body
     return new BlobWriter(this.cluster.simulation.random).write(
       undefined,
@@ -95,8 +95,8 @@ class Scene {
   }
 
   /** Returns the size of an object, after it has checked the bytes. */
-  async get(source: Bucket | Awaited<ReturnType<Bucket['open']>>, key: string): Promise<number> {
-    const reader = { read: source.read.bind(source), close() {} } as Awaited<ReturnType<Bucket['open']>>
+  async get(source: BucketLog | Awaited<ReturnType<BucketLog['open']>>, key: string): Promise<number> {
+    const reader = { read: source.read.bind(source), close() {} } as Awaited<ReturnType<BucketLog['open']>>
     const { content } = (await reader.read('headObject', { key })).version
     const bytes = Buffer.concat(await Array.fromAsync(readContent(reader, content)))
     expect(bytes.equals(bodyOf(key, content.size))).toBe(true)
@@ -104,7 +104,7 @@ class Scene {
   }
 
   /** Writes and deletes two segments. All earlier records are then in closed ones. */
-  async churn(bucket: Bucket): Promise<void> {
+  async churn(bucket: BucketLog): Promise<void> {
     await this.put(bucket, 'churn', 2 * MIB)
     await bucket.write('deleteObject', { key: 'churn', cause })
   }
@@ -142,18 +142,18 @@ test('of two large PUTs with If-None-Match, one fails, although the key was free
   }))
 
 test('a tombstone stays while an earlier segment has its key, so a rebuilt index equals the old one', () =>
-  Scene.play(1, async scene => {
-    const bucket = await scene.bucket()
-    await scene.put(bucket, 'small', 1)
-    await scene.put(bucket, 'large', MIB)
-    await scene.churn(bucket)
+  Scene.play(1, async fixture => {
+    const bucket = await fixture.bucket()
+    await fixture.put(bucket, 'small', 1)
+    await fixture.put(bucket, 'large', MIB)
+    await fixture.churn(bucket)
     await bucket.write('deleteObject', { key: 'small', cause })
-    await scene.churn(bucket)
-    await scene.shrinks(1, 1.1 * MIB)
-    const records = await recordsOf(scene.broker(1), TOPIC)
-    await scene.restartWithoutIndex(1)
-    expect(await outcomeOf(scene.get(await scene.bucket(1), 'small'))).toBe('NoSuchKey')
-    expect(await recordsOf(scene.broker(1), TOPIC)).toEqual(records)
+    await fixture.churn(bucket)
+    await fixture.shrinks(1, 1.1 * MIB)
+    const records = await recordsOf(fixture.broker(1), TOPIC)
+    await fixture.restartWithoutIndex(1)
+    expect(await outcomeOf(fixture.get(await fixture.bucket(1), 'small'))).toBe('NoSuchKey')
+    expect(await recordsOf(fixture.broker(1), TOPIC)).toEqual(records)
   }))
 
 test.each([
@@ -162,41 +162,41 @@ test.each([
   ['the leader', 1, 'the disk is full'],
   ['a broker without a replica', 4, 'it closes'],
 ])('a reader on %s of %i keeps a deleted object until %s', (_, brokers, end) =>
-  Scene.play(brokers, async scene => {
-    const { cluster, leader } = scene
-    const bucket = await scene.bucket(cluster.nodes.find(nodeId => !scene.partition(nodeId)))
-    await scene.put(bucket, 'a', 2 * MIB)
+  Scene.play(brokers, async fixture => {
+    const { cluster, leader } = fixture
+    const bucket = await fixture.bucket(cluster.nodes.find(nodeId => !fixture.partition(nodeId)))
+    await fixture.put(bucket, 'a', 2 * MIB)
     const reader = await bucket.open()
     await bucket.write('deleteObject', { key: 'a', cause })
     await cluster.pause(30_000)
-    expect(await scene.get(reader, 'a')).toBe(2 * MIB)
+    expect(await fixture.get(reader, 'a')).toBe(2 * MIB)
     if (end === 'it closes') reader.close()
     else if (end === 'an hour has passed') cluster.simulation.schedule.skip(3_600_000)
-    else await scene.leaveRoom(leader, 2 * MIB)
-    await scene.shrinks(leader)
-    expect(await outcomeOf(scene.get(reader, 'a'))).toBe('REQUEST_TIMED_OUT')
+    else await fixture.leaveRoom(leader, 2 * MIB)
+    await fixture.shrinks(leader)
+    expect(await outcomeOf(fixture.get(reader, 'a'))).toBe('REQUEST_TIMED_OUT')
   }),
 )
 
 test('a follower that catches up over a compacted value does not show the one before it', () =>
-  Scene.play(3, async scene => {
-    const { cluster, leader, followers } = scene
-    const [bucket, far] = [await scene.bucket(), await scene.bucket(followers[0])]
-    await scene.put(bucket, 'a', 1)
-    expect(await scene.get(far, 'a')).toBe(1)
+  Scene.play(3, async fixture => {
+    const { cluster, leader, followers } = fixture
+    const [bucket, far] = [await fixture.bucket(), await fixture.bucket(followers[0])]
+    await fixture.put(bucket, 'a', 1)
+    expect(await fixture.get(far, 'a')).toBe(1)
     const link = [`broker-${leader}`, `broker-${followers[0]}`] as const
     cluster.simulation.network.cut(...link, { oneWay: true })
-    await scene.put(bucket, 'a', 3 * MIB)
-    await scene.churn(bucket)
+    await fixture.put(bucket, 'a', 3 * MIB)
+    await fixture.churn(bucket)
     // The leader's answer with the read index is on its way for as long as the link is cut.
-    const [readIndex, answer] = [scene.partition(leader).log.committedEnd, Promise.withResolvers<number>()]
-    const log = await scene.broker(followers[0]!).context.machines.openLog(scene.partition(followers[0]!))
+    const [readIndex, answer] = [fixture.partition(leader).log.committedEnd, Promise.withResolvers<number>()]
+    const log = await fixture.broker(followers[0]!).context.machines.openLog(fixture.partition(followers[0]!))
     const asking = vi.spyOn(log, 'readIndex').mockReturnValueOnce(answer.promise)
     const reading = far.read('headObject', { key: 'a' })
     expect(asking).toHaveBeenCalled()
-    await scene.put(bucket, 'between', 3 * MIB)
-    await scene.put(bucket, 'a', 2)
-    await scene.shrinks(leader, 4 * MIB)
+    await fixture.put(bucket, 'between', 3 * MIB)
+    await fixture.put(bucket, 'a', 2)
+    await fixture.shrinks(leader, 4 * MIB)
     cluster.simulation.network.heal(...link)
     await cluster.until(
       () => cluster.leadersOf(TOPIC, followers[0]!)[0]! > 0 || log.committedEnd >= readIndex,
@@ -206,32 +206,32 @@ test('a follower that catches up over a compacted value does not show the one be
   }))
 
 test('tombstones stay until an absent follower has them, and go then', () =>
-  Scene.play(3, async scene => {
-    const [bucket, absent] = [await scene.bucket(), scene.followers[0]!]
+  Scene.play(3, async fixture => {
+    const [bucket, absent] = [await fixture.bucket(), fixture.followers[0]!]
     const keys = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(1_000, '-'))
-    await Promise.all(keys.map(key => scene.put(bucket, key, 1)))
-    await scene.cluster.pause(100)
-    await scene.broker(absent).close()
+    await Promise.all(keys.map(key => fixture.put(bucket, key, 1)))
+    await fixture.cluster.pause(100)
+    await fixture.broker(absent).close()
     await Promise.all(keys.map(key => bucket.write('deleteObject', { key, cause })))
-    await scene.churn(bucket)
-    await scene.shrinks(scene.leader)
-    await scene.cluster.pause(20_000)
-    await scene.cluster.start(absent)
-    await scene.cluster.pause(2_000)
-    await scene.outliveReceipts()
-    await scene.churn(bucket) // only an append tells a follower what all replicas have
-    for (const nodeId of scene.cluster.nodes) await scene.shrinks(nodeId, 5_000)
-    expect((await recordsOf(scene.broker(absent), TOPIC)).filter(line => line[0] !== 's')).toEqual([])
+    await fixture.churn(bucket)
+    await fixture.shrinks(fixture.leader)
+    await fixture.cluster.pause(20_000)
+    await fixture.cluster.start(absent)
+    await fixture.cluster.pause(2_000)
+    await fixture.outliveReceipts()
+    await fixture.churn(bucket) // only an append tells a follower what all replicas have
+    for (const nodeId of fixture.cluster.nodes) await fixture.shrinks(nodeId, 5_000)
+    expect((await recordsOf(fixture.broker(absent), TOPIC)).filter(line => line[0] !== 's')).toEqual([])
   }))
 
 test('a power cut at any step of a compaction loses no object, and brings none back', () =>
-  Scene.play(1, async scene => {
-    const { cluster } = scene
+  Scene.play(1, async fixture => {
+    const { cluster } = fixture
     const host = cluster.hosts.get(1)!
     for (let step = 0, isCut = true; isCut; step += SLICE_STEP) {
-      const bucket = await scene.bucket(1)
-      await scene.put(bucket, 'kept', 100 + step)
-      await scene.churn(bucket)
+      const bucket = await fixture.bucket(1)
+      await fixture.put(bucket, 'kept', 100 + step)
+      await fixture.churn(bucket)
       let changes = 0
       isCut = false
       host.beforeChange = path => {
@@ -240,14 +240,14 @@ test('a power cut at any step of a compaction loses no object, and brings none b
         host.beforeChange = undefined
         host.cutPower()
       }
-      await cluster.until(() => isCut || scene.partition(1).log.sizeBytes < MIB)
+      await cluster.until(() => isCut || fixture.partition(1).log.sizeBytes < MIB)
       host.beforeChange = undefined
       if (!isCut) expect(step).toBeGreaterThan(10)
       else if (step % 2 === 0) await cluster.start(1)
-      else await scene.restartWithoutIndex(1)
-      expect(await scene.get(await scene.bucket(1), 'kept')).toBe(100 + step)
-      expect((await recordsOf(scene.broker(1), TOPIC)).map(line => line[0]).join('')).toBe('cds')
-      await scene.shrinks(1, MIB)
+      else await fixture.restartWithoutIndex(1)
+      expect(await fixture.get(await fixture.bucket(1), 'kept')).toBe(100 + step)
+      expect((await recordsOf(fixture.broker(1), TOPIC)).map(line => line[0]).join('')).toBe('cds')
+      await fixture.shrinks(1, MIB)
     }
   }))
 
@@ -258,105 +258,105 @@ test.each([
   ['another program fills the disk', 1, 400_000],
   ['another program fills all disks', 3, 400_000],
 ])('if %s, data is refused, reads and deletions work, and the space returns', (what, brokers, room) =>
-  Scene.play(brokers, async scene => {
-    const bucket = await scene.bucket()
-    await scene.put(bucket, 'old', 6 * MIB)
-    const full = what.endsWith('followers') ? scene.followers : scene.cluster.nodes
-    for (const nodeId of full) await scene.leaveRoom(nodeId, room)
+  Scene.play(brokers, async fixture => {
+    const bucket = await fixture.bucket()
+    await fixture.put(bucket, 'old', 6 * MIB)
+    const full = what.endsWith('followers') ? fixture.followers : fixture.cluster.nodes
+    for (const nodeId of full) await fixture.leaveRoom(nodeId, room)
     let outcome = 'ok'
     for (let count = 0; count < 12 && outcome === 'ok'; count++) {
-      await scene.cluster.pause(2_000)
-      outcome = await outcomeOf(scene.put(bucket, `new ${count}`, MIB))
+      await fixture.cluster.pause(2_000)
+      outcome = await outcomeOf(fixture.put(bucket, `new ${count}`, MIB))
     }
     expect(outcome).toBe('KAFKA_STORAGE_ERROR')
-    for (const nodeId of scene.cluster.nodes)
-      expect(await scene.get(await scene.bucket(nodeId), 'old')).toBe(6 * MIB)
+    for (const nodeId of fixture.cluster.nodes)
+      expect(await fixture.get(await fixture.bucket(nodeId), 'old')).toBe(6 * MIB)
     await bucket.write('deleteObject', { key: 'old', cause })
-    await scene.cluster.pause(20_000)
-    expect(await outcomeOf(scene.put(bucket, 'next', MIB / 2))).toBe('ok')
+    await fixture.cluster.pause(20_000)
+    expect(await outcomeOf(fixture.put(bucket, 'next', MIB / 2))).toBe('ok')
   }),
 )
 
 test.each([1, 3])(
   'deletions free the full disks of %i brokers, although no segment fits into the rest',
   brokers =>
-    Scene.play(brokers, async scene => {
-      const { cluster } = scene
+    Scene.play(brokers, async fixture => {
+      const { cluster } = fixture
       const keys = Array.from({ length: 60 }, (_, at) => `${at}`)
-      for (const key of keys) await scene.put(await scene.bucket(), key, 32 << 10)
+      for (const key of keys) await fixture.put(await fixture.bucket(), key, 32 << 10)
       await cluster.pause(5_000)
       for (const nodeId of cluster.nodes) {
-        await scene.broker(nodeId).context.directories[0]!.checkpoint()
-        await scene.leaveRoom(nodeId, 400_000)
+        await fixture.broker(nodeId).context.directories[0]!.checkpoint()
+        await fixture.leaveRoom(nodeId, 400_000)
       }
       for (const third of [0, 1]) {
-        const bucket = await scene.bucket(1)
+        const bucket = await fixture.bucket(1)
         for (const key of keys)
           if (Number(key) % 3 === third) await bucket.write('deleteObject', { key, cause })
-        for (const nodeId of cluster.nodes) await scene.shrinks(nodeId, (2 - third) * 700_000)
-        await scene.broker(1).close()
+        for (const nodeId of cluster.nodes) await fixture.shrinks(nodeId, (2 - third) * 700_000)
+        await fixture.broker(1).close()
         await cluster.start(1)
       }
-      for (const key of keys) if (Number(key) % 3 === 2) await scene.get(await scene.bucket(1), key)
+      for (const key of keys) if (Number(key) % 3 === 2) await fixture.get(await fixture.bucket(1), key)
     }),
 )
 
 test.each(['a flipped bit', 'a missing segment'])(
   '%s keeps only its own space, until its objects are deleted',
   kind =>
-    Scene.play(1, async scene => {
-      const { cluster } = scene
-      let bucket = await scene.bucket()
-      await scene.put(bucket, 'deleted', 1)
-      await scene.put(bucket, 'first', 900_000)
-      await scene.put(bucket, 'hit', 250_000)
+    Scene.play(1, async fixture => {
+      const { cluster } = fixture
+      let bucket = await fixture.bucket()
+      await fixture.put(bucket, 'deleted', 1)
+      await fixture.put(bucket, 'first', 900_000)
+      await fixture.put(bucket, 'hit', 250_000)
       await bucket.write('deleteObject', { key: 'deleted', cause })
-      await scene.put(bucket, 'near', 600_000)
-      await scene.put(bucket, 'last', 250_000)
-      await scene.broker(1).close()
-      const [{ disk }, { path }] = [cluster.hosts.get(1)!, scene.partition(1).log.segments[1]!]
+      await fixture.put(bucket, 'near', 600_000)
+      await fixture.put(bucket, 'last', 250_000)
+      await fixture.broker(1).close()
+      const [{ disk }, { path }] = [cluster.hosts.get(1)!, fixture.partition(1).log.segments[1]!]
       if (kind === 'a flipped bit') disk.flip(path, 100_000)
       else await disk.remove(path)
       await cluster.start(1)
-      bucket = await scene.bucket(1)
+      bucket = await fixture.bucket(1)
       await bucket.write('deleteObject', { key: 'near', cause })
-      await scene.churn(bucket)
-      await scene.shrinks(1, kind === 'a flipped bit' ? 2_100_000 : 1_200_000)
-      expect(await outcomeOf(scene.get(bucket, 'hit'))).toBe('CORRUPT_MESSAGE')
+      await fixture.churn(bucket)
+      await fixture.shrinks(1, kind === 'a flipped bit' ? 2_100_000 : 1_200_000)
+      expect(await outcomeOf(fixture.get(bucket, 'hit'))).toBe('CORRUPT_MESSAGE')
       await cluster.pause(20_000)
-      expect(scene.partition(1).log.damagedSegments.isEmpty).toBe(false)
+      expect(fixture.partition(1).log.damagedSegments.isEmpty).toBe(false)
 
       await bucket.write('deleteObject', { key: 'hit', cause })
       await cluster.pause(25_000)
-      await scene.shrinks(1, 1_200_000)
-      expect(scene.partition(1).log.damagedSegments.isEmpty).toBe(true)
-      const records = await recordsOf(scene.broker(1), TOPIC)
-      await scene.restartWithoutIndex(1)
-      expect(await scene.get(await scene.bucket(1), 'first')).toBe(900_000)
-      expect(await recordsOf(scene.broker(1), TOPIC)).toEqual(records)
+      await fixture.shrinks(1, 1_200_000)
+      expect(fixture.partition(1).log.damagedSegments.isEmpty).toBe(true)
+      const records = await recordsOf(fixture.broker(1), TOPIC)
+      await fixture.restartWithoutIndex(1)
+      expect(await fixture.get(await fixture.bucket(1), 'first')).toBe(900_000)
+      expect(await recordsOf(fixture.broker(1), TOPIC)).toEqual(records)
     }),
 )
 
 test('a write ends with an error if the followers answer, but store nothing', () =>
-  Scene.play(3, async scene => {
-    const bucket = await scene.bucket()
-    for (const nodeId of scene.followers)
-      vi.spyOn(scene.partition(nodeId).log, 'isWritable', 'get').mockReturnValue(false)
-    const puts = Array.from({ length: 50 }, (_, at) => outcomeOf(scene.put(bucket, `${at}`, MIB / 4)))
+  Scene.play(3, async fixture => {
+    const bucket = await fixture.bucket()
+    for (const nodeId of fixture.followers)
+      vi.spyOn(fixture.partition(nodeId).log, 'isWritable', 'get').mockReturnValue(false)
+    const puts = Array.from({ length: 50 }, (_, at) => outcomeOf(fixture.put(bucket, `${at}`, MIB / 4)))
     expect(new Set(await Promise.all(puts))).toEqual(new Set(['REQUEST_TIMED_OUT']))
   }))
 
 test('a PUT goes on when the leader loses its power', () =>
-  Scene.play(3, async scene => {
-    const bucket = await scene.bucket(scene.followers[0])
+  Scene.play(3, async fixture => {
+    const bucket = await fixture.bucket(fixture.followers[0])
     const body = bodyOf('a', 4 * MIB)
     async function* parts() {
       yield body.subarray(0, 2 * MIB)
-      scene.cluster.hosts.get(scene.leader)!.cutPower()
+      fixture.cluster.hosts.get(fixture.leader)!.cutPower()
       yield body.subarray(2 * MIB)
     }
-    await scene.put(bucket, 'a', parts())
-    expect(await scene.get(bucket, 'a')).toBe(4 * MIB)
+    await fixture.put(bucket, 'a', parts())
+    expect(await fixture.get(bucket, 'a')).toBe(4 * MIB)
   }))
 
 test('of two equal conditional PUTs, exactly one succeeds, although the leader dies before it answers', () =>
@@ -375,31 +375,31 @@ test('of two equal conditional PUTs, exactly one succeeds, although the leader d
   ))
 
 test('a late copy of a command changes nothing, and its receipt goes after some minutes', () =>
-  Scene.play(3, async scene => {
-    const bucket = await scene.bucket(scene.followers[0])
-    const { replica } = await blobReplicaOf(scene.broker(scene.leader), TOPIC)
+  Scene.play(3, async fixture => {
+    const bucket = await fixture.bucket(fixture.followers[0])
+    const { replica } = await blobReplicaOf(fixture.broker(fixture.leader), TOPIC)
     const stalled = vi.spyOn(replica, 'write').mockReturnValueOnce(new Promise(() => {}))
     await bucket.write('deleteObject', { key: 'a', cause })
-    await scene.put(await scene.bucket(), 'a', 1)
+    await fixture.put(await fixture.bucket(), 'a', 1)
     await replica.write(...stalled.mock.calls[0]!)
-    await scene.put(bucket, 'b', 1)
+    await fixture.put(bucket, 'b', 1)
     expect(await outcomeOf(replica.write(...stalled.mock.calls[0]!))).toBe('REQUEST_TIMED_OUT')
-    expect(await scene.get(bucket, 'a')).toBe(1)
+    expect(await fixture.get(bucket, 'a')).toBe(1)
 
     const receipts = () => replica.index.current.scan({ from: Buffer.of(0), to: Buffer.of(1) }, 9)
     expect(await receipts()).not.toEqual([])
-    await scene.outliveReceipts()
+    await fixture.outliveReceipts()
     expect(await receipts()).toEqual([])
   }))
 
 test('either DeleteBucket or a PUT beside it succeeds', () =>
-  Scene.play(3, async scene => {
+  Scene.play(3, async fixture => {
     const outcomes = new Set<string>()
     for (const delayMs of [0, 1, 2, 3, 5, 8, 13, 40]) {
-      await createBucket(await scene.buckets(1), 'b', 'ann')
-      const [one, other] = [await scene.bucket(1), await scene.bucket(2)]
-      const deleting = scene.cluster.pause(delayMs).then(() => deleteBucket(other))
-      const both = await Promise.all([scene.put(one, 'a', MIB / 2), deleting].map(outcomeOf))
+      await createBucket(await fixture.buckets(1), 'b', 'ann')
+      const [one, other] = [await fixture.bucket(1), await fixture.bucket(2)]
+      const deleting = fixture.cluster.pause(delayMs).then(() => deleteBucket(other))
+      const both = await Promise.all([fixture.put(one, 'a', MIB / 2), deleting].map(outcomeOf))
       outcomes.add(both.join().replace('UNKNOWN_TOPIC_ID', 'NoSuchBucket'))
       if (both[0] === 'ok') await one.write('deleteObject', { key: 'a', cause })
     }
@@ -413,20 +413,20 @@ test.each([
 ])(
   'with %i brokers, a damaged chunk is read as %s, at once and after the repair, in a %s segment',
   (brokers, outcome, kind) =>
-    Scene.play(brokers, async scene => {
-      const [{ cluster, leader }, bucket] = [scene, await scene.bucket()]
-      await scene.put(bucket, 'a', kind === 'whole' ? 2 * MIB : 200_000)
-      await scene.churn(bucket)
+    Scene.play(brokers, async fixture => {
+      const [{ cluster, leader }, bucket] = [fixture, await fixture.bucket()]
+      await fixture.put(bucket, 'a', kind === 'whole' ? 2 * MIB : 200_000)
+      await fixture.churn(bucket)
       await cluster.pause(30_000)
-      await scene.broker(leader).close()
-      cluster.hosts.get(leader)!.disk.flip(scene.partition(leader).log.segments[0]!.path, 100_000)
+      await fixture.broker(leader).close()
+      cluster.hosts.get(leader)!.disk.flip(fixture.partition(leader).log.segments[0]!.path, 100_000)
       await cluster.start(leader)
       await cluster.pause(3_000)
-      const read = async () => outcomeOf(scene.get(await scene.bucket(leader), 'a'))
+      const read = async () => outcomeOf(fixture.get(await fixture.bucket(leader), 'a'))
       expect(await read()).toBe(outcome)
       await cluster.pause(30_000)
       expect(await read()).toBe(outcome)
-      const held = recordsOf(scene.broker(leader), TOPIC)
+      const held = recordsOf(fixture.broker(leader), TOPIC)
       expect(await outcomeOf(held)).toBe(outcome)
     }),
 )

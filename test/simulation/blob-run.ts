@@ -12,7 +12,7 @@ import { EVERYBODY, NBD_PORT, NFS_PORT } from '../support/fixtures/export-fixtur
 import { FileClients } from '../workloads/blobs/file-clients.ts'
 import { ObjectClients } from '../workloads/blobs/object-clients.ts'
 import { VolumeClients } from '../workloads/blobs/volume-clients.ts'
-import type { BlobKind, BlobStage, RestoreCheck } from '../workloads/environment.ts'
+import type { BlobEnvironment, BlobKind, RestoreCheck } from '../workloads/environment.ts'
 import { BlobWatch, COLLECT_MS } from './blob-watch.ts'
 import { type ClusterNodes, s3AddressOf } from './cluster-nodes.ts'
 import { FAULTS_MS } from './fault-plan.ts'
@@ -36,19 +36,19 @@ export class BlobRun implements Workload {
   readonly moved: Record<string, number>
   readonly leavesProducer: boolean
   readonly #kind: BlobKind
-  readonly #scene: Scene
+  readonly #fixture: Scene
   readonly #clients: ObjectClients | VolumeClients | FileClients
   readonly #watch: BlobWatch
   #endsAt = 0
 
-  constructor(kind: BlobKind, scene: Scene) {
+  constructor(kind: BlobKind, fixture: Scene) {
     const { Clients, prefix, name } = KINDS[kind]
     this.moved = { [prefix + name]: 1 }
     this.leavesProducer = kind === 'objects'
     this.#kind = kind
-    this.#scene = scene
-    this.#clients = new Clients(stageOf(scene), name)
-    this.#watch = new BlobWatch(scene, prefix + name)
+    this.#fixture = fixture
+    this.#clients = new Clients(stageOf(fixture), name)
+    this.#watch = new BlobWatch(fixture, prefix + name)
   }
 
   get counts() {
@@ -60,7 +60,7 @@ export class BlobRun implements Workload {
   }
 
   run(): Promise<void> {
-    const { clock, random, pace } = this.#scene
+    const { clock, random, pace } = this.#fixture
     this.#endsAt = clock.mono() + KINDS[this.#kind].runMs
     if (random.below(2 * pace) === 0)
       void pause(clock, random.below(FAULTS_MS)).then(() => this.#watch.loseIndex())
@@ -69,7 +69,7 @@ export class BlobRun implements Workload {
 
   /** The other workloads of the run would only wait. */
   stop(): void {
-    if (this.#scene.pace > 1) this.#endsAt = 0
+    if (this.#fixture.pace > 1) this.#endsAt = 0
   }
 
   atBackup(): RestoreCheck {
@@ -78,7 +78,7 @@ export class BlobRun implements Workload {
 
   /** Checks the history. Then deletes everything, and checks that it is gone for good. */
   async finish(): Promise<void> {
-    const { random, pace, fail } = this.#scene
+    const { random, pace, fail } = this.#fixture
     const clients = this.#clients
     await clients.check()
     if (clients instanceof ObjectClients) {
@@ -97,7 +97,7 @@ export class BlobRun implements Workload {
   }
 
   async #finishObjects(clients: ObjectClients): Promise<void> {
-    const { simulation } = this.#scene
+    const { simulation } = this.#fixture
     const untilEventsAreOut = () => this.#watch.requireNone('e')
     this.#watch.loseIndex()
     await untilEventsAreOut()
@@ -108,7 +108,7 @@ export class BlobRun implements Workload {
   }
 
   async #finishFiles(): Promise<void> {
-    const { simulation, nodes, clock, random, until } = this.#scene
+    const { simulation, nodes, clock, random, until } = this.#fixture
     await this.#watch.requireNone('dgnl')
     const findContents = async () => {
       const logs = await logsOn<FileSystemMachine>(nodes, nodes.all[0]!.id, 'files')
@@ -124,10 +124,10 @@ export class BlobRun implements Workload {
   }
 }
 
-function stageOf(scene: Scene): BlobStage {
-  const { simulation, nodes, faults } = scene
+function stageOf(fixture: Scene): BlobEnvironment {
+  const { simulation, nodes, faults } = fixture
   return {
-    ...scene,
+    ...fixture,
     brokers: () => nodes.all.map(({ id }) => id),
     route(kind, machine, broker) {
       const s3 = s3AddressOf(broker)

@@ -5,8 +5,8 @@
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
-import type { BlobLog, BlobMachine, Transaction, View } from '../../src/blob-log/blob-log.ts'
-import { hasLetter, rangeOf } from '../../src/blob-log/records.ts'
+import type { BlobLog, BlobMachine, BlobTransaction, BlobView } from '../../src/blob-log/blob-log.ts'
+import { hasLetter, letterRange } from '../../src/blob-log/records.ts'
 import { volumes } from '../../src/services/volumes/definition.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
@@ -16,7 +16,7 @@ type Changes = Record<string, number | null>
 const bytesOf = (key: string, size: number) => Buffer.alloc(size, `${key}/${size}`)
 
 /** Returns the size of each value that `getEach` hands over, and −1 for a wrong one or a second call. */
-async function each(view: View, { keys }: { keys: string[] }) {
+async function each(view: BlobView, { keys }: { keys: string[] }) {
   const sizes: (number | null)[] = keys.map(() => null)
   await view.getEach(
     keys.map(key => Buffer.from(key)),
@@ -27,7 +27,7 @@ async function each(view: View, { keys }: { keys: string[] }) {
   return sizes
 }
 
-function apply(transaction: Transaction, changes: Changes): void {
+function apply(transaction: BlobTransaction, changes: Changes): void {
   for (const [key, size] of Object.entries(changes))
     if (size === null) transaction.delete(Buffer.from(key))
     else transaction.put(Buffer.from(key), bytesOf(key, size))
@@ -47,7 +47,7 @@ const machine = {
   queries: {
     each,
     async sizes(view, { letter }: { letter: string }) {
-      const entries = await view.scan(rangeOf(letter), 1_000)
+      const entries = await view.scan(letterRange(letter), 1_000)
       return Object.fromEntries(entries.map(({ key, valueBytes }) => [key, valueBytes]))
     },
   },

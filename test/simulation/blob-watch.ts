@@ -1,5 +1,5 @@
 /** Looks into the replicas of one blob log in a simulated cluster, and takes their indexes away. */
-import { READER_IDLE_MS } from '../../src/blob-log/node/hosted-replica.ts'
+import { READER_IDLE_MS } from '../../src/blob-log/node/hosted-blob-replica.ts'
 import { BLOBS_ENGINE_FOLDER } from '../../src/storage/directory/engine-folder.ts'
 import { blobPartitionOf, recordsOf } from '../support/checkers/blob-replicas.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from './cluster-nodes.ts'
@@ -11,19 +11,19 @@ const EMPTY_BYTES_MAX = 32 << 10
 export const COLLECT_MS = 90_000
 
 export class BlobWatch {
-  readonly #scene: Scene
+  readonly #fixture: Scene
   readonly #nodes: ClusterNodes
   readonly #topic: string
 
-  constructor(scene: Scene, topic: string) {
-    this.#scene = scene
-    this.#nodes = scene.nodes
+  constructor(fixture: Scene, topic: string) {
+    this.#fixture = fixture
+    this.#nodes = fixture.nodes
     this.#topic = topic
   }
 
   /** Waits until `findRecord` finds nothing. */
   requireNone(letters: string): Promise<void> {
-    return this.#scene.until(COLLECT_MS, () => this.findRecord(letters))
+    return this.#fixture.until(COLLECT_MS, () => this.findRecord(letters))
   }
 
   /** Returns a difference between the indexes, or a record whose letter is in a class such as `^s`. */
@@ -42,18 +42,18 @@ export class BlobWatch {
   async requireEmpty(letters: string): Promise<void> {
     await this.requireNone(letters)
     // If a fault has kept a broker from closing its view on another one, that view holds the space.
-    const { clock, simulation } = this.#scene
+    const { clock, simulation } = this.#fixture
     const skip = clock.after(COLLECT_MS, () => simulation.schedule.skip(READER_IDLE_MS), 'idle readers')
-    await this.#scene.until(2 * COLLECT_MS + READER_IDLE_MS, () => this.#findLargeLog())
+    await this.#fixture.until(2 * COLLECT_MS + READER_IDLE_MS, () => this.#findLargeLog())
     skip.cancel()
     this.loseIndex()
     await this.requireNone(letters)
   }
 
   loseIndex(): void {
-    const node = this.#replicas[this.#scene.random.below(this.#replicas.length)]
+    const node = this.#replicas[this.#fixture.random.below(this.#replicas.length)]
     if (!node) return
-    this.#scene.simulation.note(`node ${node.id} loses its index`)
+    this.#fixture.simulation.note(`node ${node.id} loses its index`)
     this.#nodes.stop([node], true, 50)
     for (const root of DIRECTORIES) node.host.loseFolder(`${root}/${BLOBS_ENGINE_FOLDER}`)
   }

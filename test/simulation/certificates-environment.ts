@@ -38,10 +38,10 @@ export interface StageOptions {
   /** Whether only the links have TLS. */
   readonly onlyLinks?: boolean
   /** Called before the brokers start. */
-  readonly prepare?: (stage: CertificatesStage) => void
+  readonly prepare?: (stage: CertificatesEnvironment) => void
 }
 
-export class CertificatesStage {
+export class CertificatesEnvironment {
   readonly cluster: SimulatedCluster
   readonly random: Random
   readonly lines: string[]
@@ -79,9 +79,9 @@ export class CertificatesStage {
   }
 
   /** Starts the brokers, waits for their first certificates, and plays a story. */
-  static async play(options: StageOptions, story: (stage: CertificatesStage) => Promise<void>) {
+  static async play(options: StageOptions, story: (stage: CertificatesEnvironment) => Promise<void>) {
     useInstantCrypto()
-    const stage = new CertificatesStage(options)
+    const stage = new CertificatesEnvironment(options)
     const played = async () => {
       stage.acme = await MemoryAcmeServer.listen(stage.#acmeHost.boot())
       options.prepare?.(stage)

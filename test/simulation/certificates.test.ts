@@ -1,6 +1,6 @@
 /**
  * Months in the life of a cluster whose certificates renew themselves. After each step of time, a client must
- * accept the certificate of every broker that the scene does not excuse.
+ * accept the certificate of every broker that the fixture does not excuse.
  *
  * @module-tag system
  */
@@ -14,7 +14,7 @@ import {
 } from '../support/fakes/memory-acme-server.ts'
 import { byEffort } from '../support/harness/effort.ts'
 import { forEachSeed } from '../support/harness/seeds.ts'
-import { CertificatesStage, nameOf, type StageOptions } from './certificates-environment.ts'
+import { CertificatesEnvironment, nameOf, type StageOptions } from './certificates-environment.ts'
 
 const SEEDS = byEffort({ quick: 1, ci: 1, long: 10 })
 const MINUTE_MS = 60_000
@@ -23,20 +23,20 @@ const NODES = [1, 2, 3]
 const STEPS = ['new-account', 'new-order', 'order', 'authorization', 'challenge', 'finalize', 'certificate']
 const PASSPHRASE = 'loggerhead.certificates.passphrase'
 
-type Story = (stage: CertificatesStage) => Promise<void>
+type Story = (stage: CertificatesEnvironment) => Promise<void>
 
 /** Plays a story with each seed. No request may break the protocol or meet a limit of the authority. */
 function play(options: Omit<StageOptions, 'seed'>, story: Story): Promise<void> {
   return forEachSeed(SEEDS, seed =>
-    CertificatesStage.play({ ...options, seed }, async stage => {
+    CertificatesEnvironment.play({ ...options, seed }, async stage => {
       await story(stage)
       expect(stage.acme.offences).toEqual([])
     }),
   )
 }
 
-function withAcme(story: Story, prepare: (stage: CertificatesStage) => void = () => {}): Promise<void> {
-  const prepareAll = (stage: CertificatesStage) => {
+function withAcme(story: Story, prepare: (stage: CertificatesEnvironment) => void = () => {}): Promise<void> {
+  const prepareAll = (stage: CertificatesEnvironment) => {
     stage.stepMsMax = 6 * DAY_MS
     prepare(stage)
   }
@@ -44,7 +44,7 @@ function withAcme(story: Story, prepare: (stage: CertificatesStage) => void = ()
 }
 
 /** Lets time pass in which the client may refuse every broker. */
-async function recover(stage: CertificatesStage, ms: number): Promise<void> {
+async function recover(stage: CertificatesEnvironment, ms: number): Promise<void> {
   const others = NODES.filter(nodeId => !stage.excused.has(nodeId))
   for (const nodeId of others) stage.excused.add(nodeId)
   await stage.pass(ms)
@@ -57,7 +57,7 @@ function usualWindowOf({ begin, end }: SignedCertificate) {
 }
 
 /** From now on, the controller crashes or is cut off at random steps, and the authority has bad days. */
-function makeTrouble(stage: CertificatesStage): void {
+function makeTrouble(stage: CertificatesEnvironment): void {
   const { acme, random } = stage
   const faults = ['reset', problemOf(503, 'serverInternal'), { status: 502, body: '<html>' }] as const
   const outage = { until: 0, fault: faults[0] as (typeof faults)[number], certificates: 0 }
@@ -407,7 +407,7 @@ describe('with ACME', () => {
 })
 
 describe('the passphrase', () => {
-  const restart = async (stage: CertificatesStage, nodeId: number) => {
+  const restart = async (stage: CertificatesEnvironment, nodeId: number) => {
     await stage.stop(nodeId)
     await stage.start(nodeId)
   }
@@ -462,7 +462,8 @@ describe('the passphrase', () => {
 describe("with the cluster's authority", () => {
   const withAuthority = (story: Story, onlyLinks = false) =>
     play({ source: 'cluster', onlyLinks }, stage => story(Object.assign(stage, { stepMsMax: 8 * HOUR_MS })))
-  const rolesOf = (stage: CertificatesStage) => Array.from(stage.renewerOf().authorities(), one => one.role)
+  const rolesOf = (stage: CertificatesEnvironment) =>
+    Array.from(stage.renewerOf().authorities(), one => one.role)
 
   test('rotations in a loop leave ten retired authorities', () =>
     withAuthority(async stage => {

@@ -6,9 +6,9 @@ import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
-import { findOffsets, Place, requireOffsets } from '../../src/client/offsets.ts'
+import { findOffsets, OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { Producer } from '../../src/client/producer.ts'
-import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
 import { SimulatedHost, type Simulation } from '../support/harness/simulation/simulation.ts'
@@ -216,19 +216,19 @@ export class ClusterClients {
   /** The end of a partition is at least what anybody has seen before. */
   async #checkEnd(client: KafkaClient, topic: string, partition: number): Promise<void> {
     const { end: known } = this.history.of(topic, partition)
-    const [end] = await findOffsets(client, [{ topic, partition, timestamp: Place.END }])
+    const [end] = await findOffsets(client, [{ topic, partition, timestamp: OffsetSpec.END }])
     if (typeof end !== 'number') this.#fail(`the end of ${topic}-${partition} is unknown: ${end}`)
     else if (end < known)
       this.#fail(`${topic}-${partition} ends at ${end}, although ${known} was seen before`)
   }
 
-  async #read(topic: string): Promise<Reader> {
+  async #read(topic: string): Promise<PartitionFetcher> {
     const client = await this.connect(`reader ${topic}`)
     await this.find(client, topic)
     const positions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition, offset: 0 }))
     // Most readers are in the rack of a broker. They read from it, as long as it has a replica in sync.
     const rackId = ['', ...FOUNDERS.map(nameOf)][this.#random.below(FOUNDERS.length + 1)]!
-    const reader = new Reader(client, positions, { rackId })
+    const reader = new PartitionFetcher(client, positions, { rackId })
     const next = positions.map(({ offset }) => offset)
     const follow = async () => {
       for await (const { partition, records } of reader.batches()) {
@@ -345,10 +345,10 @@ export class ClusterClients {
     }
     await producer.flush()
     const partitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }))
-    const ends = await requireOffsets(client, partitions, Place.END)
+    const ends = await requireOffsets(client, partitions, OffsetSpec.END)
     const positions = partitions.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
     const found: string[] = []
-    for await (const { records } of new Reader(client, positions).batches())
+    for await (const { records } of new PartitionFetcher(client, positions).batches())
       found.push(...records.map(({ value }) => String(value)))
     if (found.sort().join() !== sent.sort().join())
       this.#fail(`topic ${topic} has ${found.join()}, and not ${sent.join()}`)

@@ -306,7 +306,7 @@ export class ClusterRun {
     for (const node of this.#nodes.all) {
       const excess = findExcess(await remainsOf(node, this.simulation.network), names, producers, timersMax)
       if (excess) return `node ${node.id} still has ${excess}`
-      const { queues, sessions } = node.broker!.context.sharing
+      const { queues, sessions } = node.broker!.context.shareGroups
       if (queues.size + sessions.size > 0)
         return `node ${node.id} still has ${queues.size} queues and ${sessions.size} share sessions`
     }

@@ -7,10 +7,10 @@
  */
 import type { Random } from '../../src/base/random.ts'
 import type { Broker } from '../../src/broker/broker.ts'
-import { nodesOf } from '../../src/cluster/metadata/metadata.ts'
+import { nodesOf } from '../../src/cluster/metadata/metadata-image.ts'
 import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../src/protocol/record-batch.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
-import { isNeeded, landedEndOf, verifySegment } from '../../src/storage/log/segment-verification.ts'
+import { isSegmentLive, landedEndOf, verifySegment } from '../../src/storage/log/segment-verification.ts'
 import type { SimulatedHost, Simulation } from '../support/harness/simulation/simulation.ts'
 import type { Fault } from './fault-plan.ts'
 
@@ -95,7 +95,7 @@ export class FlippedBits {
       for (const log of logsOf(node).filter(({ folder }) => this.#flipped.has(folder))) {
         const { environment } = directoryOf(node, log)
         if (!log.damagedSegments.isEmpty) return `node ${node.id} has not repaired ${log.folder}`
-        for (const segment of log.segments.filter(one => isNeeded(log, one))) {
+        for (const segment of log.segments.filter(one => isSegmentLive(log, one))) {
           const verifying = verifySegment(log, environment, segment, () => undefined)
           const damage = await verifying.catch(error => ({ reason: String(error) }))
           if (damage) return `${segment.path} of node ${node.id} is still damaged: ${damage.reason}`

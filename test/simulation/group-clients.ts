@@ -8,7 +8,7 @@
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { ConnectionError } from '../../src/client/connection-error.ts'
-import { GroupMember } from '../../src/client/group-member.ts'
+import { GroupMembership } from '../../src/client/group-membership.ts'
 import {
   type Committer,
   commitOffsets,
@@ -16,7 +16,7 @@ import {
   type PartitionOffset,
 } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
 import type { RestoreCheck } from '../workloads/environment.ts'
 import { type ClusterClients, PARTITIONS } from './cluster-clients.ts'
@@ -84,7 +84,7 @@ export class GroupClients implements Workload {
     if (shares.includes(undefined)) return `member ${MEMBERS[shares.indexOf(undefined)]} is still joining`
     const generations = new Set(shares.map(share => share!.committer.generationId))
     if (generations.size > 1) return `the members are in the generations ${[...generations]}`
-    const assigned = new Set(shares.flatMap(share => share!.partitions.map(keyOf)))
+    const assigned = new Set(shares.flatMap(share => share!.partitions.map(topicPartitionKey)))
     return assigned.size === TOPICS.length * PARTITIONS ? undefined : `only ${[...assigned]} are assigned`
   }
 
@@ -115,7 +115,7 @@ export class GroupClients implements Workload {
 
   async #takePart(name: string, client: KafkaClient): Promise<void> {
     let mustJoin = true
-    const member = new GroupMember(client, {
+    const member = new GroupMembership(client, {
       group: GROUP,
       topics: TOPICS,
       sessionTimeoutMs: SESSION_MS,
@@ -142,7 +142,7 @@ export class GroupClients implements Workload {
     if (this.#random.below(2) === 0) await member.leave()
   }
 
-  async #join(name: string, client: KafkaClient, member: GroupMember): Promise<void> {
+  async #join(name: string, client: KafkaClient, member: GroupMembership): Promise<void> {
     const partitions = await member.join()
     const { committer } = member
     this.#report(this.#history.assign(committer, partitions))
@@ -157,8 +157,11 @@ export class GroupClients implements Workload {
   async #goOn(client: KafkaClient, share: Share): Promise<boolean> {
     if (share.partitions.length === 0) return true
     const last = share.offsets ?? (await this.#fetch(client))
-    const known = new Map(last.map(place => [keyOf(place), place.offset]))
-    share.offsets = share.partitions.map(one => ({ ...one, offset: (known.get(keyOf(one)) ?? 0) + 1 }))
+    const known = new Map(last.map(place => [topicPartitionKey(place), place.offset]))
+    share.offsets = share.partitions.map(one => ({
+      ...one,
+      offset: (known.get(topicPartitionKey(one)) ?? 0) + 1,
+    }))
     return this.#commit(client, share.committer, share.offsets)
   }
 

@@ -6,7 +6,7 @@
  * - A committed offset goes back, or was never sent.
  */
 import type { Committer, PartitionOffset } from '../../src/client/group-offsets.ts'
-import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 
 export class GroupHistory {
   /** The newest generation of which a member has its partitions. */
@@ -21,7 +21,7 @@ export class GroupHistory {
   assign({ memberId, generationId }: Committer, partitions: readonly TopicPartition[]): string | undefined {
     this.#generation = Math.max(this.#generation, generationId)
     for (const partition of partitions) {
-      const key = `${keyOf(partition)} in generation ${generationId}`
+      const key = `${topicPartitionKey(partition)} in generation ${generationId}`
       const owner = this.#owners.get(key) ?? memberId
       this.#owners.set(key, owner)
       if (owner !== memberId) return `both ${owner} and ${memberId} have ${key}`
@@ -48,7 +48,7 @@ export class GroupHistory {
   ask(): (found: readonly PartitionOffset[]) => string | undefined {
     const acknowledged = new Map(this.#acknowledged)
     return found => {
-      const offsets = new Map(found.map(place => [keyOf(place), place.offset]))
+      const offsets = new Map(found.map(place => [topicPartitionKey(place), place.offset]))
       for (const [key, least] of acknowledged) {
         const offset = offsets.get(key)
         if (offset === undefined || offset < least)
@@ -62,6 +62,6 @@ export class GroupHistory {
 }
 
 function raise(offsets: Map<string, number>, place: PartitionOffset): void {
-  const key = keyOf(place)
+  const key = topicPartitionKey(place)
   offsets.set(key, Math.max(place.offset, offsets.get(key) ?? 0))
 }

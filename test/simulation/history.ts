@@ -4,7 +4,7 @@
  * Every value is unique. It names its writer, and its number among the records of that writer in the
  * partition: `writer/number`. A record that deletes its key in a compacted topic has this text in a header.
  */
-import { keyOf } from '../../src/client/topic-partition.ts'
+import { topicPartitionKey } from '../../src/client/topic-partition.ts'
 import type { HeaderInput } from '../../src/protocol/record-writer.ts'
 
 export interface Entry {
@@ -101,7 +101,7 @@ export class History {
   }
 
   of(topic: string, partition: number): PartitionHistory {
-    const key = keyOf({ topic, partition })
+    const key = topicPartitionKey({ topic, partition })
     let history = this.#partitions.get(key)
     if (!history) {
       history = new PartitionHistory(`${topic}-${partition}`, this.#fail)

@@ -10,7 +10,7 @@ import type { Random } from '../../src/base/random.ts'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
 import { movingIn } from '../../src/cluster/balance/balancer.ts'
 import { directoryOf } from '../../src/cluster/membership/quorum.ts'
-import { isRemoved, type Metadata } from '../../src/cluster/metadata/metadata.ts'
+import { isRemoved, type MetadataImage } from '../../src/cluster/metadata/metadata-image.ts'
 import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { AddRaftVoter } from '../../src/protocol/messages/add-raft-voter.ts'
 import { RemoveRaftVoter } from '../../src/protocol/messages/remove-raft-voter.ts'
@@ -167,7 +167,7 @@ export class MemberChanges {
   }
 
   /** Returns the newest metadata that a running broker has. */
-  #newest(): Metadata | undefined {
+  #newest(): MetadataImage | undefined {
     const all = this.#nodes.all.flatMap(({ broker }) => broker?.context.cluster.metadata ?? [])
     return all.sort((a, b) => b.place!.offset - a.place!.offset)[0]
   }

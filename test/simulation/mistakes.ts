@@ -5,7 +5,7 @@
 import { pause } from '../../src/base/clock.ts'
 import { CorruptionError, hasCode, parentOf, readWhole } from '../../src/base/disk.ts'
 import type { Random } from '../../src/base/random.ts'
-import { describePositions } from '../../src/cluster/membership/rollbacks.ts'
+import { describePositions } from '../../src/cluster/membership/rollback-detector.ts'
 import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { DataFolderError, listPartitionFolders } from '../../src/storage/directory/data-folder.ts'
 import { cutLog, restoreSnapshot, takeSnapshot } from '../support/harness/simulation/operator.ts'

@@ -5,7 +5,7 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
-import { findMoving, reassignPartitions } from '../../src/client/admin/reassignments.ts'
+import { listReassignments, reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { FOUNDERS } from './fault-plan.ts'
 
@@ -55,7 +55,7 @@ export async function movePartitions(
     await pause(client.clock, 300)
   }
   for (;;) {
-    const moving = await findMoving(client).catch(() => undefined)
+    const moving = await listReassignments(client).catch(() => undefined)
     if (moving?.length === 0) return
     await pause(client.clock, 300)
   }

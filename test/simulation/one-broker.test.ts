@@ -12,11 +12,11 @@ import type { Random } from '../../src/base/random.ts'
 import { startBroker } from '../../src/broker/broker.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { Producer } from '../../src/client/producer.ts'
-import { Reader } from '../../src/client/reader.ts'
 import { createTopics } from '../../src/client/topics.ts'
-import { configOf } from '../../src/embedded/broker-options.ts'
+import { brokerConfigOf } from '../../src/embedded/broker-options.ts'
 import { casesByEffort } from '../support/harness/effort.ts'
 import { forEachSeed } from '../support/harness/seeds.ts'
 import { SimulatedHost, Simulation } from '../support/harness/simulation/simulation.ts'
@@ -59,7 +59,7 @@ class Run {
   }
 
   async #start(): Promise<void> {
-    const config = configOf({ ...ADDRESS, dataDir: '/data', config: SMALL_FILES })
+    const config = brokerConfigOf({ ...ADDRESS, dataDir: '/data', config: SMALL_FILES })
     await startBroker({ ...this.#broker.boot(), config, logger: silentLogger })
   }
 
@@ -117,10 +117,10 @@ class Run {
   }
 
   async #check(): Promise<void> {
-    const ends = await requireOffsets(this.#client, PARTITIONS, Place.END)
+    const ends = await requireOffsets(this.#client, PARTITIONS, OffsetSpec.END)
     const positions = PARTITIONS.map((partition, i) => ({ ...partition, offset: 0, endOffset: ends[i]! }))
     const found: string[] = []
-    for await (const { records } of new Reader(this.#client, positions).batches())
+    for await (const { records } of new PartitionFetcher(this.#client, positions).batches())
       found.push(...records.map(({ value }) => String(value)))
     expect(found.toSorted()).toEqual(this.acknowledged.toSorted())
     expect(await fetchCommitted(this.#client, 'group')).toEqual([

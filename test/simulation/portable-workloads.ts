@@ -30,8 +30,8 @@ const EVENTS_MS = 90_000
 const AUDIT_MS = 500
 const PUSH_STATE_PARTITIONS = 6
 
-export function workersOn(scene: Scene): Workload {
-  const workers = new WorkerWorkload(scene, 'jobs')
+export function workersOn(fixture: Scene): Workload {
+  const workers = new WorkerWorkload(fixture, 'jobs')
   const { history, topic, letterTopic } = workers
   return {
     get counts() {
@@ -43,15 +43,15 @@ export function workersOn(scene: Scene): Workload {
     settle: () => workers.settle(),
     findUnsettled: () => workers.findUnsettled(),
     stop: () => workers.stop(),
-    check: () => workers.readLogs().then(() => judge(scene, checkWorkers(history))),
+    check: () => workers.readLogs().then(() => judge(fixture, checkWorkers(history))),
     atBackup() {
       const [deliveries, starts] = [[...history.deliveries], [...history.starts]]
       return async () => {
         await workers.readLogs({ hasLetters: false }) // their topic may be younger than the backup
         const lost = deliveries.find(({ value }) => !history.jobs.some(job => job.value === value))
-        if (lost) scene.fail(`the backup lacks ${lost.value}`)
-        const client = await scene.connect('restored share group')
-        await scene.until(DRAIN_MS, async () => {
+        if (lost) fixture.fail(`the backup lacks ${lost.value}`)
+        const client = await fixture.connect('restored share group')
+        await fixture.until(DRAIN_MS, async () => {
           const found = await fetchShareOffsets(client, workers.group)
           const startOf = (index: number) => found.find(one => one.partition === index)?.offset ?? -1
           const later = starts.find(({ partition, offset }) => offset > startOf(partition))
@@ -62,8 +62,8 @@ export function workersOn(scene: Scene): Workload {
   }
 }
 
-export function schemasOn(scene: Scene): Workload {
-  const stage = withRegistry(scene, scene.nodes, scene.simulation.network.host('registry-clients'))
+export function schemasOn(fixture: Scene): Workload {
+  const stage = withRegistry(fixture, fixture.nodes, fixture.simulation.network.host('registry-clients'))
   const schemas = new SchemaWorkload(stage, 'checked')
   const { history } = schemas
   return {
@@ -73,23 +73,24 @@ export function schemasOn(scene: Scene): Workload {
     moved: { [schemas.topic]: 1, [SCHEMAS_TOPIC]: 1 },
     start: () => schemas.start(),
     stop: () => schemas.stop(),
-    check: () => schemas.audit().then(() => judge(scene, checkSchemas(history))),
+    check: () => schemas.audit().then(() => judge(fixture, checkSchemas(history))),
     atBackup: () => async backup => {
       const registry = new RegistryClient(stage, history)
-      const goesOn = () => pause(scene.clock, 200).then(() => true)
+      const goesOn = () => pause(fixture.clock, 200).then(() => true)
       for (const subject of new Set(history.calls.map(({ subject }) => subject))) {
         await registry.insist(subject, { kind: 'list' }, goesOn)
         Object.assign(history.calls.at(-1)!, backup)
       }
-      judge(scene, checkSchemas(history))
+      judge(fixture, checkSchemas(history))
     },
   }
 }
 
-export function eventsOn(scene: Scene): Workload {
-  const network = scene.simulation.network.host(SINK_IP)
-  const ports = () => scene.nodes.all.map(({ id }) => ({ events: busAddressOf(id), kv: storeAddressOf(id) }))
-  const events = new EventWorkload({ ...scene, network, host: SINK_IP, ports }, 'orders')
+export function eventsOn(fixture: Scene): Workload {
+  const network = fixture.simulation.network.host(SINK_IP)
+  const ports = () =>
+    fixture.nodes.all.map(({ id }) => ({ events: busAddressOf(id), kv: storeAddressOf(id) }))
+  const events = new EventWorkload({ ...fixture, network, host: SINK_IP, ports }, 'orders')
   const { history } = events
   return {
     get counts() {
@@ -102,17 +103,17 @@ export function eventsOn(scene: Scene): Workload {
     settle: () => events.settle(),
     async findUnsettled() {
       const reason = await events.findUnsettled()
-      if (reason) await pause(scene.clock, AUDIT_MS)
+      if (reason) await pause(fixture.clock, AUDIT_MS)
       return reason
     },
     stop: () => events.stop(),
-    check: () => events.readLogs().then(() => judge(scene, checkEvents(history))),
+    check: () => events.readLogs().then(() => judge(fixture, checkEvents(history))),
     atBackup() {
       const published = history.publishes.filter(({ place }) => place)
       return async () => {
         await events.readLogs()
         const lost = published.find(({ event }) => !history.log.some(one => one.event === event))
-        if (lost) scene.fail(`the backup lacks event ${lost.event}`)
+        if (lost) fixture.fail(`the backup lacks event ${lost.event}`)
       }
     },
   }

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { findMoving, reassignPartitions } from '../../src/client/admin/reassignments.ts'
+import { listReassignments, reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { BrokerConnection } from '../../src/client/broker-connection.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { ShareMember } from '../../src/client/share/share-member.ts'
@@ -94,7 +94,7 @@ async function moveStates(cluster: SimulatedCluster, nodes: readonly number[]): 
   ])
   expect(moved!.error).toBeUndefined()
   do await cluster.pause(500)
-  while ((await findMoving(cluster.client)).length > 0)
+  while ((await listReassignments(cluster.client)).length > 0)
 }
 
 async function produce({ client }: SimulatedCluster, count: number): Promise<void> {
@@ -179,7 +179,7 @@ test.each(['killed', 'cut off'])(
       const contextOf = (nodeId: number) => cluster.brokers.get(nodeId)!.context
       const logOf = (nodeId: number) =>
         [...contextOf(nodeId).cluster.partitions.ofTopic(SHARE_STATE_TOPIC)][0]!
-      const { states } = contextOf(coordinator).sharing
+      const { states } = contextOf(coordinator).shareGroups
       const keyOf = (groupId: string) => ({
         groupId,
         topicId: cluster.client.view.topicIdOf(TOPIC),
@@ -253,7 +253,7 @@ test('a broker that may have missed the topic of the states does not say that a 
     await cluster.createTopic(TOPIC, [[1, 2, 3]])
     await cluster.pause(500)
     cut(cluster, 4, [1, 2, 3])
-    const { cluster: stale, sharing } = cluster.brokers.get(4)!.context
-    const [offset] = await sharing.offsets.of(GROUP, stale.metadata.findTopic(TOPIC)!, [0])
+    const { cluster: stale, shareGroups } = cluster.brokers.get(4)!.context
+    const [offset] = await shareGroups.offsets.of(GROUP, stale.metadata.findTopic(TOPIC)!, [0])
     expect(offset!.error).toBeDefined()
   }))

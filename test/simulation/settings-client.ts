@@ -4,7 +4,7 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
-import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
 import type { Scene, Workload } from './workload.ts'
 
 const SETTING = 'max.message.bytes'
@@ -41,19 +41,19 @@ export class Changes<Value> {
 
 export class SettingsClient implements Workload {
   readonly counts = { changes: 0 }
-  readonly #scene: Scene
+  readonly #fixture: Scene
   readonly #topics: ReadonlyMap<string, Changes<number>>
   #isStopped = false
 
-  constructor(scene: Scene, topics: Iterable<string>) {
-    this.#scene = scene
+  constructor(fixture: Scene, topics: Iterable<string>) {
+    this.#fixture = fixture
     this.#topics = new Map(Array.from(topics, topic => [topic, new Changes(DEFAULT)]))
   }
 
   /** Changes settings until `stop`. */
   async run(): Promise<void> {
-    const { random, pace } = this.#scene
-    const client = await this.#scene.connect('settings')
+    const { random, pace } = this.#fixture
+    const client = await this.#fixture.connect('settings')
     const topics = [...this.#topics]
     for (let number = 1; !this.#isStopped; number++) {
       const [name, changes] = topics[random.below(topics.length)]!
@@ -79,16 +79,16 @@ export class SettingsClient implements Workload {
   }
 
   async check(): Promise<void> {
-    const brokers = this.#scene.nodes.all.map(({ broker }) => broker!)
+    const brokers = this.#fixture.nodes.all.map(({ broker }) => broker!)
     for (const [topic, changes] of this.#topics) {
       const stored = brokers.map(({ context: { cluster } }) =>
-        Number(cluster.metadata.configsOf(ConfigResource.TOPIC, topic).get(SETTING) ?? DEFAULT),
+        Number(cluster.metadata.configsOf(ConfigResourceCode.TOPIC, topic).get(SETTING) ?? DEFAULT),
       )
       const inForce = brokers.flatMap(({ context: { cluster } }) =>
         cluster.partitions.ofTopic(topic).map(({ rules }) => rules.batchBytesMax),
       )
       const fault = changes.findFault([...stored, ...inForce])
-      if (fault) this.#scene.fail(`${SETTING} of ${topic} ${fault}`)
+      if (fault) this.#fixture.fail(`${SETTING} of ${topic} ${fault}`)
     }
   }
 }

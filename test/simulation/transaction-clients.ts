@@ -14,7 +14,7 @@ import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Reader } from '../../src/client/reader.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import type { TopicPartition } from '../../src/client/topic-partition.ts'
 import { createTopics, deleteTopics, growTopics } from '../../src/client/topics.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
@@ -67,7 +67,7 @@ interface Life {
   begunAt: number
   /** The present action of the client, in words. */
   action: string
-  reader: Reader | undefined
+  reader: PartitionFetcher | undefined
 }
 
 export class TransactionClients implements Workload {
@@ -315,7 +315,7 @@ export class TransactionClients implements Workload {
     const committed = await fetchCommitted(connections, COPIERS)
     const from = committed.find(one => one.partition === partition)?.offset ?? 0
     const positions = [{ topic: SOURCE, partition, offset: from }]
-    life.reader = new Reader(connections, positions, { isolation: 'read-committed' })
+    life.reader = new PartitionFetcher(connections, positions, { isolation: 'read-committed' })
     if (this.#isStopped) return
     for await (const { records, nextOffset } of life.reader.batches()) {
       for (let at = 0; at < records.length; at += COPIED_MAX) {
@@ -372,7 +372,7 @@ export class TransactionClients implements Workload {
   }
 
   /** Starts a consumer with isolation level read_committed. */
-  async #follow(): Promise<Reader> {
+  async #follow(): Promise<PartitionFetcher> {
     const client = await this.#clients.connect('consumer of transactions')
     await this.#clients.find(client, WRITTEN)
     const { read } = this.#history
@@ -380,7 +380,7 @@ export class TransactionClients implements Workload {
       read.set(placeOf(WRITTEN, partition), [])
       return { topic: WRITTEN, partition, offset: 0 }
     })
-    const reader = new Reader(client, positions, { isolation: 'read-committed' })
+    const reader = new PartitionFetcher(client, positions, { isolation: 'read-committed' })
     const follow = async () => {
       for await (const { partition, records } of reader.batches())
         for (const record of records)

@@ -6,7 +6,7 @@
  */
 import type { Broker } from '../../src/broker/broker.ts'
 import type { Simulation } from '../support/harness/simulation/simulation.ts'
-import type { RestoreCheck, Stage } from '../workloads/environment.ts'
+import type { RestoreCheck, WorkloadEnvironment } from '../workloads/environment.ts'
 import type { ClusterClients } from './cluster-clients.ts'
 import type { ClusterNodes } from './cluster-nodes.ts'
 import type { Stall } from './delayed-frames.ts'
@@ -16,7 +16,7 @@ import type { Fault } from './fault-plan.ts'
 export type FindReason = () => Promise<string | undefined> | string | undefined
 
 /** The parts of a run that a workload may use. Only `random` is its own. */
-export interface Scene extends Stage {
+export interface Scene extends WorkloadEnvironment {
   readonly simulation: Simulation
   readonly nodes: ClusterNodes
   readonly clients: ClusterClients

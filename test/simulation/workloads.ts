@@ -22,7 +22,7 @@ interface Kind {
   readonly isDrawn?: (random: Random, isLarge: boolean) => boolean
   /** The settings that only the brokers of a run with this workload have. */
   readonly settings?: Settings
-  readonly create: (scene: Scene) => Workload
+  readonly create: (fixture: Scene) => Workload
 }
 
 const oneIn = (runs: number) => (random: Random) => random.below(runs) === 0
@@ -31,24 +31,24 @@ export const WORKLOADS: Readonly<Record<string, Kind>> = {
   records: { isDrawn: () => true, create: recordsOn },
   store: {
     isDrawn: (random, isLarge) => oneIn(3)(random) || isLarge,
-    create: scene => new StoreClients(scene),
+    create: fixture => new StoreClients(fixture),
   },
-  transactions: { isDrawn: oneIn(3), create: scene => new TransactionClients(scene) },
+  transactions: { isDrawn: oneIn(3), create: fixture => new TransactionClients(fixture) },
   group: {
     isDrawn: random => oneIn(2)(random) || !oneIn(3)(random),
-    create: scene => new (isClassic(scene) ? GroupClients : HeartbeatClients)(scene),
+    create: fixture => new (isClassic(fixture) ? GroupClients : HeartbeatClients)(fixture),
   },
   settings: {
     isDrawn: () => true,
-    create: scene => new SettingsClient(scene, TOPICS.keys()),
+    create: fixture => new SettingsClient(fixture, TOPICS.keys()),
   },
   workers: { isDrawn: oneIn(3), create: workersOn },
   schemas: { isDrawn: oneIn(3), create: schemasOn },
   events: { isDrawn: oneIn(5), create: eventsOn },
-  objects: { create: scene => new BlobRun('objects', scene) },
-  volumes: { settings: EXPORT_SETTINGS, create: scene => new BlobRun('volumes', scene) },
-  files: { settings: EXPORT_SETTINGS, create: scene => new BlobRun('files', scene) },
-  tiers: { settings: TIER_SETTINGS, create: scene => new TieredTopics(scene) },
+  objects: { create: fixture => new BlobRun('objects', fixture) },
+  volumes: { settings: EXPORT_SETTINGS, create: fixture => new BlobRun('volumes', fixture) },
+  files: { settings: EXPORT_SETTINGS, create: fixture => new BlobRun('files', fixture) },
+  tiers: { settings: TIER_SETTINGS, create: fixture => new TieredTopics(fixture) },
 }
 
 function recordsOn({ clients, nodes }: Scene): Workload {

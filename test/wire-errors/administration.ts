@@ -18,9 +18,9 @@ import { UnregisterBroker } from '../../src/protocol/messages/unregister-broker.
 import { UnregisterController } from '../../src/protocol/messages/unregister-controller.ts'
 import { UpdateFeatures } from '../../src/protocol/messages/update-features.ts'
 import { type EncodableRequestOf, ZERO_UUID } from '../../src/protocol/schema.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
-type Ask = Awaited<ReturnType<Stage['start']>>
+type Ask = Awaited<ReturnType<WireEnvironment['start']>>
 type NewTopic = EncodableRequestOf<typeof CreateTopics>['topics'][number]
 
 const create = (ask: Ask, change: Partial<NewTopic>, version = 6) =>
@@ -30,7 +30,7 @@ const create = (ask: Ask, change: Partial<NewTopic>, version = 6) =>
 
 const withTopic =
   (use: (ask: Ask) => Promise<unknown>, config = {}) =>
-  async (stage: Stage) =>
+  async (stage: WireEnvironment) =>
     use(await stage.start(config, { topics: ['t'] }))
 
 const describeUsers = (...names: string[]) =>

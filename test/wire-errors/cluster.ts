@@ -4,9 +4,9 @@ import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
-type Ask = Awaited<ReturnType<Stage['start']>>
+type Ask = Awaited<ReturnType<WireEnvironment['start']>>
 
 const NODES = [1, 2, 3]
 
@@ -29,7 +29,7 @@ const elect = (ask: Ask, electionType: number, topic = 't') =>
   ask(ElectLeaders, 2, { electionType, topicPartitions: [{ topic, partitions: [0] }] })
 
 /** Kills all brokers but one, and returns a function that sends requests to this one. */
-async function leaveOne(stage: Stage): Promise<Ask> {
+async function leaveOne(stage: WireEnvironment): Promise<Ask> {
   const cluster = await stage.startCluster()
   const ask = await stage.connect(cluster.node(3).port)
   await Promise.all([1, 2].map(id => cluster.kill(id)))

@@ -18,7 +18,7 @@ import { RawClient } from '../support/clients/raw-client.ts'
 export interface WireError {
   error: ErrorName
   when: string
-  make(stage: Stage): Promise<unknown>
+  make(stage: WireEnvironment): Promise<unknown>
 }
 
 type Ask = <Request extends Fields, Response extends Fields>(
@@ -31,7 +31,7 @@ type Ask = <Request extends Fields, Response extends Fields>(
  * Runs brokers with their data in memory, and clients that are connected through sockets. `seen` collects all
  * error codes in the broker's responses.
  */
-export class Stage {
+export class WireEnvironment {
   readonly seen = new Set<number>()
   readonly disk = new MemoryDisk({ folders: ['/a', '/b'] })
   port = 0

@@ -12,9 +12,9 @@ import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
 import { subscription } from '../support/harness/group-script.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
-type Ask = Awaited<ReturnType<Stage['start']>>
+type Ask = Awaited<ReturnType<WireEnvironment['start']>>
 
 const join = (ask: Ask, change: Partial<EncodableRequestOf<typeof JoinGroup>> = {}, version = 3) =>
   ask(JoinGroup, version, {
@@ -55,8 +55,8 @@ const beat = (ask: Ask, change: Partial<EncodableRequestOf<typeof ConsumerGroupH
   ask(ConsumerGroupHeartbeat, 1, { ...JOIN, subscribedTopicNames: ['t'], topicPartitions: [], ...change })
 
 const withGroups =
-  (use: (ask: Ask, stage: Stage) => Promise<unknown>, config = {}) =>
-  async (stage: Stage) => {
+  (use: (ask: Ask, stage: WireEnvironment) => Promise<unknown>, config = {}) =>
+  async (stage: WireEnvironment) => {
     const ask = await stage.start({ 'offsets.topic.num.partitions': 1, ...config }, { topics: ['t'] })
     await ask(FindCoordinator, 3, { key: 'g' })
     await use(ask, stage)

@@ -7,9 +7,9 @@ import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
-type Ask = Awaited<ReturnType<Stage['start']>>
+type Ask = Awaited<ReturnType<WireEnvironment['start']>>
 type ProduceRequest = EncodableRequestOf<typeof Produce>
 type FetchRequest = EncodableRequestOf<typeof Fetch>
 type FetchPartition = Partial<FetchRequest['topics'][number]['partitions'][number]>
@@ -45,7 +45,7 @@ const listOffsets = (ask: Ask, timestamp: number, currentLeaderEpoch = -1) =>
 /** Returns a function that starts a broker with the topic `t`, and then calls `use` to send requests. */
 const withTopic =
   (use: (ask: Ask) => Promise<unknown>, config = {}) =>
-  async (stage: Stage) =>
+  async (stage: WireEnvironment) =>
     use(await stage.start(config, { topics: ['t'] }))
 
 export const recordErrors: readonly WireError[] = [

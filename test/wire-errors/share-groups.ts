@@ -4,7 +4,7 @@ import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts
 import { InitializeShareGroupState } from '../../src/protocol/messages/initialize-share-group-state.ts'
 import { ShareAcknowledge } from '../../src/protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../src/protocol/messages/share-fetch.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
 const SETTINGS = {
   'offsets.topic.num.partitions': 1,
@@ -13,7 +13,7 @@ const SETTINGS = {
 }
 
 /** Creates the share group `g` for the topic `t`, and opens the session of the member `a`. */
-async function open(stage: Stage) {
+async function open(stage: WireEnvironment) {
   const ask = await stage.start(SETTINGS, { topics: ['t'] })
   await ask(FindCoordinator, 3, { keyType: 0, key: 'g' })
   const topics = [{ topicName: 't', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]

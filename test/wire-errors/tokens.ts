@@ -5,7 +5,7 @@ import { ExpireDelegationToken } from '../../src/protocol/messages/expire-delega
 import { RenewDelegationToken } from '../../src/protocol/messages/renew-delegation-token.ts'
 import { SaslAuthenticate } from '../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../src/protocol/messages/sasl-handshake.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
 const withTokens: BrokerOptions['config'] = {
   'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
@@ -16,14 +16,14 @@ const withTokens: BrokerOptions['config'] = {
 const anyToken = { renewers: [], maxLifetimeMs: -1 }
 const unknown = { hmac: Buffer.alloc(64), renewPeriodMs: -1 }
 
-async function logIn(stage: Stage, user: string) {
+async function logIn(stage: WireEnvironment, user: string) {
   const ask = await stage.connect()
   await ask(SaslHandshake, 1, { mechanism: 'PLAIN' })
   await ask(SaslAuthenticate, 2, { authBytes: Buffer.from(`\0${user}\0${user[0]}`) })
   return ask
 }
 
-async function startAs(stage: Stage, user: string, config: BrokerOptions['config'] = {}) {
+async function startAs(stage: WireEnvironment, user: string, config: BrokerOptions['config'] = {}) {
   await stage.start({ ...withTokens, ...config })
   return logIn(stage, user)
 }

@@ -11,22 +11,26 @@ import { Produce } from '../../src/protocol/messages/produce.ts'
 import { TxnOffsetCommit } from '../../src/protocol/messages/txn-offset-commit.ts'
 import { WriteTxnMarkers } from '../../src/protocol/messages/write-txn-markers.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import type { Producer } from '../../src/protocol/record-batch.ts'
-import type { Stage, WireError } from './environment.ts'
+import type { ProducerIdAndEpoch } from '../../src/protocol/record-batch.ts'
+import type { WireEnvironment, WireError } from './environment.ts'
 
-type Ask = Awaited<ReturnType<Stage['start']>>
+type Ask = Awaited<ReturnType<WireEnvironment['start']>>
 
 const ID = 'x'
 const timeoutMs = 60_000
 
-async function register(ask: Ask, transactionTimeoutMs = timeoutMs): Promise<Producer> {
+async function register(ask: Ask, transactionTimeoutMs = timeoutMs): Promise<ProducerIdAndEpoch> {
   await ask(FindCoordinator, 4, { keyType: 1, coordinatorKeys: [ID] })
   const request = { transactionalId: ID, transactionTimeoutMs }
   const { producerId, producerEpoch } = await ask(InitProducerId, 5, request)
   return { producerId, producerEpoch }
 }
 
-const addPartitions = (ask: Ask, { producerId, producerEpoch }: Producer, ...partitions: number[]) =>
+const addPartitions = (
+  ask: Ask,
+  { producerId, producerEpoch }: ProducerIdAndEpoch,
+  ...partitions: number[]
+) =>
   ask(AddPartitionsToTxn, 3, {
     v3AndBelowTransactionalId: ID,
     v3AndBelowProducerId: producerId,
@@ -34,20 +38,23 @@ const addPartitions = (ask: Ask, { producerId, producerEpoch }: Producer, ...par
     v3AndBelowTopics: [{ name: 't', partitions }],
   })
 
-const end = (ask: Ask, producer: Producer) =>
+const end = (ask: Ask, producer: ProducerIdAndEpoch) =>
   ask(EndTxn, 4, { transactionalId: ID, ...producer, committed: true })
 
 /** Returns a function that starts a broker with the topic `t`, registers a producer, and then calls `use`. */
-const withProducer = (use: (ask: Ask, producer: Producer, stage: Stage) => Promise<unknown>, config = {}) => {
+const withProducer = (
+  use: (ask: Ask, producer: ProducerIdAndEpoch, stage: WireEnvironment) => Promise<unknown>,
+  config = {},
+) => {
   const small = { 'transaction.state.log.num.partitions': 1, 'offsets.topic.num.partitions': 1, ...config }
-  return async (stage: Stage) => {
+  return async (stage: WireEnvironment) => {
     const ask = await stage.start(small, { topics: [{ name: 't', partitions: 2 }] })
     return use(ask, await register(ask), stage)
   }
 }
 
 /** Commits an offset in a transaction, and asks for a stable one before the transaction has ended. */
-async function readUnstable(ask: Ask, producer: Producer): Promise<void> {
+async function readUnstable(ask: Ask, producer: ProducerIdAndEpoch): Promise<void> {
   await ask(FindCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] })
   const partitions = [{ partitionIndex: 0, committedOffset: 0, committedMetadata: null }]
   const topics = [{ name: 't', partitions }]
@@ -57,7 +64,7 @@ async function readUnstable(ask: Ask, producer: Producer): Promise<void> {
 }
 
 /** Commits a transaction whose markers cannot be written, and asks for the next one. */
-async function beginEarly(ask: Ask, producer: Producer, { disk }: Stage): Promise<void> {
+async function beginEarly(ask: Ask, producer: ProducerIdAndEpoch, { disk }: WireEnvironment): Promise<void> {
   const topics = [
     { topic: 't', partitions: [0, 1] },
     { topic: '__transaction_state', partitions: [0] },

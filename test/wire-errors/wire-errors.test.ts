@@ -7,7 +7,7 @@ import { emittedErrors } from '../support/checkers/emitted-errors.ts'
 import { accessRuleErrors } from './access-rules.ts'
 import { administrationErrors } from './administration.ts'
 import { clusterErrors } from './cluster.ts'
-import { Stage } from './environment.ts'
+import { WireEnvironment } from './environment.ts'
 import { groupErrors } from './groups.ts'
 import { loginErrors } from './logins.ts'
 import { recordErrors } from './records.ts'
@@ -46,7 +46,7 @@ test.each(rows.filter(row => !isSlow(row)))('a client gets $error when $when', e
 test.each(rows.filter(isSlow))('a client gets $error when $when', expectError)
 
 async function expectError({ error, make }: Row): Promise<void> {
-  const stage = new Stage()
+  const stage = new WireEnvironment()
   onTestFinished(() => stage.close())
   await make(stage)
   expect([...stage.seen], `codes received, ${error} is ${ErrorCode[error]}`).toContain(ErrorCode[error])

@@ -2,20 +2,20 @@
 import { pause } from '../../src/base/clock.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
-import { rest, type Stage } from './environment.ts'
+import { rest, type WorkloadEnvironment } from './environment.ts'
 
 const PAUSE_MS = 200
 
 type Act = (client: KafkaClient) => Promise<void>
 
 export class Actors {
-  readonly #stage: Stage
+  readonly #stage: WorkloadEnvironment
   readonly #errors: string[]
   isStopped = false
   lastError = 'none'
 
   /** `errors` gets the errors that a client may never get. */
-  constructor(stage: Stage, errors: string[]) {
+  constructor(stage: WorkloadEnvironment, errors: string[]) {
     this.#stage = stage
     this.#errors = errors
   }

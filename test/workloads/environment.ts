@@ -7,7 +7,7 @@ import type { Volume } from '../../src/services/volumes/state/machine.ts'
 import type { Timed } from '../support/checkers/linearizability.ts'
 
 /** All times of a history come from `clock`, which no fault touches. */
-export interface Stage extends Pick<World, 'clock' | 'random'> {
+export interface WorkloadEnvironment extends Pick<World, 'clock' | 'random'> {
   /** The factor by which the rests of the clients are longer than usual. The default is 1. */
   readonly pace?: number
   /** Returns a new client. */
@@ -17,7 +17,7 @@ export interface Stage extends Pick<World, 'clock' | 'random'> {
 }
 
 /** Waits for a random time between two operations of a client. */
-export function rest({ clock, random, pace = 1 }: Stage, msMax: number): Promise<void> {
+export function rest({ clock, random, pace = 1 }: WorkloadEnvironment, msMax: number): Promise<void> {
   return pause(clock, random.below(msMax * pace))
 }
 
@@ -25,7 +25,7 @@ export function rest({ clock, random, pace = 1 }: Stage, msMax: number): Promise
 export type RestoreCheck = (backup: Timed) => Promise<unknown>
 
 /** A stage whose brokers also serve the schema registry. */
-export interface RegistryStage extends Stage {
+export interface RegistryEnvironment extends WorkloadEnvironment {
   /** Returns the ids of the brokers, running or not. */
   brokers(): readonly number[]
   /** Sends a request such as `GET /subjects`, with a body of JSON. Rejects if there is no answer in time. */
@@ -33,7 +33,7 @@ export interface RegistryStage extends Stage {
 }
 
 /** A stage whose brokers also serve the event bus and the key-value store. */
-export interface EventStage extends Stage, Pick<World, 'network'> {
+export interface EventEnvironment extends WorkloadEnvironment, Pick<World, 'network'> {
   /** The address of `network` at which the brokers may reach a sink. */
   readonly host: string
   /** Returns the ports of each broker, running or not. */
@@ -43,7 +43,7 @@ export interface EventStage extends Stage, Pick<World, 'network'> {
 export type BlobKind = 'objects' | 'volumes' | 'files'
 
 /** A stage whose brokers also serve S3, NBD and NFS. */
-export interface BlobStage extends Stage, Pick<RegistryStage, 'brokers'> {
+export interface BlobEnvironment extends WorkloadEnvironment, Pick<RegistryEnvironment, 'brokers'> {
   /** Returns the network of a client's machine, and the address at which a broker serves this kind. */
   route(kind: BlobKind, machine: number, broker: number): readonly [Network, Address]
   /** Creates a volume or a file system that all machines may use as root, unless it exists. */

@@ -2,8 +2,8 @@
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import type { FetchedRecord } from '../../src/client/fetched-records.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { Reader } from '../../src/client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { createTopics } from '../../src/client/topics.ts'
 
 export function partitionsOf(topic: string, count: number) {
@@ -45,10 +45,10 @@ export async function configure(
 /** Returns the committed records of a topic with `count` partitions. */
 export async function readAll(client: KafkaClient, topic: string, count: number) {
   const partitions = partitionsOf(topic, count)
-  const ends = await requireOffsets(client, partitions, Place.END, 'read-committed')
+  const ends = await requireOffsets(client, partitions, OffsetSpec.END, 'read-committed')
   const positions = partitions.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
   const found: (FetchedRecord & { partition: number })[] = []
-  const reader = new Reader(client, positions, { isolation: 'read-committed' })
+  const reader = new PartitionFetcher(client, positions, { isolation: 'read-committed' })
   for await (const { partition, records } of reader.batches())
     for (const record of records) found.push({ ...record, partition })
   return found

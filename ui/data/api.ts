@@ -3,11 +3,11 @@
  * page works under any path of a proxy.
  */
 import type { InferInput } from 'valibot'
-import type { Failure } from '../../src/services/api/failure.ts'
-import type { ROUTES } from '../../src/services/console/routes.ts'
+import type { ApiFailure } from '../../src/services/api/failure.ts'
+import type { CONSOLE_ROUTES } from '../../src/services/console/routes.ts'
 import { Store } from './store.ts'
 
-type Routes = typeof ROUTES
+type Routes = typeof CONSOLE_ROUTES
 export type RouteName = keyof Routes
 export type GetRoute = Extract<RouteName, `GET ${string}`>
 export type Input<Name extends RouteName> = InferInput<Routes[Name]['input']>
@@ -21,7 +21,7 @@ export class ApiError extends Error {
   readonly status: number
   readonly error: string
 
-  constructor({ status, error, message }: Failure & { status: number }) {
+  constructor({ status, error, message }: ApiFailure & { status: number }) {
     super(message)
     this.status = status
     this.error = error
@@ -127,7 +127,7 @@ async function send(name: string, input: object, signal?: AbortSignal): Promise<
   throw errorOf({ status: response.status, error, message })
 }
 
-export function errorOf(failure: Failure & { status: number }): ApiError {
+export function errorOf(failure: ApiFailure & { status: number }): ApiError {
   if (failure.error === 'LOGIN_REQUIRED') {
     loginDemand.value ??= token.value === null ? 'first' : 'expired'
     token.value = null

@@ -1,5 +1,5 @@
 /** Measures the false positives of a table's Bloom filter. */
-import { buildFilter, hashKey, mayContain } from '../../../src/storage/lsm/table/bloom-filter.ts'
+import { buildBloomFilter, hashKey, mayContain } from '../../../src/storage/lsm/table/bloom-filter.ts'
 import { keyOf, scattered } from './entries.ts'
 
 const BITS_PER_KEY = 10
@@ -8,7 +8,7 @@ const BITS_PER_KEY = 10
 export function falsePositives(keys: number): number {
   const numberAt = scattered(keys * 2)
   const hashes = Uint32Array.from({ length: keys }, (_, i) => hashKey(keyOf(numberAt(i))))
-  const filter = buildFilter(hashes, BITS_PER_KEY)
+  const filter = buildBloomFilter(hashes, BITS_PER_KEY)
   let wrong = 0
   for (let i = 0; i < keys; i++) if (mayContain(filter, hashKey(keyOf(numberAt(i), false)))) wrong++
   return (wrong / keys) * 100

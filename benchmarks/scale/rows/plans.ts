@@ -1,7 +1,7 @@
 /** Measures the plans of the balancer. They need no brokers, so the plan runs alone. */
 import { SeededRandom } from '../../../src/base/random.ts'
-import type { Broker, PlacedPartition } from '../../../src/cluster/balance/layout.ts'
 import { plan } from '../../../src/cluster/balance/plan.ts'
+import type { LayoutBroker, PlacedPartition } from '../../../src/cluster/balance/replica-layout.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { figure, type Row, type Scenario } from '../scenario.ts'
 
@@ -23,7 +23,7 @@ export const plans: Scenario = async ({ brokers, partitions }) => {
   )
 }
 
-function measure(what: string, placed: readonly PlacedPartition[], brokers: readonly Broker[]): Row[] {
+function measure(what: string, placed: readonly PlacedPartition[], brokers: readonly LayoutBroker[]): Row[] {
   const steps = plan(placed, { brokers, tolerance: 0.1 })
   let [longestMs, totalMs] = [0, 0]
   for (let isDone = false; !isDone; ) {

@@ -5,7 +5,7 @@
  * share of the replicas. The others exist as their replicas in the metadata, and as their claims.
  */
 
-import { CUT_FILE, REQUEST_FILE, removeCutFile } from '../../../src/backup/cut-files.ts'
+import { CUT_FILE, CUT_REQUEST_FILE, removeCutFile } from '../../../src/backup/cut-files.ts'
 import { replaceFile } from '../../../src/base/disk.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { type MetadataChange, newPartition } from '../../../src/cluster/metadata/metadata-records.ts'
@@ -71,9 +71,9 @@ function eventsOf(cluster: SimulatedCluster, lost: number): [string, () => Promi
   const cut = async () => {
     // `requestCut` would parse the response in a turn of the broker, whose disk it uses.
     const { disk } = cluster.hosts.get(asked)!
-    await replaceFile(disk, `/data/${REQUEST_FILE}`, Buffer.from('id'))
+    await replaceFile(disk, `/data/${CUT_REQUEST_FILE}`, Buffer.from('id'))
     while (!(await disk.exists(`/data/${CUT_FILE}`))) await cluster.pause(100)
-    await removeCutFile(disk, '/data', REQUEST_FILE)
+    await removeCutFile(disk, '/data', CUT_REQUEST_FILE)
     await cluster.pause(1_000)
   }
   const restart = async () => {

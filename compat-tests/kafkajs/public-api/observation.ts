@@ -89,7 +89,7 @@ function noteOptions(options: readonly Options[], value: unknown): void {
     }
 }
 
-function noteError(error: unknown): void {
+function recordError(error: unknown): void {
   if (!(error instanceof Error)) return
   used.add(error.name)
   const { cause, errors, groups } = error as {
@@ -98,7 +98,7 @@ function noteError(error: unknown): void {
     groups?: { error: unknown }[]
   }
   for (const inner of [cause, ...(errors ?? []), ...(groups ?? []).map(group => group.error)])
-    if (inner !== error) noteError(inner)
+    if (inner !== error) recordError(inner)
 }
 
 type Callable = (...args: unknown[]) => unknown
@@ -127,7 +127,7 @@ function observe<T extends object>(type: ObjectName, target: T): T {
 }
 
 function noted(result: unknown, type?: ObjectName): unknown {
-  if (result instanceof Promise) result.catch(noteError)
+  if (result instanceof Promise) result.catch(recordError)
   return type && typeof result === 'object' && result !== null ? observe(type, result) : result
 }
 
@@ -137,7 +137,7 @@ function listening(type: ObjectName, [event, listener]: unknown[]): unknown[] {
     event,
     (instance: { payload?: { error?: unknown } }) => {
       used.add(`${type}Events.${name}`)
-      noteError(instance.payload?.error)
+      recordError(instance.payload?.error)
       return (listener as Callable)(instance)
     },
   ]

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { NEWEST_LEVEL } from '../../cluster/metadata/feature-level.ts'
-import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
-import { type FoundPartition, type PlanInput, planImport } from './import-plan.ts'
+import { type FoundPartition, type ImportPlanInput, planImport } from './import-plan.ts'
 import { KafkaMetadata } from './kafka-metadata.ts'
 
 const NOW_MS = 1_800_000_000_000
@@ -18,13 +18,13 @@ function metadataOf(topics: Record<string, number>, configs: Record<string, [str
     metadata.topics.set(`id-${name}`, { name, topicId: `id-${name}`, partitions })
   }
   for (const [resourceName, values] of Object.entries(configs)) {
-    const resourceType = resourceName === '' ? ConfigResource.BROKER : ConfigResource.TOPIC
+    const resourceType = resourceName === '' ? ConfigResourceCode.BROKER : ConfigResourceCode.TOPIC
     metadata.image.replay({ type: 'config', resourceType, resourceName, value: new Map(values) })
   }
   return metadata
 }
 
-function plan(input: Partial<PlanInput>) {
+function plan(input: Partial<ImportPlanInput>) {
   const newTopicId = () => 'new-id'
   const rest = { metadata: undefined, found: [], nodeId: 1, hasServerProperties: false, nowMs: NOW_MS }
   const result = planImport({ ...rest, newTopicId, ...input })
@@ -33,7 +33,7 @@ function plan(input: Partial<PlanInput>) {
       change.type === 'config' ? [[change.resourceName, Object.fromEntries(change.value ?? [])]] : [],
     ),
   )
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   metadata.replayAll(result.changes)
   const topics = Object.fromEntries(
     Array.from(metadata.topics, ({ name, partitions }) => [
@@ -138,7 +138,7 @@ test('passwords, access rules, delegation tokens and the newest feature level ar
   const people = { owner: 'User:ann', requester: 'User:ann', renewers: [] }
   const token = { ...people, issuedAt: 1, expiresAt: 2, endsAt: 3 }
   imported.image.replay({ type: 'delegationToken', tokenId: 'one', value: token })
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   metadata.replayAll(plan({ metadata: imported }).changes)
   expect(metadata.credentials.credentialsOf('ann')?.get(1)).toEqual(value)
   expect(metadata.acls.all).toEqual([acl])

@@ -12,7 +12,7 @@
  */
 
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../cluster/metadata/feature-level.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { type MetadataChange, newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
@@ -32,7 +32,7 @@ export interface FoundPartition {
   topicId: string | undefined
 }
 
-export interface PlanInput {
+export interface ImportPlanInput {
   /** Kafka's metadata. Undefined if Kafka's metadata log is missing. */
   metadata: KafkaMetadata | undefined
   found: readonly FoundPartition[]
@@ -78,7 +78,7 @@ interface Topic {
 const INTERNAL_TOPICS = [GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_STATE_TOPIC]
 
 /** Returns the metadata records for the import, and everything that the user should know about the import. */
-export function planImport(input: PlanInput): ImportPlan {
+export function planImport(input: ImportPlanInput): ImportPlan {
   const { metadata, nowMs } = input
   const plan: ImportPlan = {
     changes: [],
@@ -121,7 +121,12 @@ export function planImport(input: PlanInput): ImportPlan {
   return plan
 }
 
-function addTopic(plan: ImportPlan, input: PlanInput, topic: Topic, found: readonly FoundPartition[]): void {
+function addTopic(
+  plan: ImportPlan,
+  input: ImportPlanInput,
+  topic: Topic,
+  found: readonly FoundPartition[],
+): void {
   const { name, topicId, count, configs } = topic
   const own = new Map<number, FoundPartition>()
   for (const one of found) {
@@ -148,7 +153,7 @@ function addTopic(plan: ImportPlan, input: PlanInput, topic: Topic, found: reado
   if (configs.size === 0) return
   plan.changes.push({
     type: 'config',
-    resourceType: ConfigResource.TOPIC,
+    resourceType: ConfigResourceCode.TOPIC,
     resourceName: name,
     value: configs,
   })
@@ -159,16 +164,16 @@ function addTopic(plan: ImportPlan, input: PlanInput, topic: Topic, found: reado
  * file was not given, the topic gets unlimited retention.
  */
 function keepRecords(
-  { metadata, hasServerProperties }: PlanInput,
+  { metadata, hasServerProperties }: ImportPlanInput,
   name: string,
   plan: ImportPlan,
 ): ReadonlyMap<string, string> {
-  const configs = metadata!.image.configsOf(ConfigResource.TOPIC, name)
+  const configs = metadata!.image.configsOf(ConfigResourceCode.TOPIC, name)
   const isDeleted = (configs.get('cleanup.policy') ?? 'delete').includes('delete')
   const isKnown =
     hasServerProperties ||
     configs.has('retention.ms') ||
-    metadata!.image.configsOf(ConfigResource.BROKER, '').has('log.retention.ms')
+    metadata!.image.configsOf(ConfigResourceCode.BROKER, '').has('log.retention.ms')
   if (!isDeleted || isKnown) return configs
   plan.keeping.push(name)
   return new Map([...configs, ['retention.ms', '-1']])
@@ -202,7 +207,11 @@ function configsOfUnlisted(name: string): ReadonlyMap<string, string> {
 function* settingsOf(metadata: KafkaMetadata | undefined): Iterable<MetadataChange> {
   if (!metadata) return
   const { image } = metadata
-  for (const resourceType of [ConfigResource.BROKER, ConfigResource.CLIENT_METRICS, ConfigResource.GROUP]) {
+  for (const resourceType of [
+    ConfigResourceCode.BROKER,
+    ConfigResourceCode.CLIENT_METRICS,
+    ConfigResourceCode.GROUP,
+  ]) {
     for (const resourceName of image.resourcesOf(resourceType)) {
       const value = image.configsOf(resourceType, resourceName)
       yield { type: 'config', resourceType, resourceName, value }

@@ -38,7 +38,7 @@ export function stagingFolder(root: string): string {
 }
 
 /** Returns the folder that keeps Kafka's metadata log while the data belongs to Loggerhead. */
-export function asideMetadata(root: string): string {
+export function savedMetadataFolder(root: string): string {
   return `${root}/${ASIDE}/${METADATA_FOLDER}`
 }
 
@@ -53,7 +53,7 @@ export async function isHalfImported(disk: Disk, root: string): Promise<boolean>
 }
 
 /** A data folder, and the identity that the import assigns to it. */
-export interface Takeover {
+export interface FolderTakeover {
   root: string
   identity: FolderIdentity
 }
@@ -62,13 +62,13 @@ export interface Takeover {
  * Completes the import of one broker's folders. Loggerhead's metadata log goes to the first folder. If a
  * folder contains Kafka's metadata log, the caller must pass this folder first.
  */
-export async function takeOver(disk: Disk, folders: readonly Takeover[]): Promise<void> {
-  const [{ root, identity }, ...others] = folders as [Takeover, ...Takeover[]]
+export async function takeOverFolders(disk: Disk, folders: readonly FolderTakeover[]): Promise<void> {
+  const [{ root, identity }, ...others] = folders as [FolderTakeover, ...FolderTakeover[]]
   await putAside(disk, root)
   // If Kafka had no metadata log in this folder, an empty folder in `apache-kafka` records this. Without it,
   // an undo would take Loggerhead's metadata log for Kafka's.
-  await move(disk, `${root}/${METADATA_FOLDER}`, asideMetadata(root))
-  await disk.makeDirectory(asideMetadata(root))
+  await move(disk, `${root}/${METADATA_FOLDER}`, savedMetadataFolder(root))
+  await disk.makeDirectory(savedMetadataFolder(root))
   await disk.syncDirectory(`${root}/${ASIDE}`)
   for (const other of others) {
     await putAside(disk, other.root)
@@ -103,10 +103,10 @@ export async function removeOwnFiles(disk: Disk, root: string): Promise<void> {
 /** Undoes an interrupted import. Can be repeated after a crash. */
 export async function restoreKafka(disk: Disk, root: string): Promise<void> {
   await disk.removeDirectory(stagingFolder(root))
-  if (await disk.exists(asideMetadata(root))) {
+  if (await disk.exists(savedMetadataFolder(root))) {
     await disk.removeDirectory(`${root}/${METADATA_FOLDER}`)
-    const hadMetadata = (await disk.list(asideMetadata(root))).length > 0
-    if (hadMetadata) await move(disk, asideMetadata(root), `${root}/${METADATA_FOLDER}`)
+    const hadMetadata = (await disk.list(savedMetadataFolder(root))).length > 0
+    if (hadMetadata) await move(disk, savedMetadataFolder(root), `${root}/${METADATA_FOLDER}`)
   }
   await move(disk, `${root}/${ASIDE}/${CLEAN_SHUTDOWN_FILE}`, `${root}/${CLEAN_SHUTDOWN_FILE}`)
   await move(disk, `${root}/${ASIDE}/${META_FILE}`, `${root}/${META_FILE}`)

@@ -11,7 +11,7 @@ import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Cluster } from '../../cluster/cluster.ts'
 import { ClusterId } from '../../cluster/links/cluster-id.ts'
-import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { encode } from '../../protocol/codec.ts'
 import {
   ConfigRecord,
@@ -22,7 +22,7 @@ import {
 } from '../../protocol/internal/kafka-metadata-records.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
-import { findOwner, openDataFolders, requireIdentity } from '../../storage/directory/data-folder.ts'
+import { findFolderOwner, openDataFolders, requireIdentity } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { withDirectory } from '../../storage/directory/offline-directory.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
@@ -54,7 +54,7 @@ async function kafkaFolders(): Promise<MemoryDisk> {
   const folders = ['/a/t-0', '/b/t-1', '/b/__cluster_metadata-0']
   const disk = new MemoryDisk({ folders })
   const config = {
-    resourceType: ConfigResource.TOPIC,
+    resourceType: ConfigResourceCode.TOPIC,
     resourceName: 't',
     name: 'retention.ms',
     value: '5000',
@@ -109,7 +109,7 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
       ...world,
       clock,
       directories,
-      metadata: new Metadata(),
+      metadata: new MetadataImage(),
       clusterId: new ClusterId(a!.identity.clusterId),
       controller: {
         nodeId: 1,
@@ -157,7 +157,7 @@ test('topics keep their ids, settings and records from several folders', async (
   await serve(disk, async cluster => {
     expect(cluster.clusterId).toBe('kafkas')
     expect(cluster.metadata.findTopic('t')?.topicId).toBe(topicId)
-    expect([...cluster.metadata.configsOf(ConfigResource.TOPIC, 't')]).toEqual([['retention.ms', '5000']])
+    expect([...cluster.metadata.configsOf(ConfigResourceCode.TOPIC, 't')]).toEqual([['retention.ms', '5000']])
     expect(await valuesIn(cluster)).toEqual([['in t-0'], ['in t-1']])
     // With the secret of the decoys, nobody can find out which users exist.
     expect(cluster.metadata.credentials).toMatchObject({ count: 1, hasBeenUsed: true })
@@ -231,7 +231,7 @@ describe('a crash at any moment', () => {
       disk => importKafka(options(disk)),
       async disk => {
         const contents = await allContents(disk)
-        const owners = await Promise.all(ROOTS.map(root => findOwner(disk, root)))
+        const owners = await Promise.all(ROOTS.map(root => findFolderOwner(disk, root)))
         if (contents['/b/meta.properties'] === original['/b/meta.properties']) {
           seen.kafkas++
           expect(contents).toMatchObject(original)
@@ -271,7 +271,7 @@ describe('a crash at any moment', () => {
       imported,
       disk => returnToKafka(options(disk)),
       async disk => {
-        const owners = await Promise.all(ROOTS.map(root => findOwner(disk, root)))
+        const owners = await Promise.all(ROOTS.map(root => findFolderOwner(disk, root)))
         const areBack =
           owners.every(({ kind }) => kind === 'other') && !(await disk.exists('/b/apache-kafka'))
         if (!areBack || (await disk.exists('/a/apache-kafka'))) await returnToKafka(options(disk))

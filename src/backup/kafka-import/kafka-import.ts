@@ -16,7 +16,7 @@ import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import {
   DataFolderError,
-  findOwner,
+  findFolderOwner,
   listPartitionFolders,
   lockFolders,
 } from '../../storage/directory/data-folder.ts'
@@ -32,12 +32,12 @@ import { readPartitionMetadata, writePartitionMetadata } from '../../storage/log
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import { type FoundPartition, type ImportPlan, planImport } from './import-plan.ts'
 import {
+  type FolderTakeover,
   isHalfImported,
   METADATA_FOLDER,
   restoreKafka,
   stagingFolder,
-  type Takeover,
-  takeOver,
+  takeOverFolders,
   wasImported,
 } from './kafka-files.ts'
 import { type KafkaMetadata, readKafkaMetadata } from './kafka-metadata.ts'
@@ -60,7 +60,7 @@ export interface ImportOptions {
 }
 
 /** Result of an import, for the user. */
-export interface Imported extends ImportPlan {
+export interface KafkaImportResult extends ImportPlan {
   clusterId: string
   nodeId: number
   hasMetadata: boolean
@@ -78,7 +78,7 @@ const CHANGES_AT_ONCE = 500
  * Imports the folders. If this is not possible, throws a `DataFolderError` before any of Kafka's files has
  * changed.
  */
-export async function importKafka(options: ImportOptions): Promise<Imported> {
+export async function importKafka(options: ImportOptions): Promise<KafkaImportResult> {
   const { disk, roots } = options
   await requireFolders(disk, roots)
   for (const root of roots) await requireKafkaFiles(disk, root)
@@ -105,7 +105,7 @@ export async function importKafka(options: ImportOptions): Promise<Imported> {
     await writeMetadata(options, folders[0]!, [...secrets, ...plan.changes])
     for (const root of roots) await forgetShareEpochs(disk, root)
     for (const root of roots) await syncCopy(disk, root)
-    await takeOver(disk, folders)
+    await takeOverFolders(disk, folders)
     return {
       ...plan,
       nodeId,
@@ -143,7 +143,7 @@ async function requireKafkaFiles(disk: Disk, root: string): Promise<void> {
  * Loggerhead already uses a folder.
  */
 async function undoInterrupted(disk: Disk, roots: readonly string[]): Promise<void> {
-  const owners = await Promise.all(roots.map(root => findOwner(disk, root)))
+  const owners = await Promise.all(roots.map(root => findFolderOwner(disk, root)))
   const areAllOurs = owners.every(({ kind }) => kind === 'loggerhead')
   for (const [index, root] of roots.entries()) {
     const isHalf = !areAllOurs && (await isHalfImported(disk, root))
@@ -154,7 +154,7 @@ async function undoInterrupted(disk: Disk, roots: readonly string[]): Promise<vo
 }
 
 /** Returns the folders with their identities from Kafka. The folder with Kafka's metadata log comes first. */
-async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise<Takeover[]> {
+async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise<FolderTakeover[]> {
   const metas = await Promise.all(
     roots.map(async root => {
       const meta = parseMetaProperties((await readIfExists(disk, `${root}/${META_FILE}`)) ?? Buffer.alloc(0))
@@ -170,11 +170,11 @@ async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise
     )
   }
   const clusterId = first?.clusterId ?? newUuid(random)
-  const folders = roots.map((root, index): Takeover => {
+  const folders = roots.map((root, index): FolderTakeover => {
     const directoryId = metas[index]?.directoryId ?? newUuid(random)
     return { root, identity: { clusterId, nodeId: first?.nodeId ?? nodeId, directoryId } }
   })
-  const withMetadata: Takeover[] = []
+  const withMetadata: FolderTakeover[] = []
   for (const folder of folders) {
     if (await disk.exists(`${folder.root}/${METADATA_FOLDER}`)) withMetadata.push(folder)
   }
@@ -188,7 +188,7 @@ async function identify({ disk, random, roots, nodeId }: ImportOptions): Promise
 
 async function findPartitions(
   { disk, onPartition }: ImportOptions,
-  folders: readonly Takeover[],
+  folders: readonly FolderTakeover[],
 ): Promise<FoundPartition[]> {
   const lists = await Promise.all(folders.map(({ root }) => listPartitionFolders(disk, root)))
   const all = folders.flatMap((folder, index) => lists[index]!.map(name => ({ ...folder, name })))

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import { CorruptionError, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { encode } from '../../protocol/codec.ts'
 import {
   AccessControlEntryRecord,
@@ -32,7 +32,7 @@ async function read(edit: (name: string, bytes: Buffer) => Buffer | undefined = 
 }
 
 function describe({ topics, image }: KafkaMetadata) {
-  const configs = (name: string) => Object.fromEntries(image.configsOf(ConfigResource.TOPIC, name))
+  const configs = (name: string) => Object.fromEntries(image.configsOf(ConfigResourceCode.TOPIC, name))
   return {
     topics: Object.fromEntries(
       Array.from(topics.values(), ({ name, partitions }) => [
@@ -63,7 +63,7 @@ test('a snapshot equals the log before it, and the log continues after it', asyn
   expect(await read()).toEqual(expected)
   expect(await readLog()).toEqual(expected)
   const config = {
-    resourceType: ConfigResource.TOPIC,
+    resourceType: ConfigResourceCode.TOPIC,
     resourceName: 'late',
     name: 'retention.ms',
     value: '9',
@@ -98,10 +98,10 @@ test('applies the records of a metadata transaction when it ends, and drops them
   const replay = (type: number, bytes: Buffer = Buffer.from([0])) =>
     metadata.replay(Buffer.concat([Buffer.from([1, type, 0]), bytes]))
   const set = (value: string) => {
-    const config = { resourceType: ConfigResource.TOPIC, resourceName: 't', name: 'retention.ms', value }
+    const config = { resourceType: ConfigResourceCode.TOPIC, resourceName: 't', name: 'retention.ms', value }
     replay(KafkaRecordType.CONFIG, encode(ConfigRecord, 0, config))
   }
-  const present = () => metadata.image.configsOf(ConfigResource.TOPIC, 't').get('retention.ms')
+  const present = () => metadata.image.configsOf(ConfigResourceCode.TOPIC, 't').get('retention.ms')
   replay(KafkaRecordType.BEGIN_TRANSACTION)
   set('1')
   expect(present()).toBeUndefined()

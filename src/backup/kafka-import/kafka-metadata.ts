@@ -8,7 +8,7 @@
  */
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
 import { sortedEntity } from '../../cluster/metadata/client-quotas.ts'
-import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import {
   AccessControlEntryRecord,
@@ -28,7 +28,7 @@ import {
 import { Reader } from '../../protocol/reader.ts'
 import { readRecords } from '../../protocol/record.ts'
 import { baseOffsetOf, batchBytesOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
 import type { Acl } from '../../security/acl.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { parseSegmentName } from '../../storage/log/segment-names.ts'
@@ -49,7 +49,7 @@ export class KafkaMetadata {
   /** Topics by their id. */
   readonly topics = new Map<string, KafkaTopic>()
   /** Everything else, such as settings, quotas, passwords, access rules and delegation tokens. */
-  readonly image = new Metadata()
+  readonly image = new MetadataImage()
   /** Access rules by their id, because only the id tells which one was removed. */
   readonly #acls = new Map<string, Acl>()
   /** Records of the open metadata transaction, if there is one. */
@@ -91,7 +91,12 @@ export class KafkaMetadata {
         const { topicId } = decodeFrom(reader, RemoveTopicRecord, version)
         const resourceName = this.topics.get(topicId)?.name ?? ''
         this.topics.delete(topicId)
-        this.image.replay({ type: 'config', resourceType: ConfigResource.TOPIC, resourceName, value: null })
+        this.image.replay({
+          type: 'config',
+          resourceType: ConfigResourceCode.TOPIC,
+          resourceName,
+          value: null,
+        })
         return
       }
       case KafkaRecordType.CONFIG: {
@@ -209,7 +214,7 @@ async function replayFile(
   const bytes = await readWhole(disk, path)
   let next = from
   for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
-    const damage = findDamage(bytes, at, bytes.length)
+    const damage = findCorruption(bytes, at, bytes.length)
     if (damage && isLast && isTornTail(bytes, at)) return next
     if (damage) throw new CorruptionError(path, at, damage)
     if (baseOffsetOf(bytes, at) < from) continue

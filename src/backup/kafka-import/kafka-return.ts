@@ -10,46 +10,46 @@ import type { Disk } from '../../base/disk.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   DataFolderError,
-  findOwner,
+  findFolderOwner,
   listPartitionFolders,
   lockFolders,
 } from '../../storage/directory/data-folder.ts'
+import { dryRunOnOverlay } from '../../storage/directory/dry-run.ts'
 import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
 import { emptyJournal } from '../../storage/directory/offline-directory.ts'
-import { rehearse } from '../../storage/directory/rehearsal.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import {
-  asideMetadata,
   isHalfImported,
   METADATA_FOLDER,
   removeOwnFiles,
   restoreKafka,
+  savedMetadataFolder,
   wasImported,
 } from './kafka-files.ts'
 import { requireFolders } from './kafka-import.ts'
 import { readKafkaMetadata } from './kafka-metadata.ts'
 import { forgetShareEpochs } from './share-epochs.ts'
 
-export interface ReturnOptions {
+export interface KafkaReturnOptions {
   disk: Disk
   clock: Clock
   roots: readonly string[]
 }
 
-export interface Returned {
+export interface KafkaReturnResult {
   /** Topics that Kafka's metadata does not contain. */
   unknown: string[]
 }
 
 /** Makes imported folders usable for Kafka again. Throws a `DataFolderError` if this is not possible. */
-export async function returnToKafka({ disk, clock, roots }: ReturnOptions): Promise<Returned> {
+export async function returnToKafka({ disk, clock, roots }: KafkaReturnOptions): Promise<KafkaReturnResult> {
   await requireFolders(disk, roots)
   const locks = await lockFolders(disk, roots, 'loggerhead import --undo')
   try {
     const ours: { root: string; identity: FolderIdentity }[] = []
     const imported: string[] = []
     for (const root of roots) {
-      const owner = await findOwner(disk, root)
+      const owner = await findFolderOwner(disk, root)
       if (await wasImported(disk, root)) imported.push(root)
       else if (owner.kind !== 'other')
         throw new DataFolderError(`${root} was not imported from Apache Kafka, so it cannot be returned.`)
@@ -57,7 +57,7 @@ export async function returnToKafka({ disk, clock, roots }: ReturnOptions): Prom
     }
     if (imported.length === 0)
       throw new DataFolderError(`${roots.join(' and ')} belongs to Apache Kafka already.`)
-    for (const folder of ours) await rehearse(disk, overlay => settle(overlay, clock, folder))
+    for (const folder of ours) await dryRunOnOverlay(disk, overlay => settle(overlay, clock, folder))
     for (const folder of ours) await settle(disk, clock, folder)
     const unknown = await findUnknownTopics(disk, roots)
     for (const root of await metadataFirst(disk, imported)) {
@@ -78,7 +78,7 @@ export async function returnToKafka({ disk, clock, roots }: ReturnOptions): Prom
  */
 async function metadataFirst(disk: Disk, roots: readonly string[]): Promise<string[]> {
   const first: string[] = []
-  for (const root of roots) if (await disk.exists(asideMetadata(root))) first.push(root)
+  for (const root of roots) if (await disk.exists(savedMetadataFolder(root))) first.push(root)
   return [...first, ...roots.filter(root => !first.includes(root))]
 }
 
@@ -104,7 +104,7 @@ async function findUnknownTopics(disk: Disk, roots: readonly string[]): Promise<
   let hasMetadata = false
   const present = new Set<string>()
   for (const root of roots) {
-    const aside = asideMetadata(root)
+    const aside = savedMetadataFolder(root)
     if ((await disk.exists(aside)) && (await disk.list(aside)).length > 0) {
       hasMetadata = true
       for (const { name } of (await readKafkaMetadata(disk, aside)).topics.values()) known.add(name)

@@ -18,7 +18,7 @@ import {
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
 import { listPartitionFolders } from '../../storage/directory/data-folder.ts'
 import { parseFolderName, parseSegmentName } from '../../storage/log/segment-names.ts'
 import { isTornTail } from './kafka-metadata.ts'
@@ -79,7 +79,7 @@ async function readLog(disk: Disk, folder: string, states: States) {
     const bytes = await readWhole(disk, path)
     Object.assign(end, { path, position: 0, offset: baseOffset })
     for (let at = 0; at < bytes.length; at = end.position) {
-      if (findDamage(bytes, at, bytes.length))
+      if (findCorruption(bytes, at, bytes.length))
         return path === segments.at(-1)!.path && isTornTail(bytes, at) ? end : undefined
       end.position += batchBytesOf(bytes, at)
       end.offset = lastOffsetOf(bytes, at) + 1

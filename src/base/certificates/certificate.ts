@@ -49,7 +49,7 @@ export interface CertificateRequest {
   readonly end: number
 }
 
-export const Id = {
+export const Oid = {
   COMMON_NAME: '2.5.4.3',
   SUBJECT_KEY: '2.5.29.14',
   KEY_USAGE: '2.5.29.15',
@@ -81,7 +81,7 @@ const SIGNS_CERTIFICATES = { bits: 0b0000_0110, unused: 1 }
 /** Returns a certificate in the PEM format. `sign` signs bytes with the key of the issuer. */
 export function makeCertificate(request: CertificateRequest, sign: (bytes: Buffer) => Buffer): string {
   const { subject, issuer, serial, begin, end } = request
-  const algorithm = sequence(objectId(Id.ECDSA_WITH_SHA256))
+  const algorithm = sequence(objectId(Oid.ECDSA_WITH_SHA256))
   const body = sequence(
     tagged(VERSION_TAG, integer(Buffer.from([VERSION_3]))),
     integer(serial),
@@ -104,8 +104,8 @@ export function makeSigningRequest(
   hosts: readonly string[],
   sign: (bytes: Buffer) => Buffer,
 ): Buffer {
-  const extensions = sequence(extension(Id.HOSTS, sequence(...hosts.map(hostOf))))
-  const attributes = tagged(ATTRIBUTES_TAG, sequence(objectId(Id.EXTENSION_REQUEST), set(extensions)))
+  const extensions = sequence(extension(Oid.HOSTS, sequence(...hosts.map(hostOf))))
+  const attributes = tagged(ATTRIBUTES_TAG, sequence(objectId(Oid.EXTENSION_REQUEST), set(extensions)))
   const name = hosts.find(host => host.length <= COMMON_NAME_LENGTH_MAX && !canonicalIp(host))
   const body = sequence(
     integer(Buffer.from([0])),
@@ -113,7 +113,7 @@ export function makeSigningRequest(
     publicKey,
     attributes,
   )
-  return sequence(body, sequence(objectId(Id.ECDSA_WITH_SHA256)), bitString(sign(body)))
+  return sequence(body, sequence(objectId(Oid.ECDSA_WITH_SHA256)), bitString(sign(body)))
 }
 
 /** Returns bytes in the PEM format. */
@@ -123,24 +123,24 @@ function toPem(label: string, bytes: Buffer): string {
 }
 
 function nameOf({ name }: Pick<NamedKey, 'name'>): Buffer {
-  return sequence(set(sequence(objectId(Id.COMMON_NAME), text(name))))
+  return sequence(set(sequence(objectId(Oid.COMMON_NAME), text(name))))
 }
 
 function extensionsOf({ subject, issuer, hosts, acmeDigest }: CertificateRequest): Buffer[] {
   const isAuthority = hosts === undefined
   const { bits, unused } = isAuthority ? SIGNS_CERTIFICATES : SIGNS_DATA
   const keys = [
-    extension(Id.SUBJECT_KEY, octetString(subject.keyId)),
-    extension(Id.AUTHORITY_KEY, sequence(tagged(KEY_ID_TAG, issuer.keyId))),
-    criticalExtension(Id.KEY_USAGE, bitString(Buffer.from([bits]), unused)),
+    extension(Oid.SUBJECT_KEY, octetString(subject.keyId)),
+    extension(Oid.AUTHORITY_KEY, sequence(tagged(KEY_ID_TAG, issuer.keyId))),
+    criticalExtension(Oid.KEY_USAGE, bitString(Buffer.from([bits]), unused)),
   ]
-  if (isAuthority) return [...keys, criticalExtension(Id.BASIC_CONSTRAINTS, sequence(boolean(true)))]
+  if (isAuthority) return [...keys, criticalExtension(Oid.BASIC_CONSTRAINTS, sequence(boolean(true)))]
   return [
     ...keys,
     // The brokers of a cluster also show their certificate as clients of each other.
-    extension(Id.EXTENDED_USAGE, sequence(objectId(Id.SERVER), objectId(Id.CLIENT))),
-    extension(Id.HOSTS, sequence(...hosts.map(hostOf))),
-    ...(acmeDigest ? [criticalExtension(Id.ACME_IDENTIFIER, octetString(acmeDigest))] : []),
+    extension(Oid.EXTENDED_USAGE, sequence(objectId(Oid.SERVER), objectId(Oid.CLIENT))),
+    extension(Oid.HOSTS, sequence(...hosts.map(hostOf))),
+    ...(acmeDigest ? [criticalExtension(Oid.ACME_IDENTIFIER, octetString(acmeDigest))] : []),
   ]
 }
 

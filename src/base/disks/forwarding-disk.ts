@@ -1,5 +1,5 @@
 /** A disk and a file that pass every call on to another one. Subclasses change single calls. */
-import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../disk.ts'
+import type { DirectoryLock, Disk, DiskSpace, File, FileOpenOptions, LockOptions } from '../disk.ts'
 
 export class ForwardingDisk implements Disk {
   readonly #disk: Disk
@@ -27,7 +27,7 @@ export class ForwardingDisk implements Disk {
     return this.#disk.absolute(path)
   }
 
-  open(path: string, options: OpenOptions): Promise<File> {
+  open(path: string, options: FileOpenOptions): Promise<File> {
     return this.#disk.open(path, options)
   }
 
@@ -59,8 +59,8 @@ export class ForwardingDisk implements Disk {
     return this.#disk.exists(path)
   }
 
-  birthOf(path: string): Promise<string | undefined> {
-    return this.#disk.birthOf(path)
+  birthTimeOf(path: string): Promise<string | undefined> {
+    return this.#disk.birthTimeOf(path)
   }
 
   syncDirectory(path: string): Promise<void> {

@@ -5,11 +5,11 @@
  * A process that was paused may have lost its lock without knowing it. So each change first waits until the
  * guard is up to date. `writeNow` cannot wait, so meanwhile `isHeld` tells callers to use `write`.
  */
-import type { Disk, DiskTask, File, Guard, OpenOptions } from '../disk.ts'
+import type { Disk, DiskTask, File, FileOpenOptions, WriteGuard } from '../disk.ts'
 import { ForwardingDisk, forwardingFile } from './forwarding-disk.ts'
 
 export class GuardedDisk extends ForwardingDisk {
-  readonly #guard: Guard
+  readonly #guard: WriteGuard
   readonly #areWritesGuarded: boolean
   declare readonly offload?: NonNullable<Disk['offload']>
 
@@ -17,7 +17,7 @@ export class GuardedDisk extends ForwardingDisk {
    * Without `areWritesGuarded`, files that are open can still be written. That is safe only for a user that
    * creates its files exclusively.
    */
-  constructor(disk: Disk, guard: Guard, { areWritesGuarded = true } = {}) {
+  constructor(disk: Disk, guard: WriteGuard, { areWritesGuarded = true } = {}) {
     super(disk)
     this.#guard = guard
     this.#areWritesGuarded = areWritesGuarded
@@ -30,7 +30,7 @@ export class GuardedDisk extends ForwardingDisk {
     return this.#areWritesGuarded && this.#guard.settle() !== undefined
   }
 
-  override async open(path: string, options: OpenOptions): Promise<File> {
+  override async open(path: string, options: FileOpenOptions): Promise<File> {
     if (options.mode === 'read') return super.open(path, options)
     const file = await change(this.#guard, () => super.open(path, options))
     return this.#areWritesGuarded ? guarded(file, this.#guard) : file
@@ -57,14 +57,14 @@ export class GuardedDisk extends ForwardingDisk {
   }
 }
 
-async function change<T>(guard: Guard, run: () => Promise<T>): Promise<T> {
+async function change<T>(guard: WriteGuard, run: () => Promise<T>): Promise<T> {
   const pending = guard.settle()
   if (pending) await pending
   guard.require()
   return run()
 }
 
-function guarded(file: File, guard: Guard): File {
+function guarded(file: File, guard: WriteGuard): File {
   return forwardingFile(file, {
     write: (position, parts) => change(guard, () => file.write(position, parts)),
     writeNow(position, bytes) {

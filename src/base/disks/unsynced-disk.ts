@@ -6,7 +6,7 @@
  * process is killed. So after `kill -9`, the files are what they would be with syncs. After a power failure,
  * any of them may be incomplete. That is acceptable only if all replicas share one machine anyway.
  */
-import type { Disk, File, OpenOptions } from '../disk.ts'
+import type { Disk, File, FileOpenOptions } from '../disk.ts'
 import { ForwardingDisk, forwardingFile } from './forwarding-disk.ts'
 
 export class UnsyncedDisk extends ForwardingDisk {
@@ -14,7 +14,7 @@ export class UnsyncedDisk extends ForwardingDisk {
     return super.durability ?? 'unsynced'
   }
 
-  override async open(path: string, { mode }: OpenOptions): Promise<File> {
+  override async open(path: string, { mode }: FileOpenOptions): Promise<File> {
     return forwardingFile(await super.open(path, { mode }), { sync: async () => {} })
   }
 

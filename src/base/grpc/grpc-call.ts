@@ -8,8 +8,8 @@
  * call fails in the middle of one, no status can follow, and the stream is reset.
  */
 import type { Clock, Timer, TurnBudget } from '../clock.ts'
+import { FifoQueue } from '../fifo-queue.ts'
 import type { Connection } from '../network.ts'
-import { Queue } from '../queue.ts'
 import {
   CERTIFICATE_SUBJECT,
   CLIENT_HOST,
@@ -75,7 +75,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   hasBegun = false
   readonly #options: CallOptions
   readonly #received: MessageReader
-  readonly #requests = new Queue<Buffer>()
+  readonly #requests = new FifoQueue<Buffer>()
   #method: RpcMethod | undefined
   #hasAllRequests = false
   /** Size of the largest request of a stream. A procedure that waits may still have it in memory. */

@@ -22,7 +22,7 @@ import { failConnection } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits } from '../rpc.ts'
-import { StallWatch } from '../stall-watch.ts'
+import { StallMonitor } from '../stall-monitor.ts'
 import type { TurnQueue } from '../turn-queue.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import { HEADERS_BYTES_MAX, HeaderDecoder, type Headers } from './header-decoder.ts'
@@ -85,7 +85,7 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
     this.#receive(type, flags, stream, payload),
   )
   readonly #streams = new Map<number, Http2Stream>()
-  readonly #stall = new StallWatch()
+  readonly #stall = new StallMonitor()
   #lastStream = 0
   /** The highest stream that the server has reset. Frames for such streams may still be on their way. */
   #lastReset = 0

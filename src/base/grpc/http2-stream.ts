@@ -7,7 +7,7 @@
  */
 import type { MemoryAccount } from '../memory-pool.ts'
 import { STREAMING_BYTES } from '../rpc.ts'
-import { StallWatch } from '../stall-watch.ts'
+import { StallMonitor } from '../stall-monitor.ts'
 import type { Headers } from './header-decoder.ts'
 import type { HeaderList } from './header-encoder.ts'
 import {
@@ -85,7 +85,7 @@ export class Http2Stream {
   #trailers: HeaderList | undefined
   #ready: PromiseWithResolvers<void> | undefined
   #gone: AbortController | undefined
-  #stall: StallWatch | undefined
+  #stall: StallMonitor | undefined
   #receivedBytes = 0
   #sentBytes = 0
   /** Number of bytes that the client may send. */
@@ -409,7 +409,7 @@ export class Http2Stream {
   }
 
   /** Returns whether the stream must end, because its client has stalled. Called at regular intervals. */
-  checkStall(ofConnection: StallWatch): boolean {
+  checkStall(ofConnection: StallMonitor): boolean {
     // An answer that takes this long, such as a lock, may wait for one of the calls that need the room.
     this.#endReservation()
     const isUnread = this.#sendWindow <= 0 && (this.#unsent.length > 0 || this.#ready !== undefined)
@@ -417,7 +417,7 @@ export class Http2Stream {
     // A client that may not send, and has nothing to read, waits for the server.
     const isHeldBack = this.#requestWindow <= 0 && this.#unsent.length === 0 && !this.#ready
     const isUnsent = (this.#uploadBytes > 0 || awaitsRequest) && !this.hasWholeRequest && !isHeldBack
-    if (isUnread || isUnsent) this.#stall ??= new StallWatch()
+    if (isUnread || isUnsent) this.#stall ??= new StallMonitor()
     this.#stall?.check(isUnread || isUnsent, isUnsent ? this.#receivedBytes : this.#sentBytes)
     if (this.isCancelled) return false
     if (this.#isStreaming && (ofConnection.isDead || this.#stall?.isDead)) return true

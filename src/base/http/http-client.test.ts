@@ -26,7 +26,7 @@ async function setUp(simulation: Simulation) {
   return { clock, network: simulation.network, sink, client, send }
 }
 
-function play(story: (scene: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
+function play(story: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
   const simulation = new Simulation(1)
   return simulation.schedule.finish(setUp(simulation).then(story), 600_000)
 }

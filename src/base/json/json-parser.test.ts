@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { type Json, JsonError, JsonNumber, JsonParser, parseJson, printJson } from './json-parser.ts'
+import { type Json, JsonError, JsonNumber, JsonParser, parseLosslessJson, printJson } from './json-parser.ts'
 
 /** Returns a value as `JSON.parse` does. */
 function plain(json: Json): unknown {
@@ -73,20 +73,22 @@ test('a hostile text is refused, and a long string is not', () => {
 
 test('prints a value with the digits and the order of keys that it had', () => {
   const text = '{"10":[1.0,9223372036854775807,null],"2":{"a\\n":"\\"b"},"":true}'
-  expect(printJson(parseJson(` ${text.replaceAll(',', ' ,\n')} `))).toBe(text)
+  expect(printJson(parseLosslessJson(` ${text.replaceAll(',', ' ,\n')} `))).toBe(text)
 })
 
 test('refuses a text with no value or with two, if one is wanted', () => {
-  expect(() => parseJson(' ')).toThrow('unexpected EOF')
-  expect(() => parseJson('{} {}')).toThrow('the text goes on after its value')
+  expect(() => parseLosslessJson(' ')).toThrow('unexpected EOF')
+  expect(() => parseLosslessJson('{} {}')).toThrow('the text goes on after its value')
 })
 
 test('skips comments and takes a key twice only if it is told to', () => {
   const text = '/* a */ {"a":1, // b\n "b":2, "a":3} /**/'
-  expect(printJson(parseJson(text, { allowsComments: true, allowsDuplicates: true }))).toBe('{"a":3,"b":2}')
-  expect(() => parseJson(text, { allowsComments: true })).toThrow('duplicate field "a"')
-  expect(() => parseJson(text)).toThrow("invalid character '/'")
-  expect(() => parseJson('1 /* open', { allowsComments: true })).toThrow("invalid character '/'")
+  expect(printJson(parseLosslessJson(text, { allowsComments: true, allowsDuplicates: true }))).toBe(
+    '{"a":3,"b":2}',
+  )
+  expect(() => parseLosslessJson(text, { allowsComments: true })).toThrow('duplicate field "a"')
+  expect(() => parseLosslessJson(text)).toThrow("invalid character '/'")
+  expect(() => parseLosslessJson('1 /* open', { allowsComments: true })).toThrow("invalid character '/'")
 })
 
 test('reads a large array element by element, each with its own limit of values', () => {
@@ -101,11 +103,11 @@ test('reads a large array element by element, each with its own limit of values'
 
 test('the escapes of all strings in a value have one limit', () => {
   const strings = (count: number) => JSON.stringify(Array(count).fill('\n'.repeat(500)))
-  expect(parseJson(strings(2_100))).toHaveLength(2_100)
-  expect(() => parseJson(strings(2_300))).toThrow('more than 1100000 escapes')
+  expect(parseLosslessJson(strings(2_100))).toHaveLength(2_100)
+  expect(() => parseLosslessJson(strings(2_300))).toThrow('more than 1100000 escapes')
 })
 
 test('the members of each object can be limited', () => {
-  expect(parseJson('[{"a":1},{"b":2}]', { membersMax: 1 })).toHaveLength(2)
-  expect(() => parseJson('{"a":1,"b":2}', { membersMax: 1 })).toThrow('more than 1 members')
+  expect(parseLosslessJson('[{"a":1},{"b":2}]', { membersMax: 1 })).toHaveLength(2)
+  expect(() => parseLosslessJson('{"a":1,"b":2}', { membersMax: 1 })).toThrow('more than 1 members')
 })

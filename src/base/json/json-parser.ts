@@ -22,7 +22,7 @@ export class JsonError extends Error {
   override name = 'JsonError'
 }
 
-export interface JsonOptions {
+export interface JsonParserOptions {
   /** The default is 100,000. */
   readonly valuesMax?: number
   /** The default is 1,000. */
@@ -52,7 +52,7 @@ const WORD = /true|false|null/y
 const words: Readonly<Record<string, Json>> = { true: true, false: false, null: null }
 
 /** Returns the one value of a text. Throws `JsonError` if the text is invalid, or goes on after the value. */
-export function parseJson(text: string, options?: JsonOptions): Json {
+export function parseLosslessJson(text: string, options?: JsonParserOptions): Json {
   const parser = new JsonParser(text, options)
   const value = parser.next()
   if (value === undefined) throw new JsonError('unexpected EOF')
@@ -64,12 +64,12 @@ export function parseJson(text: string, options?: JsonOptions): Json {
 export function printJson(value: Json): string {
   if (value === null || typeof value !== 'object') return JSON.stringify(value)
   if (value instanceof JsonNumber) return value.text
-  if (isJsonArray(value)) return `[${joined(value, printJson)}]`
-  return `{${joined(value, ([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`)}}`
+  if (isJsonArray(value)) return `[${joinWithCommas(value, printJson)}]`
+  return `{${joinWithCommas(value, ([name, member]) => `${JSON.stringify(name)}:${printJson(member)}`)}}`
 }
 
 /** Returns the texts of items with commas between them. `join` would copy a nested text at every level. */
-export function joined<Item>(items: Iterable<Item>, print: (item: Item) => string): string {
+export function joinWithCommas<Item>(items: Iterable<Item>, print: (item: Item) => string): string {
   let text: string | undefined
   for (const item of items) text = text === undefined ? print(item) : `${text},${print(item)}`
   return text ?? ''
@@ -85,12 +85,12 @@ export function isJsonObject(value: Json | undefined): value is JsonObject {
 
 export class JsonParser {
   readonly #text: string
-  readonly #options: Required<JsonOptions>
+  readonly #options: Required<JsonParserOptions>
   #position = 0
   #values = 0
   #escapes = 0
 
-  constructor(text: string, options?: JsonOptions) {
+  constructor(text: string, options?: JsonParserOptions) {
     this.#text = text
     const defaults = {
       valuesMax: 100_000,

@@ -3,7 +3,7 @@
  * number of operations. An operation follows the first matching rule that has not reached its limit.
  */
 
-export type OperationKind =
+export type DiskOperationKind =
   | 'open'
   | 'create'
   | 'read'
@@ -17,8 +17,8 @@ export type OperationKind =
   | 'removeDirectory'
   | 'syncDirectory'
 
-export interface FaultRule {
-  on?: OperationKind | readonly OperationKind[]
+export interface DiskFaultRule {
+  on?: DiskOperationKind | readonly DiskOperationKind[]
   /**
    * Text that the path must contain, or a pattern that it must match. By default, the rule matches every
    * path.
@@ -43,10 +43,10 @@ export interface FaultRule {
 }
 
 export class DiskFaults {
-  readonly #rules: { rule: FaultRule; skip: number; left: number }[] = []
+  readonly #rules: { rule: DiskFaultRule; skip: number; left: number }[] = []
 
   /** Adds a fault rule, and returns a function that removes the rule. */
-  add(rule: FaultRule): () => void {
+  add(rule: DiskFaultRule): () => void {
     const entry = { rule, skip: rule.skip ?? 0, left: rule.times ?? 1 }
     this.#rules.push(entry)
     return () => {
@@ -54,7 +54,7 @@ export class DiskFaults {
     }
   }
 
-  match(kind: OperationKind, path: string): FaultRule | undefined {
+  match(kind: DiskOperationKind, path: string): DiskFaultRule | undefined {
     for (const entry of this.#rules) {
       if (entry.left === 0 || !isMeant(entry.rule, kind, path)) continue
       if (entry.skip > 0) {
@@ -68,7 +68,7 @@ export class DiskFaults {
   }
 }
 
-function isMeant(rule: FaultRule, kind: OperationKind, path: string): boolean {
+function isMeant(rule: DiskFaultRule, kind: DiskOperationKind, path: string): boolean {
   if (typeof rule.on === 'string' ? rule.on !== kind : rule.on && !rule.on.includes(kind)) return false
   if (rule.path === undefined) return true
   return typeof rule.path === 'string' ? path.includes(rule.path) : rule.path.test(path)

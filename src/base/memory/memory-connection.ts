@@ -9,9 +9,9 @@
  * - A paused end notices neither, unless it sends.
  */
 import type { Clock } from '../clock.ts'
+import { FifoQueue } from '../fifo-queue.ts'
 import type { Address, Connection, ConnectionEvents } from '../network.ts'
-import { Queue } from '../queue.ts'
-import type { Line } from './memory-route.ts'
+import type { MemoryPipe } from './memory-route.ts'
 
 const WINDOW_BYTES = 256 << 10
 const CHUNK_BYTES = 64 << 10
@@ -42,10 +42,10 @@ export class MemoryConnection implements Connection {
 
   readonly #host: ConnectionHost
   /** The direction from this end to the other one. */
-  readonly #line: Line
+  readonly #line: MemoryPipe
   #peer: MemoryConnection | undefined
-  readonly #unsent = new Queue<Chunk>()
-  readonly #unread = new Queue<Buffer | typeof END>()
+  readonly #unsent = new FifoQueue<Chunk>()
+  readonly #unread = new FifoQueue<Buffer | typeof END>()
   /** Number of bytes that the other end can still take. */
   #window = WINDOW_BYTES
   #isWaking = false
@@ -56,7 +56,7 @@ export class MemoryConnection implements Connection {
   #isPeerDestroyed = false
   #isClosed = false
 
-  constructor(host: ConnectionHost, line: Line, local: Address, remote: Address) {
+  constructor(host: ConnectionHost, line: MemoryPipe, local: Address, remote: Address) {
     this.#host = host
     this.#line = line
     this.local = local

@@ -16,16 +16,16 @@ import {
   type Disk,
   type DiskSpace,
   type File,
+  type FileOpenOptions,
   LockedError,
   type LockOptions,
-  type OpenOptions,
 } from '../disk.ts'
-import { DiskFaults, type FaultRule, type OperationKind, systemError } from './disk-faults.ts'
+import { type DiskFaultRule, DiskFaults, type DiskOperationKind, systemError } from './disk-faults.ts'
 import { type FileHost, MemoryFile } from './memory-file.ts'
 import { FileNode, FolderNode, type MemoryNode } from './memory-node.ts'
-import { type PowerCut, surviving } from './power-cut.ts'
+import { afterPowerCut, type PowerCut } from './power-cut.ts'
 
-export type { FaultRule, OperationKind } from './disk-faults.ts'
+export type { DiskFaultRule, DiskOperationKind } from './disk-faults.ts'
 export type { PowerCut } from './power-cut.ts'
 
 export interface MemoryDiskOptions {
@@ -52,8 +52,8 @@ export interface MemoryDiskOptions {
 }
 
 /** An operation that will change the disk. */
-export interface Change {
-  kind: OperationKind
+export interface DiskChange {
+  kind: DiskOperationKind
   path: string
   /** Number of the change. The first change of a disk has the number 1. */
   number: number
@@ -71,13 +71,13 @@ interface Place {
   node: MemoryNode | undefined
 }
 
-const UNCHANGING: ReadonlySet<OperationKind> = new Set(['open', 'read', 'list'])
+const UNCHANGING: ReadonlySet<DiskOperationKind> = new Set(['open', 'read', 'list'])
 const UNLIMITED_BYTES = 2 ** 50
 
 export class MemoryDisk implements Disk {
   quotaBytes: number
   /** Called before each change of the disk. If this function cuts the power, the change does not happen. */
-  beforeChange: ((change: Change) => void) | undefined
+  beforeChange: ((change: DiskChange) => void) | undefined
   /** Number of changes on this disk so far, including failed ones. */
   changes = 0
   /** The files that are open on this disk. */
@@ -129,7 +129,7 @@ export class MemoryDisk implements Disk {
    */
   afterCrash(cut: PowerCut = {}): MemoryDisk {
     if (this.#options.crashable === false) throw new Error('this disk keeps no history for a crash')
-    return this.#successor(surviving(this.#root, cut))
+    return this.#successor(afterPowerCut(this.#root, cut))
   }
 
   /**
@@ -154,7 +154,7 @@ export class MemoryDisk implements Disk {
   }
 
   /** Adds a rule that makes operations fail or wait. Returns a function that removes the rule. */
-  fail(rule: FaultRule): () => void {
+  fail(rule: DiskFaultRule): () => void {
     return this.#faults.add(rule)
   }
 
@@ -183,7 +183,7 @@ export class MemoryDisk implements Disk {
     return path
   }
 
-  async open(path: string, options: OpenOptions): Promise<File> {
+  async open(path: string, options: FileOpenOptions): Promise<File> {
     const isMade = options.mode !== 'read' && options.mode !== 'write'
     await this.#enterOrFail(isMade && !this.#find(path)?.node ? 'create' : 'open', path)
     const place = this.#find(path)
@@ -255,7 +255,7 @@ export class MemoryDisk implements Disk {
     return this.#find(path)?.node !== undefined
   }
 
-  async birthOf(path: string): Promise<string | undefined> {
+  async birthTimeOf(path: string): Promise<string | undefined> {
     await this.#enter(undefined, path)
     return this.#requireFile(path, 'stat').birth
   }
@@ -302,7 +302,7 @@ export class MemoryDisk implements Disk {
     return new MemoryDisk({ ...this.#options, folders: [], quotaBytes: this.quotaBytes }, root)
   }
 
-  async #enter(kind: OperationKind | undefined, path: string): Promise<FaultRule | undefined> {
+  async #enter(kind: DiskOperationKind | undefined, path: string): Promise<DiskFaultRule | undefined> {
     const { schedule } = this.#options
     if (schedule) await new Promise<void>(resolve => schedule(resolve))
     else await undefined
@@ -316,12 +316,12 @@ export class MemoryDisk implements Disk {
     return fault
   }
 
-  async #enterOrFail(kind: OperationKind, path: string): Promise<void> {
+  async #enterOrFail(kind: DiskOperationKind, path: string): Promise<void> {
     const fault = await this.#enter(kind, path)
     if (fault?.code) throw systemError(fault.code, kind, path)
   }
 
-  #begin(kind: OperationKind, path: string): FaultRule | undefined {
+  #begin(kind: DiskOperationKind, path: string): DiskFaultRule | undefined {
     this.#requireAlive()
     if (!UNCHANGING.has(kind)) {
       this.changes++

@@ -1,6 +1,6 @@
 /** Implements an open file of a `MemoryDisk`. After a simulated crash, every call rejects. */
-import type { File, OpenOptions } from '../disk.ts'
-import { type FaultRule, type OperationKind, systemError } from './disk-faults.ts'
+import type { File, FileOpenOptions } from '../disk.ts'
+import { type DiskFaultRule, type DiskOperationKind, systemError } from './disk-faults.ts'
 import type { FileNode, FolderNode } from './memory-node.ts'
 
 /** The functions of a `MemoryDisk` that its open files use. */
@@ -9,12 +9,12 @@ export interface FileHost {
    * Waits until the operation may take effect. Returns the fault that a test has injected for the operation,
    * if there is one. Rejects if the disk has crashed.
    */
-  enter(kind: OperationKind | undefined, path: string): Promise<FaultRule | undefined>
+  enter(kind: DiskOperationKind | undefined, path: string): Promise<DiskFaultRule | undefined>
   /**
    * Returns the fault that a test has injected for the operation, if there is one. Unlike `enter`, does not
    * wait. Throws if the disk has crashed.
    */
-  enterNow(kind: OperationKind, path: string): FaultRule | undefined
+  enterNow(kind: DiskOperationKind, path: string): DiskFaultRule | undefined
   nextSequence(): number
   /** Returns the number of free bytes on the disk. */
   room(): number
@@ -29,11 +29,11 @@ export class MemoryFile implements File {
   readonly #host: FileHost
   readonly #node: FileNode
   readonly #folder: FolderNode
-  readonly #options: OpenOptions
+  readonly #options: FileOpenOptions
   #closed = false
   #syncFailure: Error | undefined
 
-  constructor(host: FileHost, path: string, node: FileNode, folder: FolderNode, options: OpenOptions) {
+  constructor(host: FileHost, path: string, node: FileNode, folder: FolderNode, options: FileOpenOptions) {
     this.#host = host
     this.path = path
     this.#node = node
@@ -132,7 +132,7 @@ export class MemoryFile implements File {
     await this.#host.enter(undefined, this.path)
   }
 
-  #take(position: number, into: Uint8Array, fault: FaultRule | undefined): number {
+  #take(position: number, into: Uint8Array, fault: DiskFaultRule | undefined): number {
     if (fault?.code) throw systemError(fault.code, 'read', this.path)
     return this.#node.visible.read(position, into.subarray(0, fault?.bytes))
   }
@@ -141,7 +141,7 @@ export class MemoryFile implements File {
    * Writes bytes to the file. If the disk is full or a test has injected an error, writes only the first
    * bytes and then throws the error.
    */
-  #put(position: number, bytes: Uint8Array, fault: FaultRule | undefined): number {
+  #put(position: number, bytes: Uint8Array, fault: DiskFaultRule | undefined): number {
     const growth = position + bytes.length - this.#node.visible.size
     const room = this.#host.room()
     const fitting = growth > room ? Math.max(0, bytes.length - (growth - room)) : bytes.length

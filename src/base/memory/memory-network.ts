@@ -16,7 +16,7 @@ import type { Address, Connection, ConnectionEvents, Listener, Network } from '.
 import { type TlsClient, TlsError, type TlsServer } from '../tls.ts'
 import type { Bottleneck } from './bottleneck.ts'
 import { type ConnectionHost, MemoryConnection } from './memory-connection.ts'
-import { Line, Route } from './memory-route.ts'
+import { MemoryPipe, MemoryRoute } from './memory-route.ts'
 
 export interface MemoryNetworkOptions {
   /** The clock of all hosts that have none of their own. */
@@ -32,7 +32,7 @@ const PORT_MAX = 65_535
 export class MemoryNetwork {
   readonly #options: MemoryNetworkOptions
   readonly #hosts = new Map<string, MemoryHost>()
-  readonly #routes = new Map<string, Route>()
+  readonly #routes = new Map<string, MemoryRoute>()
   /** Names that stand for several hosts, as a DNS name with several addresses does. */
   readonly aliases = new Map<string, readonly string[]>()
 
@@ -96,18 +96,18 @@ export class MemoryNetwork {
       host = new MemoryHost(name, this.#options.clock, {
         lookUp: other => [...(this.aliases.get(other) ?? [other])],
         find: other => this.#hostOf(other),
-        lineTo: to => new Line(this.#routeOf(name, to)),
+        lineTo: to => new MemoryPipe(this.#routeOf(name, to)),
       })
       this.#hosts.set(name, host)
     }
     return host
   }
 
-  #routeOf(from: string, to: string): Route {
+  #routeOf(from: string, to: string): MemoryRoute {
     const key = `${from} ${to}`
     let route = this.#routes.get(key)
     if (!route) {
-      route = new Route(this.#hostOf(to), () => this.#options.delay?.(from, to) ?? 0)
+      route = new MemoryRoute(this.#hostOf(to), () => this.#options.delay?.(from, to) ?? 0)
       this.#routes.set(key, route)
     }
     return route
@@ -118,7 +118,7 @@ export class MemoryNetwork {
 interface Surroundings {
   lookUp(name: string): string[]
   find(name: string): MemoryHost
-  lineTo(name: string): Line
+  lineTo(name: string): MemoryPipe
 }
 
 type Accept = (connection: Connection) => ConnectionEvents

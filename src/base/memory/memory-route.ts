@@ -6,11 +6,11 @@
  * - Nothing arrives while the route is cut. After that, everything that was held back arrives.
  */
 import type { Clock } from '../clock.ts'
-import { Queue } from '../queue.ts'
+import { FifoQueue } from '../fifo-queue.ts'
 import type { Bottleneck } from './bottleneck.ts'
 
 /** A host on which something arrives. The clock may be replaced when the host restarts. */
-export interface Destination {
+export interface RouteDestination {
   readonly clock: Clock
 }
 
@@ -20,15 +20,15 @@ interface Item {
   arrive(): void
 }
 
-export class Route {
-  readonly to: Destination
+export class MemoryRoute {
+  readonly to: RouteDestination
   /** Undefined while the route is fast. */
   bottleneck: Bottleneck | undefined
   readonly #delayMs: () => number
   readonly #held: (() => void)[] = []
   #isCut = false
 
-  constructor(to: Destination, delayMs: () => number) {
+  constructor(to: RouteDestination, delayMs: () => number) {
     this.to = to
     this.#delayMs = delayMs
   }
@@ -60,13 +60,13 @@ export class Route {
 }
 
 /** One direction of a connection. */
-export class Line {
-  readonly #route: Route
-  #waiting = new Queue<Item>()
+export class MemoryPipe {
+  readonly #route: MemoryRoute
+  #waiting = new FifoQueue<Item>()
   /** The item that arrives next. The others wait for it, even if they have a shorter delay. */
   #next: Item | undefined
 
-  constructor(route: Route) {
+  constructor(route: MemoryRoute) {
     this.#route = route
   }
 
@@ -78,7 +78,7 @@ export class Line {
 
   /** Loses everything that has not arrived yet. */
   lose(): void {
-    this.#waiting = new Queue()
+    this.#waiting = new FifoQueue()
     if (this.#next) this.#next.arrive = () => {}
   }
 

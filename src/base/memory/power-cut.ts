@@ -42,7 +42,7 @@ interface Fate {
 }
 
 /** Returns a copy of a folder and everything in it, with the data that survives the power cut. */
-export function surviving(root: FolderNode, cut: PowerCut): FolderNode {
+export function afterPowerCut(root: FolderNode, cut: PowerCut): FolderNode {
   const fate = fateOf(root, cut)
   const copies = new Map<MemoryNode, MemoryNode>()
   const keptLinks = new Map<FolderNode, Set<number>>()

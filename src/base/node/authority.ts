@@ -1,13 +1,13 @@
 /** Makes authorities and certificates for this machine, for development and tests. */
 import { hostname } from 'node:os'
-import { AUTHORITY_DAYS, Authority } from '../certificates/authority.ts'
 import type { IssuedCertificate } from '../certificates/certificate.ts'
+import { AUTHORITY_DAYS, CertificateAuthority } from '../certificates/certificate-authority.ts'
 import { LOCAL_HOSTS } from '../ip-address.ts'
 import { nodeClock } from './node-clock.ts'
 import { NodeRandom } from './node-random.ts'
 
-export function newAuthority(now: number): Authority {
-  return Authority.create(`Loggerhead on ${hostname()}`, now, new NodeRandom())
+export function newAuthority(now: number): CertificateAuthority {
+  return CertificateAuthority.create(`Loggerhead on ${hostname()}`, now, new NodeRandom())
 }
 
 /** Returns a certificate for a broker that lives in this process, from an authority that signs no other. */

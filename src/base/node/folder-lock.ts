@@ -114,7 +114,7 @@ class FolderLock implements DirectoryLock {
     this.#folderId = fileIdOf(statSync(path, { bigint: true }))
     this.#databases = [takeLock(path, this.#file, options)]
     this.#fileId = fileIdOf(statSync(this.#file, { bigint: true }))
-    this.#noteHolder(this.#holder)
+    this.#writeHolder(this.#holder)
   }
 
   async renew(): Promise<void> {
@@ -134,7 +134,7 @@ class FolderLock implements DirectoryLock {
       this.#isLost = error instanceof LockedError
       throw error
     }
-    this.#noteHolder(this.#holder)
+    this.#writeHolder(this.#holder)
   }
 
   /**
@@ -161,7 +161,7 @@ class FolderLock implements DirectoryLock {
 
   async release(): Promise<void> {
     if (!held.delete(this)) return
-    if (!this.#isLost) this.#noteHolder('')
+    if (!this.#isLost) this.#writeHolder('')
     for (const database of this.#databases) database.close()
   }
 
@@ -169,7 +169,7 @@ class FolderLock implements DirectoryLock {
    * Writes the name of the holder to `.lock-holder`. Errors are ignored, because a full or damaged disk must
    * not prevent locking or unlocking.
    */
-  #noteHolder(text: string): void {
+  #writeHolder(text: string): void {
     if (this.#options.isShared) return
     this.#isNoted = false
     try {

@@ -12,7 +12,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { Authority } from '../certificates/authority.ts'
+import { CertificateAuthority } from '../certificates/certificate-authority.ts'
 import { hasCode, replaceFile } from '../disk.ts'
 import { canonicalIp } from '../ip-address.ts'
 import { allHosts, newAuthority } from './authority.ts'
@@ -53,14 +53,14 @@ export async function renewLocalCertificates(
   await writePrivateFile(server, key + certificate)
 }
 
-async function readAuthority(folder: string, now: number): Promise<Authority | undefined> {
+async function readAuthority(folder: string, now: number): Promise<CertificateAuthority | undefined> {
   const certificate = certificateIn(await readText(localCertificatesIn(folder).authority))
   const key = await readText(keyPathIn(folder))
   if (!certificate || key === undefined || !isCurrent(certificate, now)) return undefined
-  return Authority.from(certificate.toString(), key, new NodeRandom())
+  return CertificateAuthority.from(certificate.toString(), key, new NodeRandom())
 }
 
-async function makeAuthority(folder: string, now: number): Promise<Authority> {
+async function makeAuthority(folder: string, now: number): Promise<CertificateAuthority> {
   const authority = newAuthority(now)
   await writePrivateFile(keyPathIn(folder), authority.key)
   const certificate = Buffer.from(authority.certificate.toString())
@@ -78,7 +78,11 @@ function isCurrent({ validFromDate, validToDate }: X509Certificate, now: number)
   return end - now > (end - validFromDate.getTime()) * LEFT_MIN
 }
 
-function isFor(certificate: X509Certificate, authority: Authority, hosts: readonly string[]): boolean {
+function isFor(
+  certificate: X509Certificate,
+  authority: CertificateAuthority,
+  hosts: readonly string[],
+): boolean {
   const has = (host: string) =>
     (canonicalIp(host) === undefined ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined
   return certificate.verify(authority.certificate.publicKey) && hosts.every(has)

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import type { Address } from '../network.ts'
 
-export function addressesOf(socket: Socket): { local: Address; remote: Address } {
+export function socketAddressesOf(socket: Socket): { local: Address; remote: Address } {
   return {
     local: { host: plainHost(socket.localAddress ?? ''), port: socket.localPort ?? 0 },
     remote: { host: plainHost(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 },

@@ -33,7 +33,7 @@ describe('with the rules of Windows,', () => {
   test('a folder is not opened for a sync, and no creation time is trusted', async () => {
     const disk = new NodeDisk({ platform: 'win32' })
     await expect(disk.syncDirectory('/no/such/folder')).resolves.toBeUndefined()
-    expect(await disk.birthOf(import.meta.filename)).toBeUndefined()
+    expect(await disk.birthTimeOf(import.meta.filename)).toBeUndefined()
   })
 
   test.each([
@@ -97,13 +97,13 @@ test('a file keeps its creation time when it is written or renamed, and a copy h
   await writeFile(`${folder}/first`, 'a')
   await setTimeout(20)
   await writeFile(`${folder}/second`, 'a')
-  const birth = await disk.birthOf(`${folder}/first`)
+  const birth = await disk.birthTimeOf(`${folder}/first`)
   if (birth === undefined) return // this file system does not record creation times
   await run('cp', ['-a', `${folder}/first`, `${folder}/copy`])
   await writeFile(`${folder}/first`, 'b')
   await disk.rename(`${folder}/first`, `${folder}/second`)
-  expect(await disk.birthOf(`${folder}/second`)).toBe(birth)
-  expect(await disk.birthOf(`${folder}/copy`)).not.toBe(birth)
+  expect(await disk.birthTimeOf(`${folder}/second`)).toBe(birth)
+  expect(await disk.birthTimeOf(`${folder}/copy`)).not.toBe(birth)
 })
 
 describe('the lock of a data folder', { tags: 'system' }, () => {

@@ -7,9 +7,9 @@ import type {
   DiskSpace,
   DiskTask,
   File,
-  Guard,
+  FileOpenOptions,
   LockOptions,
-  OpenOptions,
+  WriteGuard,
 } from '../disk.ts'
 import { hasCode } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
@@ -22,7 +22,7 @@ import { TaskThread, ThreadLostError } from './task-thread.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
 
-const FLAGS: Record<OpenOptions['mode'], number> = {
+const FLAGS: Record<FileOpenOptions['mode'], number> = {
   // Otherwise a named pipe would hold a thread of the pool until somebody writes to it.
   read: O_RDONLY | O_NONBLOCK,
   write: O_RDWR,
@@ -63,7 +63,7 @@ export class NodeDisk implements Disk {
     return resolve(path)
   }
 
-  async open(path: string, options: OpenOptions): Promise<File> {
+  async open(path: string, options: FileOpenOptions): Promise<File> {
     // On other systems, O_DSYNC does not exist or writes only to the drive's cache. A sync follows each
     // write.
     const hasDsync = this.#platform === 'linux'
@@ -122,7 +122,7 @@ export class NodeDisk implements Disk {
    * Returns the creation time of a file. Returns undefined on Windows, because a new file on Windows can have
    * the creation time of a deleted file with the same name.
    */
-  async birthOf(path: string): Promise<string | undefined> {
+  async birthTimeOf(path: string): Promise<string | undefined> {
     if (this.#platform === 'win32') return undefined
     const [file, folder] = await Promise.all(
       [path, dirname(path)].map(one => fs.promises.stat(one, { bigint: true })),
@@ -161,7 +161,7 @@ export class NodeDisk implements Disk {
     task: DiskTask<Input, Output>,
     input: Input,
     signal: AbortSignal,
-    guard?: Guard,
+    guard?: WriteGuard,
   ): Promise<Output> {
     try {
       return await this.#thread.run(task, input, signal, guard)

@@ -48,7 +48,7 @@ export class NodeDns implements DnsRecords {
     await this.#within(VISIBLE_MS_MAX, async signal => {
       const aborted = new Promise<never>((_, reject) => (signal.onabort = () => reject(signal.reason)))
       for (;;) {
-        const checked = this.#findProblem(record, signal).catch((error: Error) => error.message)
+        const checked = this.#validatePropagation(record, signal).catch((error: Error) => error.message)
         const found = await Promise.race([aborted, checked])
         if (found === undefined) return
         problem = found
@@ -94,7 +94,7 @@ export class NodeDns implements DnsRecords {
   }
 
   /** Says which server lacks a record. Each round finds the zone again, because a wildcard may mislead. */
-  async #findProblem({ name, value }: DnsRecord, signal: AbortSignal): Promise<string | undefined> {
+  async #validatePropagation({ name, value }: DnsRecord, signal: AbortSignal): Promise<string | undefined> {
     const { servers: given, resolvers, addressesOf } = this.#options
     const ask = async (type: Type, about: string, server?: string) =>
       query(type, about, server ? await addressesOf(server) : resolvers, signal)

@@ -12,13 +12,13 @@
  * take about 15 % longer.
  */
 import * as fs from 'node:fs'
-import type { File, OpenOptions } from '../disk.ts'
+import type { File, FileOpenOptions } from '../disk.ts'
 import { CALL_BYTES_MAX, closedError, readBlocking, withPath, writeBlocking } from './file-calls.ts'
 
 /** The memory into which `preload` reads. Its content is never used, so all calls share it. */
 const scratch = Buffer.allocUnsafeSlow(64 << 10)
 
-export interface NodeFileOptions extends OpenOptions {
+export interface NodeFileOptions extends FileOpenOptions {
   /** Whether each write is followed by a sync. This is necessary if O_DSYNC does not make writes durable. */
   syncAfterWrite: boolean
   /** Counter for the syncs in progress on all files of the disk. */

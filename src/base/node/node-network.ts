@@ -16,16 +16,16 @@ import {
   type ConnectionEvents,
   type Listener,
   type Network,
-  READ_BYTES_MAX,
-  READ_BYTES_MIN,
+  SOCKET_READ_BYTES_MAX,
+  SOCKET_READ_BYTES_MIN,
 } from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
-import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './name-cache.ts'
-import { addressesOf } from './node-address.ts'
+import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './dns-cache.ts'
+import { socketAddressesOf } from './node-address.ts'
 import { NodeClock } from './node-clock.ts'
 import { withoutFirst } from './node-file.ts'
 import { onFirstByte } from './plain-or-tls.ts'
-import { isOfNode, readInto } from './read-into.ts'
+import { isNodeSocket, readInto } from './read-into.ts'
 import { faultHandlerOf, guardAccept, guardSocket, inheritGuard } from './socket-guard.ts'
 import { afterTick, areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
@@ -162,18 +162,18 @@ export class NodeNetwork implements Network {
   ): void {
     // A socket without a remote address belongs to a connection that has already been closed.
     if (accepted.remoteAddress === undefined) return void accepted.destroy()
-    this.#readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
+    this.#readBuffer ??= Buffer.allocUnsafeSlow(SOCKET_READ_BYTES_MAX)
     let events: ConnectionEvents | undefined
-    let readBytes = READ_BYTES_MAX
+    let readBytes = SOCKET_READ_BYTES_MAX
     const socket = readInto(accepted, {
       buffer: this.#readBuffer,
-      nextBytes: () => (events ? readBytes : READ_BYTES_MIN),
+      nextBytes: () => (events ? readBytes : SOCKET_READ_BYTES_MIN),
       receive: bytes => events?.data(bytes),
     })
     inheritGuard(socket, accepted)
     const onClose = () => events!.close()
     const connection: Connection = new NodeConnection(socket)
-    connection.limitNextRead = bytes => (readBytes = Math.min(bytes, READ_BYTES_MAX))
+    connection.limitNextRead = bytes => (readBytes = Math.min(bytes, SOCKET_READ_BYTES_MAX))
     connection.startTls = tls => {
       // No authority begins without TLS, so no challenge is answered here.
       if (!acceptors.has(tls)) acceptors.set(tls, new TlsAcceptor(tls, [], null))
@@ -205,8 +205,8 @@ class NodeConnection implements Connection {
     this.fail = faultHandlerOf(socket)
     this.#afterTick = guardScheduler(afterTick, this.fail)
     this.descriptor = (socket as Socket & { _handle?: { fd?: number } | null })._handle?.fd
-    this.#direct = isOfNode(socket) && !('encrypted' in socket) ? (this.descriptor ?? -1) : -1
-    const { local, remote } = addressesOf(socket)
+    this.#direct = isNodeSocket(socket) && !('encrypted' in socket) ? (this.descriptor ?? -1) : -1
+    const { local, remote } = socketAddressesOf(socket)
     this.local = local
     this.remote = remote
   }

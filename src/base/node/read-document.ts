@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http'
 import { hasCode } from '../disk.ts'
 import type { DocumentLimits } from '../documents.ts'
-import { DIAL_OPTIONS } from './name-cache.ts'
+import { DIAL_OPTIONS } from './dns-cache.ts'
 import { nodeClock } from './node-clock.ts'
 import { assetOf } from './threads/programs.ts'
 

@@ -30,7 +30,7 @@ function handleOf(socket: Socket): Handle | undefined {
 }
 
 /** Returns whether a socket has the internals of Node, and not those of Bun or Deno. */
-export function isOfNode(socket: Socket): boolean {
+export function isNodeSocket(socket: Socket): boolean {
   return handleOf(socket) !== undefined
 }
 

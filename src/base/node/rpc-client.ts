@@ -6,7 +6,7 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 
 import type { Timer } from '../clock.ts'
 import { frameMessage, MessageReader } from '../grpc/grpc-messages.ts'
 import { type TlsClient, TlsError } from '../tls.ts'
-import { DIAL_OPTIONS } from './name-cache.ts'
+import { DIAL_OPTIONS } from './dns-cache.ts'
 import { nodeClock } from './node-clock.ts'
 import { tlsErrorOf, tlsOptionsOf } from './tls-client.ts'
 
@@ -62,7 +62,7 @@ export class RpcUnreachableError extends Error {
 export type CallHeaders = Readonly<Record<string, string>>
 
 /** A call with several requests, or several responses. */
-export interface RpcConversation {
+export interface RpcClientStream {
   /** Ends when the server or `cancel` has ended the call. */
   readonly responses: AsyncIterable<Buffer>
   send(request: Buffer): void
@@ -108,10 +108,10 @@ export class RpcClient {
         if (reason instanceof TlsError) tlsError ??= reason
         if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') problem ??= 'refused'
       })
-      const noteEnd = () => {
+      const markEnded = () => {
         if (!isLate) problem = 'not-understood'
       }
-      if (!secure) session.once('connect', () => session.prependOnceListener('close', noteEnd))
+      if (!secure) session.once('connect', () => session.prependOnceListener('close', markEnded))
       // A server refuses the client's certificate after the handshake. Node would leave the socket open then.
       session.once('connect', (_, socket) => socket.once('error', () => socket.destroy()))
       return session
@@ -148,7 +148,7 @@ export class RpcClient {
     return response
   }
 
-  converse(path: string, headers: CallHeaders = {}): RpcConversation {
+  converse(path: string, headers: CallHeaders = {}): RpcClientStream {
     const call = new Call(this.#session, path, undefined, headers)
     return {
       responses: call.responses,

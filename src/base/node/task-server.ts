@@ -6,7 +6,7 @@
  * or removes a file. Writes to open files do not ask, because a task writes only to its own new files.
  */
 import { parentPort, workerData } from 'node:worker_threads'
-import type { DiskTask, Guard } from '../disk.ts'
+import type { DiskTask, WriteGuard } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
@@ -23,7 +23,7 @@ export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
   parentPort!.on('message', async (request: TaskRequest) => {
     const { id } = request
     if ('isAborted' in request) return underWay.get(id)?.aborted.abort()
-    if ('refusal' in request) return underWay.get(id)?.guard.noteAnswer(request.refusal)
+    if ('refusal' in request) return underWay.get(id)?.guard.onAnswer(request.refusal)
     const aborted = new AbortController()
     const guard = new RemoteGuard(() => answer({ id, asksGuard: true }))
     underWay.set(id, { aborted, guard })
@@ -42,7 +42,7 @@ export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
 }
 
 /** Asks the guard of a task, which is in the main thread. */
-class RemoteGuard implements Guard {
+class RemoteGuard implements WriteGuard {
   readonly #ask: () => void
   readonly #waiting: (() => void)[] = []
   #refusal: string | undefined
@@ -60,7 +60,7 @@ class RemoteGuard implements Guard {
     if (this.#refusal !== undefined) throw new Error(this.#refusal)
   }
 
-  noteAnswer(refusal: string | undefined): void {
+  onAnswer(refusal: string | undefined): void {
     this.#refusal ??= refusal
     this.#waiting.shift()!()
   }

@@ -5,8 +5,8 @@
  */
 import type { Worker } from 'node:worker_threads'
 import type { Timer } from '../clock.ts'
-import type { DiskTask, Guard } from '../disk.ts'
-import type { Task } from '../thread.ts'
+import type { DiskTask, WriteGuard } from '../disk.ts'
+import type { ThreadTask } from '../thread.ts'
 import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 import { programOf } from './threads/programs.ts'
@@ -59,7 +59,7 @@ export class ThreadLostError extends Error {
 }
 
 interface Waiting {
-  guard: Guard | undefined
+  guard: WriteGuard | undefined
   resolve(output: unknown): void
   reject(error: Error): void
 }
@@ -89,10 +89,10 @@ export class TaskThread {
   }
 
   async run<Input, Output>(
-    task: DiskTask<Input, Output> | Task<Input, Output>,
+    task: DiskTask<Input, Output> | ThreadTask<Input, Output>,
     input: Input,
     signal?: AbortSignal,
-    guard?: Guard,
+    guard?: WriteGuard,
   ): Promise<Output> {
     this.#idle?.cancel()
     const worker = this.#require()
@@ -194,7 +194,7 @@ export class TaskThread {
 }
 
 /** Returns the reason why nothing may be changed, or undefined if there is none. */
-async function refusalOf(guard: Guard | undefined): Promise<string | undefined> {
+async function refusalOf(guard: WriteGuard | undefined): Promise<string | undefined> {
   try {
     await guard?.settle()
     guard?.require()

@@ -102,7 +102,7 @@ export class TlsAcceptor {
     const alertFor = clientCertificates === 'none' ? undefined : prepareAlert(socket)
     const { fail, succeed } = watch(socket)
     socket.once('secure', () => {
-      const problem = this.#findCertificateProblem(socket, hasAuthorities)
+      const problem = this.#validateCertificate(socket, hasAuthorities)
       if (problem) {
         const alert = this.#shaking.has(socket) && alertFor?.(problem.code)
         if (alert) accepted.write(alert)
@@ -165,7 +165,7 @@ export class TlsAcceptor {
     return this.#secureContext
   }
 
-  #findCertificateProblem(
+  #validateCertificate(
     socket: ServerSocket,
     hasAuthorities: boolean,
   ): { code: string; reason: string } | undefined {

@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import type * as Tls from 'node:tls'
 import type { Address } from '../network.ts'
 import { type TlsClient, type TlsContext, TlsError, type TlsProblem } from '../tls.ts'
-import { DIAL_OPTIONS } from './name-cache.ts'
+import { DIAL_OPTIONS } from './dns-cache.ts'
 
 /** A broker dials a lost peer twice a second, and should not parse all authorities each time. */
 const secureContexts = new WeakMap<TlsContext, Tls.SecureContext>()

@@ -8,9 +8,9 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { guardEvents, type OnFault, runGuarded } from '../connection-fault.ts'
+import { FifoQueue } from '../fifo-queue.ts'
 import type { Address, Connection, ConnectionEvents } from '../network.ts'
-import { Queue } from '../queue.ts'
-import { addressesOf } from './node-address.ts'
+import { socketAddressesOf } from './node-address.ts'
 import { readIntoShared } from './read-into.ts'
 import { faultHandlerOf } from './socket-guard.ts'
 import { afterTick } from './time/real-time.ts'
@@ -81,7 +81,7 @@ class TlsConnection implements Connection {
   #held: Buffer[] = []
   /** Whether the other side has closed the connection, while there are bytes that its owner has not got. */
   #isCloseHeld = false
-  readonly #queue = new Queue<Part>()
+  readonly #queue = new FifoQueue<Part>()
   /** The part of which the first `#position` bytes have been sent. */
   #current: Part | undefined
   #position = 0
@@ -94,7 +94,7 @@ class TlsConnection implements Connection {
     this.#accepted = accepted
     this.#shakeHands = shakeHands
     this.descriptor = this.#accepted._handle?.fd
-    const { local, remote } = addressesOf(accepted)
+    const { local, remote } = socketAddressesOf(accepted)
     this.local = local
     this.remote = remote
   }

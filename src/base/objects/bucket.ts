@@ -1,7 +1,7 @@
 /** Describes where an object store is, and what a client needs to reach a bucket of S3. */
 
 /** A key, or the file that has it. */
-export type Secret = string | { readonly file: string }
+export type BucketSecret = string | { readonly file: string }
 
 export interface BucketOptions {
   readonly bucket: string
@@ -11,20 +11,22 @@ export interface BucketOptions {
   readonly region?: string | undefined
   readonly isPathStyle: boolean
   /** Without them, the client looks in the usual sources of AWS. */
-  readonly credentials?: { readonly accessKeyId: Secret; readonly secretAccessKey: Secret } | undefined
+  readonly credentials?:
+    | { readonly accessKeyId: BucketSecret; readonly secretAccessKey: BucketSecret }
+    | undefined
   /** A PEM file with the certificates to trust in place of the usual ones. */
   readonly caFile?: string | undefined
   /** The longest time for which a request may make no progress. */
   readonly timeoutMs: number
 }
 
-export type StoreLocation = { readonly folder: string } | Pick<BucketOptions, 'bucket' | 'prefix'>
+export type ObjectStoreLocation = { readonly folder: string } | Pick<BucketOptions, 'bucket' | 'prefix'>
 
-export const STORE_URL_FORMS =
+export const OBJECT_STORE_URL_FORMS =
   's3://BUCKET/PREFIX or file:///FOLDER with an absolute path, and have no credentials or query'
 
-/** Returns the place that a URL names, or undefined if it is not one of `STORE_URL_FORMS`. */
-export function parseStoreUrl(url: string): StoreLocation | undefined {
+/** Returns the place that a URL names, or undefined if it is not one of `OBJECT_STORE_URL_FORMS`. */
+export function parseObjectStoreUrl(url: string): ObjectStoreLocation | undefined {
   const [, bucket, path = ''] = /^(?:s3:\/\/(\w[\w.-]*)|file:\/\/)(\/[^?#\\]*)?$/.exec(url) ?? []
   const parts = (bucket ? path : decoded(path)).split('/').filter(part => part !== '')
   if (parts.some(part => part === '.' || part === '..')) return undefined
@@ -43,6 +45,6 @@ function decoded(path: string): string {
   }
 }
 
-export function urlOf({ bucket, prefix }: BucketOptions): string {
+export function bucketUrlOf({ bucket, prefix }: BucketOptions): string {
   return `s3://${bucket}${prefix && `/${prefix}`}`
 }

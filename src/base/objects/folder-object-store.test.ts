@@ -11,7 +11,7 @@ import { NodeDisk } from '../node/node-disk.ts'
 import { SeededRandom } from '../random.ts'
 import { FolderObjectStore } from './folder-object-store.ts'
 import { describeObjectStore } from './object-store.contract.ts'
-import { probeStore } from './probe-store.ts'
+import { probeObjectStore } from './probe-object-store.ts'
 
 const random = new SeededRandom(1)
 const bytes = [Buffer.from('one'), Buffer.from('two')]
@@ -131,7 +131,7 @@ test.each(['while the broker runs', 'before its start'])(
     await disk.rename('/mnt/store', '/mnt/volume')
     await disk.makeDirectory('/mnt/store')
     const store = moment === 'before its start' ? open(disk, { isUnused: false }) : first
-    expect(await probeStore(store, 'a')).toMatch(/cannot put, get, list, delete .* mount its volume/)
+    expect(await probeObjectStore(store, 'a')).toMatch(/cannot put, get, list, delete .* mount its volume/)
     expect(await disk.list('/mnt/store')).toEqual([])
     await disk.removeDirectory('/mnt/store')
     await disk.rename('/mnt/volume', '/mnt/store')

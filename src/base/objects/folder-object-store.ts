@@ -8,11 +8,11 @@
  * missing root is therefore a volume that is not mounted. Such a store rejects every call. It neither reports
  * its objects as missing, nor writes files that the volume would hide when it comes back.
  */
-import { hasCode, isClutter, makeDurableDirectory, parentOf, removeIfExists } from '../disk.ts'
+import { hasCode, isIgnoredFile, makeDurableDirectory, parentOf, removeIfExists } from '../disk.ts'
 import { Semaphore } from '../semaphore.ts'
 import type { World } from '../world.ts'
 import { type ByteRange, type ListedObject, type ObjectStore, ObjectStoreError } from './object-store.ts'
-import { type StoreCall, StoreCalls, slicesOf } from './store-calls.ts'
+import { type ObjectStoreCall, ObjectStoreCalls, sliceBuffers } from './object-store-calls.ts'
 
 const UPLOADS = '.uploads'
 /** An upload of this age was left by a crash. If it was not, it only fails, and is repeated. */
@@ -22,7 +22,7 @@ const RUNNING_MAX = 3
 const WAITING_MAX = 10_000
 const WRITE_BYTES = 4 << 20
 
-export interface FolderOptions {
+export interface FolderObjectStoreOptions {
   readonly timeoutMs: number
   /** Returns whether nothing is known to be in the store. Only then may an empty root be a new store. */
   isUnused(): boolean
@@ -31,26 +31,30 @@ export interface FolderOptions {
 interface Listing {
   readonly prefix: string
   readonly after: string
-  readonly call: StoreCall
+  readonly call: ObjectStoreCall
 }
 
 export class FolderObjectStore implements ObjectStore {
   readonly url: string
   readonly #world: Pick<World, 'clock' | 'disk' | 'random'>
   readonly #root: string
-  readonly #options: FolderOptions
-  readonly #calls: StoreCalls
+  readonly #options: FolderObjectStoreOptions
+  readonly #calls: ObjectStoreCalls
   readonly #running = new Semaphore(RUNNING_MAX)
   #unfinished = 0
   #wasMounted = false
   #sweptMs = -Infinity
 
-  constructor(world: Pick<World, 'clock' | 'disk' | 'random'>, root: string, options: FolderOptions) {
+  constructor(
+    world: Pick<World, 'clock' | 'disk' | 'random'>,
+    root: string,
+    options: FolderObjectStoreOptions,
+  ) {
     this.url = `file://${root.startsWith('/') ? '' : '/'}${root}`
     this.#world = world
     this.#root = root
     this.#options = options
-    this.#calls = new StoreCalls(world.clock, options.timeoutMs)
+    this.#calls = new ObjectStoreCalls(world.clock, options.timeoutMs)
   }
 
   put(name: string, parts: readonly Buffer[]): Promise<void> {
@@ -122,7 +126,7 @@ export class FolderObjectStore implements ObjectStore {
     this.#calls.close()
   }
 
-  #run<T>(method: string, name: string, work: (call: StoreCall) => Promise<T>): Promise<T> {
+  #run<T>(method: string, name: string, work: (call: ObjectStoreCall) => Promise<T>): Promise<T> {
     const what = `${method} ${this.url}/${name}`
     return this.#calls.run(what, async call => {
       try {
@@ -158,7 +162,7 @@ export class FolderObjectStore implements ObjectStore {
   /** Returns false if the store is new. Throws if its root is empty although it should not be. */
   async #requireMounted(): Promise<boolean> {
     const names = (await this.#entriesOf('')) ?? []
-    const isMounted = !names.every(isClutter)
+    const isMounted = !names.every(isIgnoredFile)
     this.#wasMounted ||= isMounted
     if (isMounted || (!this.#wasMounted && this.#options.isUnused())) return isMounted
     const remedy = `mount its volume, or, to begin with an empty store, create the folder ${UPLOADS} in it`
@@ -182,11 +186,11 @@ export class FolderObjectStore implements ObjectStore {
     }
   }
 
-  async #write(path: string, parts: readonly Buffer[], { signal, progress }: StoreCall): Promise<void> {
+  async #write(path: string, parts: readonly Buffer[], { signal, progress }: ObjectStoreCall): Promise<void> {
     const file = await this.#world.disk.open(path, { mode: 'exclusive' })
     try {
       let position = 0
-      for (const slice of slicesOf(parts, WRITE_BYTES)) {
+      for (const slice of sliceBuffers(parts, WRITE_BYTES)) {
         await file.write(position, [slice])
         // After an abort, the caller may have reused the memory during the write.
         signal.throwIfAborted()
@@ -222,7 +226,7 @@ export class FolderObjectStore implements ObjectStore {
     const { disk } = this.#world
     const { prefix, after, call } = listing
     const names = entries
-      .filter(name => folder !== '' || (name !== UPLOADS && !isClutter(name)))
+      .filter(name => folder !== '' || (name !== UPLOADS && !isIgnoredFile(name)))
       .map(name => folder + name)
       .filter(name => name.startsWith(prefix) && (`${name}/` > after || after.startsWith(`${name}/`)))
     // S3 sorts whole names, so `a-1/x` precedes `a/x`. That matters only if a name begins the next one.
@@ -234,7 +238,7 @@ export class FolderObjectStore implements ObjectStore {
       call.progress()
       const inner = await this.#entriesOf(name)
       if (inner) yield* this.#walk(`${name}/`, inner, listing)
-      else if (name > after && !isClutter(name.slice(folder.length))) {
+      else if (name > after && !isIgnoredFile(name.slice(folder.length))) {
         const file = await unlessAbsent(disk.open(`${this.#root}/${name}`, { mode: 'read' }))
         if (file) yield { name, bytes: await file.size().finally(() => file.close()) }
       }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../random.ts'
 import { listPages, type ObjectStore } from './object-store.ts'
-import { probeStore } from './probe-store.ts'
+import { probeObjectStore } from './probe-object-store.ts'
 
 /** `open` returns a new client for the objects below a prefix. Each test has a prefix of its own. */
 export function describeObjectStore(title: string, open: (prefix: string) => ObjectStore): void {
@@ -90,7 +90,7 @@ export function describeObjectStore(title: string, open: (prefix: string) => Obj
 
     test('passes the probe, which leaves nothing', async () => {
       const store = await fresh()
-      expect(await probeStore(store, 'probes/1')).toBeUndefined()
+      expect(await probeObjectStore(store, 'probes/1')).toBeUndefined()
       expect(await store.list('', 10)).toEqual([])
     })
 

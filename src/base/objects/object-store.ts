@@ -55,7 +55,7 @@ export class ObjectStoreError extends Error {
   }
 }
 
-export function isMissing(error: unknown): boolean {
+export function isObjectMissing(error: unknown): boolean {
   return error instanceof ObjectStoreError && error.kind === 'missing'
 }
 

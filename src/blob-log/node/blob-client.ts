@@ -7,12 +7,18 @@
 
 import { pause } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { type BlobLog, type BlobMachine, type BlobReader, type BlobUsage, isDamage } from '../blob-log.ts'
+import {
+  type BlobLog,
+  type BlobMachine,
+  type BlobReader,
+  type BlobUsage,
+  isBlobCorruption,
+} from '../blob-log.ts'
 import type { AnyReader, BlobReplica } from '../blob-replica.ts'
 import type { BlobRequest } from '../calls.ts'
-import type { Ticket, Tickets } from '../receipts.ts'
+import type { CommandTicket, CommandTickets } from '../receipts.ts'
 import type { BlobNodeContext } from './blob-node-context.ts'
 
 const LEADERLESS_MS = 5_000
@@ -37,7 +43,7 @@ export interface BlobRoutes {
   local(topicId: string): BlobReplica | undefined
   /** Lets a broker, which may be this one, answer a request. */
   call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown>
-  readonly tickets: Tickets
+  readonly tickets: CommandTickets
 }
 
 export class BlobClient implements BlobLog<BlobMachine> {
@@ -71,7 +77,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return this.#routes.tickets.use(ticket => this.#sendUntilKnown(name, input, ticket))
   }
 
-  async #sendUntilKnown<Output>(name: string, input: unknown, ticket: Ticket): Promise<Output> {
+  async #sendUntilKnown<Output>(name: string, input: unknown, ticket: CommandTicket): Promise<Output> {
     const { clock } = this.#context
     const deadline = clock.mono() + OUTCOME_MS
     do {
@@ -88,10 +94,12 @@ export class BlobClient implements BlobLog<BlobMachine> {
     throw new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} has told the outcome`)
   }
 
-  #send<Output>(name: string, input: unknown, ticket?: Ticket): Promise<Output> {
+  #send<Output>(name: string, input: unknown, ticket?: CommandTicket): Promise<Output> {
     // A command that meets damage has changed nothing. Its leader hands over to another replica.
     const mayRepeat = (error: KafkaError) =>
-      isDamage(error) ? this.#voters.length > 1 : isUnknown(error) && this.#machine.idempotent.has(name)
+      isBlobCorruption(error)
+        ? this.#voters.length > 1
+        : isUnknown(error) && this.#machine.idempotent.has(name)
     return this.#retry(() => this.#askLeader({ type: 'write', name, ticket }, input), mayRepeat)
   }
 
@@ -102,14 +110,15 @@ export class BlobClient implements BlobLog<BlobMachine> {
         return await (this.#routes.local(this.id)?.read(name, input, signal) ??
           this.#askLeader(request, input))
       } catch (error) {
-        if (!isDamage(error)) throw error
+        if (!isBlobCorruption(error)) throw error
         return this.#askOthers(request, input, error)
       }
     })
   }
 
   open(): Promise<BlobReader<BlobMachine>> {
-    const orAtLeader = (error: unknown) => (isDamage(error) ? this.#openAtLeader() : Promise.reject(error))
+    const orAtLeader = (error: unknown) =>
+      isBlobCorruption(error) ? this.#openAtLeader() : Promise.reject(error)
     return this.#retry(
       () => this.#routes.local(this.id)?.openReader().catch(orAtLeader) ?? this.#openAtLeader(),
     )
@@ -188,7 +197,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
         if (!(error instanceof KafkaError && (NOT_DONE.has(error.code) || mayRepeat(error)))) throw error
         deadline ??= clock.mono() + LEADERLESS_MS
         if (clock.mono() >= deadline)
-          throw isDamage(error)
+          throw isBlobCorruption(error)
             ? error
             : new KafkaError('LEADER_NOT_AVAILABLE', `${this.topic} has no leader`)
       }

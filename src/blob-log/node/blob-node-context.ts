@@ -8,8 +8,8 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { Config } from '../../settings/load.ts'
 import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 import type { StateMachines } from '../../state-machines/state-machines.ts'
-import type { Cleaner } from '../../storage/directory/cleaner.ts'
-import type { DiskSpace } from '../../storage/directory/disk-space.ts'
+import type { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
+import type { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 
 export interface BlobNodeContext {
@@ -18,8 +18,8 @@ export interface BlobNodeContext {
   readonly internalTopics: InternalTopics
   readonly machines: StateMachines
   readonly directories: readonly LogDirectory[]
-  readonly space: DiskSpace
-  readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
+  readonly space: DiskSpaceMonitor
+  readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
   readonly turnBudget: TurnBudget
   readonly clock: Clock
   readonly time: RetentionClock

@@ -6,7 +6,7 @@
  */
 
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { SegmentGoneError } from '../../storage/log/segment.ts'
+import { SegmentGoneError } from '../../storage/log/log-segment.ts'
 import { verifySegment } from '../../storage/log/segment-verification.ts'
 import type { BlobReplica } from '../blob-replica.ts'
 import type { BlobNodeContext } from './blob-node-context.ts'

@@ -3,12 +3,12 @@
  * order of the request.
  */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import type { StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf, type Principal } from '../../security/authorizer.ts'
-import type { Alteration, ConfigAlterations } from '../../settings/alter.ts'
+import type { ConfigAlteration, ConfigAlterations } from '../../settings/config-alterations.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
 import type { Users } from '../authentication/users.ts'
 import { isAllowedOnTopic, isGrantedOnNamedTopic } from '../requests/access.ts'
@@ -24,7 +24,7 @@ export interface AlterationResponse extends WireError {
 }
 
 export async function alterEach(
-  alterations: readonly Alteration[],
+  alterations: readonly ConfigAlteration[],
   validateOnly: boolean,
   context: AlterationContext,
 ): Promise<AlterationResponse[]> {
@@ -43,7 +43,7 @@ export async function alterEach(
 }
 
 async function answer(
-  alteration: Alteration,
+  alteration: ConfigAlteration,
   isRepeated: boolean,
   validateOnly: boolean,
   context: AlterationContext,
@@ -54,7 +54,7 @@ async function answer(
     await context.broker.alterations.alter(alteration, validateOnly, (present, wanted) => ({
       owner: ownerOf(context.session.user),
       runAs:
-        resourceType === ConfigResource.GROUP
+        resourceType === ConfigResourceCode.GROUP
           ? deadLetterUserOf(alteration, present, wanted, context)
           : undefined,
     }))
@@ -64,7 +64,7 @@ async function answer(
   }
 }
 
-function keyOf({ resourceType, resourceName }: Alteration): string {
+function keyOf({ resourceType, resourceName }: ConfigAlteration): string {
   return `${resourceType}:${resourceName}`
 }
 
@@ -74,7 +74,7 @@ function keyOf({ resourceType, resourceName }: Alteration): string {
  * decision.
  */
 function deadLetterUserOf(
-  { operations }: Alteration,
+  { operations }: ConfigAlteration,
   present: StoredConfigs,
   wanted: ReadonlyMap<string, string>,
   context: AlterationContext,
@@ -86,11 +86,12 @@ function deadLetterUserOf(
   const topic = wanted.get(DEAD_LETTER_TOPIC)
   if (!isChanged(DEAD_LETTER_TOPIC) && !isChanged(DEAD_LETTER_COPIES)) {
     // Setting the same topic again is how another user takes over.
-    const takesOver = topic && isNamed(DEAD_LETTER_TOPIC) && isAllowedOnTopic(context, Operation.WRITE, topic)
+    const takesOver =
+      topic && isNamed(DEAD_LETTER_TOPIC) && isAllowedOnTopic(context, AclOperation.WRITE, topic)
     return takesOver ? caller : present.runAs
   }
   if (!topic) return isChanged(DEAD_LETTER_COPIES) ? caller : present.runAs
-  if (!isGrantedOnNamedTopic(context, Operation.WRITE, topic))
+  if (!isGrantedOnNamedTopic(context, AclOperation.WRITE, topic))
     throw new KafkaError(
       'TOPIC_AUTHORIZATION_FAILED',
       `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,

@@ -11,17 +11,17 @@ import { SegmentRepairs } from '../../cluster/repair/segment-repairs.ts'
 import type { Replica } from '../../cluster/replica/replica.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
 import type { Config } from '../../settings/load.ts'
-import { Cleaner } from '../../storage/directory/cleaner.ts'
-import { DiskSpace } from '../../storage/directory/disk-space.ts'
+import { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
+import { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import { RetentionKeeper } from '../../storage/directory/retention-keeper.ts'
+import { RetentionEnforcer } from '../../storage/directory/retention-enforcer.ts'
 import { Scrubber } from '../../storage/directory/scrubber.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 
 export interface Housekeeping {
-  readonly space: DiskSpace
-  readonly retention: RetentionKeeper
-  readonly cleaner: Cleaner
+  readonly space: DiskSpaceMonitor
+  readonly retention: RetentionEnforcer
+  readonly cleaner: LogCleaner
   readonly scrubber: Scrubber
   readonly repairs: SegmentRepairs
   /** Begins to delete data. The partitions must have their current settings. */
@@ -34,7 +34,7 @@ export interface HousekeepingOptions extends Pick<World, 'clock'> {
   logger: Logger
   time: RetentionClock
   directories: readonly LogDirectory[]
-  space: DiskSpace
+  space: DiskSpaceMonitor
   cluster: Cluster
   agreement: SettingsAgreement
   /** Returns the offset below which compaction may remove tombstones from a log. */
@@ -45,8 +45,8 @@ export interface HousekeepingOptions extends Pick<World, 'clock'> {
 export async function openDiskSpace(
   { config, disk, clock, logger }: Pick<HousekeepingOptions & World, 'config' | 'disk' | 'clock' | 'logger'>,
   directories: readonly LogDirectory[],
-): Promise<DiskSpace> {
-  const space = new DiskSpace({
+): Promise<DiskSpaceMonitor> {
+  const space = new DiskSpaceMonitor({
     disk,
     clock,
     logger,
@@ -65,13 +65,13 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   const parts = { directories, clock, time, logger }
   // A broker that is cut off does not learn that somebody has raised a retention.
   const isCutOff = () => options.cluster.controllerId < 0
-  const retention = new RetentionKeeper({
+  const retention = new RetentionEnforcer({
     ...parts,
     isPaused: () => isCutOff() && ![...space.directories].some(({ isRefusing }) => isRefusing),
     intervalMs: config.value('log.retention.check.interval.ms'),
     tierOf: ({ topic, partition }) => options.cluster.partitions.find(topic, partition)?.tier,
   })
-  const cleaner = new Cleaner({
+  const cleaner = new LogCleaner({
     ...parts,
     backoffMs: config.value('log.cleaner.backoff.ms'),
     keyBytesMax: config.value('log.cleaner.dedupe.buffer.size'),
@@ -79,7 +79,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     isPaused: () => isCutOff() || !options.agreement.isOnEverywhere('log.cleaner.enable'),
     isFull: root => space.refusalOf(root) !== undefined,
   })
-  const { diskWatch } = options.cluster
+  const { diskMonitor } = options.cluster
   const { scrubber, repairs } = startRepairs(options)
   return {
     scrubber,
@@ -90,13 +90,13 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     async start() {
       space.onFull.subscribe(() => void retention.run({ urgent: true }))
       await space.start()
-      diskWatch?.start(root => space.refusalOf(root) !== undefined)
+      diskMonitor?.start(root => space.refusalOf(root) !== undefined)
       retention.start(config.value('loggerhead.retention.initial.delay.ms'))
       if (config.value('log.cleaner.enable')) cleaner.start()
     },
     async close() {
       space.close()
-      diskWatch?.close()
+      diskMonitor?.close()
       await Promise.all([retention.close(), cleaner.close(), scrubber.close(), repairs.close()])
     },
   }

@@ -1,6 +1,6 @@
 /** Tells clients which broker leads a partition. */
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 
 /**

@@ -1,21 +1,21 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
 
-import type { Owner } from '../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Charge } from '../../cluster/controller/controller.ts'
-import { ConfigResource, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { ChargeMutations } from '../../cluster/controller/controller.ts'
+import { ConfigResourceCode, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
-import type { IgnoredSettings } from '../../settings/in-force.ts'
+import type { IgnoredSettings } from '../../settings/effective-settings.ts'
 import { isSourceSetting } from '../../settings/tiering/source-settings.ts'
 import { requireTierRules } from '../../settings/tiering/topic-rules.ts'
 import { parseTopicSettings, requireCompaction, type TopicOverrides } from '../../settings/topic-settings.ts'
 import type { TopicProtection } from '../../state-machines/protection.ts'
-import type { TopicAdmin, WantedTopic } from '../../state-machines/topic-admin.ts'
+import type { RequestedTopic, TopicAdmin } from '../../state-machines/topic-admin.ts'
 
 /**
  * Sends a request of this broker to the controller, and returns the response. `owner` gets what it creates.
@@ -24,7 +24,7 @@ export type AskController = (
   api: AnyApi,
   version: number,
   request: Readonly<Record<string, unknown>>,
-  owner?: Owner,
+  owner?: QuotaOwner,
 ) => Promise<Readonly<Record<string, unknown>>>
 
 /** Creates topics that a client requests explicitly, and topics that a client uses before they exist. */
@@ -54,9 +54,9 @@ export class TopicCreation implements TopicAdmin {
    * for each topic, in the same order.
    */
   async create(
-    topics: readonly WantedTopic[],
+    topics: readonly RequestedTopic[],
     validateOnly: boolean,
-    charge?: Charge,
+    charge?: ChargeMutations,
   ): Promise<(TopicImage | KafkaError)[]> {
     const wanted = topics
       .map(withOwnDefaults)
@@ -65,7 +65,7 @@ export class TopicCreation implements TopicAdmin {
     const { metadata } = this.#cluster
     for (const topic of validateOnly ? [] : created) {
       if (topic instanceof KafkaError) continue
-      this.#ignored.warnOfTopic(topic.name, metadata.configsOf(ConfigResource.TOPIC, topic.name))
+      this.#ignored.warnOfTopic(topic.name, metadata.configsOf(ConfigResourceCode.TOPIC, topic.name))
     }
     return created
   }
@@ -74,7 +74,7 @@ export class TopicCreation implements TopicAdmin {
    * Creates a topic because it is used before it exists. Without `options`, it has the broker's default
    * settings. If another broker is the controller, asks that one. Throws if the topic cannot be created.
    */
-  async createOnUse(name: string, options: Partial<WantedTopic> = {}): Promise<TopicImage> {
+  async createOnUse(name: string, options: Partial<RequestedTopic> = {}): Promise<TopicImage> {
     try {
       return await this.createNew(name, options)
     } catch (error) {
@@ -85,7 +85,7 @@ export class TopicCreation implements TopicAdmin {
     }
   }
 
-  async createNew(name: string, options: Partial<WantedTopic>): Promise<TopicImage> {
+  async createNew(name: string, options: Partial<RequestedTopic>): Promise<TopicImage> {
     const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
     const source = wanted.configs.find(one => isSourceSetting(one.name))
@@ -114,7 +114,7 @@ export class TopicCreation implements TopicAdmin {
       throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
   }
 
-  #parseSettings({ name, configs, partitions, assignments }: WantedTopic): TopicOverrides {
+  #parseSettings({ name, configs, partitions, assignments }: RequestedTopic): TopicOverrides {
     const wanted = parseTopicSettings(this.#settings, configs)
     if (name === SCHEMAS_TOPIC) {
       requireCompaction(name, wanted)
@@ -136,7 +136,7 @@ export class TopicCreation implements TopicAdmin {
     partitions,
     replicationFactor,
     configs,
-  }: WantedTopic): Promise<TopicImage | KafkaError> {
+  }: RequestedTopic): Promise<TopicImage | KafkaError> {
     const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
     const [, version] = CreateTopics.versions
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
@@ -153,7 +153,7 @@ export class TopicCreation implements TopicAdmin {
 const TIMEOUT_MS = 5_000
 
 /** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */
-function withOwnDefaults(topic: WantedTopic): WantedTopic {
+function withOwnDefaults(topic: RequestedTopic): RequestedTopic {
   if (topic.name !== SCHEMAS_TOPIC) return topic
   const usesDefault = topic.partitions === -1 && [...topic.assignments].length === 0
   const configs = [{ name: 'cleanup.policy', value: 'compact' }, ...topic.configs]

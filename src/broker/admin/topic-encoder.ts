@@ -9,7 +9,7 @@
 
 import type { Cluster } from '../../cluster/cluster.ts'
 import { leadershipStamps, livenessStamp } from '../../cluster/leadership/find-leadership.ts'
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { encode, encoderOf } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MetadataResponseTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
@@ -19,7 +19,7 @@ import { Writer } from '../../protocol/writer.ts'
 import { leadershipOf } from './partition-leadership.ts'
 
 /** A topic to describe, or the answer for one that is not described. */
-export type WantedTopic = TopicImage | MetadataTopic
+export type TopicToDescribe = TopicImage | MetadataTopic
 
 /** How a client wants its topics. */
 export interface TopicFormat {
@@ -57,7 +57,7 @@ export class TopicEncoder {
   }
 
   async encode(
-    topics: readonly WantedTopic[],
+    topics: readonly TopicToDescribe[],
     format: TopicFormat,
     budget = new RequestBudget(),
   ): Promise<EncodedArray> {
@@ -82,7 +82,7 @@ export class TopicEncoder {
   /** Writes topics until none is left, or the time of this turn is used up. */
   #writeSlice(
     writer: Writer,
-    topics: readonly WantedTopic[],
+    topics: readonly TopicToDescribe[],
     from: number,
     format: TopicFormat,
     budget: RequestBudget,

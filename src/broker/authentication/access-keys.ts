@@ -9,12 +9,12 @@
 
 import { KafkaError } from '../../protocol/errors.ts'
 import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { admissionPolicyOf } from './admission.ts'
-import type { IssuedToken } from './token-issuer.ts'
+import type { IssuedToken } from './delegation-token-issuer.ts'
 import { USER_TYPE } from './token-requests.ts'
 import type { Users } from './users.ts'
 
@@ -59,7 +59,7 @@ export async function createAccessKey(
   }
   const secret = secretOf(caller.broker, id, key)
   if (!mayUseKeys(caller)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
-  const requireRight = () => mayCreateKey(caller, user) || requireClusterRight(caller, Operation.ALTER)
+  const requireRight = () => mayCreateKey(caller, user) || requireClusterRight(caller, AclOperation.ALTER)
   requireRight()
   if (user.length > NAME_LENGTH_MAX) throw new KafkaError('INVALID_REQUEST')
   if (!secret) throw new KafkaError('DELEGATION_TOKEN_AUTH_DISABLED')

@@ -26,7 +26,7 @@ export interface LoginSettings {
 }
 
 /** The listeners that a client can reach, by the proof that is enough for them. */
-export interface Admission {
+export interface ListenerAdmission {
   readonly reachable: readonly ListenerConfig[]
   readonly withPasswords: readonly ListenerConfig[]
   readonly withTokens: readonly ListenerConfig[]
@@ -39,8 +39,8 @@ export interface Admission {
 
 interface AdmissionPolicy {
   /** For clients on the broker's machine, and for all others. */
-  readonly local: Admission
-  readonly remote: Admission
+  readonly local: ListenerAdmission
+  readonly remote: ListenerAdmission
   /** Whether no client gets in without a proof. */
   readonly needsLogin: boolean
   /**
@@ -55,7 +55,7 @@ interface AdmissionPolicy {
 /** Every request to a service asks, so a policy is kept until a setting changes. */
 const policies = new WeakMap<object, AdmissionPolicy & Record<'own' | 'shared', object | undefined>>()
 
-export function admissionOf(clientHost: string, context: LoginSettings): Admission {
+export function admissionOf(clientHost: string, context: LoginSettings): ListenerAdmission {
   const { local, remote } = admissionPolicyOf(context)
   const isLocal =
     isLoopback(clientHost) || (clientHost.startsWith('::') && isLoopback(canonicalIp(clientHost) ?? ''))
@@ -85,7 +85,10 @@ export function admissionPolicyOf(context: LoginSettings): AdmissionPolicy {
   return policy
 }
 
-function admissionBy(reachable: readonly ListenerConfig[], { config, settings }: LoginSettings): Admission {
+function admissionBy(
+  reachable: readonly ListenerConfig[],
+  { config, settings }: LoginSettings,
+): ListenerAdmission {
   const hasSasl = ({ protocol }: ListenerConfig) => protocol.startsWith('SASL')
   const needsCertificate = ({ name, protocol }: ListenerConfig) =>
     protocol.endsWith('SSL') && clientCertificatesOf(settings, name, protocol) === 'required'

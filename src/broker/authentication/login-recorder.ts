@@ -2,13 +2,13 @@
  * Writes the public keys of brokers and the logouts of users to the metadata, through the controller; see
  * `security/signed-login`. Both changes are idempotent, so a broker may repeat them.
  */
-import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import { type Clock, pause, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
-import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { Logout } from '../../security/login-records.ts'
@@ -41,7 +41,7 @@ export function openSignedLogins(
     for (let leftMs = timeoutMs; leftMs > 0; leftMs = deadline - clock.mono()) {
       try {
         const call = peers.callController(PeerMethod.RECORD_LOGIN, body, timeoutMs)
-        await withinTime(clock, leftMs, call, late, 'record-login')
+        await withTimeout(clock, leftMs, call, late, 'record-login')
         return
       } catch (error) {
         if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER) throw error
@@ -72,7 +72,7 @@ export function openSignedLogins(
   })
 }
 
-function decide(request: Request, sender: number, { logins, registrations }: Metadata): AccessChange[] {
+function decide(request: Request, sender: number, { logins, registrations }: MetadataImage): AccessChange[] {
   if ('logout' in request) {
     const { account, logout } = request
     return [{ type: 'logouts', account, value: logins.withLogout(account, logout) }]

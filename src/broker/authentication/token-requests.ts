@@ -3,14 +3,14 @@
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
-import { ANONYMOUS, type Session } from '../requests/session.ts'
+import { ANONYMOUS, type ClientSession } from '../requests/session.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 /** The only type of principals. */
 export const USER_TYPE = 'User'
 
 /** Returns the client's user in the form in which rules and tokens have it. */
-export function principalOf({ user }: Pick<Session, 'user'>): string {
+export function principalOf({ user }: Pick<ClientSession, 'user'>): string {
   return `${USER_TYPE}:${user}`
 }
 
@@ -29,13 +29,13 @@ export function isTokenRequestAllowed({
   user,
   login,
   listenerName,
-}: Pick<Session, 'user' | 'login' | 'listenerName'>): boolean {
+}: Pick<ClientSession, 'user' | 'login' | 'listenerName'>): boolean {
   return user !== ANONYMOUS && !login?.isByToken && listenerName !== SERVICE_LISTENER
 }
 
 /** Changes the expiry of a token, and returns the response with the new one. */
 export async function changeExpiry(
-  { broker, session }: { broker: BrokerCore; session: Session },
+  { broker, session }: { broker: BrokerCore; session: ClientSession },
   change: () => Promise<number>,
 ): Promise<{ errorCode: number; expiryTimestampMs: number }> {
   try {

@@ -21,7 +21,11 @@ import {
   type UserSource,
 } from '../../security/credentials.ts'
 import { hash, hashPassword } from '../../security/hashes.ts'
-import { findCredential, type LoginOrigin, PasswordLogins } from '../../security/password-logins.ts'
+import {
+  findCredential,
+  type LoginOrigin,
+  PasswordAuthenticator,
+} from '../../security/password-authenticator.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from './admission.ts'
 import { jaasUsers } from './jaas-users.ts'
@@ -34,7 +38,7 @@ export interface UsersOptions extends LoginSettings {
 }
 
 /** A user, and the credential with which a client's password is compared. */
-export interface Account {
+export interface UserAccount {
   readonly user: string
   readonly userId: string
   readonly mechanism: number
@@ -47,7 +51,7 @@ export interface Account {
 
 export class Users {
   readonly #options: UsersOptions
-  readonly #passwords: PasswordLogins
+  readonly #passwords: PasswordAuthenticator
   /** The password of each JAAS user, by the name of each listener that offers PLAIN. */
   readonly #jaasPasswords = new Map<string, ReadonlyMap<string, string>>()
   readonly #jaasCredentials = new Map<string, Promise<ScramCredential>>()
@@ -56,7 +60,12 @@ export class Users {
     this.#options = options
     const { config, credentials, clock, random } = options
     const delayMs = () => config.value('connection.failed.authentication.delay.ms')
-    this.#passwords = new PasswordLogins({ credentials, clock, random: random.fork('passwords'), delayMs })
+    this.#passwords = new PasswordAuthenticator({
+      credentials,
+      clock,
+      random: random.fork('passwords'),
+      delayMs,
+    })
     for (const { name, protocol } of config.listeners)
       if (protocol.startsWith('SASL') && config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
         this.#jaasPasswords.set(name, jaasUsers(config.valueFor(name, 'sasl.jaas.config', 'PLAIN') ?? ''))
@@ -121,7 +130,7 @@ export class Users {
   /**
    * Returns the account of a user for a client's address. As with PLAIN, a JAAS user shadows a stored one.
    */
-  async accountOf(user: string, host: string): Promise<Account | undefined> {
+  async accountOf(user: string, host: string): Promise<UserAccount | undefined> {
     return (await this.#jaasAccountOf(user, host)) ?? this.storedAccountOf(user, host)
   }
 
@@ -129,7 +138,7 @@ export class Users {
    * Returns a stored user with the newest password that a listener accepts, or else with the newest of all.
    * Kafka's tools change one mechanism at a time, so the two passwords of a user can differ.
    */
-  storedAccountOf(user: string, host: string): Account | undefined {
+  storedAccountOf(user: string, host: string): UserAccount | undefined {
     const { credentials } = this.#options
     const newest = findCredential(credentials, user)
     if (!newest) return undefined
@@ -158,7 +167,7 @@ export class Users {
     { user, password }: { user: string; password: string },
     origin: LoginOrigin,
     among: 'all users' | 'stored users' = 'all users',
-  ): Promise<Account | undefined> {
+  ): Promise<UserAccount | undefined> {
     const jaas = among === 'all users' ? await this.#jaasAccountOf(user, origin.host) : undefined
     const findAccount = () => jaas ?? this.storedAccountOf(user, origin.host)
     const account = findAccount()
@@ -169,7 +178,7 @@ export class Users {
     return isRight ? account : undefined
   }
 
-  async #jaasAccountOf(user: string, host: string): Promise<Account | undefined> {
+  async #jaasAccountOf(user: string, host: string): Promise<UserAccount | undefined> {
     for (const { name } of admissionOf(host, this.#options).withPasswords) {
       const password = this.jaasPasswordOf(user, name)
       if (password === undefined) continue

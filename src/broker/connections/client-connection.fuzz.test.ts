@@ -9,26 +9,26 @@ import { byEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { READ_BYTES_MIN } from '../../base/network.ts'
+import { SOCKET_READ_BYTES_MIN } from '../../base/network.ts'
 import { pick, SeededRandom } from '../../base/random.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'
 import type { EncodedResponse } from '../dispatch/dispatch.ts'
-import type { Handler } from '../dispatch/handler.ts'
+import type { KafkaHandler } from '../dispatch/handler.ts'
 import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from '../requests/response-memory.ts'
 import { ClientConnection } from './client-connection.ts'
 import { connectionLimitsOf } from './connection-limits.ts'
-import type { LoginGate } from './login-gate.ts'
 import { RequestMemory } from './request-memory.ts'
+import type { SaslGate } from './sasl-gate.ts'
 
 /** The first byte of a frame is an index into this list. All other bytes are the number of the request. */
 const HANDLERS = [
   { api: { name: 'Produce' }, overlaps: true, keepsFrame: true },
   { api: { name: 'Fetch' }, waits: true },
   { api: { name: 'Metadata' } },
-] as object[] as Handler[]
+] as object[] as KafkaHandler[]
 const SIZES = [12, 12, 500, 4_092, 4_093, 8_184, 10_000, 30_000, 65_536, 65_537, 300_000]
 const ROLES = ['stays', 'stays', 'stays', 'sends with acks=0', 'stalls', 'leaves', 'parks'] as const
 const ROUND_MS = 200
@@ -71,18 +71,18 @@ class Client {
     this.role = pick(random, ROLES)
     // A stall may close other connections of the same owner, so clients that misbehave have their own.
     this.#peer = new FakeConnection(`10.0.${this.behaves ? 0 : 1}.${random.below(2)}`)
-    this.#peer.nextReadBytes = READ_BYTES_MIN
+    this.#peer.nextReadBytes = SOCKET_READ_BYTES_MIN
     this.#frames = Array.from({ length: 1 + random.below(15) }, (_, index) => this.#buildFrame(index))
     this.#unsent = Buffer.concat(this.#frames)
     if (!this.behaves) this.#unsent = this.#unsent.subarray(0, random.below(this.#unsent.length))
-    const gate = { guard: () => {}, closed: () => {} } as object as LoginGate
+    const gate = { guard: () => {}, closed: () => {} } as object as SaslGate
     this.connection = new ClientConnection({
       ...world,
       connection: this.#peer,
       dispatcher: {
         handlerOf: frame => HANDLERS[frame[0]!],
         dispatch: frame => this.#serve(frame),
-        note: () => {},
+        record: () => {},
       },
       gate: pick(random, [gate, undefined]),
       listenerName: 'PLAINTEXT',

@@ -4,7 +4,7 @@ import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
-import { READ_BYTES_MAX, READ_BYTES_MIN } from '../../base/network.ts'
+import { SOCKET_READ_BYTES_MAX, SOCKET_READ_BYTES_MIN } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import { encodeRequest } from '../../protocol/header.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -13,14 +13,14 @@ import { Produce } from '../../protocol/messages/produce.ts'
 import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { Dispatcher } from '../dispatch/dispatch.ts'
-import { type Handler, handler } from '../dispatch/handler.ts'
+import { handler, type KafkaHandler } from '../dispatch/handler.ts'
 import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from '../requests/response-memory.ts'
 import { ClientConnection } from './client-connection.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
-import type { CloseCounters } from './connection-watch.ts'
-import type { LoginGate } from './login-gate.ts'
+import type { CloseCounters } from './connection-monitor.ts'
 import { RequestMemory } from './request-memory.ts'
+import type { SaslGate } from './sasl-gate.ts'
 
 /**
  * Provides handlers that do not respond until the test allows it. The broker runs ApiVersions requests one at
@@ -31,7 +31,7 @@ class Desk {
   #waiting: (() => void)[] = []
   isOpen = true
 
-  handlers(): Handler[] {
+  handlers(): KafkaHandler[] {
     const wait = (correlationId: number) => {
       this.begun.push(correlationId)
       return this.isOpen ? Promise.resolve() : new Promise<void>(resolve => this.#waiting.push(resolve))
@@ -83,7 +83,7 @@ beforeEach(() => {
   counters = { refusedRequests: 0, idle: 0, slowRequests: 0, stalled: 0 }
 })
 
-function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers(), gate?: LoginGate) {
+function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers(), gate?: SaslGate) {
   const peer = new FakeConnection()
   const { frameBytesMax = 1 << 20 } = limits
   let closedTimes = 0
@@ -222,7 +222,7 @@ describe('requests', () => {
     memory = new RequestMemory(64 << 20)
     const sender = open()
     send(sender, produce(1, 700_000))
-    expect(sender.peer.nextReadBytes).toBe(READ_BYTES_MAX)
+    expect(sender.peer.nextReadBytes).toBe(SOCKET_READ_BYTES_MAX)
   })
 
   test('that wait get no response after their user is revoked', async () => {
@@ -359,7 +359,7 @@ describe('a client is not read', () => {
   })
 
   test('while its requests take as much as one may have before the login', async () => {
-    const gate = { guard: () => {}, closed: () => {} } as object as LoginGate
+    const gate = { guard: () => {}, closed: () => {} } as object as SaslGate
     const { peer, client } = open({ loginFrameBytesMax: 1_000 }, desk.handlers(), gate)
     desk.isOpen = false
     client.receive(produce(1, 900))
@@ -606,7 +606,7 @@ describe('under memory pressure', () => {
     desk.isOpen = false
     const flood = Buffer.concat([apiVersions(2), large])
     const keptBytes = senders.reduce((sum, sender) => sum + flood.length - send(sender, flood).length, 0)
-    expect(keptBytes).toBeLessThan(count * READ_BYTES_MIN + memory.bytesMax)
+    expect(keptBytes).toBeLessThan(count * SOCKET_READ_BYTES_MIN + memory.bytesMax)
     for (const { client } of senders) client.closed()
     expect(memory.readAhead.bytes).toBe(0)
   })
@@ -622,7 +622,7 @@ describe('under memory pressure', () => {
       client.receive(produce(2, 8_000))
     }
     const sender = open()
-    sender.peer.nextReadBytes = READ_BYTES_MIN
+    sender.peer.nextReadBytes = SOCKET_READ_BYTES_MIN
     send(sender, produce(3, 50_000))
     expect(desk.begun).toContain(3)
   })
@@ -631,7 +631,7 @@ describe('under memory pressure', () => {
     desk.isOpen = false
     for (let count = 0; count < 100; count++) {
       const sender = open()
-      sender.peer.nextReadBytes = READ_BYTES_MIN
+      sender.peer.nextReadBytes = SOCKET_READ_BYTES_MIN
       send(sender, produce(1, 100_000))
     }
     const other = open()
@@ -645,7 +645,7 @@ describe('under memory pressure', () => {
     const stall = () => send(open(), produce(1, 90_000, 0, 0).subarray(0, 50_000))
     for (let count = 0; count < 5; count++) stall()
     const sender = open({ idleMs: 5_000 })
-    sender.peer.nextReadBytes = READ_BYTES_MIN
+    sender.peer.nextReadBytes = SOCKET_READ_BYTES_MIN
     let left: Buffer = produce(2, 90_000, 0, 0)
     for (let second = 0; second < 40; second++) {
       left = send(sender, left)
@@ -660,7 +660,7 @@ describe('under memory pressure', () => {
     const sendAs = (user: string, bytes: Buffer) => {
       const sender = open()
       sender.client.admit({ user })
-      sender.peer.nextReadBytes = READ_BYTES_MIN
+      sender.peer.nextReadBytes = SOCKET_READ_BYTES_MIN
       send(sender, bytes)
     }
     for (const user of range(1, 10))

@@ -18,7 +18,7 @@
  *   suspend       a request waits for a later turn or for memory, and those after it wait too
  *   #holdBack     a service's client waits, because another one has exceeded the quota that they share
  *   drained       the client has read its responses, so waiting requests may start
- *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
+ *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-monitor`)
  *   end           the broker closes: requests that have started are answered, others are dropped
  *   disconnected  the client has left: what it has produced still starts
  *   closed        everything that the connection holds is released, except the requests that still run
@@ -35,33 +35,33 @@ import { networkOf } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
-import { clipped } from '../../protocol/errors.ts'
+import { truncateName } from '../../protocol/errors.ts'
 import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { EncodedResponse, RequestDispatcher } from '../dispatch/dispatch.ts'
-import type { Handler } from '../dispatch/handler.ts'
+import type { KafkaHandler } from '../dispatch/handler.ts'
 import { ConnectionUsage } from '../requests/connection-usage.ts'
-import type { Held } from '../requests/request-context.ts'
+import type { HeldMemory } from '../requests/request-context.ts'
 import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
-import { ANONYMOUS, type ClientSoftware, type LoginDialog, type Session } from '../requests/session.ts'
+import { ANONYMOUS, type ClientSession, type ClientSoftware, type SaslDialog } from '../requests/session.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
+import {
+  type CloseCounters,
+  type CloseReason,
+  ConnectionMonitor,
+  type MonitoredConnection,
+} from './connection-monitor.ts'
 import { ConnectionMute } from './connection-mute.ts'
 import { ConnectionRequests, IN_FLIGHT_MIN } from './connection-requests.ts'
 import { ConnectionResponses } from './connection-responses.ts'
 import { ConnectionWaiters } from './connection-waiters.ts'
-import {
-  type CloseCounters,
-  type CloseReason,
-  ConnectionWatch,
-  type WatchedConnection,
-} from './connection-watch.ts'
-import type { LoginGate } from './login-gate.ts'
 import { ReadWindow } from './read-window.ts'
 import type { RequestMemory } from './request-memory.ts'
+import type { SaslGate } from './sasl-gate.ts'
 
 const SIZE_BYTES = 4
 /** The assembler copies what it is given, and may stop again after one request. */
@@ -71,7 +71,7 @@ const NO_FRAME = Buffer.alloc(0)
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
 /** A request, from its arrival until its response is sent. */
-interface Slot extends Held {
+interface Slot extends HeldMemory {
   frame: Buffer
   /** Size of the frame, as long as it counts towards the memory for requests. */
   bytes: number
@@ -80,22 +80,22 @@ interface Slot extends Held {
    * one.
    */
   ref: BufferRef | null
-  handler: Handler | undefined
+  handler: KafkaHandler | undefined
   answer: EncodedResponse
   receivedAt: number
   isDone: boolean
 }
 
-export interface ConnectionOptions {
+export interface ClientConnectionOptions {
   connection: Connection
   dispatcher: RequestDispatcher
   /** The gate that serves requests only after a login. Missing if the listener has no logins. */
-  gate?: LoginGate | undefined
+  gate?: SaslGate | undefined
   /**
    * Returns the time in milliseconds for which a request must wait because of what other connections have
    * used. `frame` may be only its beginning. Missing for a socket, which waits only for its own usage.
    */
-  waitMsOf?: ((frame: Buffer, session: Session) => number) | undefined
+  waitMsOf?: ((frame: Buffer, session: ClientSession) => number) | undefined
   pool: BufferPool
   clock: Clock
   logger: Logger
@@ -124,18 +124,18 @@ export interface ConnectionOptions {
 /** A connection as the console shows it. It keeps neither the socket nor a buffer in memory. */
 export type ConnectionSummary = ReturnType<ClientConnection['summarize']>
 
-/** A client's connection. Handlers use only the part of it that `Session` defines. */
-export class ClientConnection implements Session, WatchedConnection {
+/** A client's connection. Handlers use only the part of it that `ClientSession` defines. */
+export class ClientConnection implements ClientSession, MonitoredConnection {
   readonly listenerName: string
   readonly isInternal = false
   readonly clientHost: string
   user = ANONYMOUS
   userId: string | undefined
-  readonly login: LoginDialog | undefined
+  readonly login: SaslDialog | undefined
   readonly clientPort: number
   readonly advertised: Address
   readonly usage: ConnectionUsage
-  readonly #options: ConnectionOptions
+  readonly #options: ClientConnectionOptions
   /** For deferred work, whose exceptions close the connection. */
   readonly #clock: Clock
   readonly #connection: Connection
@@ -166,7 +166,7 @@ export class ClientConnection implements Session, WatchedConnection {
   producesWithoutAcks = false
   #requests: ConnectionRequests
   readonly #responses: ConnectionResponses
-  readonly #watch: ConnectionWatch
+  readonly #watch: ConnectionMonitor
   readonly #mute: ConnectionMute
   isClosed = false
   software: ClientSoftware = UNKNOWN_SOFTWARE
@@ -175,7 +175,7 @@ export class ClientConnection implements Session, WatchedConnection {
   #isAdmitted: boolean
   #isRevoked: Login['isRevoked']
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: ClientConnectionOptions) {
     const { connection, limits, limitHits } = options
     this.#options = options
     this.#clock = new ConnectionClock(options.clock, error => this.#refuse(error))
@@ -205,7 +205,7 @@ export class ClientConnection implements Session, WatchedConnection {
       limitHits,
       usage: this.usage,
     })
-    this.#watch = new ConnectionWatch(this.#clock, limits, this)
+    this.#watch = new ConnectionMonitor(this.#clock, limits, this)
     this.login = options.gate
     this.#isAdmitted = !options.gate
     if (!options.gate) return
@@ -277,7 +277,7 @@ export class ClientConnection implements Session, WatchedConnection {
     return this.#assembler.declaredBytes
   }
 
-  get requests(): WatchedConnection['requests'] {
+  get requests(): MonitoredConnection['requests'] {
     return this.#requests
   }
 
@@ -295,7 +295,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   summarize() {
     const { listenerName, user, clientHost, clientPort, usage, isClosed, isMuted } = this
-    const software = { name: clipped(this.software.name), version: clipped(this.software.version) }
+    const software = { name: truncateName(this.software.name), version: truncateName(this.software.version) }
     const mutedMs = this.#mute.totalMs
     return { listenerName, user, clientHost, clientPort, software, usage, isClosed, isMuted, mutedMs }
   }
@@ -468,7 +468,7 @@ export class ClientConnection implements Session, WatchedConnection {
     }
     const { clock, limits } = this.#options
     const now = clock.mono()
-    if (now - this.#busySince > limits.blockMs) this.#noteBlock(slot, Math.round(now - this.#busySince))
+    if (now - this.#busySince > limits.blockMs) this.#logLoopBlock(slot, Math.round(now - this.#busySince))
     this.#busySince = now
     this.#freeFrameOfWaiter()
   }
@@ -520,7 +520,7 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#busySince = now
     while (done < this.#started && this.#slots[done]!.isDone) {
       const slot = this.#slots[done++]!
-      this.#options.dispatcher.note(slot.handler, now - slot.receivedAt)
+      this.#options.dispatcher.record(slot.handler, now - slot.receivedAt)
       if (slot.answer && !this.isDisconnected) this.#responses.add(slot.answer, slot)
       this.#release(slot)
     }
@@ -583,9 +583,9 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   /** Logs that a request blocked the event loop, and thereby all clients, for `ms` milliseconds. */
-  #noteBlock({ handler, bytes }: Slot, ms: number): void {
+  #logLoopBlock({ handler, bytes }: Slot, ms: number): void {
     const { logger, limitHits } = this.#options
-    limitHits.note('loggerhead.request.block.ms')
+    limitHits.record('loggerhead.request.block.ms')
     const api = handler?.api.name ?? 'unknown'
     const fields = { event: 'request-blocked', api, ms, bytes, client: this.clientHost }
     logger.limited(`block ${api}`, fields, `one ${api} request blocked the event loop for ${ms} ms`)
@@ -600,7 +600,7 @@ export class ClientConnection implements Session, WatchedConnection {
     if (this.isClosed) return
     const { logger, counters, limitHits } = this.#options
     counters.refusedRequests++
-    limitHits.noteError(error)
+    limitHits.recordError(error)
     const reason = isError(error) ? error.message : String(error)
     logger.limited(
       this.clientHost,

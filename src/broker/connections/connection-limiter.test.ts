@@ -5,7 +5,7 @@ import { silentLogger } from '../../base/logger.ts'
 import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { ConnectionLimiter } from './connection-limiter.ts'
-import { Descriptors } from './descriptors.ts'
+import { DescriptorBudget } from './descriptor-budget.ts'
 
 const connection = new FakeConnection('127.0.0.1')
 
@@ -15,7 +15,7 @@ const limiterWith = (gibibytes: number) =>
     clock: new ManualClock(),
     logger: silentLogger,
     limitHits: new LimitHits(),
-    descriptors: new Descriptors({ max: undefined, reserve: 0, filesMax: 0, unopenedFiles: () => 0 }),
+    descriptors: new DescriptorBudget({ max: undefined, reserve: 0, filesMax: 0, unopenedFiles: () => 0 }),
     tlsMemoryBytes: () => gibibytes * 2 ** 30,
   })
 

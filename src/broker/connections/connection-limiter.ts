@@ -13,16 +13,16 @@ import { isLoopbackIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { AdmitConnection, Connection, ConnectionEvents, Network } from '../../base/network.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
-import type { Limit, LimitHits } from '../../settings/limit-hits.ts'
+import type { BrokerLimit, LimitHits } from '../../settings/limit-hits.ts'
 import { ConnectionRate } from './connection-rate.ts'
-import { type Descriptors, serviceRoomOf } from './descriptors.ts'
+import { type DescriptorBudget, serviceRoomOf } from './descriptor-budget.ts'
 
 export interface ConnectionLimiterOptions {
   settings: SettingsReader
   clock: Clock
   logger: Logger
   limitHits: LimitHits
-  descriptors: Descriptors
+  descriptors: DescriptorBudget
   /** Returns the memory of the process if it must bound the default of `max.connections`, or Infinity. */
   tlsMemoryBytes: () => number
 }
@@ -112,7 +112,7 @@ export class ConnectionLimiter {
   limitOutbound(network: Network): Pick<Network, 'connect' | 'lookUp'> {
     const connect: Network['connect'] = async (address, begin, signal, tls) => {
       if (!this.#hasDescriptorFor(this.#outbound)) {
-        this.#options.limitHits.note('loggerhead.open.files.reserve')
+        this.#options.limitHits.record('loggerhead.open.files.reserve')
         const message = 'services have used up their share of the file descriptors: raise ulimit -n'
         throw Object.assign(new Error(message), { code: 'EMFILE' })
       }
@@ -157,7 +157,7 @@ export class ConnectionLimiter {
   }
 
   /** Returns the limit that a new connection to a Kafka listener exceeds, or undefined if there is none. */
-  findLimit(connection: NewConnection): Limit | undefined {
+  findLimit(connection: NewConnection): BrokerLimit | undefined {
     return this.#findLimit(connection, this.#kafka, 0)
   }
 
@@ -186,7 +186,7 @@ export class ConnectionLimiter {
     { remote: { host }, descriptor }: NewConnection,
     counts: ConnectionCounts,
     streams: number,
-  ): Limit | undefined {
+  ): BrokerLimit | undefined {
     const { descriptors } = this.#options
     const settings = this.#settings
     if (!descriptors.mayBeTaken(descriptor)) return 'loggerhead.open.files.reserve'
@@ -202,9 +202,9 @@ export class ConnectionLimiter {
   }
 
   /** Notes that a connection is closed because it exceeds a limit. */
-  refused(host: string, limit: Limit): void {
+  refused(host: string, limit: BrokerLimit): void {
     const { limitHits, logger } = this.#options
-    limitHits.note(limit)
+    limitHits.record(limit)
     const fields = { event: 'connection-limit', client: host, limit }
     logger.limited(`limit ${host}`, fields, 'too many connections: closing one')
   }

@@ -12,7 +12,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import type { ConnectionMute } from './connection-mute.ts'
-import type { Claim } from './overdraft.ts'
+import type { OverdraftClaim } from './overdraft.ts'
 import type { RequestMemory } from './request-memory.ts'
 
 export interface ConnectionRequestsOptions {
@@ -78,9 +78,9 @@ export class ConnectionRequests {
   #unfinishedBytes = 0
   #declaredBytes = 0
   /** Exists from when the unfinished request finds the memory full until it is complete. */
-  #claim: Claim | undefined
+  #claim: OverdraftClaim | undefined
   /** The claim of a complete request. Only the first of a queue can have one. */
-  #completeClaim: Claim | undefined
+  #completeClaim: OverdraftClaim | undefined
 
   constructor(options: ConnectionRequestsOptions) {
     this.#options = options
@@ -151,8 +151,8 @@ export class ConnectionRequests {
    */
   mayRead(): boolean {
     const { limits, limitHits } = this.#options
-    if (this.#count >= limits.requestsMax) limitHits.note('loggerhead.connection.requests.max')
-    else if (this.#bytes >= this.bytesMax) limitHits.note('loggerhead.connection.request.bytes')
+    if (this.#count >= limits.requestsMax) limitHits.record('loggerhead.connection.requests.max')
+    else if (this.#bytes >= this.bytesMax) limitHits.record('loggerhead.connection.request.bytes')
     else return this.#hasRoom()
     return false
   }

@@ -6,8 +6,8 @@
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { Connection } from '../../base/network.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
-import type { Held } from '../requests/request-context.ts'
-import { type ResponseMemory, SHARE_BYTES } from '../requests/response-memory.ts'
+import type { HeldMemory } from '../requests/request-context.ts'
+import { FAIR_SHARE_BYTES, type ResponseMemory } from '../requests/response-memory.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 
 export interface ConnectionResponsesOptions {
@@ -37,14 +37,14 @@ export class ConnectionResponses {
     const { responseBytesMax } = limits
     return (
       connection.pendingBytes <=
-      (memory.isExhausted ? Math.min(SHARE_BYTES, responseBytesMax) : responseBytesMax)
+      (memory.isExhausted ? Math.min(FAIR_SHARE_BYTES, responseBytesMax) : responseBytesMax)
     )
   }
 
   /**
    * Queues the next response, and becomes responsible for releasing the memory that the response refers to.
    */
-  add(parts: readonly Buffer[], holder: Held): void {
+  add(parts: readonly Buffer[], holder: HeldMemory): void {
     for (const part of parts) {
       this.#parts.push(part)
       this.#options.usage.bytesOut += part.length
@@ -87,12 +87,12 @@ export class ConnectionResponses {
     memory.add(bytes - before)
     const { responseBytesMax } = limits
     if (bytes > responseBytesMax && before <= responseBytesMax) {
-      limitHits.note('loggerhead.connection.response.bytes')
+      limitHits.record('loggerhead.connection.response.bytes')
     }
   }
 
   /** Releases the memory of a response that will not be sent. */
-  drop(holder: Held): void {
+  drop(holder: HeldMemory): void {
     if (!holder.held) return
     releaseAll(holder.held)
     holder.held = null

@@ -20,7 +20,7 @@ const BEHIND_STALLS_MS = 8_000
 const EVICTION_INTERVAL_MS = 1_000
 
 /** A request that needs the overdraft, until it is served. */
-export interface Claim {
+export interface OverdraftClaim {
   /** The user, or the network of a client without a login. */
   readonly owner: string
   /** The size that the request declares. */
@@ -42,7 +42,7 @@ interface Usage {
 }
 
 interface Account extends Usage {
-  readonly waiting: Claim[]
+  readonly waiting: OverdraftClaim[]
   stalls: number
   nextEvictionMs?: number
 }
@@ -61,7 +61,7 @@ export class Overdraft {
   }
 
   /** Grants a claim now, or lets it wait. The caller must `remove` it in either case. */
-  add(claim: Claim): void {
+  add(claim: OverdraftClaim): void {
     const account = this.#accounts.get(claim.owner) ?? { ...NO_USAGE, waiting: [], stalls: 0 }
     this.#accounts.set(claim.owner, account)
     if (account.waiting.length === 0 && this.#hasRoomFor(account)) {
@@ -73,12 +73,12 @@ export class Overdraft {
   }
 
   /** Notes that the request of a granted claim has arrived. */
-  complete(claim: Claim): void {
+  complete(claim: OverdraftClaim): void {
     this.#setState(claim, 'complete')
     this.#grantWaiting()
   }
 
-  remove(claim: Claim): void {
+  remove(claim: OverdraftClaim): void {
     const account = this.#accounts.get(claim.owner)!
     const { waiting } = account
     if (claim.state === 'waiting') waiting.splice(waiting.indexOf(claim), 1)
@@ -89,13 +89,13 @@ export class Overdraft {
   }
 
   /** Returns whether requests wait for this one. Those of an owner that has used up its share do not. */
-  holdsUpOthers(claim: Claim): boolean {
+  holdsUpOthers(claim: OverdraftClaim): boolean {
     if (claim.state !== 'arriving' || this.#line.size === 0) return false
     return !this.#hasRoomFor(NO_USAGE) || this.#line.has(this.#accounts.get(claim.owner)!)
   }
 
   /** Called before a claim is removed because its request arrives too slowly. */
-  onStalled(claim: Claim, nowMs: number): void {
+  onStalled(claim: OverdraftClaim, nowMs: number): void {
     const account = this.#accounts.get(claim.owner)!
     const { waiting } = account
     if (claim.state !== 'arriving' || waiting.length === 0) return
@@ -116,13 +116,13 @@ export class Overdraft {
     )
   }
 
-  #setState(claim: Claim, state: Claim['state']): void {
+  #setState(claim: OverdraftClaim, state: OverdraftClaim['state']): void {
     this.#count(claim, -1)
     claim.state = state
     this.#count(claim, 1)
   }
 
-  #count({ owner, bytes, state }: Claim, sign: 1 | -1): void {
+  #count({ owner, bytes, state }: OverdraftClaim, sign: 1 | -1): void {
     if (state === 'waiting') return
     // However large a request is, it leaves room for another owner.
     const weight = sign * Math.min(bytes, Math.ceil(this.#limit.arrivingBytes / 2))

@@ -5,14 +5,14 @@
  * reads are reserved in advance, in memory that all connections share. A window starts small, grows when a
  * read fills it, and closes when memory is short.
  */
-import { READ_BYTES_MAX, READ_BYTES_MIN } from '../../base/network.ts'
+import { SOCKET_READ_BYTES_MAX, SOCKET_READ_BYTES_MIN } from '../../base/network.ts'
 import type { RequestMemory } from './request-memory.ts'
 
 const GROWTH = 4
 
 export class ReadWindow {
   readonly #memory: RequestMemory
-  bytes = READ_BYTES_MIN
+  bytes = SOCKET_READ_BYTES_MIN
   #reservedBytes = 0
 
   constructor(memory: RequestMemory) {
@@ -24,9 +24,9 @@ export class ReadWindow {
    */
   afterRead(readBytes: number, backlogBytes: number): void {
     const { small, large, readAhead } = this.#memory
-    if (small.isExhausted || large.isExhausted || readAhead.isExhausted) this.bytes = READ_BYTES_MIN
-    else if (readBytes >= this.bytes) this.bytes = Math.min(this.bytes * GROWTH, READ_BYTES_MAX)
-    this.#reserve(Math.max(this.bytes, backlogBytes) - READ_BYTES_MIN)
+    if (small.isExhausted || large.isExhausted || readAhead.isExhausted) this.bytes = SOCKET_READ_BYTES_MIN
+    else if (readBytes >= this.bytes) this.bytes = Math.min(this.bytes * GROWTH, SOCKET_READ_BYTES_MAX)
+    this.#reserve(Math.max(this.bytes, backlogBytes) - SOCKET_READ_BYTES_MIN)
   }
 
   close(): void {

@@ -5,14 +5,14 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
-import type { WatchedConnection } from './connection-watch.ts'
+import type { MonitoredConnection } from './connection-monitor.ts'
 
 /** While the memory is overdrawn, a client must read something in this time, */
 const STALLED_MS = 2_000
 /** and a whole response in this time. */
 const TRICKLE_MS = 10_000
 
-type Reader = Pick<WatchedConnection, 'pendingBytes' | 'sendProgress' | 'measureUnread' | 'closeFor'> & {
+type Reader = Pick<MonitoredConnection, 'pendingBytes' | 'sendProgress' | 'measureUnread' | 'closeFor'> & {
   /** `bytesOut` grows with each response. While the memory is full, a client must read the last one first. */
   readonly usage: { readonly bytesOut: number }
 }

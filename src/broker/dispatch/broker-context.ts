@@ -4,40 +4,40 @@
  */
 
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { StoreTraffic } from '../../base/objects/metered-store.ts'
+import type { ObjectStoreTraffic } from '../../base/objects/metered-object-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Certificates } from '../../certificates/certificates.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
-import type { KeyValueStore } from '../../kv/node/key-value-store.ts'
+import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
 import type { ApiVersion } from '../../protocol/messages/api-versions.ts'
 import type { NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
-import type { ConfigAlterations } from '../../settings/alter.ts'
+import type { ConfigAlterations } from '../../settings/config-alterations.ts'
 import type { LogLevels } from '../../settings/log-levels.ts'
 import type { StateMachines } from '../../state-machines/state-machines.ts'
-import type { Cleaner } from '../../storage/directory/cleaner.ts'
-import type { DiskSpace } from '../../storage/directory/disk-space.ts'
+import type { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
+import type { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { BucketReader } from '../../tiering/leader/bucket-reader.ts'
-import type { Tiers } from '../../tiering/leader/tiers.ts'
+import type { ArchiverScheduler } from '../../tiering/leader/archiver-scheduler.ts'
+import type { RemoteLogReader } from '../../tiering/leader/remote-log-reader.ts'
 import type { SubscriptionStates } from '../../tiering/subscription-states.ts'
-import type { KeyCounter } from '../admin/key-counter.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { TopicEncoder } from '../admin/topic-encoder.ts'
-import type { TokenIssuer } from '../authentication/token-issuer.ts'
+import type { TopicKeyCounter } from '../admin/topic-key-counter.ts'
+import type { DelegationTokenIssuer } from '../authentication/delegation-token-issuer.ts'
 import type { Users } from '../authentication/users.ts'
 import type { FetchParts } from '../fetching/fetch-parts.ts'
-import type { FetchSessions, SessionPartition } from '../fetching/fetch-sessions.ts'
+import type { FetchSessionPartition, FetchSessions } from '../fetching/fetch-sessions.ts'
 import type { AckDeadlines } from '../requests/ack-deadlines.ts'
 import type { AppendTraces } from '../requests/append-traces.ts'
 import type { AnyBody, BrokerCore, PendingResponse, RequestContext } from '../requests/request-context.ts'
-import type { Sharing } from '../share-groups/open-sharing.ts'
+import type { ShareGroupRuntime } from '../share-groups/open-share-groups.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
-import type { Participants } from '../transactions/participants.ts'
+import type { TransactionParticipants } from '../transactions/transaction-participants.ts'
 
 /** The parts of the broker that request handlers use. All requests share them. */
 export interface BrokerContext extends BrokerCore, FetchParts {
@@ -48,22 +48,22 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly logLevels: LogLevels
   /** Returns the APIs that ApiVersions currently lists. */
   readonly apis: () => readonly ApiVersion[]
-  readonly tokens: TokenIssuer
+  readonly tokens: DelegationTokenIssuer
   readonly users: Users
   readonly signedLogins: SignedLogins
   readonly directories: readonly LogDirectory[]
-  readonly space: DiskSpace
-  readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
+  readonly space: DiskSpaceMonitor
+  readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   /** Connects transactions with the partitions in which they write. */
-  readonly participants: Participants
-  readonly sharing: Sharing
+  readonly participants: TransactionParticipants
+  readonly shareGroups: ShareGroupRuntime
   readonly fetchSessions: FetchSessions
-  readonly store: KeyValueStore
+  readonly store: LazyKvNode
   /** The state machines of the internal topics that services have added. */
   readonly machines: StateMachines
-  readonly keys: KeyCounter
+  readonly keys: TopicKeyCounter
   readonly topicCreation: TopicCreation
   readonly topicEncoder: TopicEncoder
   readonly telemetry: ClientTelemetry
@@ -95,15 +95,15 @@ export type HandlerContext = RequestContext<BrokerContext>
 
 /** The parts of tiered storage that handlers, metrics and views use. */
 export interface RemoteStorage {
-  readonly tiers: Tiers
-  readonly reader: BucketReader
-  readonly traffic: StoreTraffic
+  readonly tiers: ArchiverScheduler
+  readonly reader: RemoteLogReader
+  readonly traffic: ObjectStoreTraffic
   /** The text of the health check, if something is wrong. */
   readonly problem: string | undefined
 }
 
 /** A decoded request on its way to the handler. */
-export interface Call {
+export interface KafkaCall {
   readonly api: AnyApi
   readonly request: AnyBody
   readonly context: HandlerContext
@@ -117,7 +117,7 @@ export interface ConsumerObserver {
   /** Receives the partitions or the active tasks that a member says it owns. Null means "as before". */
   onHeartbeat(context: RequestContext, groupId: string, owned: object | null): void
   /** Receives all partitions of a fetch, also those that only its session names. */
-  onFetch(context: RequestContext, partitions: readonly SessionPartition[]): void
+  onFetch(context: RequestContext, partitions: readonly FetchSessionPartition[]): void
 }
 
 /**
@@ -126,7 +126,7 @@ export interface ConsumerObserver {
  */
 export interface Interceptor {
   /** Returns the response, or null if there is none. Throws or rejects if the connection must be closed. */
-  serve(call: Call): PendingResponse
+  serve(call: KafkaCall): PendingResponse
   /** Implements `ServiceHost.faultsFor`. */
   faultsFor?(operation: string, bucket: string): readonly AppliedFault[]
 }

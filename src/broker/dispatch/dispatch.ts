@@ -15,11 +15,11 @@ import { encodeResponse, readRequestHeader } from '../../protocol/header.ts'
 import { type ApiVersion, ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { type DecodeLimits, Reader } from '../../protocol/reader.ts'
 import { refuseAll } from '../requests/refuse-all.ts'
-import type { AnyBody, Held } from '../requests/request-context.ts'
-import type { Session } from '../requests/session.ts'
+import type { AnyBody, HeldMemory } from '../requests/request-context.ts'
+import type { ClientSession } from '../requests/session.ts'
 import type { WireError } from '../requests/wire-error.ts'
 import type { BrokerContext } from './broker-context.ts'
-import type { Handler } from './handler.ts'
+import type { KafkaHandler } from './handler.ts'
 
 /** An error that closes the connection, because the request's API or version is not supported. */
 class RefusedRequest extends Error {
@@ -36,7 +36,7 @@ const TEXT_BYTES_MAX = 16 << 20
 const COPIED_BYTES_MAX = 16 << 20
 
 /** The number of requests that were served for one API, and how long they took. */
-export interface Traffic {
+export interface ApiTraffic {
   readonly api: string
   requests: number
   readonly seconds: Histogram
@@ -45,27 +45,27 @@ export interface Traffic {
 /** Serves the requests of a connection. */
 export interface RequestDispatcher {
   /** Returns the handler for a frame. Decodes only the API key. */
-  handlerOf(frame: Buffer): Handler | undefined
+  handlerOf(frame: Buffer): KafkaHandler | undefined
   /** Serves one request. Throws or rejects if the connection must be closed. */
   dispatch(
     frame: Buffer,
-    session: Session,
+    session: ClientSession,
     ref: BufferRef | null,
-    holder: Held,
+    holder: HeldMemory,
   ): EncodedResponse | Promise<EncodedResponse>
   /** Counts a request that was answered `ms` milliseconds after its arrival. */
-  note(handler: Handler | undefined, ms: number): void
+  record(handler: KafkaHandler | undefined, ms: number): void
 }
 
 /** Serves requests, and counts them for each API. */
 export class Dispatcher implements RequestDispatcher {
   readonly #broker: BrokerContext
   readonly #decodeLimits: DecodeLimits
-  readonly #handlers: (Handler | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
-  readonly #traffic: (Traffic | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
+  readonly #handlers: (KafkaHandler | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
+  readonly #traffic: (ApiTraffic | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
   readonly #flexibleSince: (number | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
 
-  constructor(broker: BrokerContext, handlers: readonly Handler[]) {
+  constructor(broker: BrokerContext, handlers: readonly KafkaHandler[]) {
     this.#broker = broker
     const { config } = broker
     this.#decodeLimits = {
@@ -85,31 +85,31 @@ export class Dispatcher implements RequestDispatcher {
     }
   }
 
-  get traffic(): Traffic[] {
+  get traffic(): ApiTraffic[] {
     return this.#traffic.filter(one => one !== undefined)
   }
 
-  note(handler: Handler | undefined, ms: number): void {
+  record(handler: KafkaHandler | undefined, ms: number): void {
     const traffic = handler && this.#traffic[handler.api.key]
     if (!traffic) return
     traffic.requests++
     traffic.seconds.observe(ms / 1_000)
   }
 
-  handlerOf(frame: Buffer): Handler | undefined {
+  handlerOf(frame: Buffer): KafkaHandler | undefined {
     return this.#handlers[frame.readUInt16BE(0)]
   }
 
   dispatch(
     frame: Buffer,
-    session: Session,
+    session: ClientSession,
     ref: BufferRef | null,
-    holder: Held,
+    holder: HeldMemory,
   ): EncodedResponse | Promise<EncodedResponse> {
     const reader = new Reader(frame, 0, frame.length, this.#decodeLimits)
     const header = readRequestHeader(reader, this.#flexibleSince)
     const { apiKey, apiVersion, correlationId, clientId } = header
-    session.usage?.noteRequest(clientId, frame.length)
+    session.usage?.recordRequest(clientId, frame.length)
     const handler = this.#handlers[apiKey]
     if (!handler) throw new RefusedRequest(`API key ${apiKey} is not served`)
     if (apiVersion < handler.refusedBelow || apiVersion > handler.versions[1]) {
@@ -149,7 +149,7 @@ export class Dispatcher implements RequestDispatcher {
 }
 
 /** Returns the APIs that ApiVersions currently lists, in the order of their keys. */
-export function advertisedApis(handlers: readonly Handler[], broker: BrokerContext): ApiVersion[] {
+export function advertisedApis(handlers: readonly KafkaHandler[], broker: BrokerContext): ApiVersion[] {
   return handlers
     .filter(({ isAdvertised }) => isAdvertised(broker))
     .map(({ api, versions }) => ({ apiKey: api.key, minVersion: versions[0], maxVersion: versions[1] }))

@@ -4,10 +4,10 @@ import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ForwardedLoad } from '../requests/forwarded-load.ts'
-import type { BrokerCore, Held } from '../requests/request-context.ts'
+import type { BrokerCore, HeldMemory } from '../requests/request-context.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
-import { decodeSender } from '../requests/sender.ts'
-import type { ClientSoftware, Session } from '../requests/session.ts'
+import { decodeSender } from '../requests/request-sender.ts'
+import type { ClientSession, ClientSoftware } from '../requests/session.ts'
 import type { EncodedResponse } from './dispatch.ts'
 
 const SIZE_BYTES = 4
@@ -16,9 +16,9 @@ const nothing = () => {}
 interface RequestDispatcher {
   dispatch(
     frame: Buffer,
-    session: Session,
+    session: ClientSession,
     ref: null,
-    holder: Held,
+    holder: HeldMemory,
   ): EncodedResponse | Promise<EncodedResponse>
 }
 
@@ -44,7 +44,7 @@ export function serveAsBroker(dispatcher: RequestDispatcher, frame: Buffer): Pro
 }
 
 async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerClient): Promise<Buffer> {
-  const session: Session = {
+  const session: ClientSession = {
     ...decodeSender(client),
     software: UNKNOWN,
     advertised: { host: '', port: -1 }, // no request for the controller needs it

@@ -13,19 +13,19 @@ import { Writer } from '../../protocol/writer.ts'
 import { hasRules } from '../requests/access.ts'
 import { audit, isAudited } from '../requests/audited-requests.ts'
 import { authorize } from '../requests/authorize.ts'
-import { forward, serveConfirmed } from '../requests/forward.ts'
+import { forwardToController, serveConfirmed } from '../requests/forward.ts'
 import { budgetOf, MeteredRequest } from '../requests/metered-request.ts'
 import { measureStrings } from '../requests/oversized-strings.ts'
-import { refuseAll, shapeOf } from '../requests/refuse-all.ts'
+import { cachedResponseShape, refuseAll } from '../requests/refuse-all.ts'
 import { type AnyBody, memoryOf, type PendingResponse } from '../requests/request-context.ts'
-import { ENTRY_BYTES } from '../requests/request-resources.ts'
-import { findFailed, topicOf } from '../requests/response-shape.ts'
+import { REQUEST_ENTRY_BYTES } from '../requests/request-resources.ts'
+import { findFailed, topicOfEntry } from '../requests/response-shape.ts'
 import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from '../requests/rights.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { BrokerContext, HandlerContext } from './broker-context.ts'
 
 /** The handler of one API. */
-export interface Handler {
+export interface KafkaHandler {
   readonly api: AnyApi
   /** The first and the last version that ApiVersions lists. */
   readonly versions: readonly [number, number]
@@ -93,7 +93,7 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
 export function handler<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response, ApiWithRight>,
   declared: HandlerParts<Request, Response>,
-): Handler {
+): KafkaHandler {
   const parts = isAudited(api) ? withAudit(api, declared) : declared
   const keepsFrame = Object.values(api.request.fields).some(hasRecords)
   return {
@@ -113,7 +113,7 @@ export function handler<Request extends Fields, Response extends Fields>(
       const entries = reader.elements + (parts.impliedEntries?.(request, context) ?? 0)
       // Strings and bytes are copied out of the frame, and many of them again into keys and the response.
       const copiedBytes = Math.max(joinedLength, keepsFrame ? reader.textBytes : context.bytes)
-      const requestBytes = entries * ENTRY_BYTES + 2 * copiedBytes
+      const requestBytes = entries * REQUEST_ENTRY_BYTES + 2 * copiedBytes
       const isSmall = requestBytes <= memoryOf(context).resources.smallBytesMax
       if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
         return serveDecoded(api, parts, request, context)
@@ -260,7 +260,7 @@ function serveAllowed<Request extends Fields, Response extends Fields>(
   return (
     cluster.isController
       ? serveConfirmed(api, request, context, handle)
-      : forward(api, request, context, () => parts.beforeForward?.(request, context))
+      : forwardToController(api, request, context, () => parts.beforeForward?.(request, context))
   ) as Served<Response>
 }
 
@@ -306,12 +306,12 @@ function respond<Request extends Fields, Response extends Fields>(
   const code = writer.firstErrorCode
   // Every member of a group gets MEMBER_ID_REQUIRED once, as the first step of joining.
   if (code !== ErrorCode.NONE && code !== ErrorCode.MEMBER_ID_REQUIRED)
-    context.session.usage?.noteError(api.name, code, failedTopicOf(api, response as AnyBody, code, context))
+    context.session.usage?.recordError(api.name, code, failedTopicOf(api, response as AnyBody, code, context))
   return parts
 }
 
 function failedTopicOf(api: AnyApi, response: AnyBody, code: number, { broker, version }: HandlerContext) {
-  const { levels } = shapeOf(api, version)
+  const { levels } = cachedResponseShape(api, version)
   const failed = levels[0]?.subject === 'topic' ? findFailed(response, levels, code) : undefined
-  return failed && topicOf(failed, id => broker.cluster.metadata.findTopicById(id)?.name)
+  return failed && topicOfEntry(failed, id => broker.cluster.metadata.findTopicById(id)?.name)
 }

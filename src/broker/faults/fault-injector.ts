@@ -16,22 +16,34 @@
 import { isPromise } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
-import { suggestion } from '../../base/did-you-mean.ts'
+import { didYouMean } from '../../base/did-you-mean.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { AppliedFault, BrokerContext, Call, Interceptor } from '../dispatch/broker-context.ts'
+import type { AppliedFault, BrokerContext, Interceptor, KafkaCall } from '../dispatch/broker-context.ts'
 import { handlers } from '../handlers/index.ts'
 import { depthOf } from '../requests/error-depth.ts'
-import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../requests/refusal.ts'
-import { shapeOf } from '../requests/refuse-all.ts'
+import { cachedResponseShape } from '../requests/refuse-all.ts'
 import type { AnyBody, PendingResponse } from '../requests/request-context.ts'
+import {
+  canSplitRequest,
+  mergeRefused,
+  overwriteWithError,
+  type ResponseError,
+  splitRequest,
+} from '../requests/response-error.ts'
 import type { ResponseShape } from '../requests/response-shape.ts'
-import type { Session } from '../requests/session.ts'
+import type { ClientSession } from '../requests/session.ts'
 import type { ApiName } from './api-name.ts'
-import { type Effect, type Fault, type FaultOptions, type InternalFaultOptions, LiveFault } from './fault.ts'
+import {
+  type Fault,
+  type FaultEffect,
+  type FaultOptions,
+  type InternalFaultOptions,
+  LiveFault,
+} from './fault.ts'
 import {
   S3_ERRORS,
   S3_OPERATIONS,
@@ -111,7 +123,7 @@ class FaultInjector implements Faults, Interceptor {
    * A promise for each connection with a delayed request. It resolves when the connection's next request may
    * be handled.
    */
-  readonly #turns = new Map<Session, Promise<void>>()
+  readonly #turns = new Map<ClientSession, Promise<void>>()
   /** Faults that are delaying a request now, including those that no longer apply to new requests. */
   readonly #delaying = new Set<LiveFault>()
 
@@ -132,7 +144,7 @@ class FaultInjector implements Faults, Interceptor {
   }
 
   /** Throws a `TypeError` if the broker cannot have this fault. */
-  add(name: string, effect: Effect, options: InternalFaultOptions): LiveFault {
+  add(name: string, effect: FaultEffect, options: InternalFaultOptions): LiveFault {
     const isOfS3 = S3_OPERATIONS.some(operation => operation === name)
     const api = isOfS3 ? name : this.#requireApi(name, effect, options)
     if (isOfS3) requireS3Fault(effect, options)
@@ -152,13 +164,13 @@ class FaultInjector implements Faults, Interceptor {
     return fault
   }
 
-  #requireApi(name: string, effect: Effect, options: InternalFaultOptions): AnyApi {
+  #requireApi(name: string, effect: FaultEffect, options: InternalFaultOptions): AnyApi {
     const api = this.#apis.get(name)
     if (!api) throw new TypeError(`Loggerhead does not support ${name}, so it cannot have faults`)
     if (effect.kind === 'error') requireKnownError(effect.error)
     if (options.bucket !== undefined)
       throw new TypeError(`${name} is no operation of S3: leave out \`bucket\``)
-    const shape = shapeOf(api, api.versions[1])
+    const shape = cachedResponseShape(api, api.versions[1])
     for (const subject of ['topic', 'partition'] as const) {
       if (options[subject] === undefined || depthOf(shape, subject) !== undefined) continue
       throw new TypeError(`${name} has no errors for single ${subject}s: leave out \`${subject}\``)
@@ -187,9 +199,9 @@ class FaultInjector implements Faults, Interceptor {
     for (const fault of [...this.#faults, ...this.#delaying]) fault.remove()
   }
 
-  serve(call: Call): PendingResponse {
+  serve(call: KafkaCall): PendingResponse {
     const { api, context } = call
-    const shape = shapeOf(api, context.version)
+    const shape = cachedResponseShape(api, context.version)
     const request = this.#withPartitions(call)
     if (request === null) return SESSION_NOT_FOUND
     const active = this.#faults.filter(fault => fault.api === api && fault.appliesTo(request, context, shape))
@@ -203,7 +215,7 @@ class FaultInjector implements Faults, Interceptor {
   }
 
   /** Returns a request that names all its partitions, if a fault must see them. See `withoutSession`. */
-  #withPartitions(call: Call): AnyBody | null {
+  #withPartitions(call: KafkaCall): AnyBody | null {
     const mustSee = this.#faults.some(
       ({ api, effect, isRestricted }) => api === call.api && (effect.kind === 'error' || isRestricted),
     )
@@ -212,7 +224,7 @@ class FaultInjector implements Faults, Interceptor {
   }
 
   async #serveWithFaults(
-    call: Call,
+    call: KafkaCall,
     active: readonly LiveFault[],
     shape: ResponseShape,
   ): Promise<AnyBody | null> {
@@ -222,7 +234,8 @@ class FaultInjector implements Faults, Interceptor {
     const answering = await this.#begin(call, before, shape)
     const response = await answering.response
     const changed =
-      response && errorsOf(after, shape).reduce((body, refusal) => writeOver(refusal, body), response)
+      response &&
+      errorsOf(after, shape).reduce((body, refusal) => overwriteWithError(refusal, body), response)
     await this.#applyDelays(after, session)
     if (!after.some(drops) && !session.isClosed) return changed
     for (const ref of holder.held ?? []) ref.release()
@@ -239,7 +252,7 @@ class FaultInjector implements Faults, Interceptor {
    * the response.
    */
   async #begin(
-    call: Call,
+    call: KafkaCall,
     faults: readonly LiveFault[],
     shape: ResponseShape,
   ): Promise<{ response: PendingResponse }> {
@@ -269,7 +282,7 @@ class FaultInjector implements Faults, Interceptor {
     }
   }
 
-  async #applyDelays(faults: readonly LiveFault[], session: Pick<Session, 'onClose'>): Promise<void> {
+  async #applyDelays(faults: readonly LiveFault[], session: Pick<ClientSession, 'onClose'>): Promise<void> {
     for (const fault of faults) {
       if (fault.effect.kind !== 'delay') continue
       this.#delaying.add(fault)
@@ -283,11 +296,11 @@ function requireKnownError(error: string): void {
   if (!Object.hasOwn(ErrorCode, error)) {
     // kafkajs still has the name that Kafka gave up in version 2.6.
     const meant = `${error}`.replace('NOT_LEADER_FOR_PARTITION', 'NOT_LEADER_OR_FOLLOWER')
-    throw new TypeError(`Kafka has no error ${error}${suggestion(meant, Object.keys(ErrorCode))}`)
+    throw new TypeError(`Kafka has no error ${error}${didYouMean(meant, Object.keys(ErrorCode))}`)
   }
 }
 
-function requireS3Fault(effect: Effect, options: InternalFaultOptions): void {
+function requireS3Fault(effect: FaultEffect, options: InternalFaultOptions): void {
   if (effect.kind === 'error' && !(S3_ERRORS as readonly string[]).includes(effect.error))
     throw new TypeError(`a fault of S3 cannot have the error ${effect.error}, only ${S3_ERRORS.join(', ')}`)
   for (const name of ['topic', 'partition', 'clientId'] as const)
@@ -298,7 +311,7 @@ function drops({ effect }: LiveFault): boolean {
   return effect.kind === 'disconnect'
 }
 
-function errorsOf(faults: readonly LiveFault[], shape: ResponseShape): Refusal[] {
+function errorsOf(faults: readonly LiveFault[], shape: ResponseShape): ResponseError[] {
   return faults.flatMap(fault =>
     fault.effect.kind === 'error' ? [fault.refusal(shape, fault.effect.error)] : [],
   )
@@ -308,32 +321,32 @@ function errorsOf(faults: readonly LiveFault[], shape: ResponseShape): Refusal[]
  * Drops the connection or returns errors, as the faults with `when: 'before'` require. If a part of the
  * request remains to be handled, the handler gets this part in the same turn of the event loop.
  */
-function responseTo(call: Call, faults: readonly LiveFault[], shape: ResponseShape): PendingResponse {
+function responseTo(call: KafkaCall, faults: readonly LiveFault[], shape: ResponseShape): PendingResponse {
   const { api, request } = call
   if (faults.some(drops)) throw new DroppedConnection(`a fault drops the connection before ${api.name}`)
   const refusals = errorsOf(faults, shape)
   if (refusals.length > 0 && hasShareSession(api)) return shareResponseTo(call, refusals)
-  const written: Refusal[] = []
+  const written: ResponseError[] = []
   const refused: AnyBody[] = []
   let rest: AnyBody | null = request
   for (const refusal of refusals) {
     if (rest === null) break
-    if (!isNamed(refusal, rest)) {
+    if (!canSplitRequest(refusal, rest)) {
       written.push(refusal)
       continue
     }
-    const parts = takeOut(refusal, rest)
+    const parts = splitRequest(refusal, rest)
     refused.push(parts.response)
     rest = parts.rest
   }
   if (rest === null)
-    return isAnswered(call) ? refused.reduce((response, part) => putIn(shape, part, response)) : null
+    return isAnswered(call) ? refused.reduce((response, part) => mergeRefused(shape, part, response)) : null
   if (refused.length > 0 && api === Fetch) rest = withoutWait(rest)
   const served = call.handle(rest)
   const complete = (response: AnyBody | null) => {
     if (response === null) return null
-    const whole = refused.reduce((body, part) => putIn(shape, body, part), response)
-    return written.reduce((body, refusal) => writeOver(refusal, body), whole)
+    const whole = refused.reduce((body, part) => mergeRefused(shape, body, part), response)
+    return written.reduce((body, refusal) => overwriteWithError(refusal, body), whole)
   }
   return isPromise(served) ? served.then(complete) : complete(served)
 }
@@ -342,7 +355,7 @@ function responseTo(call: Call, faults: readonly LiveFault[], shape: ResponseSha
  * Returns whether the client gets a response. A producer with acks=0 gets none, and therefore no error
  * either.
  */
-function isAnswered({ api, request }: Call): boolean {
+function isAnswered({ api, request }: KafkaCall): boolean {
   return api !== Produce || request.acks !== 0
 }
 

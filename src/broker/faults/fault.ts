@@ -6,10 +6,10 @@ import type { AnyApi } from '../../protocol/schema.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { errorDepth } from '../requests/error-depth.ts'
-import { isAbout, type Part, type Refusal } from '../requests/refusal.ts'
 import type { AnyBody } from '../requests/request-context.ts'
+import { containsPart, type RequestPart, type ResponseError } from '../requests/response-error.ts'
 import type { ResponseShape } from '../requests/response-shape.ts'
-import type { Session } from '../requests/session.ts'
+import type { ClientSession } from '../requests/session.ts'
 
 /** Restricts a fault to certain requests. */
 export interface FaultOptions {
@@ -52,7 +52,7 @@ export interface Fault extends Disposable {
 }
 
 /** The effect of a fault on a request. */
-export type Effect =
+export type FaultEffect =
   | { readonly kind: 'error'; readonly error: ErrorName }
   | { readonly kind: 'delay'; readonly ms: number }
   | { readonly kind: 'disconnect' }
@@ -61,20 +61,20 @@ export type Effect =
 export class LiveFault implements Fault {
   /** One of Kafka's APIs, or the name of an operation of S3. */
   readonly api: AnyApi | string
-  readonly effect: Effect
+  readonly effect: FaultEffect
   readonly when: 'before' | 'after'
   /** Whether the fault is restricted to a topic or a partition. */
   readonly isRestricted: boolean
   hits = 0
   readonly #options: InternalFaultOptions
-  readonly #part: Part
+  readonly #part: RequestPart
   readonly #onEnd: (fault: LiveFault) => void
   readonly #held = new Set<() => void>()
   #seen = 0
 
   constructor(
     api: AnyApi | string,
-    effect: Effect,
+    effect: FaultEffect,
     options: InternalFaultOptions,
     findTopicName: (topicId: string) => string | undefined,
     onEnd: (fault: LiveFault) => void,
@@ -104,7 +104,7 @@ export class LiveFault implements Fault {
     if (wanted !== undefined && wanted !== clientId) return false
     if (this.effect.kind === 'error' && errorDepth(shape, this.effect.error, this.#part) === undefined)
       return false
-    return isAbout(shape, request, this.#part) && this.#count()
+    return containsPart(shape, request, this.#part) && this.#count()
   }
 
   /** Like `appliesTo`, for a request of S3. */
@@ -121,13 +121,13 @@ export class LiveFault implements Fault {
   }
 
   /** Returns the error response for the part of the request that the fault applies to. */
-  refusal(shape: ResponseShape, error: ErrorName): Refusal {
+  refusal(shape: ResponseShape, error: ErrorName): ResponseError {
     const depth = errorDepth(shape, error, this.#part)!
     return { shape, depth, code: ErrorCode[error], text: `${error}, by a fault`, part: this.#part }
   }
 
   /** Waits for `ms` milliseconds. The wait ends early if the fault is removed or the connection closes. */
-  hold(ms: number, session: Pick<Session, 'onClose'>, clock: Clock): Promise<void> {
+  hold(ms: number, session: Pick<ClientSession, 'onClose'>, clock: Clock): Promise<void> {
     return new Promise(resolve => {
       const end = () => {
         timer.cancel()

@@ -8,10 +8,10 @@
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi, RequestOf } from '../../protocol/schema.ts'
-import type { Call } from '../dispatch/broker-context.ts'
-import { putIn, type Refusal, takeOut } from '../requests/refusal.ts'
+import type { KafkaCall } from '../dispatch/broker-context.ts'
 import type { AnyBody } from '../requests/request-context.ts'
-import { OPEN_EPOCH, type ShareSession } from '../share-groups/sessions.ts'
+import { mergeRefused, type ResponseError, splitRequest } from '../requests/response-error.ts'
+import { OPEN_EPOCH, type ShareSession } from '../share-groups/share-sessions.ts'
 
 type Request = RequestOf<typeof ShareFetch>
 type Topics = readonly { topicId: string; partitions: readonly { partitionIndex: number }[] }[]
@@ -21,7 +21,7 @@ export function hasShareSession(api: AnyApi): boolean {
 }
 
 /** Returns a ShareFetch request that names all partitions of its session, so that faults can see them. */
-export function withSessionPartitions(call: Call): AnyBody {
+export function withSessionPartitions(call: KafkaCall): AnyBody {
   const request = call.request as Request
   const session = request.shareSessionEpoch > OPEN_EPOCH && !request.isRenewAck ? sessionOf(call) : undefined
   const isNamed = (id: string, index: number) =>
@@ -39,12 +39,12 @@ export function withSessionPartitions(call: Call): AnyBody {
 }
 
 /** Serves a request without the partitions that get errors. The handler is called in this turn. */
-export async function shareResponseTo(call: Call, refusals: readonly Refusal[]): Promise<AnyBody> {
+export async function shareResponseTo(call: KafkaCall, refusals: readonly ResponseError[]): Promise<AnyBody> {
   const whole = refusals.find(({ depth }) => depth === 0)
-  if (whole) return takeOut(whole, call.request).response
+  if (whole) return splitRequest(whole, call.request).response
   let rest = call.request
   const refused = refusals.map(refusal => {
-    const parts = takeOut(refusal, rest)
+    const parts = splitRequest(refusal, rest)
     rest = parts.rest ?? { ...rest, topics: [] }
     return parts.response
   })
@@ -63,10 +63,12 @@ export async function shareResponseTo(call: Call, refusals: readonly Refusal[]):
   const session = isFetch ? sessionOf(call) : undefined
   // The client has not forgotten them.
   if (session)
-    for (const { topicId, index } of places) call.context.broker.sharing.sessions.add(session, topicId, index)
+    for (const { topicId, index } of places)
+      call.context.broker.shareGroups.sessions.add(session, topicId, index)
   const { shape } = refusals[0]!
   return refused.reduce(
-    (body, part) => putIn(shape, body, isFetch ? withAcknowledgeErrors(part, call.request as Request) : part),
+    (body, part) =>
+      mergeRefused(shape, body, isFetch ? withAcknowledgeErrors(part, call.request as Request) : part),
     served,
   )
 }
@@ -91,9 +93,9 @@ function withAcknowledgeErrors(response: AnyBody, { topics }: Request): AnyBody 
   return { ...response, responses }
 }
 
-function sessionOf({ request, context }: Call): ShareSession | undefined {
+function sessionOf({ request, context }: KafkaCall): ShareSession | undefined {
   const { groupId, memberId } = request as Request
-  return context.broker.sharing.sessions.find(groupId ?? '', memberId ?? '')
+  return context.broker.shareGroups.sessions.find(groupId ?? '', memberId ?? '')
 }
 
 function placesOf(topics: Topics) {

@@ -24,7 +24,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
 import { findEndMarker } from '../../storage/log/producers/end-marker.ts'
-import { batchesOf, bytesOf, type StoredBatch } from './slice-batches.ts'
+import { batchBuffersOf, batchesOf, type StoredBatch } from './slice-batches.ts'
 
 const NO_EPOCH = -1
 
@@ -49,7 +49,7 @@ export function consumableSlice(slice: PartitionSlice, offset: number): Partitio
     kept.push(batch)
   }
   if (kept.every(({ isEmpty }) => isEmpty)) kept.length = 0
-  const parts = bytesOf(kept)
+  const parts = batchBuffersOf(kept)
   if (kept.at(-1)?.last !== nextOffset - 1) parts.push(markerAt(nextOffset - 1, epoch))
   const sentBytes = parts.reduce((sum, { length }) => sum + length, 0)
   return {

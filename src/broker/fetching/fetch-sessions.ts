@@ -25,7 +25,7 @@ const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
 
 /** A partition of a session, with the values that the client received last. */
-export interface SessionPartition {
+export interface FetchSessionPartition {
   readonly topic: string
   readonly topicId: string
   readonly index: number
@@ -43,20 +43,20 @@ export interface SessionPartition {
 export interface FetchPlan {
   /** The id of the session, or 0 if the client is served without one. */
   sessionId: number
-  partitions: SessionPartition[]
+  partitions: FetchSessionPartition[]
   /** Whether the response leaves out partitions that have not changed. */
   isIncremental: boolean
   /**
    * Moves a partition to the end of the list after it returned records, so that the next fetch reads the
    * other partitions first.
    */
-  rotate(partition: SessionPartition): void
+  rotate(partition: FetchSessionPartition): void
 }
 
 interface Session {
   id: number
   epoch: number
-  partitions: Map<string, SessionPartition>
+  partitions: Map<string, FetchSessionPartition>
   /** The estimated memory of the session's partitions in bytes. */
   bytes: number
   usedAt: number
@@ -136,7 +136,7 @@ export class FetchSessions {
     this.#sessions.delete(sessionId)
   }
 
-  #open(partitions: Map<string, SessionPartition>): Session | undefined {
+  #open(partitions: Map<string, FetchSessionPartition>): Session | undefined {
     if (this.#slots === 0 || partitions.size === 0) return undefined
     const now = this.#clock.mono()
     let bytes = 0
@@ -168,7 +168,7 @@ function weightOf(key: string): number {
 
 function planOf(
   sessionId: number,
-  partitions: Map<string, SessionPartition>,
+  partitions: Map<string, FetchSessionPartition>,
   isIncremental: boolean,
 ): FetchPlan {
   return {
@@ -183,8 +183,8 @@ function planOf(
   }
 }
 
-function partitionsOf(request: RequestOf<typeof Fetch>): Map<string, SessionPartition> {
-  const partitions = new Map<string, SessionPartition>()
+function partitionsOf(request: RequestOf<typeof Fetch>): Map<string, FetchSessionPartition> {
+  const partitions = new Map<string, FetchSessionPartition>()
   for (const { topic, topicId, partitions: requested } of request.topics) {
     for (const one of requested) {
       partitions.set(keyOf({ topic, topicId }, one.partition), {

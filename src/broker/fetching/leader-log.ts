@@ -1,7 +1,7 @@
 /** Lets a service read the end of a partition that this broker leads, to rebuild what it keeps about it. */
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import { findOffsetAtTimestamp } from '../../storage/log/timestamp-search.ts'
-import { readBatches } from './log-batches.ts'
+import { readLogBatches } from './log-batches.ts'
 
 const READ_BYTES = 256 << 10
 
@@ -26,7 +26,7 @@ export function leaderLogOf(partition: Partition): LeaderLog {
       await partition.log.whenCommitted(endOffset)
       let offset = await firstOffsetSince(partition, Math.max(0, timeMs))
       while (offset >= 0 && Math.max(offset, partition.logStartOffset) < endOffset) {
-        const { batches, nextOffset, loading } = await readBatches(
+        const { batches, nextOffset, loading } = await readLogBatches(
           partition,
           Math.max(offset, partition.logStartOffset),
           READ_BYTES,

@@ -7,7 +7,7 @@ import { batchesOf } from './slice-batches.ts'
  * Returns copies of the batches from an offset on. The log reuses its memory. If they are still on their way
  * from the bucket, there are none, and `loading` resolves when another call is worth it.
  */
-export async function readBatches(partition: Partition, offset: number, bytesMax: number) {
+export async function readLogBatches(partition: Partition, offset: number, bytesMax: number) {
   const slice = await partition.tryRead(offset, bytesMax, IsolationLevel.READ_UNCOMMITTED, true)
   if (slice.pending?.error) throw slice.pending.error
   const batches = [...batchesOf(slice)].flatMap(({ isVoid, part, at, end }) =>

@@ -7,7 +7,7 @@ import {
   startLiveBroker,
   valuesOf,
 } from '../../../test/support/fixtures/live-broker.ts'
-import type { File, OpenOptions } from '../../base/disk.ts'
+import type { File, FileOpenOptions } from '../../base/disk.ts'
 import { forwardingFile } from '../../base/disks/forwarding-disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
@@ -20,7 +20,7 @@ class CountingDisk extends MemoryDisk {
   underWay = 0
   mostAtOnce = 0
 
-  override async open(path: string, options: OpenOptions): Promise<File> {
+  override async open(path: string, options: FileOpenOptions): Promise<File> {
     const file = await super.open(path, options)
     if (!/\/t-\d+\/\d+\.log$/.test(path)) return file
     return forwardingFile(file, {

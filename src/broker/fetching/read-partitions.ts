@@ -14,13 +14,13 @@ import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { LogFields } from '../../base/logger.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
-import type { PartitionSlice, Pending } from '../../cluster/partitions/remote-reader.ts'
+import type { PartitionSlice, PendingRemoteRead } from '../../cluster/partitions/remote-reader.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { Fetch, FetchPartition, FetchPartitionResult } from '../../protocol/messages/fetch.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
@@ -28,7 +28,7 @@ import { type BrokerCore, memoryOf, type RequestContext } from '../requests/requ
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { consumableSlice } from './consumable-slice.ts'
 import type { FetchParts } from './fetch-parts.ts'
-import type { SessionPartition } from './fetch-sessions.ts'
+import type { FetchSessionPartition } from './fetch-sessions.ts'
 import { readIsolated } from './read-committed.ts'
 import { findPreferredReplica, isClosestFollower } from './read-replica.ts'
 
@@ -47,8 +47,8 @@ const NO_EPOCH = -1
 const NOTHING = Buffer.alloc(0)
 
 /** The result of reading one partition. */
-export interface Fetched {
-  partition: SessionPartition
+export interface PartitionReadResult {
+  partition: FetchSessionPartition
   /** The partition that was read. Undefined if no append can change the result. */
   source: Partition | undefined
   result: FetchPartitionResult
@@ -59,10 +59,10 @@ export interface Fetched {
   /** The counters of the topic's traffic. They are updated if the result is sent. */
   traffic: TopicTraffic
   /** Set if the partition waits for the bucket, or if its error comes from there. */
-  pending: Pending | undefined
+  pending: PendingRemoteRead | undefined
 }
 
-export function bytesOf(fetched: readonly Fetched[]): number {
+export function fetchedBytesOf(fetched: readonly PartitionReadResult[]): number {
   return fetched.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
@@ -73,11 +73,11 @@ export function bytesOf(fetched: readonly Fetched[]): number {
  * `minBytes`.
  */
 export async function readPartitions(
-  partitions: readonly SessionPartition[],
+  partitions: readonly FetchSessionPartition[],
   request: Request,
   context: FetchContext,
   limit: number,
-): Promise<{ fetched: Fetched[]; isCut: boolean; filledBytes: number }> {
+): Promise<{ fetched: PartitionReadResult[]; isCut: boolean; filledBytes: number }> {
   const wantedBytes = Math.min(
     limit,
     partitions.reduce((sum, wanted) => sum + bytesMaxOf(wanted), 0),
@@ -90,7 +90,7 @@ export async function readPartitions(
   )
   const room = isPromise(reserving) ? await reserving : reserving
   const budget = new Budget(room.bytes)
-  const fetched: Fetched[] = []
+  const fetched: PartitionReadResult[] = []
   const underWay: Promise<void>[] = []
   try {
     for (const wanted of partitions) {
@@ -103,7 +103,7 @@ export async function readPartitions(
       const one = readOne(wanted, request, context, granted, budget.usedBytes === 0)
       if (isPromise(one)) {
         const index = fetched.length++
-        const settle = (read: Fetched) => {
+        const settle = (read: PartitionReadResult) => {
           fetched[index] = budget.settle(read, granted)
         }
         underWay.push(one.then(settle))
@@ -135,11 +135,11 @@ class Budget {
    * Returns whether a partition gets the same limit whatever the reads under way return. Until there are
    * records, that is open, because the first batch of a response may exceed all limits.
    */
-  isCertainFor(wanted: SessionPartition): boolean {
+  isCertainFor(wanted: FetchSessionPartition): boolean {
     return this.usedBytes > 0 && bytesMaxOf(wanted) <= this.#freeBytes
   }
 
-  grant(wanted: SessionPartition): number {
+  grant(wanted: FetchSessionPartition): number {
     const bytes = Math.max(0, Math.min(bytesMaxOf(wanted), this.#freeBytes))
     this.#freeBytes -= bytes
     return bytes
@@ -149,7 +149,7 @@ class Budget {
    * Takes back the bytes that a read did not use. If the rest of the response was too small for the next
    * batch, the response is full. Otherwise the file of each further partition would be read in vain.
    */
-  settle(read: Fetched, granted: number): Fetched {
+  settle(read: PartitionReadResult, granted: number): PartitionReadResult {
     const { partition, bytes, hasMore } = read
     const isFull = hasMore && bytes === 0 && this.usedBytes > 0 && granted < bytesMaxOf(partition)
     if (!isFull) this.#freeBytes += granted - bytes
@@ -159,11 +159,11 @@ class Budget {
   }
 }
 
-function bytesMaxOf({ request }: SessionPartition): number {
+function bytesMaxOf({ request }: FetchSessionPartition): number {
   return Math.max(0, request.partitionMaxBytes)
 }
 
-function needsNoFile(wanted: SessionPartition, context: FetchContext): boolean {
+function needsNoFile(wanted: FetchSessionPartition, context: FetchContext): boolean {
   try {
     return findPartition(wanted, context).isInMemory(wanted.request.fetchOffset)
   } catch {
@@ -171,27 +171,27 @@ function needsNoFile(wanted: SessionPartition, context: FetchContext): boolean {
   }
 }
 
-function findPartition({ topic, topicId, index }: SessionPartition, context: FetchContext): Partition {
+function findPartition({ topic, topicId, index }: FetchSessionPartition, context: FetchContext): Partition {
   const { partitions } = context.broker.cluster
   if (context.version < 13) {
-    requireTopicRight(context, Operation.READ, topic)
+    requireTopicRight(context, AclOperation.READ, topic)
     return partitions.require(topic, index)
   }
-  requireTopicIdRight(context, Operation.READ, topicId)
+  requireTopicIdRight(context, AclOperation.READ, topicId)
   return partitions.requireById(topicId, index)
 }
 
 /** Returns a promise only if a file must be read. Errors are part of the result. */
 function readOne(
-  wanted: SessionPartition,
+  wanted: FetchSessionPartition,
   { isolationLevel, maxBytes, rackId }: Request,
   context: FetchContext,
   bytesMax: number,
   needsOne: boolean,
-): Fetched | Promise<Fetched> {
+): PartitionReadResult | Promise<PartitionReadResult> {
   const { broker } = context
   const { fetchOffset, partitionMaxBytes, currentLeaderEpoch } = wanted.request
-  let traffic = broker.cluster.partitions.strayTraffic
+  let traffic = broker.cluster.partitions.unknownTopicTraffic
   let isFollower = false
   try {
     const source = findPartition(wanted, context)
@@ -202,7 +202,7 @@ function readOne(
     else source.requireLeader(epoch)
     if (maxBytes < 0 || partitionMaxBytes < 0) throw new KafkaError('INVALID_FETCH_SIZE')
     const result = emptyResult(source, wanted.index, isolationLevel)
-    const obstacle = findObstacle(source, wanted.request, rackId, broker)
+    const obstacle = validateFetch(source, wanted.request, rackId, broker)
     if (obstacle && 'retry' in obstacle) return withPending(wanted, result, obstacle, traffic)
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
@@ -230,11 +230,11 @@ function sliceFor({ session }: FetchContext, slice: PartitionSlice, offset: numb
 }
 
 function withRecords(
-  partition: SessionPartition,
+  partition: FetchSessionPartition,
   source: Partition,
   result: OpenResult,
   { parts, bytes, refs, nextOffset, aborted, pending }: PartitionSlice,
-): Fetched {
+): PartitionReadResult {
   if (pending) return withPending(partition, result, pending, source.traffic)
   if (parts.length > 0) result.records = parts
   if (aborted?.length) result.abortedTransactions = aborted
@@ -243,20 +243,20 @@ function withRecords(
 }
 
 function withPending(
-  partition: SessionPartition,
+  partition: FetchSessionPartition,
   empty: FetchPartitionResult,
-  pending: Pending,
+  pending: PendingRemoteRead,
   traffic: TopicTraffic,
-): Fetched {
+): PartitionReadResult {
   const result = pending.error ? errorResult(partition.index, pending.error.code) : empty
   return { ...withoutRecords(partition, result, traffic), pending }
 }
 
 function withoutRecords(
-  partition: SessionPartition,
+  partition: FetchSessionPartition,
   result: FetchPartitionResult,
   traffic: TopicTraffic,
-): Fetched {
+): PartitionReadResult {
   return {
     partition,
     source: undefined,
@@ -289,7 +289,7 @@ export function errorResult(partitionIndex: number, errorCode: number): FetchPar
 
 function resultOfError(
   error: unknown,
-  wanted: SessionPartition,
+  wanted: FetchSessionPartition,
   isFollower: boolean,
   context: FetchContext,
 ): FetchPartitionResult {
@@ -307,7 +307,7 @@ function resultOfError(
  * After OFFSET_OUT_OF_RANGE, most consumers go on elsewhere without telling their application. One that is
  * beyond the end is also the only sign that offsets are in use for a second time.
  */
-function warnOutOfRange(wanted: SessionPartition, { broker, session }: FetchContext): void {
+function warnOutOfRange(wanted: FetchSessionPartition, { broker, session }: FetchContext): void {
   const { partitions, metadata } = broker.cluster
   const source =
     partitions.findById(wanted.topicId, wanted.index) ?? partitions.find(wanted.topic, wanted.index)
@@ -334,7 +334,7 @@ function warnOutOfRange(wanted: SessionPartition, { broker, session }: FetchCont
  * Returns what the client has to do before it can read on: ask another replica, or correct its position.
  * Returns undefined if it can read here.
  */
-function findObstacle(
+function validateFetch(
   partition: Partition,
   { fetchOffset, lastFetchedEpoch }: FetchPartition,
   rackId: string,

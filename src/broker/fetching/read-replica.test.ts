@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { valuesOf } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { Reader } from '../../client/reader.ts'
+import { PartitionFetcher } from '../../client/partition-fetcher.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
@@ -138,9 +138,13 @@ test('a follower that is not in sync sends consumers back to the leader', () =>
 test('a consumer misses nothing and repeats nothing when its follower and the leader fail in turn', () =>
   SimulatedCluster.play(async cluster => {
     const { leader, follower } = await createPartition(cluster, [])
-    const reader = new Reader(cluster.client, [{ topic: 't', partition: 0, offset: 0, endOffset: 60 }], {
-      rackId: rackOf(follower),
-    })
+    const reader = new PartitionFetcher(
+      cluster.client,
+      [{ topic: 't', partition: 0, offset: 0, endOffset: 60 }],
+      {
+        rackId: rackOf(follower),
+      },
+    )
     const offsets: number[] = []
     const reading = (async () => {
       for await (const { records } of reader.batches()) offsets.push(...records.map(({ offset }) => offset))

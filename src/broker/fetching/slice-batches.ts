@@ -47,7 +47,7 @@ export function* batchesOf({ parts, aborted = [] }: PartitionSlice): Generator<S
 }
 
 /** Returns the bytes of some batches, without a copy. Neighbours share one buffer. */
-export function bytesOf(batches: readonly StoredBatch[]): Buffer[] {
+export function batchBuffersOf(batches: readonly StoredBatch[]): Buffer[] {
   const parts = []
   for (let i = 0; i < batches.length; i++) {
     const { part, at } = batches[i]!

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { serve } from '../../../test/support/fixtures/one-partition.ts'
-import type { Session } from '../requests/session.ts'
+import type { ClientSession } from '../requests/session.ts'
 import { waitForAppend } from './waiting-fetches.ts'
 
 async function open() {
@@ -10,8 +10,8 @@ async function open() {
   return { one, partition: await serve(one), clock: new ManualClock() }
 }
 
-function session(isClosed = false): Session {
-  return { isClosed, onClose: () => () => {} } as unknown as Session
+function session(isClosed = false): ClientSession {
+  return { isClosed, onClose: () => () => {} } as unknown as ClientSession
 }
 
 test('an append ends the wait', async () => {

@@ -2,7 +2,7 @@
 
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { Session } from '../requests/session.ts'
+import type { ClientSession } from '../requests/session.ts'
 
 /** The time for which the first partition that has arrived from the bucket waits for the others. */
 const LINGER_MS = 50
@@ -20,7 +20,7 @@ const LINGER_MS = 50
 export function waitForAppend(
   partitions: ReadonlyMap<Partition, number>,
   waitMs: number,
-  session: Session,
+  session: ClientSession,
   clock: Clock,
   loads: readonly Promise<void>[] = [],
 ): Promise<'moved' | 'timeout' | 'closed'> {

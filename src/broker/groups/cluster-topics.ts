@@ -4,7 +4,7 @@
  */
 
 import { crc32c } from '../../base/crc32c.ts'
-import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { type MetadataImage, nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { isRecentlyRestored } from '../../cluster/metadata/recent-restore.ts'
 import type { TopicDirectory, TopicLayout } from '../../coordinator/groups/topic-directory.ts'
 
@@ -12,7 +12,7 @@ import type { TopicDirectory, TopicLayout } from '../../coordinator/groups/topic
 const CHANGES_MAX = 10_000
 
 export class ClusterTopics implements TopicDirectory {
-  readonly #metadata: Metadata
+  readonly #metadata: MetadataImage
   /** The names of the last changes. The first one led from revision `#first` to the next. */
   #changes: string[] = []
   #first = 0
@@ -21,7 +21,7 @@ export class ClusterTopics implements TopicDirectory {
   #brokersRevision = -1
   #aclChanges = 0
 
-  constructor(metadata: Metadata) {
+  constructor(metadata: MetadataImage) {
     this.#metadata = metadata
     metadata.onTopicChange.subscribe(name => {
       if (this.#changes.push(name) > CHANGES_MAX)

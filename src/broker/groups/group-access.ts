@@ -1,11 +1,11 @@
 /** The common parts of the handlers of consumer, share and streams groups: rights on topics, and errors. */
 
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import type { Viewer } from '../../coordinator/groups/consumer/regex-subscription.ts'
+import type { TopicAuthorizer } from '../../coordinator/groups/consumer/regex-subscription.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
-import type { InternalTopic } from '../../coordinator/groups/streams/topology.ts'
-import { ErrorCode, errorName, KafkaError, shortened } from '../../protocol/errors.ts'
-import { Operation } from '../../security/acl.ts'
+import type { StreamsInternalTopic } from '../../coordinator/groups/streams/topology.ts'
+import { ErrorCode, errorName, KafkaError, truncateMessage } from '../../protocol/errors.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
@@ -36,7 +36,7 @@ export function requireHeartbeatRights(
   if (!offersProtocol(broker, protocol))
     throw new KafkaError('UNSUPPORTED_VERSION', `Add ${protocol} to group.coordinator.rebalance.protocols.`)
   for (const topic of hasRules(broker) ? topics : []) {
-    if (!isGrantedOnTopic(context, Operation.DESCRIBE, topic))
+    if (!isGrantedOnTopic(context, AclOperation.DESCRIBE, topic))
       throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `The client may not describe the topic ${topic}.`)
   }
 }
@@ -62,7 +62,7 @@ export function heartbeatErrorOf(
   if (memberEpoch >= 0 && FATAL.has(refusal.errorCode)) {
     const fields = {
       event: 'member-refused',
-      group: shortened(groupId),
+      group: truncateMessage(groupId),
       clientId,
       error: errorName(refusal.errorCode),
     }
@@ -85,19 +85,25 @@ export function heartbeatRoundTripOf({
 }
 
 /** Returns the rights of a client, in a form that does not keep its connection in memory. */
-export function viewerOf({ broker, session: { user, clientHost, isInternal } }: GroupRequestContext): Viewer {
+export function viewerOf({
+  broker,
+  session: { user, clientHost, isInternal },
+}: GroupRequestContext): TopicAuthorizer {
   const asking = { broker, session: { user, clientHost, isInternal } }
   return {
     name: broker.authorizer ? JSON.stringify(asking.session) : '',
     maySee: topic =>
-      !broker.internalTopics.isServiceLog(topic) && isAllowedOnTopic(asking, Operation.DESCRIBE, topic),
+      !broker.internalTopics.isServiceLog(topic) && isAllowedOnTopic(asking, AclOperation.DESCRIBE, topic),
   }
 }
 
 /**
  * Creates the internal topics of a streams group with the rights of a member. Returns why that has failed.
  */
-export async function createInternalTopics(context: GroupRequestContext, topics: readonly InternalTopic[]) {
+export async function createInternalTopics(
+  context: GroupRequestContext,
+  topics: readonly StreamsInternalTopic[],
+) {
   const refused = topics.find(({ name }) => !mayCreateTopic(context, name))
   if (refused) return `The client may not create the topic ${refused.name}.`
   for (const { name, partitions, replicationFactor, topicConfigs } of topics) {
@@ -130,7 +136,7 @@ export function describedFor<Group extends { errorCode: number; groupId: string 
   if (group.errorCode !== ErrorCode.NONE) return group
   if (
     hasRules(context.broker) &&
-    !hidden.topics().every(name => isAllowedOnTopic(context, Operation.DESCRIBE, name))
+    !hidden.topics().every(name => isAllowedOnTopic(context, AclOperation.DESCRIBE, name))
   ) {
     const errorMessage = 'The group uses topics that the client may not describe.'
     return { ...hidden.blank, groupId, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }

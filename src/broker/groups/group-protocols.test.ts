@@ -6,7 +6,7 @@ import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { SLOW_LINK, slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
 import type { Logger } from '../../base/logger.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
@@ -16,7 +16,7 @@ import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alt
 import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
 import type { Api, Encodable, EncodableRequestOf, Fields } from '../../protocol/schema.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 
 const SETTINGS = { 'offsets.topic.num.partitions': 1, 'group.streams.initial.rebalance.delay.ms': 0 }
 const WITH_RULES = {
@@ -97,7 +97,7 @@ async function allow(
   resourceType: number,
   resourceName: string,
 ) {
-  const rule = { resourcePatternType: PatternType.LITERAL, host: '*', permissionType: Permission.ALLOW }
+  const rule = { resourcePatternType: PatternType.LITERAL, host: '*', permissionType: AclPermission.ALLOW }
   const creations = [{ ...rule, principal: `User:${user}`, operation, resourceType, resourceName }]
   expect((await cluster.ask(1, CreateAcls, { creations })).results[0]!.errorCode).toBe(ErrorCode.NONE)
   await cluster.pause(500)
@@ -121,7 +121,7 @@ test('the settings of a group take effect at once', () =>
       { name: 'consumer.session.timeout.ms', configOperation: 0, value: '1000' },
       { name: 'consumer.heartbeat.interval.ms', configOperation: 0, value: '200' },
     ]
-    const resources = [{ resourceType: ConfigResource.GROUP, resourceName: 'g', configs }]
+    const resources = [{ resourceType: ConfigResourceCode.GROUP, resourceName: 'g', configs }]
     await cluster.ask(1, IncrementalAlterConfigs, { resources, validateOnly: false })
     await cluster.pause(3_000)
     expect(await consumer(cluster, { memberEpoch: 2 })).toMatchObject({
@@ -136,13 +136,13 @@ test('a consumer needs the right to describe its topics, and an expression follo
   SimulatedCluster.play(async cluster => {
     for (const name of ['open', 'secret']) await cluster.createTopic(name, [[1]])
     await consumer(cluster, { subscribedTopicRegex: 'open|secret' })
-    await allow(cluster, 'other', Operation.READ, ResourceType.TOPIC, 'secret')
+    await allow(cluster, 'other', AclOperation.READ, ResourceType.TOPIC, 'secret')
     expect(await targetsOf(cluster)).toBe('TOPIC_AUTHORIZATION_FAILED')
     await consumer(cluster, { subscribedTopicRegex: 'open|secret' })
     expect(await targetsOf(cluster)).toEqual([['open 0']])
     const { errorCode } = await consumer(cluster, { memberId: 'b', subscribedTopicNames: ['open', 'secret'] })
     expect(errorName(errorCode)).toBe('TOPIC_AUTHORIZATION_FAILED')
-    await allow(cluster, 'ANONYMOUS', Operation.DESCRIBE, ResourceType.GROUP, 'g')
+    await allow(cluster, 'ANONYMOUS', AclOperation.DESCRIBE, ResourceType.GROUP, 'g')
     expect(errorName((await consumer(cluster, {})).errorCode)).toBe('GROUP_AUTHORIZATION_FAILED')
   }, WITH_RULES))
 
@@ -150,18 +150,18 @@ test('the internal topics of a streams group are created with the rights of its 
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1], [2]])
     await cluster.client.findCoordinator('g')
-    await allow(cluster, 'ANONYMOUS', Operation.DESCRIBE, ResourceType.TOPIC, 'log')
-    await allow(cluster, 'ANONYMOUS', Operation.ALTER, ResourceType.CLUSTER, 'kafka-cluster')
+    await allow(cluster, 'ANONYMOUS', AclOperation.DESCRIBE, ResourceType.TOPIC, 'log')
+    await allow(cluster, 'ANONYMOUS', AclOperation.ALTER, ResourceType.CLUSTER, 'kafka-cluster')
     await thread(cluster)
     expect((await thread(cluster)).status![0]!.statusDetail).toContain('may not create the topic log')
-    await allow(cluster, 'ANONYMOUS', Operation.CREATE, ResourceType.TOPIC, 'log')
+    await allow(cluster, 'ANONYMOUS', AclOperation.CREATE, ResourceType.TOPIC, 'log')
     await cluster.pause(1_000)
     await thread(cluster)
     await cluster.pause(1_000)
     expect(await thread(cluster)).toMatchObject({ status: [], activeTasks: [{ partitions: [0, 1] }] })
     const { metadata } = cluster.brokers.get(1)!.context.cluster
-    expect([...metadata.configsOf(ConfigResource.TOPIC, 'log')]).toEqual([['cleanup.policy', 'compact']])
-    await allow(cluster, 'other', Operation.READ, ResourceType.TOPIC, 't')
+    expect([...metadata.configsOf(ConfigResourceCode.TOPIC, 'log')]).toEqual([['cleanup.policy', 'compact']])
+    await allow(cluster, 'other', AclOperation.READ, ResourceType.TOPIC, 't')
     expect(errorName((await thread(cluster)).errorCode)).toBe('TOPIC_AUTHORIZATION_FAILED')
     const { groups } = await ask(cluster, StreamsGroupDescribe, {
       groupIds: ['g'],

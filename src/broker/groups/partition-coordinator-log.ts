@@ -2,9 +2,9 @@
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLog } from '../../coordinator/coordinator-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
-import type { LoggedEntry, NewRecord } from '../../protocol/logged-entry.ts'
+import type { LoggedEntry, StateRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 
@@ -47,7 +47,7 @@ export class PartitionCoordinatorLog implements CoordinatorLog {
     return this.#log.jumpWith(jump)
   }
 
-  async append(records: readonly NewRecord[], producer?: Producer): Promise<number> {
+  async append(records: readonly StateRecord[], producer?: ProducerIdAndEpoch): Promise<number> {
     const batch = buildBatch(records, {
       maxTimestamp: records.reduce((max, one) => Math.max(max, one.timestamp), 0),
       ...(producer && { ...producer, isTransactional: true }),
@@ -63,7 +63,7 @@ export class PartitionCoordinatorLog implements CoordinatorLog {
     return this.#partition.deleteRecordsBefore(offset, { ignoresPolicy: true })
   }
 
-  findFault(entry: Producer | TransactionEnd): KafkaError | undefined {
-    return this.#partition.findTransactionFault(entry)
+  validateAppend(entry: ProducerIdAndEpoch | TransactionEnd): KafkaError | undefined {
+    return this.#partition.validateTransaction(entry)
   }
 }

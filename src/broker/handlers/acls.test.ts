@@ -17,7 +17,7 @@ import { Metadata } from '../../protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { TxnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 
 const SECURITY_DISABLED = 54
 const TOPIC_AUTHORIZATION_FAILED = 29
@@ -31,8 +31,8 @@ const everything = {
   patternTypeFilter: PatternType.ANY,
   principalFilter: null,
   hostFilter: null,
-  operation: Operation.ANY,
-  permissionType: Permission.ANY,
+  operation: AclOperation.ANY,
+  permissionType: AclPermission.ANY,
 }
 
 /** Lets Ann read a topic, and returns the error codes. */
@@ -44,8 +44,8 @@ async function create(client: RawClient, ...topics: string[]) {
       resourcePatternType: PatternType.LITERAL,
       principal: 'User:ann',
       host: '*',
-      operation: Operation.READ,
-      permissionType: Permission.ALLOW,
+      operation: AclOperation.READ,
+      permissionType: AclPermission.ALLOW,
     })),
   })
   return answer.results.map(({ errorCode }) => errorCode)
@@ -59,7 +59,12 @@ async function namesOf(client: RawClient) {
 /** Returns a request that lets clients in a range of addresses write to a topic. */
 function writersIn(host: string, resourceName: string) {
   const topic = { resourceType: ResourceType.TOPIC, resourceName, resourcePatternType: PatternType.LITERAL }
-  const right = { principal: 'User:*', host, operation: Operation.WRITE, permissionType: Permission.ALLOW }
+  const right = {
+    principal: 'User:*',
+    host,
+    operation: AclOperation.WRITE,
+    permissionType: AclPermission.ALLOW,
+  }
   return { creations: [{ ...topic, ...right }] }
 }
 
@@ -146,8 +151,8 @@ test('a client that loses its right while a fetch waits gets no records', async 
   }
   const { results } = await client.request(CreateAcls, 3, {
     creations: [
-      { ...rule, operation: Operation.WRITE, permissionType: Permission.ALLOW },
-      { ...rule, operation: Operation.READ, permissionType: Permission.DENY },
+      { ...rule, operation: AclOperation.WRITE, permissionType: AclPermission.ALLOW },
+      { ...rule, operation: AclOperation.READ, permissionType: AclPermission.DENY },
     ],
   })
   expect(results.map(({ errorCode }) => errorCode)).toEqual([0, 0])

@@ -4,7 +4,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { AddOffsetsToTxn } from '../../protocol/messages/add-offsets-to-txn.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { offsetsTopic } from '../../state-machines/broker-topics.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isGranted } from '../requests/access.ts'
@@ -16,8 +16,8 @@ export const addOffsetsToTxn = handler(AddOffsetsToTxn, {
   async handle(request, context) {
     const { broker } = context
     try {
-      requireTransactionRight(context, Operation.WRITE, request.transactionalId)
-      if (!isGranted(context, Operation.READ, ResourceType.GROUP, request.groupId))
+      requireTransactionRight(context, AclOperation.WRITE, request.transactionalId)
+      if (!isGranted(context, AclOperation.READ, ResourceType.GROUP, request.groupId))
         throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
       await broker.internalTopics.require(offsetsTopic)
       return await broker.transactions.addOffsets(request, context)

@@ -6,7 +6,7 @@
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isGrantedOnTopic, requireClusterRight } from '../requests/access.ts'
@@ -19,8 +19,8 @@ export const addPartitionsToTxn = handler(AddPartitionsToTxn, {
   async handle(request, context) {
     const { version, broker } = context
     try {
-      if (version >= 4) requireClusterRight(context, Operation.CLUSTER_ACTION)
-      else requireTransactionRight(context, Operation.WRITE, request.v3AndBelowTransactionalId)
+      if (version >= 4) requireClusterRight(context, AclOperation.CLUSTER_ACTION)
+      else requireTransactionRight(context, AclOperation.WRITE, request.v3AndBelowTransactionalId)
     } catch (error) {
       const { errorCode } = wireErrorOf(error, broker)
       return version >= 4 ? { errorCode } : refused(request.v3AndBelowTopics, () => errorCode)
@@ -29,7 +29,7 @@ export const addPartitionsToTxn = handler(AddPartitionsToTxn, {
     const topics = request.v3AndBelowTopics
     const denied = new Set(topics.map(({ name }) => name).filter(name => !mayWrite(name, context)))
     const faultOf = (topic: string, index: number) =>
-      denied.has(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : findFault(topic, index, context)
+      denied.has(topic) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : validatePartition(topic, index, context)
     const isFaulty = topics.some(({ name, partitions }) => partitions.some(index => faultOf(name, index)))
     if (!isFaulty) return broker.transactions.addPartitions(request, context)
     // As in Kafka, nothing is added if one of the partitions is refused.
@@ -43,11 +43,13 @@ interface Topic {
 }
 
 function mayWrite(topic: string, context: HandlerContext): boolean {
-  return !context.broker.internalTopics.isInternal(topic) && isGrantedOnTopic(context, Operation.WRITE, topic)
+  return (
+    !context.broker.internalTopics.isInternal(topic) && isGrantedOnTopic(context, AclOperation.WRITE, topic)
+  )
 }
 
 /** Returns the error for a partition that does not exist. */
-function findFault(topic: string, index: number, { broker }: HandlerContext): number {
+function validatePartition(topic: string, index: number, { broker }: HandlerContext): number {
   const isKnown = broker.cluster.metadata.findTopic(topic)?.partitions[index] !== undefined
   return isKnown ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import { brief } from '../../../test/support/clients/config-client.ts'
 import type { RawClient } from '../../../test/support/clients/raw-client.ts'
 import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 
-const { TOPIC, BROKER, BROKER_LOGGER } = ConfigResource
+const { TOPIC, BROKER, BROKER_LOGGER } = ConfigResourceCode
 
 async function replace(
   client: RawClient,

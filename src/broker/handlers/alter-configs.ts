@@ -5,7 +5,7 @@
  */
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 import type { Decoded } from '../../protocol/schema.ts'
-import type { Alteration } from '../../settings/alter.ts'
+import type { ConfigAlteration } from '../../settings/config-alterations.ts'
 import { alterEach } from '../admin/alteration-responses.ts'
 import { handler } from '../dispatch/handler.ts'
 
@@ -24,6 +24,6 @@ function alterationOf({
   resourceType,
   resourceName,
   configs,
-}: Decoded<typeof AlterConfigs.request.fields>['resources'][number]): Alteration {
+}: Decoded<typeof AlterConfigs.request.fields>['resources'][number]): ConfigAlteration {
   return { resourceType, resourceName, replacement: configs }
 }

@@ -7,7 +7,7 @@
 
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { requireClusterRight } from '../requests/access.ts'
@@ -41,7 +41,7 @@ export const alterReplicaLogDirs = handler(AlterReplicaLogDirs, {
 function move(topic: string, index: number, path: string, context: HandlerContext): number {
   const { broker } = context
   try {
-    requireClusterRight(context, Operation.ALTER)
+    requireClusterRight(context, AclOperation.ALTER)
     const directory = broker.directories.find(({ root }) => root === path)
     if (!directory) throw new KafkaError('LOG_DIR_NOT_FOUND', `${path} is not in log.dirs`)
     if (broker.cluster.isCordoned(directory)) {

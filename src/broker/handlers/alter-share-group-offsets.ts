@@ -6,14 +6,14 @@
  * it.
  */
 
-import { type Deliveries, isFinished } from '../../coordinator/delivery/state-batches.ts'
-import { alterShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
+import { isFinished, type StateBatches } from '../../coordinator/delivery/state-batches.ts'
+import { serveAlterShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
 import type { ShareKey } from '../../coordinator/share-state/share-state.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -47,10 +47,10 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
     try {
       const known = asked.flatMap(({ starts }) => starts.filter(({ exists }) => exists))
       const restored = known.filter(({ stateBatches }) => stateBatches.length > 0)
-      if (restored.length > 0) requireClusterRight(context, Operation.ALTER)
+      if (restored.length > 0) requireClusterRight(context, AclOperation.ALTER)
       const errors = await broker.groups.shareOffsets(
         groupId,
-        partition => alterShareOffsets(partition, groupId, known),
+        partition => serveAlterShareOffsets(partition, groupId, known),
         ownerOf(session.user),
       )
       for (const start of restored.filter(one => !errors.has(one)))
@@ -76,13 +76,13 @@ function writeState(
     partition,
     startOffset,
     stateBatches,
-  }: ShareKey & Omit<Deliveries, 'deliveryCompleteCount'>,
-  { sharing }: BrokerContext,
+  }: ShareKey & Omit<StateBatches, 'deliveryCompleteCount'>,
+  { shareGroups }: BrokerContext,
 ) {
   const finished = stateBatches
     .filter(isFinished)
     .reduce((sum, one) => sum + offsetsBetween(one.firstOffset, one.lastOffset + 1), 0)
   const state = { startOffset, stateBatches, deliveryCompleteCount: Math.min(finished, 2 ** 31 - 1) }
   const unchecked = { stateEpoch: -1, leaderEpoch: -1, createTimestamp: -1 }
-  return sharing.states.call('write', { groupId, topicId, partition }, { ...state, ...unchecked })
+  return shareGroups.states.call('write', { groupId, topicId, partition }, { ...state, ...unchecked })
 }

@@ -6,7 +6,7 @@ import {
 } from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
@@ -42,7 +42,7 @@ async function alter(request: CredentialAlterations, { broker, session }: Handle
   const revoked = new Set(revocations.map(({ name }) => name))
   try {
     // The response has an error for each user, and no place for one about the whole request.
-    requireClusterRight({ broker, session }, Operation.ALTER)
+    requireClusterRight({ broker, session }, AclOperation.ALTER)
     // Without access rules, a stranger could make himself `root` of the key-value store.
     const { isEnabled } = cluster.metadata.storeAccess
     if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)

@@ -10,12 +10,12 @@
  * From v5, a client may name the cluster and the node that it expects. If its metadata is out of date and the
  * address now belongs to another broker, it learns so before it sends anything else (KIP-1242).
  */
-import { clipped, ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, truncateName } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
-import { type Handler, handler } from '../dispatch/handler.ts'
+import { handler, type KafkaHandler } from '../dispatch/handler.ts'
 import { describeFeatures } from '../requests/features.ts'
 
-export const apiVersions: Handler = handler(ApiVersions, {
+export const apiVersions: KafkaHandler = handler(ApiVersions, {
   versions: [0, 5],
   kind: 'dialog',
   notes:
@@ -30,8 +30,8 @@ export const apiVersions: Handler = handler(ApiVersions, {
       return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, apiKeys: [] }
     if (version >= 3) {
       session.software = {
-        name: clipped(request.clientSoftwareName),
-        version: clipped(request.clientSoftwareVersion),
+        name: truncateName(request.clientSoftwareName),
+        version: truncateName(request.clientSoftwareVersion),
       }
     }
     return {

@@ -1,8 +1,8 @@
 /** CreateAcls: adds access rules. A rule that exists already is no error. */
-import { createAcls as decide } from '../../cluster/controller/acl-alteration.ts'
+import { planAclCreation as decide } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
 import { logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
@@ -21,7 +21,7 @@ export const createAcls = handler(CreateAcls, {
       permission: permissionType,
     }))
     try {
-      requireAclRight(context, Operation.ALTER)
+      requireAclRight(context, AclOperation.ALTER)
       const { changes, result } = await broker.cluster.admin.changeAccess(() => {
         const decided = decide(broker.cluster.metadata.acls, wanted)
         return { ...decided, result: decided }

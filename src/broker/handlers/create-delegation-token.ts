@@ -7,7 +7,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
 import type { Decoded } from '../../protocol/schema.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { sourceOfUser } from '../../security/credentials.ts'
 import { createAccessKey, mayCreateKey } from '../authentication/access-keys.ts'
 import {
@@ -19,7 +19,7 @@ import {
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowed, isGranted } from '../requests/access.ts'
-import type { Session } from '../requests/session.ts'
+import type { ClientSession } from '../requests/session.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Request = Decoded<typeof CreateDelegationToken.request.fields>
@@ -31,7 +31,7 @@ export const createDelegationToken = handler(CreateDelegationToken, {
       return mayCreateKey(context, request.ownerPrincipalName || context.session.user)
     const owner = ownerOf(request, context.session)
     const isOwn = owner === principalOf(context.session)
-    const hasRight = isOwn || isAllowed(context, Operation.CREATE_TOKENS, ResourceType.USER, owner)
+    const hasRight = isOwn || isAllowed(context, AclOperation.CREATE_TOKENS, ResourceType.USER, owner)
     return hasRight && isTokenRequestAllowed(context.session)
   },
   async beforeForward(request, context) {
@@ -74,7 +74,7 @@ function createToken(request: Request, owner: string, context: HandlerContext) {
   const { user, userId } = context.session
   const requester = principalOf(context.session)
   if (!isTokenRequestAllowed(context.session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
-  if (owner !== requester && !isGranted(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
+  if (owner !== requester && !isGranted(context, AclOperation.CREATE_TOKENS, ResourceType.USER, owner))
     throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
   if ([splitPrincipal(owner)[0], ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
     throw new KafkaError('INVALID_PRINCIPAL_TYPE')
@@ -84,7 +84,7 @@ function createToken(request: Request, owner: string, context: HandlerContext) {
   return context.broker.tokens.create({ owner, requester, renewers: names, jaasUsers }, maxLifetimeMs, userId)
 }
 
-function isJaasSession({ userId }: Session): boolean {
+function isJaasSession({ userId }: ClientSession): boolean {
   return userId !== undefined && sourceOfUser(userId) === 'jaas'
 }
 
@@ -95,7 +95,7 @@ function isOwnerJaasUser(request: Request, { broker, session }: HandlerContext):
   return request.isOwnerJaasUser || broker.users.sourceOf(owner) === 'jaas'
 }
 
-function ownerOf(request: Request, session: Session): string {
+function ownerOf(request: Request, session: ClientSession): string {
   const { ownerPrincipalType: type, ownerPrincipalName: name } = request
   return name ? `${type}:${name}` : principalOf(session)
 }

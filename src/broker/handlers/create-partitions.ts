@@ -1,6 +1,6 @@
 /** CreatePartitions: adds empty partitions to a topic. The number of partitions can never be reduced. */
 
-import type { Charge } from '../../cluster/controller/controller.ts'
+import type { ChargeMutations } from '../../cluster/controller/controller.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
@@ -52,7 +52,7 @@ async function extend(
   topic: CreatePartitionsTopic,
   validateOnly: boolean,
   context: HandlerContext,
-  charge: Charge,
+  charge: ChargeMutations,
 ): Promise<CreatePartitionsTopicResult> {
   try {
     if (topic.name === SCHEMAS_TOPIC || context.broker.internalTopics.find(topic.name)?.create) {

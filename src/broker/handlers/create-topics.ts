@@ -9,17 +9,17 @@
  * - v7: the response contains the topic's id.
  */
 
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
   type CreatableTopic,
   type CreatableTopicResult,
   CreateTopics,
 } from '../../protocol/messages/create-topics.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import { type DescribedConfig, describeTopic } from '../../settings/describe.ts'
-import type { WantedTopic } from '../../state-machines/topic-admin.ts'
+import { type DescribedConfig, describeTopicConfigs } from '../../settings/describe.ts'
+import type { RequestedTopic } from '../../state-machines/topic-admin.ts'
 import { checkNewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -44,7 +44,7 @@ export const createTopics = handler(CreateTopics, {
     const isReserved = ({ name }: CreatableTopic) => {
       const topic = internalTopics.find(name)
       if (context.session.isInternal || topic?.clients !== 'administrators') return false
-      return topic.open !== undefined || !isAllowedOnTopic(context, Operation.ALTER_CONFIGS, name)
+      return topic.open !== undefined || !isAllowedOnTopic(context, AclOperation.ALTER_CONFIGS, name)
     }
     const single = request.topics.filter(topic => !repeated.has(topic.name))
     const wanted = single.filter(topic => !isReserved(topic))
@@ -53,7 +53,7 @@ export const createTopics = handler(CreateTopics, {
       context.broker,
     )
     if (excess) {
-      limitHits.noteError(excess)
+      limitHits.recordError(excess)
       return { topics: request.topics.map(({ name }) => refused(name, excess)) }
     }
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
@@ -63,10 +63,10 @@ export const createTopics = handler(CreateTopics, {
       request.validateOnly,
       charge.take,
     )
-    const defaults = describeTopic(context.broker.settings, new Map())
+    const defaults = describeTopicConfigs(context.broker.settings, new Map())
     const results = wanted.map((topic, index) => {
       const outcome = created[index]!
-      limitHits.noteError(outcome)
+      limitHits.recordError(outcome)
       if (outcome instanceof KafkaError) return refused(topic.name, outcome)
       return accepted(topic, outcome, defaults, context)
     })
@@ -105,7 +105,7 @@ function newPartitionsOf(
   return assignments.length || (numPartitions === -1 ? broker.config.value('num.partitions') : numPartitions)
 }
 
-function wantedOf(topic: CreatableTopic): WantedTopic {
+function wantedOf(topic: CreatableTopic): RequestedTopic {
   return {
     name: topic.name,
     partitions: topic.numPartitions,
@@ -125,7 +125,7 @@ function accepted(
   defaults: readonly DescribedConfig[],
   context: HandlerContext,
 ): CreatableTopicResult {
-  if (!isAllowedOnTopic(context, Operation.DESCRIBE_CONFIGS, topic.name)) {
+  if (!isAllowedOnTopic(context, AclOperation.DESCRIBE_CONFIGS, topic.name)) {
     const topicConfigErrorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     return {
       name: topic.name,
@@ -145,6 +145,6 @@ function accepted(
     errorMessage: null,
     numPartitions: partitions.length,
     replicationFactor: nodesOf(partitions[0]!).length,
-    configs: describeTopic(context.broker.settings, overrides, defaults),
+    configs: describeTopicConfigs(context.broker.settings, overrides, defaults),
   }
 }

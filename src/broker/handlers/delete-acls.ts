@@ -1,8 +1,8 @@
 /** DeleteAcls: removes the access rules that match filters, and returns them. */
-import { deleteAcls as decide } from '../../cluster/controller/acl-alteration.ts'
+import { planAclDeletion as decide } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
 import { aclFilterOf, logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
@@ -17,7 +17,7 @@ export const deleteAcls = handler(DeleteAcls, {
   async handle({ filters }, context) {
     const { broker } = context
     try {
-      requireAclRight(context, Operation.ALTER)
+      requireAclRight(context, AclOperation.ALTER)
       const { changes, result } = await broker.cluster.admin.changeAccess(() => {
         const decided = decide(broker.cluster.metadata.acls, filters.map(aclFilterOf))
         return { ...decided, result: decided }

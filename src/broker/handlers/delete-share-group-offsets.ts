@@ -1,5 +1,5 @@
 /** DeleteShareGroupOffsets: lets a share group without members forget all that it has done in some topics. */
-import { deleteShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
+import { serveDeleteShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
@@ -24,7 +24,7 @@ export const deleteShareGroupOffsets = handler(DeleteShareGroupOffsets, {
     try {
       const topicIds = asked.map(({ topicId }) => topicId)
       const deleted = await broker.groups.shareOffsets(groupId, owner =>
-        deleteShareOffsets(owner, groupId, topicIds),
+        serveDeleteShareOffsets(owner, groupId, topicIds),
       )
       return {
         ...NO_ERROR,

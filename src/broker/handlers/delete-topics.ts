@@ -6,7 +6,7 @@
  */
 
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Charge } from '../../cluster/controller/controller.ts'
+import type { ChargeMutations } from '../../cluster/controller/controller.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { type DeletableTopicResult, DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
@@ -92,7 +92,7 @@ async function deleteOne(
   { name, topicId }: Wanted,
   isConfirmed: boolean,
   { broker, session }: HandlerContext,
-  charge: Charge,
+  charge: ChargeMutations,
 ): Promise<DeletableTopicResult> {
   const { cluster } = broker
   try {

@@ -1,7 +1,7 @@
 /** DescribeAcls: returns the access rules that match a filter, by the resources to which they apply. */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { matchesAcl } from '../../security/acl-filter.ts'
 import { handler } from '../dispatch/handler.ts'
 import { aclFilterOf, requireAclRight } from '../requests/acl-requests.ts'
@@ -13,7 +13,7 @@ export const describeAcls = handler(DescribeAcls, {
   handle(request, context) {
     const { broker } = context
     try {
-      requireAclRight(context, Operation.DESCRIBE)
+      requireAclRight(context, AclOperation.DESCRIBE)
       const filter = aclFilterOf(request)
       const found = broker.cluster.metadata.acls.all.filter(acl => matchesAcl(filter, acl))
       const byResource = Map.groupBy(found, ({ resourceType, patternType, resourceName }) =>

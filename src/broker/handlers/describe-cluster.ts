@@ -7,10 +7,10 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeCluster, type DescribeClusterMember } from '../../protocol/messages/describe-cluster.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnCluster } from '../requests/access.ts'
-import { clusterOperations, NOT_ASKED } from '../requests/authorized-operations.ts'
+import { clusterOperations, OPERATIONS_OMITTED } from '../requests/authorized-operations.ts'
 import { brokerAddresses, fencedAddresses } from '../requests/broker-addresses.ts'
 
 /** The endpoint type of brokers. */
@@ -39,10 +39,10 @@ export const describeCluster = handler(DescribeCluster, {
       brokers: brokers.map(({ nodeId, ...broker }) => ({ brokerId: nodeId, ...broker })),
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? clusterOperations(context)
-        : NOT_ASKED,
+        : OPERATIONS_OMITTED,
       // DescribeLogDirs needs the same right to tell the free space.
       members: request.includeMembers
-        ? membersOf(cluster, isAllowedOnCluster(context, Operation.DESCRIBE))
+        ? membersOf(cluster, isAllowedOnCluster(context, AclOperation.DESCRIBE))
         : [],
       twins: request.includeMembers ? (cluster.quorum?.twins.all ?? []) : [],
     }

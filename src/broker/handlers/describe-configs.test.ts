@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { brief, change, describe, Op, set } from '../../../test/support/clients/config-client.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeConfigs } from '../../protocol/messages/describe-configs.ts'
 
-const { TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP } = ConfigResource
+const { TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP } = ConfigResourceCode
 
 test('returns the settings of a group, with the broker’s defaults', async () => {
   const { client } = await startLiveBroker({ config: { 'group.share.session.timeout.ms': 50_000 } })

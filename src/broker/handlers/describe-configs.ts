@@ -1,6 +1,6 @@
 /** DescribeConfigs: returns the settings of resources, and the source of each value. */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
   DescribeConfigs,
@@ -9,14 +9,14 @@ import {
 } from '../../protocol/messages/describe-configs.ts'
 import {
   type DescribedConfig,
-  describeAllBrokers,
-  describeBroker,
+  describeBrokerConfigs,
   describeClientMetrics,
-  describeGroup,
+  describeClusterConfigs,
+  describeGroupConfigs,
   describeLoggers,
-  describeTopic,
+  describeTopicConfigs,
 } from '../../settings/describe.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { validateTopicName } from '../../storage/log/segment-names.ts'
 import type { BrokerContext, HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -36,7 +36,7 @@ export const describeConfigs = handler(DescribeConfigs, {
   },
 })
 
-const KINDS: ReadonlySet<number> = new Set(Object.values(ConfigResource))
+const KINDS: ReadonlySet<number> = new Set(Object.values(ConfigResourceCode))
 
 /** Refuses all resources of a request if one of them has an unknown type, as in Kafka. */
 function refuseAll(resources: readonly DescribeConfigsResource[], unknown: number): DescribeConfigsResult[] {
@@ -78,26 +78,26 @@ function configsOf(type: number, name: string, broker: BrokerContext): Described
   const { cluster, settings, logLevels } = broker
   const { metadata } = cluster
   switch (type) {
-    case ConfigResource.TOPIC: {
-      const fault = findTopicNameFault(name)
+    case ConfigResourceCode.TOPIC: {
+      const fault = validateTopicName(name)
       if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
       if (!metadata.findTopic(name)) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
-      return describeTopic(settings, metadata.configsOf(type, name))
+      return describeTopicConfigs(settings, metadata.configsOf(type, name))
     }
-    case ConfigResource.BROKER:
-      if (name === '') return describeAllBrokers(settings)
+    case ConfigResourceCode.BROKER:
+      if (name === '') return describeClusterConfigs(settings)
       requireThisNode(name, cluster.nodeId, ' or empty string,')
-      return describeBroker(settings)
-    case ConfigResource.BROKER_LOGGER:
+      return describeBrokerConfigs(settings)
+    case ConfigResourceCode.BROKER_LOGGER:
       requireName(name, 'Broker id must not be empty')
       requireThisNode(name, cluster.nodeId, '')
       return describeLoggers(logLevels.all)
-    case ConfigResource.CLIENT_METRICS:
+    case ConfigResourceCode.CLIENT_METRICS:
       requireName(name, 'Client metrics subscription name must not be empty')
       return describeClientMetrics(metadata.configsOf(type, name))
     default:
       requireName(name, 'Group name must not be empty')
-      return describeGroup(settings, metadata.configsOf(type, name))
+      return describeGroupConfigs(settings, metadata.configsOf(type, name))
   }
 }
 

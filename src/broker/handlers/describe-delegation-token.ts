@@ -6,11 +6,11 @@
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DescribeDelegationToken } from '../../protocol/messages/describe-delegation-token.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import { isRenewer } from '../../security/token-terms.ts'
 import { listAccessKeys } from '../authentication/access-keys.ts'
-import type { IssuedToken } from '../authentication/token-issuer.ts'
+import type { IssuedToken } from '../authentication/delegation-token-issuer.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal } from '../authentication/token-requests.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -41,8 +41,8 @@ export const describeDelegationToken = handler(DescribeDelegationToken, {
 function maySee(context: HandlerContext, tokenId: string, token: DelegationToken): boolean {
   return (
     isRenewer(token, principalOf(context.session)) ||
-    isAllowed(context, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, tokenId) ||
-    isAllowed(context, Operation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
+    isAllowed(context, AclOperation.DESCRIBE, ResourceType.DELEGATION_TOKEN, tokenId) ||
+    isAllowed(context, AclOperation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
   )
 }
 

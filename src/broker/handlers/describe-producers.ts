@@ -6,7 +6,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeProducers } from '../../protocol/messages/describe-producers.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { validateTopicName } from '../../storage/log/segment-names.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -29,7 +29,7 @@ type PartitionResponse = ResponseOf<typeof DescribeProducers>['topics'][number][
 
 function describe(topic: string, partitionIndex: number, { broker }: HandlerContext): PartitionResponse {
   try {
-    const fault = findTopicNameFault(topic)
+    const fault = validateTopicName(topic)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
     if (!broker.cluster.metadata.findTopic(topic)) {
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${topic}'`)

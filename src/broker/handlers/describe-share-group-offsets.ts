@@ -7,7 +7,7 @@ import { sharedPartitionsOf } from '../../coordinator/groups/share/share-request
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
@@ -31,12 +31,12 @@ export const describeShareGroupOffsets = handler(DescribeShareGroupOffsets, {
 async function describeGroup({ groupId, topics: named }: Asked, context: HandlerContext) {
   const { broker } = context
   try {
-    if (!isGranted(context, Operation.DESCRIBE, ResourceType.GROUP, groupId))
+    if (!isGranted(context, AclOperation.DESCRIBE, ResourceType.GROUP, groupId))
       throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
     const all = await broker.groups.shareOffsets(groupId, partition => sharedPartitionsOf(partition, groupId))
     const wanted = named
       ? mergeRepeatedPartitions(named)
-      : all.filter(({ topicName }) => isAllowedOnTopic(context, Operation.DESCRIBE, topicName))
+      : all.filter(({ topicName }) => isAllowedOnTopic(context, AclOperation.DESCRIBE, topicName))
     const topics = await budgetOf(context).answerEach(wanted, topic => describeTopic(groupId, topic, context))
     return { groupId, topics, ...NO_ERROR }
   } catch (error) {
@@ -50,13 +50,13 @@ async function describeTopic(
   context: HandlerContext,
 ) {
   const { broker } = context
-  const isAllowed = isGrantedOnTopic(context, Operation.DESCRIBE, topicName)
+  const isAllowed = isGrantedOnTopic(context, AclOperation.DESCRIBE, topicName)
   const topic = isAllowed ? broker.cluster.metadata.findTopic(topicName) : undefined
   const error = isAllowed ? undefined : new KafkaError('TOPIC_AUTHORIZATION_FAILED')
   const budget = budgetOf(context)
   const describePart = async (part: number[]) => {
     const offsets = topic
-      ? await broker.sharing.offsets.of(groupId, topic, part)
+      ? await broker.shareGroups.offsets.of(groupId, topic, part)
       : part.map(partitionIndex => ({ partitionIndex, startOffset: -1, leaderEpoch: 0, lag: -1, error }))
     return offsets.map(({ partitionIndex, startOffset, leaderEpoch, lag, error }) => {
       const { errorCode, errorMessage } = error ? wireErrorOf(error, broker) : NO_ERROR

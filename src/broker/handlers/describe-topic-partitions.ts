@@ -6,12 +6,12 @@
  * topics, all topics are returned but the logs of services.
  */
 
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { AclOperation } from '../../security/acl.ts'
+import { validateTopicName } from '../../storage/log/segment-names.ts'
 import { leadershipOf } from '../admin/partition-leadership.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -33,9 +33,9 @@ export const describeTopicPartitions = handler(DescribeTopicPartitions, {
     let count = 0
     for (const name of names) {
       if (++count % TOPICS_PER_STEP === 0) await budgetOf(context).pause()
-      if (request.topics.length === 0 && !isAllowedOnTopic(context, Operation.DESCRIBE, name)) continue
+      if (request.topics.length === 0 && !isAllowedOnTopic(context, AclOperation.DESCRIBE, name)) continue
       if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } }
-      if (!isGrantedOnTopic(context, Operation.DESCRIBE, name)) {
+      if (!isGrantedOnTopic(context, AclOperation.DESCRIBE, name)) {
         topics.push({ ...unknownTopic(name, context), errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
         continue
       }
@@ -88,7 +88,7 @@ function refuse({ topics }: Request) {
 }
 
 function unknownTopic(name: string, context: HandlerContext): Topic {
-  const isValid = findTopicNameFault(name) === undefined
+  const isValid = validateTopicName(name) === undefined
   return {
     errorCode: isValid ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION,
     name,

@@ -3,7 +3,7 @@
  * the request names no users, returns all of them.
  */
 
-import { ErrorCode, shortened } from '../../protocol/errors.ts'
+import { ErrorCode, truncateMessage } from '../../protocol/errors.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 import type { Credentials } from '../../security/credentials.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -41,5 +41,5 @@ function repeated(user: string) {
 }
 
 function failed(user: string, errorCode: number, text: string) {
-  return { user, errorCode, errorMessage: shortened(text), credentialInfos: [] }
+  return { user, errorCode, errorMessage: truncateMessage(text), credentialInfos: [] }
 }

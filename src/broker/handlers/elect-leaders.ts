@@ -18,11 +18,11 @@
 
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { AdoptionOptions } from '../../tiering/leader/adoption.ts'
 import type { BrokerContext, HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -105,7 +105,7 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
 async function checkVisibility(context: HandlerContext) {
   const { cluster, internalTopics, turnBudget } = context.broker
   for (const { name } of [...cluster.metadata.topics]) {
-    if (!internalTopics.find(name) && !isGrantedOnTopic(context, Operation.DESCRIBE, name))
+    if (!internalTopics.find(name) && !isGrantedOnTopic(context, AclOperation.DESCRIBE, name))
       return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, replicaElectionResults: [] }
     await turnBudget.pause()
   }

@@ -3,7 +3,7 @@
  * transaction (KIP-890).
  */
 import { EndTxn } from '../../protocol/messages/end-txn.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -13,7 +13,7 @@ export const endTxn = handler(EndTxn, {
   async handle(request, context) {
     const { broker } = context
     try {
-      requireTransactionRight(context, Operation.WRITE, request.transactionalId)
+      requireTransactionRight(context, AclOperation.WRITE, request.transactionalId)
       return await broker.transactions.end(request, context)
     } catch (error) {
       return { errorCode: wireErrorOf(error, broker).errorCode }

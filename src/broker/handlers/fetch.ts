@@ -27,7 +27,12 @@ import { requireFewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import type { FetchPlan } from '../fetching/fetch-sessions.ts'
-import { bytesOf, errorResult, type Fetched, readPartitions } from '../fetching/read-partitions.ts'
+import {
+  errorResult,
+  fetchedBytesOf,
+  type PartitionReadResult,
+  readPartitions,
+} from '../fetching/read-partitions.ts'
 import { awaitCommits, FOLLOWER_WAIT_MS } from '../fetching/read-replica.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
@@ -55,11 +60,11 @@ export const fetch = handler(Fetch, {
       requireFewPartitions(plan.partitions.length, broker.config)
       broker.consumerObserver?.onFetch(context, plan.partitions)
       const fetched = await fetchAll(plan, request, context)
-      const throttleTimeMs = broker.throttle.fetched(context, bytesOf(fetched))
+      const throttleTimeMs = broker.throttle.fetched(context, fetchedBytesOf(fetched))
       if (throttleTimeMs > 0) return withoutRecords(plan, fetched, throttleTimeMs, context)
       for (const one of fetched) count(one)
       context.holder.held = fetched.flatMap(({ refs }) => refs)
-      context.holder.heldBytes = bytesOf(fetched)
+      context.holder.heldBytes = fetchedBytesOf(fetched)
       return withEndpoints(answerOf(plan, fetched), context)
     } catch (error) {
       const { errorCode } = wireErrorOf(error, broker)
@@ -68,7 +73,11 @@ export const fetch = handler(Fetch, {
   },
 })
 
-async function fetchAll(plan: FetchPlan, request: Request, context: HandlerContext): Promise<Fetched[]> {
+async function fetchAll(
+  plan: FetchPlan,
+  request: Request,
+  context: HandlerContext,
+): Promise<PartitionReadResult[]> {
   const { clock, settings } = context.broker
   const { resources } = memoryOf(context)
   const arrivedAt = clock.mono()
@@ -78,7 +87,7 @@ async function fetchAll(plan: FetchPlan, request: Request, context: HandlerConte
   const bytesMin = Math.min(request.minBytes, limit)
   for (;;) {
     const { fetched, isCut, filledBytes } = await readPartitions(plan.partitions, request, context, limit)
-    const bytes = bytesOf(fetched)
+    const bytes = fetchedBytesOf(fetched)
     const loads = fetched.filter(({ pending }) => pending).map(({ pending }) => pending!.retry)
     const isCold = bytes === 0 && loads.length > 0
     const waitMsMax = isCold ? settings.value('remote.fetch.max.wait.ms') : request.maxWaitMs
@@ -106,13 +115,13 @@ function namedPartitionsOf({ topics }: Request): number {
 }
 
 /** Returns whether the client must hear of this result before there are new records. */
-function isUrgent({ result, pending }: Fetched): boolean {
+function isUrgent({ result, pending }: PartitionReadResult): boolean {
   return (result.errorCode !== 0 && !pending) || result.preferredReadReplica !== undefined
 }
 
-function releaseAll(fetched: readonly Fetched[], context: HandlerContext): void {
+function releaseAll(fetched: readonly PartitionReadResult[], context: HandlerContext): void {
   for (const { refs } of fetched) for (const ref of refs) ref.release()
-  memoryOf(context).responses.add(-bytesOf(fetched))
+  memoryOf(context).responses.add(-fetchedBytesOf(fetched))
 }
 
 /**
@@ -122,7 +131,7 @@ function releaseAll(fetched: readonly Fetched[], context: HandlerContext): void 
  */
 function withoutRecords(
   { sessionId, isIncremental }: FetchPlan,
-  fetched: readonly Fetched[],
+  fetched: readonly PartitionReadResult[],
   throttleTimeMs: number,
   context: HandlerContext,
 ): Response {
@@ -136,14 +145,14 @@ function withoutRecords(
  * Counts one partition of a response. The partition is counted once, even if it was read several times while
  * the request waited.
  */
-function count({ traffic, bytes, result }: Fetched): void {
+function count({ traffic, bytes, result }: PartitionReadResult): void {
   traffic.fetchRequests++
   traffic.bytesOut += bytes
   if (result.errorCode !== 0) traffic.failedFetchRequests++
 }
 
 /** Builds the response. In a session, the response contains only the partitions that have changed. */
-function answerOf(plan: FetchPlan, fetched: readonly Fetched[]): Response {
+function answerOf(plan: FetchPlan, fetched: readonly PartitionReadResult[]): Response {
   const topics = new Map<string, { topic: string; topicId: string; partitions: FetchPartitionResult[] }>()
   for (const { partition, result, bytes } of fetched) {
     const { highWatermark, logStartOffset = -1, errorCode } = result

@@ -3,11 +3,11 @@
  * v4, a request can name several of them. The first request for a type creates the topic of its coordinators.
  */
 
-import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Coordinator, FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../state-machines/broker-topics.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -55,18 +55,18 @@ async function find(key: string, keyType: number, context: HandlerContext): Prom
 async function requireTopic(key: string, keyType: number, context: HandlerContext): Promise<TopicImage> {
   const { internalTopics } = context.broker
   if (keyType === TRANSACTION) {
-    requireTransactionRight(context, Operation.DESCRIBE, key)
+    requireTransactionRight(context, AclOperation.DESCRIBE, key)
     return internalTopics.require(transactionsTopic)
   }
   if (keyType === SHARE && context.version >= 6) {
-    requireClusterRight(context, Operation.CLUSTER_ACTION)
+    requireClusterRight(context, AclOperation.CLUSTER_ACTION)
     if (!SHARE_KEY.test(key))
       throw new KafkaError('INVALID_REQUEST', 'the key must be GROUP:TOPIC_ID:PARTITION')
     return internalTopics.require(shareStateTopic)
   }
   if (keyType !== GROUP)
     throw new KafkaError('INVALID_REQUEST', `this version has no coordinators of type ${keyType}`)
-  if (!isGranted(context, Operation.DESCRIBE, ResourceType.GROUP, key))
+  if (!isGranted(context, AclOperation.DESCRIBE, ResourceType.GROUP, key))
     throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
   return internalTopics.require(offsetsTopic)
 }

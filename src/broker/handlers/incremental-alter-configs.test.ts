@@ -14,17 +14,17 @@ import {
   startLiveBroker,
   temporaryFolder,
 } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 
 const { INVALID_CONFIG, INVALID_REQUEST } = ErrorCode
-const topic: Resource = { type: ConfigResource.TOPIC, name: 'events' }
-const one: Resource = { type: ConfigResource.BROKER, name: '1' }
-const all: Resource = { type: ConfigResource.BROKER, name: '' }
-const group: Resource = { type: ConfigResource.GROUP, name: 'readers' }
-const metrics: Resource = { type: ConfigResource.CLIENT_METRICS, name: 'latency' }
-const loggers: Resource = { type: ConfigResource.BROKER_LOGGER, name: '1' }
+const topic: Resource = { type: ConfigResourceCode.TOPIC, name: 'events' }
+const one: Resource = { type: ConfigResourceCode.BROKER, name: '1' }
+const all: Resource = { type: ConfigResourceCode.BROKER, name: '' }
+const group: Resource = { type: ConfigResourceCode.GROUP, name: 'readers' }
+const metrics: Resource = { type: ConfigResourceCode.CLIENT_METRICS, name: 'latency' }
+const loggers: Resource = { type: ConfigResourceCode.BROKER_LOGGER, name: '1' }
 
 async function startWithTopic(configs: { [name: string]: string } = {}) {
   const live = await startLiveBroker()

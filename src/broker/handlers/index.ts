@@ -2,7 +2,7 @@
  * Lists all request handlers. The response of ApiVersions, `docs/reference/apis.md` and several tests are
  * derived from this list.
  */
-import type { Handler } from '../dispatch/handler.ts'
+import type { KafkaHandler } from '../dispatch/handler.ts'
 import { addOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
@@ -85,7 +85,7 @@ import { writeShareGroupState } from './write-share-group-state.ts'
 import { writeTxnMarkers } from './write-txn-markers.ts'
 
 /** The handlers of all APIs that the broker serves. */
-export const handlers: readonly Handler[] = [
+export const handlers: readonly KafkaHandler[] = [
   produce,
   fetch,
   listOffsets,

@@ -9,7 +9,7 @@
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -28,7 +28,7 @@ export const initProducerId = handler(InitProducerId, {
     if (isHalfKnown) return { errorCode: ErrorCode.INVALID_REQUEST, producerEpoch: -1 }
     if (transactionalId !== null) {
       try {
-        requireTransactionRight(context, Operation.WRITE, transactionalId)
+        requireTransactionRight(context, AclOperation.WRITE, transactionalId)
         return await broker.transactions.initProducerId(request, {
           version: context.version,
           owner: ownerOf(context.session.user),
@@ -52,6 +52,6 @@ export const initProducerId = handler(InitProducerId, {
 })
 
 function mayWriteSomewhere(context: HandlerContext, hasRight = isGrantedOnCluster): boolean {
-  const { IDEMPOTENT_WRITE, WRITE } = Operation
+  const { IDEMPOTENT_WRITE, WRITE } = AclOperation
   return isAllowedSomewhere(context, WRITE, ResourceType.TOPIC) || hasRight(context, IDEMPOTENT_WRITE)
 }

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { set } from '../../../test/support/clients/config-client.ts'
 import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
 
-const { TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP } = ConfigResource
+const { TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP } = ConfigResourceCode
 
 async function startWithResources() {
   const live = await startLiveBroker()

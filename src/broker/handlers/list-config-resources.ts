@@ -5,7 +5,7 @@
  * v0 lists only client metrics subscriptions (KIP-1142).
  */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
@@ -15,7 +15,7 @@ export const listConfigResources = handler(ListConfigResources, {
   versions: [0, 1],
   kind: 'query',
   handle({ resourceTypes }, { version, broker }) {
-    const known: readonly number[] = version === 0 ? [ConfigResource.CLIENT_METRICS] : ALL
+    const known: readonly number[] = version === 0 ? [ConfigResourceCode.CLIENT_METRICS] : ALL
     if (resourceTypes.some(type => !known.includes(type))) {
       return { errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] }
     }
@@ -30,7 +30,7 @@ export const listConfigResources = handler(ListConfigResources, {
   },
 })
 
-const { GROUP, CLIENT_METRICS, BROKER_LOGGER, BROKER, TOPIC } = ConfigResource
+const { GROUP, CLIENT_METRICS, BROKER_LOGGER, BROKER, TOPIC } = ConfigResourceCode
 /** The resource types, in the order of Kafka's response. */
 const ALL: readonly number[] = [GROUP, CLIENT_METRICS, BROKER_LOGGER, BROKER, TOPIC]
 

@@ -3,11 +3,11 @@
  * from v5 by type. Groups that the client may not see are missing.
  */
 import { ListGroups } from '../../protocol/messages/list-groups.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowed, isAllowedOnCluster } from '../requests/access.ts'
 
-const { DESCRIBE } = Operation
+const { DESCRIBE } = AclOperation
 
 export const listGroups = handler(ListGroups, {
   versions: [0, 5],

@@ -14,7 +14,7 @@
  * search in the bucket.
  */
 
-import { withinTime } from '../../base/clock.ts'
+import { withTimeout } from '../../base/clock.ts'
 import { requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -91,7 +91,7 @@ async function answer(
       partitionIndex,
       errorCode: 0,
       ...own,
-      ...(await withinTime(broker.clock, limitMs, lookup, late, 'list-offsets')),
+      ...(await withTimeout(broker.clock, limitMs, lookup, late, 'list-offsets')),
     }
   } catch (error) {
     return { partitionIndex, errorCode: wireErrorOf(error, broker).errorCode }

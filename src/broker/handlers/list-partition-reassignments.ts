@@ -1,6 +1,6 @@
 /** ListPartitionReassignments: lists the partitions that move to other brokers. */
-import { differenceOf } from '../../cluster/controller/reassignment.ts'
-import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { replicaChangesOf } from '../../cluster/controller/reassignment.ts'
+import { type MetadataImage, nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { handler } from '../dispatch/handler.ts'
 
@@ -22,7 +22,7 @@ export const listPartitionReassignments = handler(ListPartitionReassignments, {
   },
 })
 
-function reassigned({ counts }: Metadata, topic: TopicImage | undefined, indexes?: readonly number[]) {
+function reassigned({ counts }: MetadataImage, topic: TopicImage | undefined, indexes?: readonly number[]) {
   if (!topic) return []
   const moving = counts.moving.get(topic.topicId)
   const partitions = [...new Set(indexes ?? moving)]
@@ -33,7 +33,7 @@ function reassigned({ counts }: Metadata, topic: TopicImage | undefined, indexes
       const replicas = nodesOf(image)
       // Clients take all other replicas for the target. So one that an earlier target has added counts too.
       const removingReplicas = replicas.filter(id => !image.wanted.includes(id))
-      return { partitionIndex, replicas, addingReplicas: differenceOf(image).adding, removingReplicas }
+      return { partitionIndex, replicas, addingReplicas: replicaChangesOf(image).adding, removingReplicas }
     })
   return partitions.length > 0 ? [{ name: topic.name, partitions }] : []
 }

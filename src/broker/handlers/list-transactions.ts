@@ -1,7 +1,7 @@
 /** ListTransactions: lists the transactional ids that this broker coordinates, with filters. */
 
 import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { isTransactionVisible } from '../requests/transaction-access.ts'
@@ -12,7 +12,7 @@ export const listTransactions = handler(ListTransactions, {
   handle: (request, context) =>
     context.broker.transactions.list(
       request,
-      id => isTransactionVisible(context, Operation.DESCRIBE, id),
+      id => isTransactionVisible(context, AclOperation.DESCRIBE, id),
       budgetOf(context),
     ),
 })

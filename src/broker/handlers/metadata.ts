@@ -14,15 +14,15 @@
  * - v12: the request can identify topics by id.
  */
 
-import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { WantedTopic } from '../admin/topic-encoder.ts'
+import { validateTopicName } from '../../storage/log/segment-names.ts'
+import type { TopicToDescribe } from '../admin/topic-encoder.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import {
@@ -31,7 +31,7 @@ import {
   isGrantedOnTopic,
   mayCreateTopic,
 } from '../requests/access.ts'
-import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
+import { clusterOperations, OPERATIONS_OMITTED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -51,7 +51,7 @@ export const metadata = handler(Metadata, {
     const found = await findTopics(request, context)
     // The topics are encoded apart from the response, so `respond` does not see their errors.
     const failed = found.find(one => 'errorCode' in one)
-    if (failed) context.session.usage?.noteError(Metadata.name, failed.errorCode, failed.name ?? undefined)
+    if (failed) context.session.usage?.recordError(Metadata.name, failed.errorCode, failed.name ?? undefined)
     const topics = await broker.topicEncoder.encode(found, { version, operationsOn }, budgetOf(context))
     return {
       brokers: brokerAddresses(context),
@@ -59,12 +59,14 @@ export const metadata = handler(Metadata, {
       controllerId: cluster.controllerIdForClients,
       topics,
       clusterAuthorizedOperations:
-        version <= 10 && request.includeClusterAuthorizedOperations ? clusterOperations(context) : NOT_ASKED,
+        version <= 10 && request.includeClusterAuthorizedOperations
+          ? clusterOperations(context)
+          : OPERATIONS_OMITTED,
     }
   },
 })
 
-const { DESCRIBE } = Operation
+const { DESCRIBE } = AclOperation
 /** Number of topics after which the time of the turn is looked at. */
 const TOPICS_PER_STEP = 256
 
@@ -84,7 +86,7 @@ async function findAll({ includeServiceLogs }: Request, context: HandlerContext)
   return visible
 }
 
-async function findTopics(request: Request, context: HandlerContext): Promise<WantedTopic[]> {
+async function findTopics(request: Request, context: HandlerContext): Promise<TopicToDescribe[]> {
   if (request.topics === null || (context.version === 0 && request.topics.length === 0))
     return findAll(request, context)
   const wanted = request.topics
@@ -111,7 +113,7 @@ async function findWanted(
   wanted: MetadataRequestTopic,
   request: Request,
   context: HandlerContext,
-): Promise<WantedTopic> {
+): Promise<TopicToDescribe> {
   const { cluster } = context.broker
   if (wanted.name === null || wanted.topicId !== ZERO_UUID) {
     const known = cluster.metadata.findTopicById(wanted.topicId)
@@ -125,7 +127,7 @@ async function findWanted(
   const topic = await cluster.whenUsable(cluster.metadata.findTopic(wanted.name))
   if (topic) return topic
   // A request may name tens of thousands of unknown topics, so no error is thrown for each of them.
-  if (findTopicNameFault(wanted.name)) return unknownTopic(wanted, ErrorCode.INVALID_TOPIC_EXCEPTION)
+  if (validateTopicName(wanted.name)) return unknownTopic(wanted, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if (!mayCreate(request, context)) return unknownTopic(wanted, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   if (!mayCreateTopic(context, wanted.name)) return unknownTopic(wanted, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   try {

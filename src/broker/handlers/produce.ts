@@ -14,7 +14,7 @@
  */
 
 import { isPromise } from '../../base/built-ins.ts'
-import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
+import type { Partition, PartitionAppendResult } from '../../cluster/partitions/partition.ts'
 import { ProduceBudget } from '../../cluster/partitions/produce-budget.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { Compression } from '../../protocol/compression.ts'
@@ -37,7 +37,7 @@ import {
   recordCountOf,
 } from '../../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -225,7 +225,7 @@ class Append {
     this.#request = request
     this.#topic = topic
     this.#context = context
-    this.#traffic = context.broker.cluster.partitions.strayTraffic
+    this.#traffic = context.broker.cluster.partitions.unknownTopicTraffic
     this.result = { index, errorCode: 0, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 }
     try {
       const partition = findPartition(topic, index, context)
@@ -237,7 +237,7 @@ class Append {
         ? this.#appendAfter(verification, partition, batch, budget)
         : this.#append(partition, batch, budget)
     } catch (error) {
-      if (records) noteRefusal(topic, index, records, error, context)
+      if (records) recordProduceError(topic, index, records, error, context)
       this.fail(error)
     }
     this.#traffic.produceRequests++
@@ -302,7 +302,7 @@ class Append {
     partition: Partition,
     bytes: number,
     count: number,
-    answer: AppendResponse,
+    answer: PartitionAppendResult,
   ): Promise<void> | undefined {
     const { result } = this
     const { broker, session, clientId } = this.#context
@@ -324,15 +324,15 @@ class Append {
 function findPartition(topic: ProduceTopic, index: number, context: HandlerContext): Partition {
   const { partitions } = context.broker.cluster
   if (context.version < 13) {
-    requireTopicRight(context, Operation.WRITE, topic.name)
+    requireTopicRight(context, AclOperation.WRITE, topic.name)
     return partitions.require(topic.name, index)
   }
-  requireTopicIdRight(context, Operation.WRITE, topic.topicId)
+  requireTopicIdRight(context, AclOperation.WRITE, topic.topicId)
   return partitions.requireById(topic.topicId, index)
 }
 
 /** The cause of a refusal may be gone when the producer's next batch arrives, which must not overtake it. */
-function noteRefusal(
+function recordProduceError(
   topic: ProduceTopic,
   index: number,
   batch: Buffer,
@@ -342,7 +342,7 @@ function noteRefusal(
   const { metadata, partitions } = context.broker.cluster
   const image = context.version < 13 ? metadata.findTopic(topic.name) : metadata.findTopicById(topic.topicId)
   if (!image) return
-  partitions.postponed.note(
+  partitions.postponed.record(
     partitions.find(image.name, index) ?? { topicId: image.topicId, index },
     batch,
     error,
@@ -412,7 +412,7 @@ function admit(
 ): Promise<void> | undefined {
   if (records.length < BATCH_HEADER_BYTES || !isTransactional(records, 0)) return undefined
   if (transactionalId === null) throw new KafkaError('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
-  requireTransactionRight(context, Operation.WRITE, transactionalId)
+  requireTransactionRight(context, AclOperation.WRITE, transactionalId)
   const { version, broker } = context
   const addsPartition = version >= ADDS_PARTITION_SINCE
   const verification = broker.participants.admit(

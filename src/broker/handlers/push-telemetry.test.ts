@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { writeMetrics } from '../../../test/support/clients/otlp-writer.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -38,7 +38,7 @@ test('the APIs are advertised only while there is a subscription', async () => {
   }
   const subscribe = (configs: { name: string; value: string }[]) =>
     client.request(AlterConfigs, 2, {
-      resources: [{ resourceType: ConfigResource.CLIENT_METRICS, resourceName: 'mine', configs }],
+      resources: [{ resourceType: ConfigResourceCode.CLIENT_METRICS, resourceName: 'mine', configs }],
       validateOnly: false,
     })
   expect(await told()).toEqual([false, false])
@@ -55,7 +55,7 @@ test('with a subscription the pushed metrics appear at /metrics, and invalid pus
     'interval.ms': '100',
     match: 'client_id=te.t',
   })
-  const resource = { resourceType: ConfigResource.CLIENT_METRICS, resourceName: 'mine' }
+  const resource = { resourceType: ConfigResourceCode.CLIENT_METRICS, resourceName: 'mine' }
   const set = await client.request(AlterConfigs, 2, {
     resources: [{ ...resource, configs: configs.map(([name, value]) => ({ name, value })) }],
     validateOnly: false,

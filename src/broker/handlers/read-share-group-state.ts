@@ -3,10 +3,10 @@
  */
 import { ReadShareGroupState } from '../../protocol/messages/read-share-group-state.ts'
 import { handler } from '../dispatch/handler.ts'
-import { serveStates } from '../share-groups/state-requests.ts'
+import { serveShareStates } from '../share-groups/state-requests.ts'
 
 export const readShareGroupState = handler(ReadShareGroupState, {
   versions: [0, 0],
   handle: (request, context) =>
-    serveStates('read', request, context, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
+    serveShareStates('read', request, context, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
 })

@@ -6,24 +6,24 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { acknowledge, requireSender, topicsOf } from '../share-groups/acknowledge.ts'
-import { CLOSE_EPOCH, OPEN_EPOCH } from '../share-groups/sessions.ts'
+import { acknowledge, requireShareRequester, shareResultsByTopic } from '../share-groups/acknowledge.ts'
+import { CLOSE_EPOCH, OPEN_EPOCH } from '../share-groups/share-sessions.ts'
 
 export const shareAcknowledge = handler(ShareAcknowledge, {
   versions: [1, 2],
   async handle(request, context) {
     const { broker } = context
-    const { sessions, queues } = broker.sharing
+    const { sessions, queues } = broker.shareGroups
     const { shareSessionEpoch: epoch } = request
     try {
-      const sender = requireSender(request, context)
+      const sender = requireShareRequester(request, context)
       if (epoch === OPEN_EPOCH)
         throw new KafkaError('INVALID_SHARE_SESSION_EPOCH', 'Only ShareFetch opens a session.')
       const session = sessions.resume(sender.groupId, sender.memberId, epoch, context.session)
       const acknowledged = await acknowledge(request, sender, context)
       if (epoch === CLOSE_EPOCH) await sessions.close(session)
       const acquisitionLockTimeoutMs = queues.settingsOf(sender.groupId).lockMs
-      const { responses, nodeEndpoints } = topicsOf(acknowledged.values(), context)
+      const { responses, nodeEndpoints } = shareResultsByTopic(acknowledged.values(), context)
       return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints }
     } catch (error) {
       return { ...wireErrorOf(error, broker), responses: [], nodeEndpoints: [] }

@@ -5,7 +5,7 @@
  * v2 can ask for an exact number of records (KIP-1206), and can renew locks (KIP-1222).
  */
 
-import { requireValid } from '../../coordinator/groups/heartbeat/request-checks.ts'
+import { requireValidRequest } from '../../coordinator/groups/heartbeat/request-checks.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -18,13 +18,18 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   acknowledge,
   hasAcknowledgements,
-  PartitionResult,
-  requireSender,
-  type Sender,
-  topicsOf,
+  requireShareRequester,
+  SharePartitionResult,
+  type ShareRequester,
+  shareResultsByTopic,
 } from '../share-groups/acknowledge.ts'
-import { Acquisition, RECORD_LIMIT } from '../share-groups/acquire.ts'
-import { CLOSE_EPOCH, keyOf, OPEN_EPOCH, type ShareSession } from '../share-groups/sessions.ts'
+import { RECORD_LIMIT, ShareAcquisition } from '../share-groups/share-acquisition.ts'
+import {
+  CLOSE_EPOCH,
+  OPEN_EPOCH,
+  type ShareSession,
+  sessionPartitionKey,
+} from '../share-groups/share-sessions.ts'
 
 type Request = RequestOf<typeof ShareFetch>
 
@@ -33,7 +38,7 @@ export const shareFetch = handler(ShareFetch, {
   kind: 'poll',
   notes: 'The response leaves as soon as it has a record, even if minBytes is larger.',
   impliedEntries: ({ groupId, memberId }, { broker }) =>
-    broker.sharing.sessions.find(groupId ?? '', memberId ?? '')?.partitions.size ?? 0,
+    broker.shareGroups.sessions.find(groupId ?? '', memberId ?? '')?.partitions.size ?? 0,
   async handle(request, context) {
     const { broker, session: connection } = context
     try {
@@ -54,10 +59,10 @@ export const shareFetch = handler(ShareFetch, {
 })
 
 async function serve(request: Request, context: HandlerContext) {
-  const { sessions, queues } = context.broker.sharing
-  const sender = requireSender(request, context)
+  const { sessions, queues } = context.broker.shareGroups
+  const sender = requireShareRequester(request, context)
   const session = sessionOf(request, sender, context)
-  const acquisition = new Acquisition(request, session, context)
+  const acquisition = new ShareAcquisition(request, session, context)
   const isClosing = request.shareSessionEpoch === CLOSE_EPOCH
   const fetches = !isClosing && !request.isRenewAck
   // The log is read while the acknowledgements are being stored. But fetches that wait go first, because they
@@ -70,12 +75,12 @@ async function serve(request: Request, context: HandlerContext) {
   else if (fetches) await acquisition.finish()
   const { results, throttleTimeMs, hasSuspect, mustDrain } = acquisition
   for (const [key, { topicId, index, errorCode, errorMessage }] of acknowledged) {
-    const result = results.get(key) ?? new PartitionResult(topicId, index)
+    const result = results.get(key) ?? new SharePartitionResult(topicId, index)
     result.acknowledgeErrorCode = errorCode
     result.acknowledgeErrorMessage = errorMessage
     results.set(key, result)
   }
-  const { responses, nodeEndpoints } = topicsOf(results.values(), context)
+  const { responses, nodeEndpoints } = shareResultsByTopic(results.values(), context)
   const acquisitionLockTimeoutMs = queues.settingsOf(sender.groupId).lockMs
   return {
     throttleTimeMs,
@@ -89,20 +94,24 @@ async function serve(request: Request, context: HandlerContext) {
 }
 
 /** Opens or finds the session of a request, and brings its partitions up to date. */
-function sessionOf(request: Request, { groupId, memberId }: Sender, context: HandlerContext): ShareSession {
-  const { sharing, config } = context.broker
-  const { sessions } = sharing
+function sessionOf(
+  request: Request,
+  { groupId, memberId }: ShareRequester,
+  context: HandlerContext,
+): ShareSession {
+  const { shareGroups, config } = context.broker
+  const { sessions } = shareGroups
   const { shareSessionEpoch: epoch, shareAcquireMode, maxWaitMs, minBytes, maxBytes, maxRecords } = request
-  requireValid(
+  requireValidRequest(
     shareAcquireMode === 0 || shareAcquireMode === RECORD_LIMIT,
     'The shareAcquireMode is unknown.',
   )
   const fetchesNothing = maxWaitMs === 0 && minBytes === 0 && maxBytes === 0 && maxRecords === 0
-  requireValid(
+  requireValidRequest(
     !request.isRenewAck || fetchesNothing,
     'With isRenewAck, the wait, the sizes and maxRecords must be 0.',
   )
-  requireValid(
+  requireValidRequest(
     epoch !== OPEN_EPOCH || !hasAcknowledgements(request),
     'A new session has nothing to acknowledge.',
   )
@@ -116,7 +125,7 @@ function sessionOf(request: Request, { groupId, memberId }: Sender, context: Han
   for (const { topicId, partitions } of request.topics)
     for (const { partitionIndex } of partitions) sessions.add(session, topicId, partitionIndex)
   for (const { topicId, partitions } of request.forgottenTopicsData)
-    for (const index of partitions) sessions.forget(session, keyOf(topicId, index))
+    for (const index of partitions) sessions.forget(session, sessionPartitionKey(topicId, index))
   if (session.partitions.size > config.value('loggerhead.request.partitions.max')) {
     const { size } = session.partitions
     void sessions.close(session)

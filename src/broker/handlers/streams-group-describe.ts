@@ -1,6 +1,6 @@
 /** StreamsGroupDescribe: returns the state and the topology of streams groups, and each member's tasks. */
 import { BLANK_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
-import { topicsOf } from '../../coordinator/groups/streams/topology.ts'
+import { topologyTopicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { handler } from '../dispatch/handler.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
@@ -18,7 +18,7 @@ export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
       budgetOf(context),
     )
     const groups = described.map(group => {
-      const topics = () => (group.topology ? [...topicsOf(group.topology)] : [])
+      const topics = () => (group.topology ? [...topologyTopicsOf(group.topology)] : [])
       return describedFor(context, request, group, { topics, blank: BLANK_DESCRIPTION })
     })
     return { groups }

@@ -3,7 +3,7 @@
  * its tasks (KIP-1071). The broker creates the internal topics of the topology, with the member's rights.
  */
 import { BLANK_STREAMS_RESPONSE } from '../../coordinator/groups/streams/streams-requests.ts'
-import { type InternalTopic, topicsOf } from '../../coordinator/groups/streams/topology.ts'
+import { type StreamsInternalTopic, topologyTopicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
 import { handler } from '../dispatch/handler.ts'
 import {
@@ -21,11 +21,11 @@ export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
   async handle(request, context) {
     const { broker } = context
     try {
-      requireHeartbeatRights(context, 'streams', request.topology ? topicsOf(request.topology) : [])
+      requireHeartbeatRights(context, 'streams', request.topology ? topologyTopicsOf(request.topology) : [])
       broker.consumerObserver?.onHeartbeat(context, request.groupId, request.activeTasks)
       return await broker.groups.streamsHeartbeat(request, {
         ...groupContextOf(context),
-        createTopics: (topics: readonly InternalTopic[]) => createInternalTopics(context, topics),
+        createTopics: (topics: readonly StreamsInternalTopic[]) => createInternalTopics(context, topics),
         isReserved: (topic: string) => broker.internalTopics.find(topic) !== undefined,
       })
     } catch (error) {

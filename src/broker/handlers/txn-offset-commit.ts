@@ -5,7 +5,7 @@
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
@@ -27,8 +27,8 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     const { broker, version } = context
     const { groupId, transactionalId, topics } = request
     try {
-      requireTransactionRight(context, Operation.WRITE, transactionalId)
-      if (!isGranted(context, Operation.READ, ResourceType.GROUP, groupId))
+      requireTransactionRight(context, AclOperation.WRITE, transactionalId)
+      if (!isGranted(context, AclOperation.READ, ResourceType.GROUP, groupId))
         throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
     } catch (error) {
       return { topics: refused(topics, wireErrorOf(error, broker).errorCode) }
@@ -37,7 +37,7 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
       const known = version >= TOPIC_IDS_SINCE ? broker.cluster.metadata.findTopicById(topicId)?.name : name
       // The relay of a bucket keeps its position on the bucket's topic, which nobody may read.
       if (known === blobLogOf(request.groupId) && isBlobLog(broker, known)) return true
-      return known === undefined || isGrantedOnTopic(context, Operation.READ, known)
+      return known === undefined || isGrantedOnTopic(context, AclOperation.READ, known)
     }
     const readable = topics.filter(isReadable)
     const answer = await broker.groups.commitInTransaction(

@@ -6,11 +6,11 @@
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
-import { ErrorCode, KafkaError, shortened } from '../../protocol/errors.ts'
+import { ErrorCode, KafkaError, truncateMessage } from '../../protocol/errors.ts'
 import { UpdateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { handler } from '../dispatch/handler.ts'
-import { findFeatureFault } from '../requests/features.ts'
+import { validateFeatureUpdate } from '../requests/features.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Update = RequestOf<typeof UpdateFeatures>['featureUpdates'][number]
@@ -25,7 +25,7 @@ export const updateFeatures = handler(UpdateFeatures, {
       await update(broker.cluster, featureUpdates, validateOnly)
     } catch (error) {
       const { errorCode, errorMessage } = wireErrorOf(error, broker)
-      return { errorCode, errorMessage: errorMessage && shortened(errorMessage), results: [] }
+      return { errorCode, errorMessage: errorMessage && truncateMessage(errorMessage), results: [] }
     }
     // Kafka has these messages for success.
     const results = featureUpdates.map(({ feature }) => ({
@@ -41,7 +41,7 @@ async function update(cluster: Cluster, updates: readonly Update[], validateOnly
   // If a request names a feature twice, only the last update is used.
   const levels = new Map(updates.map(one => [one.feature, one]))
   for (const [feature, { maxVersionLevel: level, upgradeType }] of levels) {
-    const fault = findFeatureFault(cluster, feature, { level, upgradeType })
+    const fault = validateFeatureUpdate(cluster, feature, { level, upgradeType })
     if (fault === undefined) continue
     const text = `No feature was changed. Invalid update version ${level} for feature ${feature}. ${fault}`
     throw new KafkaError('INVALID_UPDATE_VERSION', text)

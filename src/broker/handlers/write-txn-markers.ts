@@ -5,9 +5,9 @@
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnCluster, isGrantedOnCluster } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -21,7 +21,8 @@ export const writeTxnMarkers = handler(WriteTxnMarkers, {
   async handle(request, context) {
     const { broker } = context
     const isAllowed =
-      isAllowedOnCluster(context, Operation.ALTER) || isGrantedOnCluster(context, Operation.CLUSTER_ACTION)
+      isAllowedOnCluster(context, AclOperation.ALTER) ||
+      isGrantedOnCluster(context, AclOperation.CLUSTER_ACTION)
     const error = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, errorMessage: null }
     if (!isAllowed) return refuseAll(WriteTxnMarkers, request, context, error) as Response
     const budget = budgetOf(context)
@@ -31,7 +32,7 @@ export const writeTxnMarkers = handler(WriteTxnMarkers, {
       const hasNewEpoch = marker.transactionVersion >= 2
       const end = { producerId, producerEpoch, isCommit, coordinatorEpoch, hasNewEpoch }
       // The log must have no marker that belongs to nobody.
-      const fault = findFault(marker)
+      const fault = validateProducer(marker)
       const named = marker.topics.map(({ name, partitionIndexes, leaderEpochs }) => ({
         name,
         partitions: partitionIndexes.map((index, at) => ({ index, leaderEpoch: leaderEpochs[at] })),
@@ -49,7 +50,7 @@ export const writeTxnMarkers = handler(WriteTxnMarkers, {
   },
 })
 
-function findFault({ producerId, producerEpoch }: Producer): number {
+function validateProducer({ producerId, producerEpoch }: ProducerIdAndEpoch): number {
   if (producerId < 0) return ErrorCode.INVALID_REQUEST
   return producerEpoch < 0 ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.NONE
 }

@@ -6,11 +6,11 @@
 import type { CertificateStatus } from '../../certificates/certificate-status.ts'
 import { certificatesIn } from '../../security/key-store/key-store.ts'
 import type { CertificateSource } from '../../settings/security/certificate-sources.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 type Status = Partial<Omit<CertificateStatus, 'source'>> & { readonly source: CertificateSource }
 
-export function certificates({ context: { cluster, certificates } }: Parts) {
+export function certificates({ context: { cluster, certificates } }: ViewContext) {
   return {
     nodeId: cluster.nodeId,
     certificates: certificateRows(certificates),
@@ -25,7 +25,7 @@ export function certificateRows({
   all: inUse,
   byListener,
   byPort,
-}: Parts['context']['certificates']) {
+}: ViewContext['context']['certificates']) {
   const managed = renewer?.status() ?? []
   const isManaged = ({ source }: Status) => managed.some(one => one.source === source)
   const keyOf = (status: Status) => (isManaged(status) ? status.source : status.chain)

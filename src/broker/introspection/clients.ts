@@ -2,11 +2,11 @@
  * Shows the connections of Kafka clients. Those of the broker's own services, such as the console, are left
  * out. Rates are computed here, from the counters at an earlier look, so they cost nothing until then.
  */
-import { clipped, errorName } from '../../protocol/errors.ts'
+import { errorName, truncateName } from '../../protocol/errors.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { ConnectionSummary } from '../connections/client-connection.ts'
 import type { ConnectionUsage } from '../requests/connection-usage.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 const ROWS_MAX = 100
 /** Over a shorter time, a rate would mostly show whether a request happened to fall into it. */
@@ -25,7 +25,7 @@ interface Question {
 }
 
 /** Returns the totals of all open connections, and the first that match a filter. `rank` is their order. */
-export async function clients({ context, server }: Parts, { filter, order, isAscending }: Question) {
+export async function clients({ context, server }: ViewContext, { filter, order, isAscending }: Question) {
   const wanted = filter.toLowerCase()
   const totals = { ...NOTHING, connections: 0, throttled: 0 }
   const found: { one: ConnectionSummary; rates: Counters; rank: number }[] = []
@@ -84,7 +84,7 @@ function rowOf({ usage, user, clientHost, ...rest }: ConnectionSummary) {
   return {
     ...rest,
     clientId: usage.clientId ?? '',
-    user: clipped(user),
+    user: truncateName(user),
     clientHost: clientHost.slice(1),
     openedAt: usage.openedAt,
     errors: usage.errors.map(({ errorCode, ...sent }) => ({

@@ -1,16 +1,16 @@
 /** Shows a broker as a member of its cluster: its disks, whom it sees, and the partitions that move. */
 import { formatAddress } from '../../base/network.ts'
 import { movingIn } from '../../cluster/balance/balancer.ts'
-import type { Status } from '../../cluster/gossip/message.ts'
-import { drainedOf } from '../../cluster/metadata/metadata.ts'
+import type { SwimStatus } from '../../cluster/gossip/swim-message.ts'
+import { drainedOf } from '../../cluster/metadata/metadata-image.ts'
 import { PlacedBy } from '../../cluster/metadata/metadata-records.ts'
 import { membersOf } from '../handlers/describe-cluster.ts'
 import { certificateRows } from './certificates.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 const MOVES_MAX = 100
 
-export function member({ context: { cluster, directories, space, certificates } }: Parts) {
+export function member({ context: { cluster, directories, space, certificates } }: ViewContext) {
   const logDirs = directories.map(directory => ({
     path: directory.root,
     isOffline: directory.isOffline,
@@ -37,12 +37,12 @@ export function member({ context: { cluster, directories, space, certificates } 
     // A healthy cluster has no entry, so the answers of all brokers together do not grow with its square.
     doubts: membersOf(cluster, false)
       .filter(({ status, link }) => link === 'down' || (status !== null && status !== 'alive'))
-      .map(({ brokerId, status }) => ({ nodeId: brokerId, status: status as Status | null })),
+      .map(({ brokerId, status }) => ({ nodeId: brokerId, status: status as SwimStatus | null })),
   }
 }
 
 /** Returns what this broker's copy of the metadata says, which it can tell without a majority. */
-export function layout({ context: { cluster, config }, server }: Parts) {
+export function layout({ context: { cluster, config }, server }: ViewContext) {
   const { metadata } = cluster
   const drained = drainedOf(metadata)
   const moving = []
@@ -68,7 +68,7 @@ export function layout({ context: { cluster, config }, server }: Parts) {
 }
 
 /** Returns the balancer's moves. Only the controller has planned ones. Null for a broker that runs alone. */
-export function balancer({ context: { cluster } }: Parts) {
+export function balancer({ context: { cluster } }: ViewContext) {
   const { balancer } = cluster.assignments
   if (!balancer) return null
   return {

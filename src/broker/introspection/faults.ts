@@ -6,15 +6,15 @@ import { isError } from '../../base/built-ins.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { ApiName } from '../faults/api-name.ts'
-import type { Effect, FaultOptions, LiveFault } from '../faults/fault.ts'
+import type { FaultEffect, FaultOptions, LiveFault } from '../faults/fault.ts'
 import { injectorOf } from '../faults/fault-injector.ts'
 import { handlers } from '../handlers/index.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 /** The arguments of a method of `broker.faults`. */
 export interface FaultSpec {
   readonly api: ApiName
-  readonly effect: Effect
+  readonly effect: FaultEffect
   readonly options: FaultOptions
 }
 
@@ -28,7 +28,7 @@ const FAULTS_MAX = 20
 const entriesByBroker = new WeakMap<BrokerContext, Map<string, Entry>>()
 
 /** Returns the faults by their ids. One that is used up stays until its time ends, to show its hits. */
-function entriesOf({ context, allowsFaults }: Parts): Map<string, Entry> {
+function entriesOf({ context, allowsFaults }: ViewContext): Map<string, Entry> {
   if (!allowsFaults)
     throw new KafkaError('POLICY_VIOLATION', `Broker ${context.cluster.nodeId} does not run with --dev.`)
   const entries = entriesByBroker.get(context) ?? new Map<string, Entry>()
@@ -37,7 +37,7 @@ function entriesOf({ context, allowsFaults }: Parts): Map<string, Entry> {
   return entries
 }
 
-export function faults(parts: Parts) {
+export function faults(parts: ViewContext) {
   return Array.from(entriesOf(parts), ([id, { spec, fault, endsAt }]) => ({
     id,
     ...spec,
@@ -52,7 +52,7 @@ export function faultChoices() {
   return { apis: handlers.map(({ api }) => api.name as ApiName).sort(), errors: errors.sort() }
 }
 
-export function addFault(parts: Parts, input: { id: string; spec: FaultSpec; lifetimeMs: number }) {
+export function addFault(parts: ViewContext, input: { id: string; spec: FaultSpec; lifetimeMs: number }) {
   const { id, spec, lifetimeMs } = input
   const entries = entriesOf(parts)
   if (entries.size >= FAULTS_MAX)
@@ -70,7 +70,7 @@ export function addFault(parts: Parts, input: { id: string; spec: FaultSpec; lif
 }
 
 /** Removes one fault, or all. */
-export function removeFaults(parts: Parts, { id }: { id?: string | undefined }) {
+export function removeFaults(parts: ViewContext, { id }: { id?: string | undefined }) {
   const entries = entriesOf(parts)
   for (const one of id === undefined ? [...entries.keys()] : [id]) {
     entries.get(one)?.fault.remove()

@@ -4,8 +4,8 @@ import type { Group } from '../../coordinator/groups/group.ts'
 import type { GroupPartition } from '../../coordinator/groups/group-partition.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
-import { sliceOf } from './slice.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
+import { viewSliceOf } from './view-slice.ts'
 
 /** The offset is null if the group has none. Only a share group has a lag, which is null if it is unknown. */
 type Position = [partition: number, offset: number | null, lag?: number | null]
@@ -22,16 +22,16 @@ const POSITIONS_MAX = 10_000
 const TOPICS_MAX = 500
 const SHARE_WAIT_MS = 500
 
-export function groupList({ context }: Parts, { skip }: { skip: number }) {
-  return sliceOf(context, groupsOf(context), skip, ({ group }) => {
+export function groupList({ context }: ViewContext, { skip }: { skip: number }) {
+  return viewSliceOf(context, groupsOf(context), skip, ({ group }) => {
     const { id: name, type, state, size: members } = group
     return { name, type, state, members }
   })
 }
 
 /** Lists the offsets of one group, or of all. */
-export function groupOffsets({ context }: Parts, { name, skip }: { name?: string; skip: number }) {
-  return sliceOf(context, groupsOf(context, name), skip, ({ coordinator, group }) =>
+export function groupOffsets({ context }: ViewContext, { name, skip }: { name?: string; skip: number }) {
+  return viewSliceOf(context, groupsOf(context, name), skip, ({ coordinator, group }) =>
     (group.type === 'share' ? shareOffsetsOf : committedOffsetsOf)(context, coordinator, group),
   )
 }
@@ -69,7 +69,7 @@ async function committedOffsetsOf(
 }
 
 async function shareOffsetsOf(
-  { cluster, clock, sharing }: BrokerContext,
+  { cluster, clock, shareGroups }: BrokerContext,
   coordinator: GroupPartition,
   { id: name }: Group,
 ): Promise<GroupOffsets> {
@@ -81,8 +81,8 @@ async function shareOffsetsOf(
     const topic = cluster.metadata.findTopic(topicName)
     count += partitions.length
     if (!topic || count > POSITIONS_MAX) break
-    const asking = sharing.offsets.of(name, topic, partitions)
-    const offsets = await waitAtMost(clock, deadline - clock.mono(), asking, 'insight').catch(() => {})
+    const asking = shareGroups.offsets.of(name, topic, partitions)
+    const offsets = await waitAtMost(clock, deadline - clock.mono(), asking, 'introspection').catch(() => {})
     if (!offsets) break
     const positions = offsets.map(({ partitionIndex, startOffset, lag, error }): Position => {
       // Where nobody has fetched yet, the group's settings decide later where it begins.

@@ -3,9 +3,9 @@
  * passes it on to `loggerhead cluster health`.
  */
 import { reasonsOf } from '../metrics/health.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
-export function problems({ context: { cluster, space }, health }: Parts) {
+export function problems({ context: { cluster, space }, health }: ViewContext) {
   return {
     warnings: reasonsOf(health()),
     full: [...space.directories].flatMap(({ root, isRefusing }) => (isRefusing ? root : [])),

@@ -1,23 +1,26 @@
 /** Shows what this broker remembers of the rebalances that it has coordinated. */
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { askingOf, isAllowed } from '../requests/access.ts'
-import type { Parts } from './view.ts'
+import { accessContextOf, isAllowed } from '../requests/access.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 const GROUPS_MAX = 50
 /** A group id may have 32 KB, and six times as much in JSON. */
 const IDS_LENGTH_MAX = 64 << 10
 
 /** Returns the rebalances of one group, newest first. */
-export function rebalances({ context }: Parts, { group }: { group: string }) {
+export function rebalances({ context }: ViewContext, { group }: { group: string }) {
   const history = context.groups.rebalances
   return { since: history.since, rebalances: history.of(group).rebalances }
 }
 
 /** Returns the groups that have rebalanced last, of those that a user may describe. */
-export async function rebalancedGroups({ context }: Parts, input: { principal: Principal; filter: string }) {
+export async function rebalancedGroups(
+  { context }: ViewContext,
+  input: { principal: Principal; filter: string },
+) {
   const history = context.groups.rebalances
-  const asking = askingOf(context, input.principal)
+  const asking = accessContextOf(context, input.principal)
   const wanted = input.filter.toLowerCase()
   const groups = []
   let length = 0
@@ -25,7 +28,7 @@ export async function rebalancedGroups({ context }: Parts, input: { principal: P
     const turn = context.turnBudget.pause()
     if (turn) await turn
     if (!group.toLowerCase().includes(wanted)) continue
-    if (!isAllowed(asking, Operation.DESCRIBE, ResourceType.GROUP, group)) continue
+    if (!isAllowed(asking, AclOperation.DESCRIBE, ResourceType.GROUP, group)) continue
     if (groups.length === GROUPS_MAX || length > IDS_LENGTH_MAX)
       return { since: history.since, groups, hasMore: true }
     const {

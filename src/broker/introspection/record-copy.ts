@@ -28,10 +28,10 @@ import {
 import { ControlType, controlTypeOf } from '../../protocol/record-control.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import { findBatch } from '../../storage/log/checked-batches.ts'
+import { SegmentGoneError } from '../../storage/log/log-segment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import { SegmentGoneError } from '../../storage/log/segment.ts'
 import { segmentName } from '../../storage/log/segment-names.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 interface RecordAddress {
   readonly topic: string
@@ -43,7 +43,10 @@ interface RecordAddress {
 const HEAD_BYTES = 2 * BATCH_HEADER_BYTES
 
 /** Returns null if this broker has no replica. Without `batch`, the replica lacks the record. */
-export async function recordCopy({ context }: Parts, { topic, partition: index, offset }: RecordAddress) {
+export async function recordCopy(
+  { context }: ViewContext,
+  { topic, partition: index, offset }: RecordAddress,
+) {
   const partition = context.cluster.partitions.find(topic, index)
   if (!partition) return null
   const { log, replica, topicId } = partition
@@ -117,7 +120,7 @@ function describeBatch(head: Buffer, offset: number) {
   }
 }
 
-export interface Transaction {
+export interface RecordTransaction {
   readonly outcome: 'open' | 'committed' | 'aborted'
   /** Known for an aborted transaction, because the log keeps an index of these. */
   readonly markerOffset?: number
@@ -127,7 +130,7 @@ async function transactionOf(
   partition: Partition,
   head: Buffer,
   offset: number,
-): Promise<Transaction | undefined> {
+): Promise<RecordTransaction | undefined> {
   if (!isTransactional(head, 0)) return undefined
   if (isControl(head, 0)) {
     // Compaction leaves an empty batch of an old marker.
@@ -148,7 +151,7 @@ async function transactionOf(
 }
 
 /** Returns the brokers that have a replica of a partition, or null if there is no such partition. */
-export function replicaNodes({ context }: Parts, { topic, partition }: RecordAddress): number[] | null {
+export function replicaNodes({ context }: ViewContext, { topic, partition }: RecordAddress): number[] | null {
   const image = context.cluster.metadata.findTopic(topic)?.partitions[partition]
   return image ? nodesOf(image).toSorted((a, b) => a - b) : null
 }

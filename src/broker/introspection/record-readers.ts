@@ -3,11 +3,11 @@ import { waitAtMost } from '../../base/clock.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
 import type { GroupPartition } from '../../coordinator/groups/group-partition.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
-import { askingOf, isAllowed } from '../requests/access.ts'
-import type { Parts } from './view.ts'
+import { accessContextOf, isAllowed } from '../requests/access.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 interface Question {
   readonly topic: string
@@ -15,7 +15,7 @@ interface Question {
   readonly principal: Principal
 }
 
-export interface Reader {
+export interface ReadingGroup {
   readonly group: string
   readonly type: GroupType
   readonly members: number
@@ -30,10 +30,10 @@ const IDS_LENGTH_MAX = 64 << 10
 const SHARE_WAIT_MS = 500
 
 /** Returns the groups that a user may describe, and that subscribe to a topic or have an offset there. */
-export async function partitionReaders({ context }: Parts, question: Question) {
+export async function partitionReaders({ context }: ViewContext, question: Question) {
   const { topic, partition, principal } = question
-  const asking = askingOf(context, principal)
-  const readers: (Reader | Promise<Reader>)[] = []
+  const asking = accessContextOf(context, principal)
+  const readers: (ReadingGroup | Promise<ReadingGroup>)[] = []
   let length = 0
   const isFull = () => readers.length === READERS_MAX || length > IDS_LENGTH_MAX
   for (const coordinator of [...context.groups.runtime.coordinators()])
@@ -41,7 +41,7 @@ export async function partitionReaders({ context }: Parts, question: Question) {
       await context.turnBudget.pause()
       if (isFull()) break
       const { id, type, size } = group
-      if (!isAllowed(asking, Operation.DESCRIBE, ResourceType.GROUP, id)) continue
+      if (!isAllowed(asking, AclOperation.DESCRIBE, ResourceType.GROUP, id)) continue
       const offset = (await coordinator.store.find(id, topic, partition))?.offset ?? null
       const isShared = hasShare(coordinator, id, topic)
       if (offset === null && !isShared && !(size > 0 && group.isSubscribedTo(topic))) continue
@@ -57,13 +57,13 @@ function hasShare(coordinator: GroupPartition, groupId: string, topic: string): 
 }
 
 async function withStartOffset(
-  { clock, cluster, sharing }: BrokerContext,
-  reader: Reader,
+  { clock, cluster, shareGroups }: BrokerContext,
+  reader: ReadingGroup,
   question: Question,
 ) {
   const topic = cluster.metadata.findTopic(question.topic)
   if (!topic) return reader
-  const asked = sharing.offsets.of(reader.group, topic, [question.partition])
+  const asked = shareGroups.offsets.of(reader.group, topic, [question.partition])
   const [found] = (await waitAtMost(clock, SHARE_WAIT_MS, asked, 'console').catch(() => [])) ?? []
   return found && found.startOffset >= 0 ? { ...reader, offset: found.startOffset } : reader
 }

@@ -5,14 +5,14 @@
  * row. That is decided here, and before the filter: otherwise a filter could spell out a hidden name.
  */
 
-import { clipped } from '../../protocol/errors.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { truncateName } from '../../protocol/errors.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import type { Attempt, Refusal, Verdict } from '../../security/refusal-log.ts'
+import type { AccessAttempt, AccessDecision, AccessDenial } from '../../security/denial-log.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
-import { askingOf, isAllowed, isForAdministrators } from '../requests/access.ts'
+import { accessContextOf, isAllowed, isForAdministrators } from '../requests/access.ts'
 import { ANONYMOUS } from '../requests/session.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 const ROWS_MAX = 100
 
@@ -24,16 +24,16 @@ interface Question {
 }
 
 /** Returns this broker's newest refusals, or null if it checks no rules. */
-export function refusals({ context }: Parts, { reader, seesAll, filter }: Question) {
+export function refusals({ context }: ViewContext, { reader, seesAll, filter }: Question) {
   const log = context.authorizer?.log
   if (!log) return null
   // All clients without a login have one name, but they are not one person.
-  const isOwn = ({ user, host }: Refusal) =>
+  const isOwn = ({ user, host }: AccessDenial) =>
     user === reader.user && (user !== ANONYMOUS || bare(host) === bare(reader.host))
-  const seesName = (one: Refusal) =>
+  const seesName = (one: AccessDenial) =>
     (seesAll && one.resourceType !== ResourceType.TRANSACTIONAL_ID) ||
     (one.isNamed && isOwn(one)) ||
-    isAllowed(askingOf(context, reader), Operation.DESCRIBE, one.resourceType, one.name)
+    isAllowed(accessContextOf(context, reader), AclOperation.DESCRIBE, one.resourceType, one.name)
   const wanted = filter.toLowerCase()
   const matches = (text: string) => text.toLowerCase().includes(wanted)
   const rows = (seesAll ? log.of(undefined) : log.of(reader.user).filter(isOwn))
@@ -42,21 +42,21 @@ export function refusals({ context }: Parts, { reader, seesAll, filter }: Questi
     .slice(0, ROWS_MAX)
     .map(one => ({
       ...one,
-      user: clipped(one.user),
+      user: truncateName(one.user),
       host: bare(one.host),
       name: seesName(one) ? one.name : null,
       verdict: seesAll ? shown(context, one, one.verdict) : null,
-      isAllowedNow: isAllowed(askingOf(context, one), one.operation, one.resourceType, one.name),
+      isAllowedNow: isAllowed(accessContextOf(context, one), one.operation, one.resourceType, one.name),
     }))
   return { since: log.since, rows }
 }
 
 /** Returns what this broker would decide now, and why. This is no refusal, and is not logged. */
-export function decision({ context }: Parts, attempt: Omit<Attempt, 'isNamed'>) {
+export function decision({ context }: ViewContext, attempt: Omit<AccessAttempt, 'isNamed'>) {
   const { operation, resourceType, name } = attempt
   const verdict = context.authorizer?.explain(attempt) ?? { reason: 'no-authorizer' }
   return {
-    isAllowed: isAllowed(askingOf(context, attempt), operation, resourceType, name),
+    isAllowed: isAllowed(accessContextOf(context, attempt), operation, resourceType, name),
     verdict: shown(context, attempt, verdict),
   }
 }
@@ -64,14 +64,18 @@ export function decision({ context }: Parts, attempt: Omit<Attempt, 'isNamed'>) 
 /** Returns a verdict of bounded size. For some internal topics, the rules for topics do not decide. */
 function shown(
   context: BrokerContext,
-  attempt: Omit<Attempt, 'isNamed'>,
-  { reason, rule }: Verdict,
-): Verdict {
+  attempt: Omit<AccessAttempt, 'isNamed'>,
+  { reason, rule }: AccessDecision,
+): AccessDecision {
   if (isForAdministrators({ broker: context }, attempt.operation, attempt.resourceType, attempt.name))
     return { reason: 'administrators' }
   if (!rule) return { reason }
   const { principal, resourceName, host } = rule
-  const texts = { principal: clipped(principal), resourceName: clipped(resourceName), host: clipped(host) }
+  const texts = {
+    principal: truncateName(principal),
+    resourceName: truncateName(resourceName),
+    host: truncateName(host),
+  }
   return { reason, rule: { ...rule, ...texts } }
 }
 

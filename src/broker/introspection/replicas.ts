@@ -4,14 +4,14 @@
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { groupKey } from '../../cluster/links/peer-frame.ts'
-import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { Replica } from '../../cluster/replica/replica.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { isAllowedOnCluster, isAllowedOnTopic } from '../requests/access.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 export interface PartitionName {
   readonly topic: string
@@ -32,7 +32,10 @@ const TERMS_MAX = 8
 const ELECTIONS_MAX = 20
 
 /** Returns a partition, or null if there is no such partition. */
-export function partition({ context: { cluster } }: Parts, name: PartitionName): PartitionSummary | null {
+export function partition(
+  { context: { cluster } }: ViewContext,
+  name: PartitionName,
+): PartitionSummary | null {
   if (name.topic === METADATA_TOPIC) return name.partition === 0 ? summarizeMetadata(cluster) : null
   const topic = cluster.metadata.findTopic(name.topic)
   return topic?.partitions[name.partition] ? summarize(cluster, topic, name.partition) : null
@@ -43,7 +46,7 @@ export function partition({ context: { cluster } }: Parts, name: PartitionName):
  * with voters out of sync. Among equals, the topics of clients come before the broker's own.
  */
 export async function partitions(
-  { context }: Parts,
+  { context }: ViewContext,
   { principal, filter, skip, limit }: { principal: Principal; filter: string; skip: number; limit: number },
 ) {
   const { cluster, turnBudget } = context
@@ -59,11 +62,11 @@ export async function partitions(
     const rank = ranks[2 * health + Number(summary.topic.startsWith('_'))]!
     if (rank.length < skip + limit) rank.push(summary)
   }
-  if (isWanted(METADATA_TOPIC) && isAllowedOnCluster(asking, Operation.DESCRIBE))
+  if (isWanted(METADATA_TOPIC) && isAllowedOnCluster(asking, AclOperation.DESCRIBE))
     add(summarizeMetadata(cluster))
   for (const name of [...cluster.metadata.topicNamesFrom('')]) {
     const topic = cluster.metadata.findTopic(name)
-    const isShown = topic && isWanted(name) && isAllowedOnTopic(asking, Operation.DESCRIBE, name)
+    const isShown = topic && isWanted(name) && isAllowedOnTopic(asking, AclOperation.DESCRIBE, name)
     for (let index = 0; isShown && index < topic.partitions.length; index++) {
       add(summarize(cluster, topic, index))
       if (index % 256 === 255) await turnBudget.pause()
@@ -74,7 +77,7 @@ export async function partitions(
 }
 
 /** Returns the state of this broker's replica of each partition, or null where it has none. */
-export function replicas({ context: { cluster } }: Parts, names: readonly PartitionName[]) {
+export function replicas({ context: { cluster } }: ViewContext, names: readonly PartitionName[]) {
   return names.map(name => {
     const replica = findReplica(cluster, name)
     const { tier } = cluster.partitions.find(name.topic, name.partition) ?? {}
@@ -84,7 +87,7 @@ export function replicas({ context: { cluster } }: Parts, names: readonly Partit
 }
 
 /** Returns this broker's replica of a partition with its recent elections, or null if it has none. */
-export function raft({ context: { cluster } }: Parts, name: PartitionName) {
+export function raft({ context: { cluster } }: ViewContext, name: PartitionName) {
   const replica = findReplica(cluster, name)
   if (!replica) return null
   const history = cluster.quorum?.replicas.history

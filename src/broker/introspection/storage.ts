@@ -8,14 +8,14 @@ import type { KeyValueEngine } from '../../storage/engine.ts'
 import { isDueForCleaning } from '../../storage/log/compaction/compaction.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import type { ViewContext } from './introspection-view.ts'
 import { findReplica, type PartitionName } from './replicas.ts'
-import type { Parts } from './view.ts'
 
 /** A log with more than twice this number of segments shows those in its middle as one. */
 const EDGE_SEGMENTS = 100
 
 /** Returns the log of this broker's replica of a partition, or null if it has none. */
-export async function segments({ context, housekeeping }: Parts, name: PartitionName) {
+export async function segments({ context, housekeeping }: ViewContext, name: PartitionName) {
   const log = findReplica(context.cluster, name)?.log
   if (!log) return null
   log.requireUsable()
@@ -53,7 +53,7 @@ function limitsOf({ retentionMs, retentionBytes }: Pick<LogSettings, 'retentionM
 }
 
 /** Returns the part of a partition that is in the bucket, or null. It does not ask the store. */
-function tierOf({ cluster, remote }: Parts['context'], name: PartitionName) {
+function tierOf({ cluster, remote }: ViewContext['context'], name: PartitionName) {
   const partition = cluster.partitions.find(name.topic, name.partition)
   if (!partition?.tier) return null
   const { startOffset, localStart, record } = partition.tier
@@ -89,7 +89,7 @@ function piecesOf({ segments, endOffset }: PartitionLog) {
 }
 
 /** Returns the storage engines that are open, by what they hold. */
-export async function engines({ context, engines }: Parts) {
+export async function engines({ context, engines }: ViewContext) {
   const describe = (holds: 'groups' | 'keys' | 'regions') => (engine: KeyValueEngine) => {
     const { diskBytes, memoryBytes, writtenBytes, diskWrittenBytes, cacheHits, cacheMisses } = engine.stats()
     const stats = { diskBytes, memoryBytes, writtenBytes, diskWrittenBytes, cacheHits, cacheMisses }

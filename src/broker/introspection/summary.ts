@@ -1,11 +1,11 @@
 /** The view of a broker as a whole: its addresses, its health, its disks, and how much it holds. */
 import { announcedAddress } from '../../settings/quorum.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 /** A disk in memory, and one whose size is not known, claim at least this size. */
 const DISK_BYTES_MAX = 2 ** 50
 
-export function summary({ context, server, health }: Parts) {
+export function summary({ context, server, health }: ViewContext) {
   const { cluster, config, space } = context
   const held = { replicas: 0, leaders: 0, bytes: 0 }
   for (const { replica, log } of cluster.partitions) {

@@ -2,19 +2,19 @@
  * The views of topics and their partitions. Only its leader reports the contents of a partition, so the sum
  * over all brokers counts each one once.
  */
-import { nodesOf } from '../../cluster/metadata/metadata.ts'
+import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import { batchPositions, isControl, maxTimestampOf } from '../../protocol/record-batch.ts'
-import { sliceOf } from './slice.ts'
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
+import { viewSliceOf } from './view-slice.ts'
 
 /** Enough for some transaction markers, and the batch after them if it is small. */
 const PROBE_BYTES = 4 << 10
 
 /** Lists all topics of the cluster, as far as this broker knows them. */
-export function topicList({ context }: Parts, { skip }: { skip: number }) {
+export function topicList({ context }: ViewContext, { skip }: { skip: number }) {
   const { cluster, internalTopics } = context
-  return sliceOf(context, cluster.metadata.topics, skip, topic => {
+  return viewSliceOf(context, cluster.metadata.topics, skip, topic => {
     const counts = { partitions: topic.partitions.length, replicas: 0, leaderless: 0, underReplicated: 0 }
     for (const [index, image] of topic.partitions.entries()) {
       const { leaderId, inSync } = cluster.leadershipForClients(topic, index)
@@ -28,9 +28,9 @@ export function topicList({ context }: Parts, { skip }: { skip: number }) {
 }
 
 /** Lists what this broker leads of each topic, and its counters of what clients have written and read. */
-export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
+export function topicLoads({ context }: ViewContext, { skip }: { skip: number }) {
   const { partitions, metadata } = context.cluster
-  return sliceOf(context, partitions.traffic, skip, ([name, { messagesIn, bytesIn, bytesOut }]) => {
+  return viewSliceOf(context, partitions.traffic, skip, ([name, { messagesIn, bytesIn, bytesOut }]) => {
     let [bytes, records] = [0, 0]
     for (const partition of partitions.ofTopic(name).filter(isLed)) {
       bytes += sizeOf(context, partition)
@@ -41,10 +41,13 @@ export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
 }
 
 /** Lists the offsets and sizes of the partitions that this broker leads, of some topics or of all. */
-export function partitionRanges({ context }: Parts, input: { topics?: string[] | undefined; skip: number }) {
+export function partitionRanges(
+  { context }: ViewContext,
+  input: { topics?: string[] | undefined; skip: number },
+) {
   const { partitions, metadata } = context.cluster
   const wanted = input.topics?.flatMap(topic => partitions.ofTopic(topic)) ?? partitions
-  return sliceOf(context, wanted, input.skip, one => {
+  return viewSliceOf(context, wanted, input.skip, one => {
     if (!isLed(one)) return undefined
     const { topic, index: partition, logStartOffset: start, highWatermark: end } = one
     const gaps = metadata.gaps.of(one.topicId, partition)
@@ -58,7 +61,7 @@ export function partitionRanges({ context }: Parts, input: { topics?: string[] |
  * bucket.
  */
 export async function batchTime(
-  { context }: Parts,
+  { context }: ViewContext,
   { topic, partition, offset }: { topic: string; partition: number; offset: number },
 ): Promise<number | null> {
   const led = context.cluster.partitions.require(topic, partition)
@@ -74,7 +77,7 @@ export async function batchTime(
 }
 
 /** Returns the size of a partition in both tiers. Records that are in both count once. */
-function sizeOf({ remote }: Parts['context'], partition: Partition): number {
+function sizeOf({ remote }: ViewContext['context'], partition: Partition): number {
   const waiting = remote?.tiers.roundOf(partition)?.lag.bytes ?? 0
   return Math.max(partition.log.sizeBytes, (partition.tier?.record.bytes ?? 0) + waiting)
 }

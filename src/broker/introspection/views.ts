@@ -9,6 +9,7 @@ import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
 import { addFault, faultChoices, faults, removeFaults } from './faults.ts'
 import { groupList, groupOffsets } from './group-lists.ts'
+import type { IntrospectionView } from './introspection-view.ts'
 import { problems } from './problems.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
@@ -18,7 +19,6 @@ import { partition, partitions, raft, replicas } from './replicas.ts'
 import { engines, segments } from './storage.ts'
 import { summary } from './summary.ts'
 import { batchTime, partitionRanges, topicList, topicLoads } from './topic-lists.ts'
-import type { View } from './view.ts'
 import { watchers } from './watchers.ts'
 
 export const VIEWS = {
@@ -55,4 +55,4 @@ export const VIEWS = {
   layout,
   member,
   refusals,
-} satisfies Record<string, View>
+} satisfies Record<string, IntrospectionView>

@@ -1,5 +1,5 @@
 /** Shows which keys the clients of this broker's key-value store watch. It creates no store. */
-import type { Parts } from './view.ts'
+import type { ViewContext } from './introspection-view.ts'
 
 /** A broker may have many more watchers than one turn of the event loop can group. */
 const GROUPED_MAX = 5_000
@@ -7,7 +7,7 @@ const SPANS_MAX = 50
 const KEY_BYTES_MAX = 256
 
 /** Returns the spans with the most watchers. Their ends are in Latin-1, and may be cut. */
-export async function watchers({ context }: Parts) {
+export async function watchers({ context }: ViewContext) {
   const watches = (await context.store.node()).replica?.store.watches
   const text = (key: Buffer) => key.toString('latin1', 0, KEY_BYTES_MAX)
   const groups = Map.groupBy(watches?.all.take(GROUPED_MAX) ?? [], ({ span: { from, to } }) =>

@@ -2,7 +2,7 @@
 import type { Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ACLS_MAX } from '../../cluster/controller/acl-alteration.ts'
-import { type Authorizer, NO_REFUSALS } from '../../security/authorizer.ts'
+import { type Authorizer, NO_DENIALS } from '../../security/authorizer.ts'
 
 interface AccessParts {
   readonly authorizer: Authorizer | undefined
@@ -14,7 +14,7 @@ export function registerAccessMetrics(metrics: Metrics, { authorizer, cluster }:
     'loggerhead_access_denied_total',
     'How often access rules refused what a client wanted to do, by type of resource.',
     () =>
-      Array.from(authorizer?.refusals ?? NO_REFUSALS, ([resource, value]) => ({
+      Array.from(authorizer?.refusals ?? NO_DENIALS, ([resource, value]) => ({
         labels: { resource },
         value,
       })),

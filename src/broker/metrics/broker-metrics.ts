@@ -9,12 +9,12 @@
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
-import type { MetricRegistry, Metrics, Sample } from '../../base/metrics.ts'
+import type { MetricRegistry, MetricSample, Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { partitionsOn, topicsMaxOf } from '../../cluster/controller/limits.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import type { KeyValueStore } from '../../kv/node/key-value-store.ts'
+import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
 import type { Authorizer } from '../../security/authorizer.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { Config } from '../../settings/load.ts'
@@ -22,10 +22,10 @@ import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { TailCache } from '../../storage/log/tail-cache.ts'
 import type { Housekeeping } from '../admin/housekeeping.ts'
-import type { KeyCounter } from '../admin/key-counter.ts'
+import type { TopicKeyCounter } from '../admin/topic-key-counter.ts'
+import type { BrokerAuthenticator } from '../connections/broker-authenticator.ts'
 import type { ConnectionLimiter } from '../connections/connection-limiter.ts'
-import type { Logins } from '../connections/logins.ts'
-import type { Server } from '../connections/server.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
@@ -34,7 +34,7 @@ import { TRACKED_CLIENTS_MAX } from '../quotas/quota-accounts.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { RequestResources } from '../requests/request-resources.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
-import type { Sharing } from '../share-groups/open-sharing.ts'
+import type { ShareGroupRuntime } from '../share-groups/open-share-groups.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
 import { registerCertificateMetrics } from './certificate-metrics.ts'
@@ -43,25 +43,25 @@ import { registerExporterMetrics } from './exporter-metrics.ts'
 import { type RebalanceTimes, registerGroupMetrics } from './group-metrics.ts'
 import { registerHousekeepingMetrics } from './housekeeping-metrics.ts'
 import { registerKafkaMetrics } from './kafka-metrics.ts'
+import { registerKvMetrics } from './kv-metrics.ts'
 import { registerLimitMetrics } from './limit-metrics.ts'
 import { registerLoginMetrics } from './login-metrics.ts'
-import type { LoopWatch } from './loop-watch.ts'
+import type { LoopMonitor } from './loop-monitor.ts'
 import { registerPeerMetrics } from './peer-metrics.ts'
 import { registerProcessMetrics } from './process-metrics.ts'
 import { ReplicaStates } from './replica-states.ts'
 import { registerShareMetrics } from './share-metrics.ts'
-import { registerStoreMetrics } from './store-metrics.ts'
 import { registerTelemetryMetrics } from './telemetry-metrics.ts'
 
 /** The parts of the broker that the metrics describe. */
-export interface MeasuredParts extends Pick<BrokerContext, 'certificates'> {
+export interface BrokerMetricSources extends Pick<BrokerContext, 'certificates'> {
   config: Config
   clock: Clock
   host: HostProcess
-  server: Server
+  server: SocketServer
   limiter: ConnectionLimiter
   dispatcher: Dispatcher
-  logins: Logins
+  logins: BrokerAuthenticator
   pool: BufferPool
   cache: TailCache
   producers: ProducerLimit
@@ -71,20 +71,20 @@ export interface MeasuredParts extends Pick<BrokerContext, 'certificates'> {
   engines: StateEngines
   groups: GroupCoordinator
   rebalances: RebalanceTimes
-  sharing: Sharing
+  shareGroups: ShareGroupRuntime
   fetchSessions: FetchSessions
   throttle: Throttle
   telemetry: ClientTelemetry
   responses: ResponseMemory
   resources: RequestResources
   limitHits: LimitHits
-  loop: LoopWatch
+  loop: LoopMonitor
   housekeeping: Housekeeping
-  store: KeyValueStore
-  keys: KeyCounter
+  store: LazyKvNode
+  keys: TopicKeyCounter
 }
 
-export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredParts): void {
+export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetricSources): void {
   const { config, host, directories, server } = parts
   const isOffline = ({ log }: Partition) =>
     log.damage !== undefined || directories.some(({ root, isOffline }) => isOffline && root === log.root)
@@ -97,7 +97,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
     seriesMax: config.value('loggerhead.metrics.series.max'),
   })
   registerGroupMetrics(metrics, parts)
-  registerShareMetrics(metrics, parts.sharing)
+  registerShareMetrics(metrics, parts.shareGroups)
   registerConnections(metrics, parts)
   registerCertificateMetrics(metrics, parts.certificates)
   registerLoginMetrics(metrics, parts.logins)
@@ -111,7 +111,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
   registerHousekeepingMetrics(metrics, parts.housekeeping)
   registerAccessMetrics(metrics, parts)
   registerLimitMetrics(metrics, parts)
-  registerStoreMetrics(metrics, () => parts.store.stats)
+  registerKvMetrics(metrics, () => parts.store.stats)
   registerPeerMetrics(metrics, parts.cluster)
   registerProcessMetrics(metrics, host)
   metrics.gauge('loggerhead_timers', 'Active timers.', () => parts.clock.timers)
@@ -124,13 +124,13 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
 }
 
 /** Returns the address that the first listener advertises to clients. */
-function addressOf(config: Config, server: Server): string {
+function addressOf(config: Config, server: SocketServer): string {
   const bound = server.addresses[0]
   const { host, port } = config.listeners[0]?.advertised ?? bound ?? config.quorum!.address
   return `${host || bound?.host}:${port || (bound?.port ?? port)}`
 }
 
-function registerConnections(metrics: Metrics, { server, limiter }: MeasuredParts): void {
+function registerConnections(metrics: Metrics, { server, limiter }: BrokerMetricSources): void {
   const { counters } = server
   metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
   metrics.gauge('loggerhead_kv_connections', 'Open connections to the key-value store.', () =>
@@ -171,10 +171,10 @@ function registerConnections(metrics: Metrics, { server, limiter }: MeasuredPart
 
 function registerRequests(
   metrics: Metrics,
-  { config, server, dispatcher, fetchSessions }: MeasuredParts,
+  { config, server, dispatcher, fetchSessions }: BrokerMetricSources,
 ): void {
   metrics.counter('loggerhead_requests_total', 'Requests served, by API.', () => {
-    const samples: Sample[] = []
+    const samples: MetricSample[] = []
     for (const { api, requests } of dispatcher.traffic)
       if (requests > 0) samples.push({ labels: { api }, value: requests })
     return samples
@@ -217,7 +217,7 @@ function registerRequests(
   )
 }
 
-function registerThrottling(metrics: Metrics, { server, throttle }: MeasuredParts): void {
+function registerThrottling(metrics: Metrics, { server, throttle }: BrokerMetricSources): void {
   const ofEach = (read: (one: { times: number; ms: number }) => number) => () =>
     Object.entries(throttle.counters).map(([kind, one]) => ({ labels: { kind }, value: read(one) }))
   metrics.counter(
@@ -247,7 +247,7 @@ function registerThrottling(metrics: Metrics, { server, throttle }: MeasuredPart
   )
 }
 
-function registerMemory(metrics: Metrics, { config, pool, cache }: MeasuredParts): void {
+function registerMemory(metrics: Metrics, { config, pool, cache }: BrokerMetricSources): void {
   metrics.gauge(
     'loggerhead_tail_cache_bytes',
     'Bytes of the newest records that are cached in memory.',
@@ -271,7 +271,7 @@ function registerMemory(metrics: Metrics, { config, pool, cache }: MeasuredParts
   )
 }
 
-function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: MeasuredParts): void {
+function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: BrokerMetricSources): void {
   const { metadata, partitions } = cluster
   metrics.gauge('loggerhead_topics', 'Topics.', () => metadata.topicCount)
   metrics.gauge(
@@ -291,7 +291,7 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
     () => cluster.moves.count,
   )
   metrics.gauge('loggerhead_log_bytes', 'Size of all logs of a topic.', () => {
-    const samples: Sample[] = []
+    const samples: MetricSample[] = []
     for (const [name, own] of partitions.byTopic) {
       const value = own.reduce((sum, { log }) => sum + log.sizeBytes, 0)
       samples.push({ labels: { topic: name }, value })
@@ -331,7 +331,7 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
   )
 }
 
-function registerKeys(metrics: Metrics, keys: KeyCounter): void {
+function registerKeys(metrics: Metrics, keys: TopicKeyCounter): void {
   metrics.gauge(
     'loggerhead_topic_keys',
     'Estimated number of different keys in the partitions that this broker leads. Missing until all are counted.',
@@ -342,7 +342,7 @@ function registerKeys(metrics: Metrics, keys: KeyCounter): void {
   )
 }
 
-function registerDirectories(metrics: Metrics, { directories }: MeasuredParts): void {
+function registerDirectories(metrics: Metrics, { directories }: BrokerMetricSources): void {
   const ofEach = (read: (directory: LogDirectory) => number) => () =>
     directories.map(directory => ({ labels: { directory: directory.root }, value: read(directory) }))
   metrics.gauge(

@@ -11,7 +11,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ScrapeRate } from './scrape-rate.ts'
 
-export interface ClusterParts {
+export interface ClusterMetricSources {
   clock: Clock
   cluster: Cluster
   isOffline: (partition: Partition) => boolean
@@ -22,14 +22,14 @@ export function speaksForCluster({ isController, controllerId }: Cluster): boole
   return isController || controllerId < 0
 }
 
-export function registerClusterMetrics(metrics: Metrics, parts: ClusterParts): void {
+export function registerClusterMetrics(metrics: Metrics, parts: ClusterMetricSources): void {
   registerController(metrics, parts)
   registerBalancer(metrics, parts)
   registerRaft(metrics, parts)
   registerRaftChannel(metrics, parts)
 }
 
-function registerBalancer(metrics: Metrics, { cluster }: ClusterParts): void {
+function registerBalancer(metrics: Metrics, { cluster }: ClusterMetricSources): void {
   const { balancer } = cluster.assignments
   if (!balancer) return
   metrics.counter(
@@ -44,7 +44,7 @@ function registerBalancer(metrics: Metrics, { cluster }: ClusterParts): void {
   )
 }
 
-function registerController(metrics: Metrics, { cluster, isOffline }: ClusterParts): void {
+function registerController(metrics: Metrics, { cluster, isOffline }: ClusterMetricSources): void {
   const { metadata, partitions, quorum, leaderCounts } = cluster
   const gauge = (name: string, help: string, read: () => number) =>
     metrics.gauge(`kafka_controller_kafkacontroller_${name}`, help, () =>
@@ -85,7 +85,7 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterPar
   )
 }
 
-function registerRaft(metrics: Metrics, { cluster, clock }: ClusterParts): void {
+function registerRaft(metrics: Metrics, { cluster, clock }: ClusterMetricSources): void {
   const { metadataLog } = cluster
   const { counters } = metadataLog
   const gauge = (name: string, help: string, read: () => number) =>
@@ -142,7 +142,7 @@ function roleOf({ isController, controllerId }: Cluster): string {
 }
 
 /** Registers the traffic between brokers. Unlike in Kafka, it includes the records of all partitions. */
-function registerRaftChannel(metrics: Metrics, { cluster: { quorum } }: ClusterParts): void {
+function registerRaftChannel(metrics: Metrics, { cluster: { quorum } }: ClusterMetricSources): void {
   const counter = (name: string, help: string, read: (peer: Traffic) => number) =>
     metrics.counter(`kafka_server_raftchannelmetrics_${name}_total`, help, () =>
       (quorum?.traffic ?? []).reduce((sum, peer) => sum + read(peer), 0),

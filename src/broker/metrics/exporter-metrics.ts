@@ -10,21 +10,21 @@
  * If there are more offsets than the scrape can report, the rest is not read, and the sums do not include it.
  * The offset of a share group is its start offset, and `share-progress` finds it.
  */
-import type { Metrics, Sample } from '../../base/metrics.ts'
+import type { MetricSample, Metrics } from '../../base/metrics.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { pastGap } from '../../protocol/offset-gaps.ts'
 import { speaksForCluster } from './cluster-metrics.ts'
 import type { ReplicaStates } from './replica-states.ts'
-import { type ProgressParts, ShareProgress, type TopicProgress } from './share-progress.ts'
+import { ShareProgress, type ShareProgressParts, type TopicProgress } from './share-progress.ts'
 
-export interface ExporterParts extends ProgressParts {
+export interface ExporterMetricSources extends ShareProgressParts {
   /** Returns the address to which clients should connect. */
   address: () => string
   states: ReplicaStates
 }
 
-export function registerExporterMetrics(metrics: Metrics, parts: ExporterParts): void {
+export function registerExporterMetrics(metrics: Metrics, parts: ExporterMetricSources): void {
   const { cluster, address } = parts
   metrics.gauge('kafka_brokers', 'Brokers in the cluster that can be reached.', () => {
     if (!speaksForCluster(cluster)) return []
@@ -44,7 +44,7 @@ export function registerExporterMetrics(metrics: Metrics, parts: ExporterParts):
   registerGroups(metrics, parts)
 }
 
-function registerTopics(metrics: Metrics, { cluster, states }: ExporterParts): void {
+function registerTopics(metrics: Metrics, { cluster, states }: ExporterMetricSources): void {
   const { metadata, partitions, nodeId } = cluster
   metrics.gauge('kafka_topic_partitions', 'Partitions of a topic.', () => {
     if (!speaksForCluster(cluster)) return []
@@ -83,7 +83,7 @@ function registerTopics(metrics: Metrics, { cluster, states }: ExporterParts): v
 export function partitionSamples(
   partitions: Iterable<Partition>,
   read: (partition: Partition) => number,
-): Sample[] {
+): MetricSample[] {
   return Array.from(partitions, partition => ({
     labels: { topic: partition.topic, partition: String(partition.index) },
     value: read(partition),
@@ -91,16 +91,16 @@ export function partitionSamples(
 }
 
 interface GroupSamples {
-  members: Sample[]
-  generations: Sample[]
-  offsets: Sample[]
-  lags: Sample[]
-  offsetSums: Sample[]
-  lagSums: Sample[]
-  ages: Sample[]
+  members: MetricSample[]
+  generations: MetricSample[]
+  offsets: MetricSample[]
+  lags: MetricSample[]
+  offsetSums: MetricSample[]
+  lagSums: MetricSample[]
+  ages: MetricSample[]
 }
 
-function registerGroups(metrics: Metrics, parts: ExporterParts): void {
+function registerGroups(metrics: Metrics, parts: ExporterMetricSources): void {
   let samples = noSamples()
   const progress = new ShareProgress(parts)
   metrics.beforeReading(async () => {
@@ -145,13 +145,13 @@ function noSamples(): GroupSamples {
 }
 
 async function gatherGroups(
-  { cluster, groups, seriesMax }: ExporterParts,
+  { cluster, groups, seriesMax }: ExporterMetricSources,
   shared: readonly TopicProgress[],
 ): Promise<GroupSamples> {
   const samples = noSamples()
   const { partitions, metadata } = cluster
   /** These lags come last, so that they never take the place of one with a committed offset. */
-  const uncommitted: Sample[] = []
+  const uncommitted: MetricSample[] = []
   for (const { store, loaded } of loadedPartitions(groups)) {
     for (const { consumergroup, size, generation, subscribes } of loaded) {
       samples.members.push({ labels: { consumergroup }, value: size })
@@ -211,10 +211,10 @@ function addShared(samples: GroupSamples, { partitions, ...ofTopic }: TopicProgr
  * fails at the first record of a partition would otherwise never show a lag.
  */
 function lagsWithoutOffset(
-  { partitions, metadata }: ExporterParts['cluster'],
+  { partitions, metadata }: ExporterMetricSources['cluster'],
   labels: { consumergroup: string; topic: string },
   committed: ReadonlySet<number>,
-): Sample[] {
+): MetricSample[] {
   return partitions
     .ofTopic(labels.topic)
     .filter(({ index }) => !committed.has(index))

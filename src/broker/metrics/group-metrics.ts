@@ -1,5 +1,5 @@
 /** Registers the metrics of all groups together. `exporter-metrics` has those of each single group. */
-import { Histogram, type Metrics, type Sample } from '../../base/metrics.ts'
+import { Histogram, type MetricSample, type Metrics } from '../../base/metrics.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
 
@@ -15,7 +15,7 @@ export class RebalanceTimes {
     streams: new Histogram(REBALANCE_BOUNDS),
   }
 
-  note(type: GroupType, durationMs: number): void {
+  record(type: GroupType, durationMs: number): void {
     this.byType[type].observe(durationMs / 1_000)
   }
 }
@@ -32,8 +32,8 @@ export function registerGroupMetrics(
   )
 }
 
-function countGroups(groups: GroupCoordinator): Iterable<Sample> {
-  const samples = new Map<string, Sample>()
+function countGroups(groups: GroupCoordinator): Iterable<MetricSample> {
+  const samples = new Map<string, MetricSample>()
   for (const partition of groups.runtime.coordinators())
     for (const { group } of partition.groups()) {
       const { type, state } = group

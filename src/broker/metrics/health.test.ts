@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checksOf, type HealthParts } from './health.ts'
+import { type HealthParts, healthChecksOf } from './health.ts'
 
 const whole: HealthParts = {
   server: { isListening: true },
@@ -11,7 +11,8 @@ const whole: HealthParts = {
   clusterHealth: undefined,
 }
 
-const failing = (parts: Partial<HealthParts>) => checksOf({ ...whole, ...parts }).filter(({ ok }) => !ok)
+const failing = (parts: Partial<HealthParts>) =>
+  healthChecksOf({ ...whole, ...parts }).filter(({ ok }) => !ok)
 
 test('a working broker meets all conditions', () => {
   expect(failing({})).toEqual([])
@@ -44,7 +45,7 @@ test('a node of a cluster needs a controller and its registration', () => {
 })
 
 test('partitions without a leader are reported, but the node stays ready', () => {
-  const checks = checksOf({ ...whole, clusterHealth: { ...member, leaderless: 2 } })
+  const checks = healthChecksOf({ ...whole, clusterHealth: { ...member, leaderless: 2 } })
   expect(checks.every(({ ok }) => ok)).toBe(true)
   expect(checks.at(-1)).toMatchObject({ reason: '2 of 9 partitions have no leader' })
 })

@@ -15,14 +15,14 @@ import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
 import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
-import type { DiskSpace } from '../../storage/directory/disk-space.ts'
+import type { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { Server } from '../connections/server.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { RecentLosses } from './recent-losses.ts'
 
 /** The state of a cluster, as far as one of its nodes knows it. */
-export interface ClusterHealth {
+export interface KnownClusterHealth {
   readonly hasController: boolean
   readonly isRegistered: boolean
   /** The reason why the node still waits after its start. Undefined once it has caught up. */
@@ -37,7 +37,7 @@ const REASON_LENGTH_MAX = 2_000
 
 interface BrokerParts {
   /** Undefined on a node that is only a controller, which has no listener for clients. */
-  server: Pick<Server, 'isListening'> | undefined
+  server: Pick<SocketServer, 'isListening'> | undefined
   directories: readonly Pick<LogDirectory, 'root' | 'isOffline'>[]
   groups: { readonly runtime: { readonly isLoading: boolean } }
 }
@@ -51,13 +51,13 @@ interface ClusterParts {
 
 export interface HealthParts extends BrokerParts {
   /** Undefined if the broker runs alone. */
-  clusterHealth: ClusterHealth | undefined
+  clusterHealth: KnownClusterHealth | undefined
 }
 
 interface WarningParts extends ClusterParts {
   directories: readonly LogDirectory[]
   disk: Disk
-  space: DiskSpace
+  space: DiskSpaceMonitor
   losses: RecentLosses
   store: { readonly problem: string | undefined }
   overtaken: { readonly problem: string | undefined }
@@ -65,7 +65,7 @@ interface WarningParts extends ClusterParts {
 
 export function healthOf(parts: BrokerParts & WarningParts): readonly HealthCheck[] {
   return [
-    ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
+    ...healthChecksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
     ...warningsOf(parts).flatMap(([name, reason]) => (reason ? { name, ok: true, reason } : [])),
   ]
 }
@@ -140,7 +140,7 @@ function namesOfLogs(directories: readonly LogDirectory[], isMeant: (log: Partit
   return names.join(', ') + (count > NAMES_MAX ? ` and ${count - NAMES_MAX} more` : '')
 }
 
-export function checksOf({
+export function healthChecksOf({
   server,
   directories,
   groups,
@@ -156,7 +156,7 @@ export function checksOf({
 }
 
 /** Returns undefined if the broker runs alone. */
-function clusterHealthOf({ cluster, readiness }: ClusterParts): ClusterHealth | undefined {
+function clusterHealthOf({ cluster, readiness }: ClusterParts): KnownClusterHealth | undefined {
   const { leaderCounts, metadata, isRegistered, controllerId } = cluster
   if (!leaderCounts) return undefined
   const { leaderless } = leaderCounts
@@ -175,7 +175,7 @@ function clusterChecks({
   waitsFor,
   leaderless,
   partitions,
-}: ClusterHealth): HealthCheck[] {
+}: KnownClusterHealth): HealthCheck[] {
   const name = 'partition leaders'
   return [
     check('controller', hasController, 'none is known: a majority of the nodes must reach each other'),

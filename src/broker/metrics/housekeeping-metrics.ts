@@ -1,6 +1,6 @@
 /** Registers the metrics of disk space, retention, compaction, the scrubber and patches. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { DirectorySpace } from '../../storage/directory/disk-space.ts'
+import type { DirectorySpace } from '../../storage/directory/disk-space-monitor.ts'
 import type { Housekeeping } from '../admin/housekeeping.ts'
 
 export function registerHousekeepingMetrics(metrics: Metrics, { space, ...workers }: Housekeeping): void {

@@ -6,28 +6,28 @@
  * know, as in Kafka, so the sum over all brokers is right.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Labels, Metrics, Sample } from '../../base/metrics.ts'
+import type { MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { Server } from '../connections/server.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
 import { registerClusterMetrics } from './cluster-metrics.ts'
 import { partitionSamples } from './exporter-metrics.ts'
 import type { ReplicaStates } from './replica-states.ts'
 
-export interface KafkaParts {
+export interface KafkaMetricSources {
   clock: Clock
   cluster: Cluster
-  server: Server
+  server: SocketServer
   dispatcher: Dispatcher
   directories: readonly LogDirectory[]
   states: ReplicaStates
   isOffline: (partition: Partition) => boolean
 }
 
-export function registerKafkaMetrics(metrics: Metrics, parts: KafkaParts): void {
+export function registerKafkaMetrics(metrics: Metrics, parts: KafkaMetricSources): void {
   registerTraffic(metrics, parts)
   registerReplicas(metrics, parts)
   registerReplication(metrics, parts)
@@ -37,13 +37,13 @@ export function registerKafkaMetrics(metrics: Metrics, parts: KafkaParts): void 
   registerRequests(metrics, parts)
 }
 
-function registerTraffic(metrics: Metrics, { cluster }: KafkaParts): void {
+function registerTraffic(metrics: Metrics, { cluster }: KafkaMetricSources): void {
   const { metadata, partitions } = cluster
   const counter = (name: string, help: string, read: (traffic: TopicTraffic) => number) =>
     metrics.counter(`kafka_server_brokertopicmetrics_${name}_total`, `${help} Total, and by topic.`, () => {
       const all = new TopicTraffic()
-      all.add(partitions.strayTraffic)
-      const samples: Sample[] = []
+      all.add(partitions.unknownTopicTraffic)
+      const samples: MetricSample[] = []
       for (const [topic, traffic] of partitions.traffic) {
         all.add(traffic)
         if (metadata.findTopic(topic)) samples.push({ labels: { topic }, value: read(traffic) })
@@ -67,7 +67,7 @@ function registerTraffic(metrics: Metrics, { cluster }: KafkaParts): void {
   )
 }
 
-function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: KafkaParts): void {
+function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: KafkaMetricSources): void {
   const { partitions } = cluster
   const count = (isCounted: (partition: Partition) => boolean) => () => {
     let sum = 0
@@ -109,7 +109,7 @@ function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: Kafk
   )
 }
 
-function registerReplication(metrics: Metrics, { cluster, states }: KafkaParts): void {
+function registerReplication(metrics: Metrics, { cluster, states }: KafkaMetricSources): void {
   metrics.counter(
     'kafka_server_replicamanager_isrshrinks_total',
     'How often a partition that this broker leads had fewer replicas in sync than before.',
@@ -131,7 +131,7 @@ function registerReplication(metrics: Metrics, { cluster, states }: KafkaParts):
   )
 }
 
-function registerDirectories(metrics: Metrics, { directories }: KafkaParts): void {
+function registerDirectories(metrics: Metrics, { directories }: KafkaMetricSources): void {
   metrics.gauge(
     'kafka_log_logmanager_offlinelogdirectorycount',
     'Log directories that are offline.',
@@ -146,7 +146,7 @@ function isBelowMin(spare: number | undefined): boolean {
   return spare !== undefined && spare < 0
 }
 
-function registerPartitions(metrics: Metrics, { cluster, states }: KafkaParts): void {
+function registerPartitions(metrics: Metrics, { cluster, states }: KafkaMetricSources): void {
   const { partitions } = cluster
   const gauge = (name: string, help: string, read: (partition: Partition) => number) =>
     metrics.gauge(name, help, () => partitionSamples(partitions, read))
@@ -188,7 +188,7 @@ function registerPartitions(metrics: Metrics, { cluster, states }: KafkaParts): 
 
 const QUANTILES = [0.5, 0.75, 0.95, 0.98, 0.99, 0.999]
 
-function registerRequests(metrics: Metrics, { dispatcher, server }: KafkaParts): void {
+function registerRequests(metrics: Metrics, { dispatcher, server }: KafkaMetricSources): void {
   metrics.counter('kafka_network_requestmetrics_requests_total', 'Requests served, by API.', () =>
     requestSamples(dispatcher, ({ requests }, labels) => [{ labels, value: requests }]),
   )
@@ -224,8 +224,8 @@ function quantileLabel(quantile: number): string {
 /** Returns the samples for each API. As in Kafka, fetches by consumers are also reported as FetchConsumer. */
 function requestSamples(
   dispatcher: Dispatcher,
-  read: (traffic: Dispatcher['traffic'][number], labels: Labels) => Sample[],
-): Sample[] {
+  read: (traffic: Dispatcher['traffic'][number], labels: MetricLabels) => MetricSample[],
+): MetricSample[] {
   return dispatcher.traffic
     .filter(({ requests }) => requests > 0)
     .flatMap(traffic => {

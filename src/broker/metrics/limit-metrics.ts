@@ -7,16 +7,16 @@ import type { Metrics } from '../../base/metrics.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
-import type { Logins } from '../connections/logins.ts'
-import type { Server } from '../connections/server.ts'
+import type { BrokerAuthenticator } from '../connections/broker-authenticator.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
 import type { RequestResources } from '../requests/request-resources.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
-import type { LoopWatch } from './loop-watch.ts'
+import type { LoopMonitor } from './loop-monitor.ts'
 
-export interface LimitedParts {
-  server: Server
+export interface LimitMetricSources {
+  server: SocketServer
   producers: ProducerLimit
   directories: readonly LogDirectory[]
   fetchSessions: FetchSessions
@@ -24,11 +24,11 @@ export interface LimitedParts {
   responses: ResponseMemory
   resources: RequestResources
   limitHits: LimitHits
-  logins: Logins
-  loop: LoopWatch
+  logins: BrokerAuthenticator
+  loop: LoopMonitor
 }
 
-export function registerLimitMetrics(metrics: Metrics, parts: LimitedParts): void {
+export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources): void {
   readHits(parts)
   const { limitHits, responses, resources, loop } = parts
   metrics.counter(
@@ -76,7 +76,7 @@ function readHits({
   directories,
   telemetry,
   responses,
-}: LimitedParts) {
+}: LimitMetricSources) {
   const { counters, memory } = server
   limitHits.readFrom('connections.max.idle.ms', () => counters.idle)
   limitHits.readFrom('loggerhead.login.ms', () => logins.counters.expired)

@@ -1,8 +1,8 @@
 /** Measures how busy this broker is, so that gossip can tell the others. */
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
-import type { Load } from '../../cluster/gossip/message.ts'
-import type { DirectorySpace } from '../../storage/directory/disk-space.ts'
+import type { BrokerLoad } from '../../cluster/gossip/swim-message.ts'
+import type { DirectorySpace } from '../../storage/directory/disk-space-monitor.ts'
 
 export interface LoadMeterOptions {
   clock: Clock
@@ -15,7 +15,7 @@ export interface LoadMeterOptions {
 const WINDOW_MS = 5_000
 
 /** Returns a function that returns the load. Its rates are those of the last whole window, and 0 at first. */
-export function loadMeter({ clock, host, space, partitions }: LoadMeterOptions): () => Load {
+export function loadMeter({ clock, host, space, partitions }: LoadMeterOptions): () => BrokerLoad {
   const read = () => ({ at: clock.mono(), bytes: partitions.clientBytes, ...host.loopTimes() })
   let last = read()
   let rates = { bytesPerSecond: 0, busyShare: 0 }

@@ -1,8 +1,8 @@
 /** Registers the metrics of logins. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { Logins } from '../connections/logins.ts'
+import type { BrokerAuthenticator } from '../connections/broker-authenticator.ts'
 
-export function registerLoginMetrics(metrics: Metrics, { counters }: Logins): void {
+export function registerLoginMetrics(metrics: Metrics, { counters }: BrokerAuthenticator): void {
   metrics.counter(
     'loggerhead_logins_total',
     'Logins of clients, by outcome. An expired one took longer than loggerhead.login.ms.',

@@ -7,22 +7,22 @@
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { TurnBudget } from '../../base/clock.ts'
-import type { Leaders } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { InterBrokerClient } from '../../cluster/inter-broker-client.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { GroupPartition } from '../../coordinator/groups/group-partition.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
-import type { ShareOffsets } from '../share-groups/offsets.ts'
+import type { ShareOffsets } from '../share-groups/share-offsets.ts'
 
 interface Parts {
   readonly tasks: BackgroundTasks
   readonly turnBudget: TurnBudget
   readonly cluster: Cluster
   readonly groups: GroupCoordinator
-  readonly sharing: { readonly offsets: ShareOffsets }
+  readonly shareGroups: { readonly offsets: ShareOffsets }
 }
 
 type Position = readonly [topic: TopicImage, index: number, offset: number]
@@ -37,13 +37,13 @@ export class OvertakenGroups {
   /** Names the first groups that the last round has found, with the remedy. */
   problem: string | undefined
   readonly #parts: Parts
-  readonly #leaders: Leaders
+  readonly #leaders: InterBrokerClient
   /** The start offsets that this round has asked other brokers for. */
   readonly #starts = new Map<string, number>()
   #positions = 0
   readonly #task: BackgroundTask
 
-  constructor(parts: Parts, leaders: Leaders) {
+  constructor(parts: Parts, leaders: InterBrokerClient) {
     this.#parts = parts
     this.#leaders = leaders
     const everyMs = () => ROUND_MS + REST_MS * this.#positions
@@ -96,11 +96,11 @@ export class OvertakenGroups {
   }
 
   async *#shared(coordinator: GroupPartition, groupId: string): AsyncIterable<Position> {
-    const { cluster, sharing } = this.#parts
+    const { cluster, shareGroups } = this.#parts
     for (const { topicName, partitions } of sharedPartitionsOf(coordinator, groupId)) {
       const topic = cluster.metadata.findTopic(topicName)
       if (!topic) continue
-      for (const { partitionIndex, startOffset } of await sharing.offsets.of(groupId, topic, partitions))
+      for (const { partitionIndex, startOffset } of await shareGroups.offsets.of(groupId, topic, partitions))
         yield [topic, partitionIndex, startOffset]
     }
   }

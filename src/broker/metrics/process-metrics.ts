@@ -6,14 +6,14 @@
  * loop, covers the time since the previous scrape.
  */
 import type { HostProcess, ProcessUsage } from '../../base/host-process.ts'
-import type { Metrics, Sample } from '../../base/metrics.ts'
+import type { MetricSample, Metrics } from '../../base/metrics.ts'
 
 type Read = (field: (usage: ProcessUsage) => number) => () => number
 /**
  * Returns a function that reads one value for a metric. If the operating system does not report the value,
  * the function returns no sample.
  */
-type ReadKnown = (field: (usage: ProcessUsage) => number | undefined) => () => Sample[]
+type ReadKnown = (field: (usage: ProcessUsage) => number | undefined) => () => MetricSample[]
 
 export function registerProcessMetrics(metrics: Metrics, host: HostProcess): void {
   let usage: ProcessUsage | undefined

@@ -52,10 +52,11 @@ export class RecentLosses {
         logger.level = level
       },
       debug: (fields, text) => logger.debug(fields, text),
-      info: (fields, text) => logger.info(fields, this.#note(fields, text)),
-      warn: (fields, text) => logger.warn(fields, this.#note(fields, text)),
-      error: (fields, text) => logger.error(fields, this.#note(fields, text)),
-      limited: (cause, fields, text, level) => logger.limited(cause, fields, this.#note(fields, text), level),
+      info: (fields, text) => logger.info(fields, this.#record(fields, text)),
+      warn: (fields, text) => logger.warn(fields, this.#record(fields, text)),
+      error: (fields, text) => logger.error(fields, this.#record(fields, text)),
+      limited: (cause, fields, text, level) =>
+        logger.limited(cause, fields, this.#record(fields, text), level),
     }
   }
 
@@ -68,7 +69,7 @@ export class RecentLosses {
     this.#latest.clear()
   }
 
-  #note({ event }: LogFields, reason: string): string {
+  #record({ event }: LogFields, reason: string): string {
     const name = CHECKS.get(event)
     if (name) this.#latest.set(name, { reason, untilMs: this.#clock.mono() + WARNING_MS })
     return reason

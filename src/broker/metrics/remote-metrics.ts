@@ -2,15 +2,15 @@
  * Registers the metrics of tiered storage. Only its leader reports a partition, so the sum over all brokers
  * counts each one once. A broker without tiering reports zeros.
  */
-import type { Metrics, Sample } from '../../base/metrics.ts'
-import type { StoreMethod } from '../../base/objects/metered-store.ts'
+import type { MetricSample, Metrics } from '../../base/metrics.ts'
+import type { ObjectStoreMethod } from '../../base/objects/metered-object-store.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 
-const METHODS: readonly StoreMethod[] = ['put', 'get', 'list', 'delete']
+const METHODS: readonly ObjectStoreMethod[] = ['put', 'get', 'list', 'delete']
 
 export function registerRemoteMetrics(metrics: Metrics, context: BrokerContext): void {
-  const ofEach = (methods: readonly StoreMethod[], field: 'requests' | 'errors' | 'bytes') => () =>
+  const ofEach = (methods: readonly ObjectStoreMethod[], field: 'requests' | 'errors' | 'bytes') => () =>
     methods.map(method => ({ labels: { method }, value: context.remote?.traffic[method][field] ?? 0 }))
   metrics.counter(
     'loggerhead_remote_requests_total',
@@ -58,7 +58,7 @@ function registerReads(metrics: Metrics, context: BrokerContext): void {
 function registerPartitions(metrics: Metrics, context: BrokerContext): void {
   const led = () => (context.remote ? [...context.cluster.partitions].filter(isLedAndTiered) : [])
   const lagOf = (partition: Partition) => context.remote?.tiers.roundOf(partition)?.lag ?? { bytes: 0, ms: 0 }
-  const byTopic = (read: (partition: Partition) => number) => (): Sample[] => {
+  const byTopic = (read: (partition: Partition) => number) => (): MetricSample[] => {
     const sumOf = (partitions: readonly Partition[]) => partitions.reduce((sum, one) => sum + read(one), 0)
     const all = led()
     const topics = [...Map.groupBy(all, ({ topic }) => topic)]

@@ -61,7 +61,7 @@ test('a queue without workers has its lag and its age, and keeps its counters', 
     await ann.fetch(1)
     await ann.acknowledge({ 1: 'release' })
     await cluster.pause(60_000) // the lock and the member expire
-    const { sessions } = cluster.brokers.get(3)!.context.sharing
+    const { sessions } = cluster.brokers.get(3)!.context.shareGroups
     await sessions.close(sessions.find('mailer', 'ann')!)
     expect(await read('loggerhead_share_partitions')).toEqual([0, 0, 0])
     expect(await read('loggerhead_share_group_deliveries_total')).toEqual([5])

@@ -1,12 +1,12 @@
 /** Registers the metrics of the queues that this broker leads. Their lag is in `exporter-metrics`. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { Sharing } from '../share-groups/open-sharing.ts'
-import type { Queue, QueueGroup } from '../share-groups/queue.ts'
-import type { Queues } from '../share-groups/queues.ts'
+import type { ShareGroupRuntime } from '../share-groups/open-share-groups.ts'
+import type { ShareQueue, ShareQueueGroup } from '../share-groups/share-queue.ts'
+import type { ShareQueues } from '../share-groups/share-queues.ts'
 
 const ACKNOWLEDGE_TYPES = ['accept', 'release', 'reject', 'renew'] as const
 
-export function registerShareMetrics(metrics: Metrics, { sessions, queues }: Sharing): void {
+export function registerShareMetrics(metrics: Metrics, { sessions, queues }: ShareGroupRuntime): void {
   metrics.gauge(
     'loggerhead_share_sessions',
     'Members of share groups that fetch from this broker.',
@@ -23,7 +23,7 @@ export function registerShareMetrics(metrics: Metrics, { sessions, queues }: Sha
     () => queues.unfinished,
   )
   registerCounters(metrics, queues)
-  const gauge = (name: string, help: string, read: (queue: Queue) => number) =>
+  const gauge = (name: string, help: string, read: (queue: ShareQueue) => number) =>
     metrics.gauge(name, help, () =>
       Array.from(countsOf(queues), ([consumergroup]) => ({
         labels: { consumergroup },
@@ -46,8 +46,8 @@ export function registerShareMetrics(metrics: Metrics, { sessions, queues }: Sha
   )
 }
 
-function registerCounters(metrics: Metrics, queues: Queues): void {
-  const counter = (name: string, help: string, field: keyof QueueGroup['counts']) =>
+function registerCounters(metrics: Metrics, queues: ShareQueues): void {
+  const counter = (name: string, help: string, field: keyof ShareQueueGroup['counts']) =>
     metrics.counter(name, help, () =>
       Array.from(countsOf(queues), ([consumergroup, counts]) => ({
         labels: { consumergroup },
@@ -90,7 +90,7 @@ function registerCounters(metrics: Metrics, queues: Queues): void {
 }
 
 /** Yields the counters by group. Those that are at work come first, in case some must be left out. */
-function* countsOf({ groups, idleCounts }: Queues): Generator<[string, QueueGroup['counts']]> {
+function* countsOf({ groups, idleCounts }: ShareQueues): Generator<[string, ShareQueueGroup['counts']]> {
   for (const { id, counts } of groups.values()) yield [id, counts]
   yield* idleCounts
 }

@@ -13,13 +13,13 @@ import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
-import type { ShareOffset, ShareOffsets } from '../share-groups/offsets.ts'
+import type { ShareOffsets, SharePartitionOffset } from '../share-groups/share-offsets.ts'
 
-export interface ProgressParts {
+export interface ShareProgressParts {
   readonly clock: Clock
   readonly cluster: Cluster
   readonly groups: GroupCoordinator
-  readonly sharing: { readonly offsets: ShareOffsets }
+  readonly shareGroups: { readonly offsets: ShareOffsets }
   readonly seriesMax: number
 }
 
@@ -50,12 +50,12 @@ const TOPICS_AT_ONCE = 8
 const ENDS_MAX = 16
 
 export class ShareProgress {
-  readonly #parts: ProgressParts
+  readonly #parts: ShareProgressParts
   /** By group and topic id. */
   #subscriptions = new Map<string, Subscription>()
   #nextRoundAt = 0
 
-  constructor(parts: ProgressParts) {
+  constructor(parts: ShareProgressParts) {
     this.#parts = parts
   }
 
@@ -97,7 +97,7 @@ export class ShareProgress {
   }
 
   async #askAll(): Promise<void> {
-    const { clock, cluster, sharing } = this.#parts
+    const { clock, cluster, shareGroups } = this.#parts
     const subscriptions = [...this.#subscriptions.values()]
     const count = subscriptions.reduce((sum, { partitions }) => sum + partitions.length, 0)
     this.#nextRoundAt = Infinity
@@ -107,8 +107,8 @@ export class ShareProgress {
         subscriptions,
         async ({ groupId, topicName, partitions, positions }) => {
           const topic = cluster.metadata.findTopic(topicName)
-          for (const offset of topic ? await sharing.offsets.of(groupId, topic, partitions) : [])
-            note(positions, offset, clock.mono())
+          for (const offset of topic ? await shareGroups.offsets.of(groupId, topic, partitions) : [])
+            trackPosition(positions, offset, clock.mono())
         },
       )
     } finally {
@@ -117,7 +117,7 @@ export class ShareProgress {
   }
 }
 
-function note(positions: Map<number, Position>, offset: ShareOffset, now: number): void {
+function trackPosition(positions: Map<number, Position>, offset: SharePartitionOffset, now: number): void {
   const { partitionIndex, startOffset, endOffset, lag, error } = offset
   if (error) return
   if (endOffset === undefined) return void positions.delete(partitionIndex)

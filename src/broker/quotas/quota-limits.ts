@@ -20,7 +20,7 @@ import {
   type ClientQuotas,
   QuotaEntityType,
 } from '../../cluster/metadata/client-quotas.ts'
-import { clipped } from '../../protocol/errors.ts'
+import { truncateName } from '../../protocol/errors.ts'
 
 export type ClientQuotaKey = Exclude<
   (typeof QuotaKey)[keyof typeof QuotaKey],
@@ -28,7 +28,7 @@ export type ClientQuotaKey = Exclude<
 >
 
 /** The quota that applies to a client. */
-export interface Limit {
+export interface QuotaLimit {
   /** The allowed usage in units per second. */
   readonly limit: number
   /**
@@ -70,12 +70,12 @@ export class QuotaLimits {
     return this.#clients[key].size > 0
   }
 
-  find(key: ClientQuotaKey, user: string, clientId: string): Limit | undefined {
+  find(key: ClientQuotaKey, user: string, clientId: string): QuotaLimit | undefined {
     return this.#clients[key].find(user, clientId)
   }
 
   /** Returns the quota on new connections from an address, or undefined if there is none. */
-  connectionsFrom(host: string): Limit | undefined {
+  connectionsFrom(host: string): QuotaLimit | undefined {
     if (this.#addresses.size === 0) return undefined
     const account = canonicalIp(host) ?? host
     const limit = this.#addresses.get(account) ?? this.#addresses.get(null)
@@ -126,20 +126,20 @@ class ClientLimits {
     if (ofUser?.delete(clientId) && ofUser.size === 0) this.#byUser.delete(user)
   }
 
-  find(user: string, clientId: string): Limit | undefined {
+  find(user: string, clientId: string): QuotaLimit | undefined {
     for (const name of [user, null]) {
       const ofUser = this.#byUser.get(name)
       if (!ofUser) continue
       // As in Kafka, a quota that depends on the client id does not apply to clients without an id.
       const ofBoth = clientId === '' ? undefined : (ofUser.get(clientId) ?? ofUser.get(null))
       if (ofBoth !== undefined)
-        return { limit: ofBoth, account: `both ${user.length} ${user} ${clipped(clientId)}` }
+        return { limit: ofBoth, account: `both ${user.length} ${user} ${truncateName(clientId)}` }
       const ofAll = ofUser.get(undefined)
       if (ofAll !== undefined) return { limit: ofAll, account: `user ${user}` }
     }
     if (clientId === '') return undefined
     const ofClients = this.#byUser.get(undefined)
     const limit = ofClients?.get(clientId) ?? ofClients?.get(null)
-    return limit === undefined ? undefined : { limit, account: `client ${clipped(clientId)}` }
+    return limit === undefined ? undefined : { limit, account: `client ${truncateName(clientId)}` }
   }
 }

@@ -14,7 +14,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
-import type { Charge } from '../../cluster/controller/controller.ts'
+import type { ChargeMutations } from '../../cluster/controller/controller.ts'
 import type { ClientQuotas } from '../../cluster/metadata/client-quotas.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
@@ -22,7 +22,7 @@ import { Produce } from '../../protocol/messages/produce.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 import { QuotaAccounts } from './quota-accounts.ts'
-import { type ClientQuotaKey, type Limit, QuotaLimits } from './quota-limits.ts'
+import { type ClientQuotaKey, type QuotaLimit, QuotaLimits } from './quota-limits.ts'
 import { type QuotaWindows, RateMeter } from './quota-meter.ts'
 
 export interface ThrottleOptions {
@@ -269,7 +269,7 @@ export class Throttle {
     return this.#options.clock.mono()
   }
 
-  #find(key: ClientQuotaKey, { session, clientId }: Caller): Limit | undefined {
+  #find(key: ClientQuotaKey, { session, clientId }: Caller): QuotaLimit | undefined {
     return this.#limits.find(key, session.user, clientId ?? '')
   }
 
@@ -303,7 +303,7 @@ function isService({ session }: Caller): boolean {
 
 /** Counts the partitions that one request creates or deletes. */
 export interface MutationCharge {
-  readonly take: Charge
+  readonly take: ChargeMutations
   /**
    * Throttles the client if it is above its quota. Returns the throttle time in milliseconds for the
    * response.

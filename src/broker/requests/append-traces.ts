@@ -5,8 +5,8 @@
  * Invariant: a trace ends when all replicas in sync have the batch, and at the latest after `WAIT_MS`.
  */
 import type { Clock } from '../../base/clock.ts'
-import { Ring, type Timed } from '../../base/collections/ring.ts'
-import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
+import { EventRing, type Timestamped } from '../../base/collections/event-ring.ts'
+import type { Partition, PartitionAppendResult } from '../../cluster/partitions/partition.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 
 /** The client id of the console's requests. */
@@ -28,15 +28,20 @@ const WAIT_MS = 10_000
 
 export class AppendTraces {
   readonly #clock: Clock
-  readonly #traces: Ring<Trace>
+  readonly #traces: EventRing<Trace>
 
   constructor(clock: Clock) {
     this.#clock = clock
-    this.#traces = new Ring(TRACES_MAX, clock)
+    this.#traces = new EventRing(TRACES_MAX, clock)
   }
 
   /** Returns the trace of a batch. The epoch tells it from one that a later leader has put in its place. */
-  find(topicId: string, partition: number, baseOffset: number, epoch: number): Timed<Trace> | undefined {
+  find(
+    topicId: string,
+    partition: number,
+    baseOffset: number,
+    epoch: number,
+  ): Timestamped<Trace> | undefined {
     const isAtPlace = (one: Trace) => one.partition === partition && one.baseOffset === baseOffset
     return this.#traces
       .newestFirst()
@@ -44,7 +49,7 @@ export class AppendTraces {
   }
 
   /** Follows a batch that a service has appended just now, if the service is the console. */
-  begin(clientId: string | null, partition: Partition, { baseOffset, done }: AppendResponse): void {
+  begin(clientId: string | null, partition: Partition, { baseOffset, done }: PartitionAppendResult): void {
     if (clientId !== TRACED_CLIENT_ID) return
     const { topicId, index, leaderEpoch, log, replica } = partition
     // The producer may have sent a batch again that the log has had for some time.

@@ -3,12 +3,12 @@
  * each has done. The broker that carries a request out reports it, which for most is the controller.
  */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type * as apis from '../../protocol/messages/index.ts'
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { AuditEntry } from '../../security/audit-log.ts'
-import { isSecret } from '../../settings/load.ts'
+import { isSecretSetting } from '../../settings/load.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
 
 type Effect = Omit<AuditEntry, 'action'>
@@ -74,7 +74,7 @@ export function audit({ name }: AnyApi, request: AnyBody, response: AnyBody, con
   const { user, clientHost: host, isInternal } = context.session
   if (isInternal || request.validateOnly || !isDone(response)) return
   for (const effect of AUDITED[name as keyof typeof AUDITED]!(request as never, response as never))
-    context.broker.audit.note({ user, host }, { action: name, ...effect })
+    context.broker.audit.record({ user, host }, { action: name, ...effect })
 }
 
 /** A line has no room for more. */
@@ -99,10 +99,10 @@ function ofShareStates(
 }
 
 const RESOURCES: Readonly<Record<number, string>> = {
-  [ConfigResource.TOPIC]: 'topic',
-  [ConfigResource.BROKER]: 'broker',
-  [ConfigResource.BROKER_LOGGER]: 'loggers of broker',
-  [ConfigResource.GROUP]: 'group',
+  [ConfigResourceCode.TOPIC]: 'topic',
+  [ConfigResourceCode.BROKER]: 'broker',
+  [ConfigResourceCode.BROKER_LOGGER]: 'loggers of broker',
+  [ConfigResourceCode.GROUP]: 'group',
 }
 /** The operations of IncrementalAlterConfigs, by their codes. */
 const OPERATIONS = ['set', 'delete', 'append', 'subtract']
@@ -120,7 +120,7 @@ function ofSettings(
     if (!done.has(targetOf(resource))) return []
     const changes = resource.configs.map(change => {
       const { name, value } = change
-      const isHidden = resource.resourceType === ConfigResource.BROKER && isSecret(name)
+      const isHidden = resource.resourceType === ConfigResourceCode.BROKER && isSecretSetting(name)
       const operation = OPERATIONS['configOperation' in change ? Number(change.configOperation) : 0]
       return `${operation} ${name}${value === null || isHidden ? '' : `=${value}`}`
     })

@@ -2,13 +2,13 @@ import { expect, test } from 'vitest'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { JoinGroup } from '../../protocol/messages/join-group.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { authorize } from './authorize.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
 
 test('a member that loses its right while it waits for the others learns nothing of them', async () => {
-  let operations = 1 << Operation.READ
-  const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
+  let operations = 1 << AclOperation.READ
+  const authorizer = { operationsOn: () => operations, recordDenial: () => {} }
   const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
   const context = {
     version: 5,
@@ -34,8 +34,8 @@ test('a member that loses its right while it waits for the others learns nothing
 test.each(['loggerhead.remote.source', 'loggerhead.remote.restore.source'])(
   'a new topic with %s needs the right to alter the cluster',
   async name => {
-    let operations = ~(1 << Operation.ALTER)
-    const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
+    let operations = ~(1 << AclOperation.ALTER)
+    const authorizer = { operationsOn: () => operations, recordDenial: () => {} }
     const broker = { authorizer, internalTopics: { find: () => undefined } }
     const context = { version: 7, session: { isInternal: false }, broker } as unknown as RequestContext
     const request = { topics: [{ name: 'view', configs: [{ name, value: '' }] }] }

@@ -5,18 +5,18 @@
  * same place of the response where Apache Kafka has it.
  */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { CreatableTopic } from '../../protocol/messages/create-topics.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, CLUSTER_NAME, ResourceType } from '../../security/acl.ts'
 import { isSourceSetting } from '../../settings/tiering/source-settings.ts'
 import { isGranted, isGrantedOnCluster, mayCreateTopic } from './access.ts'
-import { putIn } from './refusal.ts'
-import { refuseAll, shapeOf } from './refuse-all.ts'
+import { cachedResponseShape, refuseAll } from './refuse-all.ts'
 import type { AnyBody, PendingResponse, RequestContext } from './request-context.ts'
-import { topicOf } from './response-shape.ts'
-import { type Right, rightOf } from './rights.ts'
+import { mergeRefused } from './response-error.ts'
+import { topicOfEntry } from './response-shape.ts'
+import { type ApiRight, rightOf } from './rights.ts'
 
 type ErrorName = ConstructorParameters<typeof KafkaError>[0]
 
@@ -49,14 +49,14 @@ export function authorize(
   if (waits) return serveWaiting(api, request, context, handle)
   const operation = topics ?? groups ?? settings
   if (operation === undefined) return handle(request)
-  const list = shapeOf(api, context.version).levels[0]?.names?.list
+  const list = cachedResponseShape(api, context.version).levels[0]?.names?.list
   const entries = (list === undefined ? null : request[list]) as readonly unknown[] | null
   if (entries === null) return handle(request)
   const refused = new Map<unknown, ErrorName>()
   const check = (entry: unknown) => {
     const resource = resourceOf(right, entry, context)
     if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
-    else if (operation === Operation.CREATE && !mayChooseShape(entry as CreatableTopic, context))
+    else if (operation === AclOperation.CREATE && !mayChooseShape(entry as CreatableTopic, context))
       refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
   }
   const serve = () =>
@@ -80,7 +80,7 @@ async function serveWaiting(
 }
 
 function mayUse({ type, name }: Resource, operation: number, context: RequestContext): boolean {
-  if (type === ResourceType.TOPIC && operation === Operation.CREATE) return mayCreateTopic(context, name)
+  if (type === ResourceType.TOPIC && operation === AclOperation.CREATE) return mayCreateTopic(context, name)
   return isGranted(context, operation, type, name)
 }
 
@@ -93,7 +93,7 @@ function mayChooseShape({ name, configs }: CreatableTopic, context: RequestConte
   const isPrivileged =
     context.broker.internalTopics.find(name) !== undefined ||
     configs.some(config => isSourceSetting(config.name))
-  return !isPrivileged || isGrantedOnCluster(context, Operation.ALTER)
+  return !isPrivileged || isGrantedOnCluster(context, AclOperation.ALTER)
 }
 
 /** Serves the entries of a request that are not refused, and adds the errors of the others. */
@@ -114,14 +114,14 @@ async function serveRest(
   for (const error of new Set(refused.values())) {
     const some = entries.filter(entry => refused.get(entry) === error)
     const refusal = refuse(api, { ...request, [list]: some }, context, error)
-    response = response ? putIn(shapeOf(api, context.version), response, refusal) : refusal
+    response = response ? mergeRefused(cachedResponseShape(api, context.version), response, refusal) : refusal
   }
   return response ?? null
 }
 
 /** Returns the error for the whole request, or undefined if the client has the rights that it needs. */
 function missingForAll(
-  { cluster, group }: Right,
+  { cluster, group }: ApiRight,
   request: AnyBody,
   context: RequestContext,
 ): ErrorName | undefined {
@@ -133,10 +133,10 @@ function missingForAll(
 }
 
 /** Returns the resource that an entry of a request names. Undefined if there is no topic with its id. */
-function resourceOf(right: Right, entry: unknown, { broker }: RequestContext): Resource | undefined {
+function resourceOf(right: ApiRight, entry: unknown, { broker }: RequestContext): Resource | undefined {
   if (right.groups !== undefined) return { type: ResourceType.GROUP, name: entry as string }
   if (right.settings !== undefined) return configuredBy(entry as ConfigEntry)
-  const name = topicOf(entry, id => broker.cluster.metadata.findTopicById(id)?.name)
+  const name = topicOfEntry(entry, id => broker.cluster.metadata.findTopicById(id)?.name)
   return name === undefined ? undefined : { type: ResourceType.TOPIC, name }
 }
 
@@ -146,8 +146,8 @@ interface ConfigEntry {
 }
 
 function configuredBy({ resourceType, resourceName: name }: ConfigEntry): Resource {
-  if (resourceType === ConfigResource.TOPIC) return { type: ResourceType.TOPIC, name }
-  if (resourceType === ConfigResource.GROUP) return { type: ResourceType.GROUP, name }
+  if (resourceType === ConfigResourceCode.TOPIC) return { type: ResourceType.TOPIC, name }
+  if (resourceType === ConfigResourceCode.GROUP) return { type: ResourceType.GROUP, name }
   return { type: ResourceType.CLUSTER, name: CLUSTER_NAME }
 }
 

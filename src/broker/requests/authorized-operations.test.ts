@@ -1,15 +1,18 @@
 import { expect, test } from 'vitest'
-import { Operation } from '../../security/acl.ts'
-import type { Asking } from './access.ts'
+import { AclOperation } from '../../security/acl.ts'
+import type { AccessContext } from './access.ts'
 import { clusterOperations, topicOperations } from './authorized-operations.ts'
 
-const { ALTER, CREATE, DESCRIBE } = Operation
+const { ALTER, CREATE, DESCRIBE } = AclOperation
 
-function clientWith(...rights: readonly number[]): Asking {
+function clientWith(...rights: readonly number[]): AccessContext {
   const operations = rights.reduce((field, operation) => field | (1 << operation), 0)
   const authorizer = { operationsOn: () => operations }
   const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
-  return { broker: { authorizer, internalTopics: { find: () => undefined } }, session } as unknown as Asking
+  return {
+    broker: { authorizer, internalTopics: { find: () => undefined } },
+    session,
+  } as unknown as AccessContext
 }
 
 test('tells a client which operations on the cluster it may use', () => {

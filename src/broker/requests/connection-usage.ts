@@ -4,7 +4,7 @@
  * Hot path: a successful request only raises counters.
  */
 import type { Clock } from '../../base/clock.ts'
-import { clipped } from '../../protocol/errors.ts'
+import { truncateName } from '../../protocol/errors.ts'
 
 /** An error in a response, with its repetitions. */
 export interface SentError {
@@ -34,14 +34,14 @@ export class ConnectionUsage {
     this.openedAt = clock.wall()
   }
 
-  noteRequest(clientId: string | null, bytes: number): void {
-    this.clientId ??= clipped(clientId ?? '')
+  recordRequest(clientId: string | null, bytes: number): void {
+    this.clientId ??= truncateName(clientId ?? '')
     this.requests++
     this.bytesIn += bytes
   }
 
-  noteError(api: string, errorCode: number, name: string | undefined): void {
-    const topic = name && clipped(name)
+  recordError(api: string, errorCode: number, name: string | undefined): void {
+    const topic = name && truncateName(name)
     const same = this.errors.find(
       one => one.api === api && one.errorCode === errorCode && one.topic === topic,
     )

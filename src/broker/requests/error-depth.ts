@@ -3,7 +3,7 @@
  * error.
  */
 import type { ErrorName } from '../../protocol/errors.ts'
-import type { Part } from './refusal.ts'
+import type { RequestPart } from './response-error.ts'
 import type { ResponseShape } from './response-shape.ts'
 
 /**
@@ -17,7 +17,7 @@ import type { ResponseShape } from './response-shape.ts'
 export function errorDepth(
   shape: ResponseShape,
   error: ErrorName,
-  part: Pick<Part, 'topic' | 'partition'>,
+  part: Pick<RequestPart, 'topic' | 'partition'>,
 ): number | undefined {
   const depths = [shape.error, ...shape.levels.map(level => level.error)].flatMap((field, depth) =>
     field === undefined ? [] : [depth],

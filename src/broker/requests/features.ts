@@ -68,7 +68,7 @@ const UNSAFE_DOWNGRADE = 3
 const UPGRADE_TYPES = [UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE]
 
 /** Returns the reason why a feature cannot be set to a level. Returns undefined if this broker allows it. */
-export function findFeatureFault(
+export function validateFeatureUpdate(
   cluster: Cluster,
   name: string,
   { level, upgradeType }: FeatureUpdate,

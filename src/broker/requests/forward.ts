@@ -6,8 +6,8 @@
  */
 
 import { type Clock, pause } from '../../base/clock.ts'
-import { frameOf, readResponse } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { readResponse, requestFrameOf } from '../../cluster/inter-broker-client.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -15,7 +15,7 @@ import type { AnyApi } from '../../protocol/schema.ts'
 import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
-import { encodeSender, type Sender } from './sender.ts'
+import { encodeSender, type RequestSender } from './request-sender.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** Time to wait for an answer, if the request names none. */
@@ -25,7 +25,7 @@ const ELECTION_MS = 3_000
 const RETRY_MS = 20
 
 /** Sends a request to the controller, and returns its response. If that fails, returns an error response. */
-export async function forward(
+export async function forwardToController(
   api: AnyApi,
   request: AnyBody,
   context: RequestContext,
@@ -63,7 +63,7 @@ export async function serveConfirmed(
 }
 
 /** The broker's parts that a request to the controller needs. */
-export interface Asker {
+export interface ControllerCaller {
   readonly cluster: Cluster
   readonly clock: Clock
 }
@@ -73,14 +73,14 @@ export interface Asker {
  * Rejects with REQUEST_TIMED_OUT if it is unknown whether the request was carried out.
  */
 export async function askController(
-  { cluster, clock }: Asker,
+  { cluster, clock }: ControllerCaller,
   api: AnyApi,
   version: number,
-  sender: Sender & { readonly isClosed?: boolean },
+  sender: RequestSender & { readonly isClosed?: boolean },
   clientId: string | null,
   request: AnyBody,
 ): Promise<AnyBody> {
-  const frame = frameOf(api, version, clientId, request)
+  const frame = requestFrameOf(api, version, clientId, request)
   const client = encodeSender(sender)
   const beganMs = clock.mono()
   const timeoutMs = typeof request.timeoutMs === 'number' ? Math.max(request.timeoutMs, 1_000) : TIMEOUT_MS

@@ -5,9 +5,9 @@ import { pause } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
-import { type Asker, askController } from './forward.ts'
+import { askController, type ControllerCaller } from './forward.ts'
 import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY, ForwardedLoad } from './forwarded-load.ts'
-import { INTERNAL_PRINCIPAL } from './sender.ts'
+import { INTERNAL_PRINCIPAL } from './request-sender.ts'
 
 /** About 100 kB. */
 const topics = Array.from({ length: 400 }, (_, index) => ({
@@ -99,7 +99,7 @@ test('each flow keeps a share of a busy controller, which shrinks to one small r
 test('a refused request is not sent again after its client has left', async () => {
   const clock = new ManualClock()
   const callController = vi.fn().mockRejectedValue(CONTROLLER_BUSY)
-  const asker = { clock, cluster: { peers: { callController } } } as unknown as Asker
+  const asker = { clock, cluster: { peers: { callController } } } as unknown as ControllerCaller
   const session = { ...INTERNAL_PRINCIPAL, isClosed: false }
   const request = { topics: [], timeoutMs: 2 ** 31 - 1 }
   const outcome = askController(asker, CreateTopics, 5, session, null, request).catch(error => error.code)

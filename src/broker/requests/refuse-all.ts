@@ -3,8 +3,8 @@
 import { errorName } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import { errorDepth } from './error-depth.ts'
-import { isNamed, refuseByPosition, takeOut } from './refusal.ts'
 import type { AnyBody } from './request-context.ts'
+import { canSplitRequest, refuseByPosition, splitRequest } from './response-error.ts'
 import { type ResponseShape, responseShape } from './response-shape.ts'
 
 /** The lists of requests whose entries have no names. The response has their results in the same order. */
@@ -13,7 +13,7 @@ const byPosition: Readonly<Record<string, string>> = { CreateAcls: 'creations', 
 const shapes = new Map<AnyApi, ResponseShape[]>()
 
 /** Returns the shape of a response. It is computed once, because that takes longer than most requests. */
-export function shapeOf(api: AnyApi, version: number): ResponseShape {
+export function cachedResponseShape(api: AnyApi, version: number): ResponseShape {
   const known = shapes.get(api) ?? []
   shapes.set(api, known)
   known[version] ??= responseShape(api, version)
@@ -37,7 +37,7 @@ export function refuseAll(
     return { results: distinct.map(user => ({ user, errorCode, errorMessage })) }
   }
   // Nobody serves a part of the request. So the other lists, such as the brokers in Metadata, are empty.
-  const shape = { ...shapeOf(api, version), hasOtherLists: false }
+  const shape = { ...cachedResponseShape(api, version), hasOtherLists: false }
   const everywhere = { topic: undefined, partition: undefined }
   const part = { ...everywhere, findTopicName: () => undefined }
   const depth = errorDepth(shape, errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR', everywhere) ?? 0
@@ -45,5 +45,6 @@ export function refuseAll(
   const asked = byPosition[api.name]
   if (asked !== undefined) return refuseByPosition(refusal, request[asked] as readonly unknown[])
   // If the request does not name the entries that could have the error, the response is empty.
-  return takeOut(isNamed(refusal, request) ? refusal : { ...refusal, depth: 0 }, request).response
+  return splitRequest(canSplitRequest(refusal, request) ? refusal : { ...refusal, depth: 0 }, request)
+    .response
 }

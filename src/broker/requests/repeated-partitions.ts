@@ -1,7 +1,7 @@
 /**
  * For the APIs in which Kafka collects the partitions of a request in a map, and so answers each only once.
  */
-import { partitionOf, topicOf } from './response-shape.ts'
+import { partitionOfEntry, topicOfEntry } from './response-shape.ts'
 
 /**
  * Joins the entries of each topic, whose partitions are in the field `list`. Of a repeated partition, the
@@ -15,12 +15,12 @@ export function mergeRepeatedPartitions<
   list = 'partitions' as List,
   merge?: (earlier: Topic[List][number], later: Topic[List][number]) => Topic[List][number],
 ): Topic[] {
-  const byTopic = Map.groupBy(topics, topic => topicOf(topic, topicId => topicId))
+  const byTopic = Map.groupBy(topics, topic => topicOfEntry(topic, topicId => topicId))
   return Array.from(byTopic.values(), entries => {
     const partitions = new Map<number | undefined, unknown>()
     for (const entry of entries) {
       for (const partition of entry[list]) {
-        const index = partitionOf(partition)
+        const index = partitionOfEntry(partition)
         partitions.set(
           index,
           merge && partitions.has(index) ? merge(partitions.get(index), partition) : partition,

@@ -8,7 +8,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { RequestBudget } from '../../protocol/request-budget.ts'
 import type { AuditLog } from '../../security/audit-log.ts'
 import type { Authorizer } from '../../security/authorizer.ts'
-import type { SettingsInForce } from '../../settings/in-force.ts'
+import type { EffectiveSettings } from '../../settings/effective-settings.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
@@ -16,14 +16,14 @@ import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { RequestResources } from './request-resources.ts'
 import type { ResponseMemory } from './response-memory.ts'
-import type { Session } from './session.ts'
+import type { ClientSession } from './session.ts'
 
 /** The parts of the broker that every request needs, whatever its API. */
 export interface BrokerCore extends ClientMemory {
   /** The settings that the broker was started with. */
   readonly config: Config
   /** The current settings. A value that was changed at run time overrides the one in `config`. */
-  readonly settings: SettingsInForce
+  readonly settings: EffectiveSettings
   readonly cluster: Cluster
   readonly internalTopics: InternalTopics
   /** Decides what clients may do. Undefined if everyone may do everything. */
@@ -49,7 +49,7 @@ export interface ClientMemory {
  * The memory that a response refers to, such as records that were read from a log. It counts towards
  * `loggerhead.response.memory.bytes` until the response has been sent.
  */
-export interface Held {
+export interface HeldMemory {
   held: BufferRef[] | null
   /** The number of bytes for which this response counts towards `loggerhead.response.memory.bytes`. */
   heldBytes: number
@@ -60,7 +60,7 @@ export interface Held {
 /** A request that is being served. `Parts` are the parts of the broker that it needs beside the core. */
 export interface RequestContext<Parts = unknown> {
   readonly broker: BrokerCore & Parts
-  readonly session: Session
+  readonly session: ClientSession
   readonly version: number
   readonly correlationId: number
   readonly clientId: string | null
@@ -72,7 +72,7 @@ export interface RequestContext<Parts = unknown> {
    */
   readonly ref: BufferRef | null
   /** The object in which the handler stores the references to the memory that its response refers to. */
-  readonly holder: Held
+  readonly holder: HeldMemory
   /** Only queries and large requests have one. Handlers call `budgetOf`. */
   budget?: RequestBudget
 }

@@ -5,7 +5,7 @@ import type { RequestScheduler } from './request-scheduler.ts'
 import { WorkingMemory } from './working-memory.ts'
 
 /** The heap for one entry of a request, such as a partition, with its promises and its result. */
-export const ENTRY_BYTES = 512
+export const REQUEST_ENTRY_BYTES = 512
 
 const SMALL_BYTES_MIN = 16 << 10
 const SMALL_BYTES_MAX = 256 << 10

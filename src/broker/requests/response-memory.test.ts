@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Reservation, ResponseMemory, SHARE_BYTES } from './response-memory.ts'
+import { FAIR_SHARE_BYTES, ResponseMemory, type ResponseReservation } from './response-memory.ts'
 
 const fetcher = { user: '', clientHost: '', isClosed: false, onClose: () => () => {} }
 const MIB = 1 << 20
@@ -7,7 +7,7 @@ const inFile = () => false
 const inMemory = () => true
 
 /** Reserves memory, and throws if the reservation has to wait. */
-function reserveNow(memory: ResponseMemory, bytes: number, where = inFile): Reservation {
+function reserveNow(memory: ResponseMemory, bytes: number, where = inFile): ResponseReservation {
   const given = memory.reserve(bytes, where, fetcher)
   if (given instanceof Promise) throw new Error('it has to wait')
   return given
@@ -17,10 +17,10 @@ test('concurrent reads share the free memory', () => {
   const memory = new ResponseMemory(4 * MIB)
   const first = reserveNow(memory, 3 * MIB)
   expect(reserveNow(memory, 3 * MIB).bytes).toBe(MIB)
-  expect(reserveNow(memory, 3 * MIB).bytes).toBe(SHARE_BYTES)
-  expect(memory.bytes).toBe(4 * MIB + SHARE_BYTES)
+  expect(reserveNow(memory, 3 * MIB).bytes).toBe(FAIR_SHARE_BYTES)
+  expect(memory.bytes).toBe(4 * MIB + FAIR_SHARE_BYTES)
   first.settle(1_000)
-  expect(memory.bytes).toBe(MIB + SHARE_BYTES + 1_000)
+  expect(memory.bytes).toBe(MIB + FAIR_SHARE_BYTES + 1_000)
   expect(reserveNow(memory, 100).bytes).toBe(100)
 })
 
@@ -40,17 +40,17 @@ test('when memory is full, a few reads run at a time and in order, but cached re
     order.push(name)
     return reservation
   })
-  expect(reserveNow(memory, MIB, inMemory).bytes).toBe(SHARE_BYTES)
+  expect(reserveNow(memory, MIB, inMemory).bytes).toBe(FAIR_SHARE_BYTES)
   await Promise.resolve()
   expect(order).toEqual([])
   under[3]!.settle(0)
   const first = await waiting[0]!
   expect(order).toEqual(['a'])
-  expect(first.bytes).toBe(SHARE_BYTES)
+  expect(first.bytes).toBe(FAIR_SHARE_BYTES)
   first.settle(0)
   ;(await waiting[1]!).settle(0)
   for (const [index, one] of under.entries()) if (index !== 3) one.settle(0)
-  expect(memory.bytes).toBe(MIB + SHARE_BYTES)
+  expect(memory.bytes).toBe(MIB + FAIR_SHARE_BYTES)
   for (let i = 0; i < 8; i++) reserveNow(memory, MIB)
   expect(memory.reserve(MIB, inFile, fetcher)).toBeInstanceOf(Promise)
 })

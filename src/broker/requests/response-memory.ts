@@ -23,7 +23,7 @@ import { FairQueue } from '../../base/collections/fair-queue.ts'
 import { flowOf } from './request-scheduler.ts'
 
 /** The largest size of a fetch response, in bytes, while the memory is full. */
-export const SHARE_BYTES = 256 << 10
+export const FAIR_SHARE_BYTES = 256 << 10
 /** The further levels are multiples of at least this size, because a few responses must fit below them. */
 const LEVEL_BYTES_MIN = 16 << 20
 const OVERDRAWN_LEVEL = 4
@@ -31,7 +31,7 @@ const BLOCKED_LEVEL = 6
 const CRITICAL_LEVEL = 8
 
 /** Memory that is reserved for a response while its records are being read. */
-export interface Reservation {
+export interface ResponseReservation {
   readonly bytes: number
   /**
    * Replaces the reserved size with the size that the response really uses. The caller must call this method
@@ -41,7 +41,7 @@ export interface Reservation {
 }
 
 /** The connection for which records are read. */
-export interface Fetcher {
+export interface FetchingConnection {
   readonly user: string
   readonly clientHost: string
   readonly isClosed: boolean
@@ -107,8 +107,8 @@ export class ResponseMemory {
   reserve(
     wantedBytes: number,
     isInMemory: () => boolean,
-    connection: Fetcher,
-  ): Reservation | Promise<Reservation> {
+    connection: FetchingConnection,
+  ): ResponseReservation | Promise<ResponseReservation> {
     if (this.#mayRead) return this.#take(wantedBytes, 1)
     if (!this.#isBlocked && isInMemory()) return this.#take(wantedBytes, 0)
     return new Promise(resolve => {
@@ -128,8 +128,8 @@ export class ResponseMemory {
     return this.#bytes < (CRITICAL_LEVEL - this.#reads) * this.#levelBytes && !this.#isBlocked
   }
 
-  #take(wantedBytes: number, reads: 0 | 1): Reservation {
-    const bytes = Math.min(wantedBytes, Math.max(SHARE_BYTES, this.bytesMax - this.#bytes))
+  #take(wantedBytes: number, reads: 0 | 1): ResponseReservation {
+    const bytes = Math.min(wantedBytes, Math.max(FAIR_SHARE_BYTES, this.bytesMax - this.#bytes))
     this.#reads += reads
     this.add(bytes)
     return {

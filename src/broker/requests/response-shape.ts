@@ -17,7 +17,7 @@ export interface ResponseShape {
   /** The name of the top-level field with the error code, if there is one. */
   readonly error: string | undefined
   /** The nested lists that report errors, outermost first. */
-  readonly levels: readonly Level[]
+  readonly levels: readonly ResponseLevel[]
   /**
    * Whether the response also has other top-level lists, such as the brokers in a Metadata response. If so,
    * the request must be handled even if all its entries get an error, because the broker fills these lists.
@@ -26,12 +26,12 @@ export interface ResponseShape {
 }
 
 /** A list in the response whose entries can have errors. */
-export interface Level {
+export interface ResponseLevel {
   /** The field of the response that contains the list. */
   readonly list: string
   readonly fields: Fields
   readonly error: string | undefined
-  readonly names: Names | undefined
+  readonly names: RequestList | undefined
   readonly subject: 'topic' | 'partition' | 'other'
 }
 
@@ -39,7 +39,7 @@ export interface Level {
  * The list in the request that corresponds to a list in the response. For each entry of the request, such as
  * a partition, the response has an entry with the result.
  */
-export interface Names {
+export interface RequestList {
   readonly list: string
   /**
    * The fields that identify an entry. They have the same value in the request and in the response. `request`
@@ -78,7 +78,7 @@ export function responseShape(api: AnyApi, version: number): ResponseShape {
 }
 
 /** Returns the partition number in an entry of a request or response. */
-export function partitionOf(entry: unknown): number | undefined {
+export function partitionOfEntry(entry: unknown): number | undefined {
   if (typeof entry === 'number') return entry
   const name = PARTITION_FIELDS.find(field => field in (entry as object))
   return name === undefined ? undefined : (entry as Record<string, number>)[name]
@@ -90,7 +90,7 @@ const TOPIC_RESOURCE = 2
  * Returns the name of the topic in an entry. The entry can contain the topic's name or id, or be a config
  * resource.
  */
-export function topicOf(entry: unknown, findName: (topicId: string) => string | undefined) {
+export function topicOfEntry(entry: unknown, findName: (topicId: string) => string | undefined) {
   if (typeof entry === 'string') return entry
   const { topic, topicName, name, topicId, resourceType, resourceName } = entry as Record<string, unknown>
   if (resourceName !== undefined)
@@ -101,13 +101,17 @@ export function topicOf(entry: unknown, findName: (topicId: string) => string | 
 }
 
 /** Returns the first entry of the outermost list that has an error, in itself or in one of its own lists. */
-export function findFailed(body: Body, [level, ...inner]: readonly Level[], code: number): Body | undefined {
+export function findFailed(
+  body: Body,
+  [level, ...inner]: readonly ResponseLevel[],
+  code: number,
+): Body | undefined {
   const entries = level && body[level.list]
   if (!Array.isArray(entries)) return undefined
   return entries.find(entry => entry[level!.error ?? ''] === code || findFailed(entry, inner, code))
 }
 
-function findLevels(request: Fields | undefined, response: Fields, version: number): Level[] {
+function findLevels(request: Fields | undefined, response: Fields, version: number): ResponseLevel[] {
   for (const [list, field] of Object.entries(response)) {
     if (field.kind !== 'array' || field.element?.kind !== 'struct') continue
     const fields = present(field.element.fields!, version)
@@ -125,7 +129,7 @@ function findNames(
   request: Fields,
   response: Fields,
   version: number,
-): (Names & { fields: Fields | undefined }) | undefined {
+): (RequestList & { fields: Fields | undefined }) | undefined {
   for (const [list, { kind, element }] of Object.entries(request)) {
     if (kind !== 'array') continue
     const fields = element!.kind === 'struct' ? present(element!.fields!, version) : undefined
@@ -139,7 +143,7 @@ function findNames(
  * Returns the fields that the entries in the request and in the response have in common. The field with the
  * partition number counts as common even if the request and the response use different names for it.
  */
-function sharedKeys(request: Fields, response: Fields): Names['keys'] {
+function sharedKeys(request: Fields, response: Fields): RequestList['keys'] {
   const keys = Object.entries(response)
     .filter(([name, field]) => request[name] && isRepeated(request[name], field))
     .map(([name]) => ({ request: name, response: name }))
@@ -169,14 +173,14 @@ function isAlike(one: AnyField, other: AnyField): boolean {
   return names.length === Object.keys(other.fields!).length && names.every(name => name in other.fields!)
 }
 
-function plainKey(element: AnyField, response: Fields): Names['keys'] {
+function plainKey(element: AnyField, response: Fields): RequestList['keys'] {
   const first = Object.entries(response).find(
     ([name, { kind }]) => kind === element.kind && name !== MESSAGE_FIELD,
   )
   return first ? [{ request: null, response: first[0] }] : []
 }
 
-function subjectOf(fields: Fields, lists: readonly (string | undefined)[]): Level['subject'] {
+function subjectOf(fields: Fields, lists: readonly (string | undefined)[]): ResponseLevel['subject'] {
   if (PARTITION_FIELDS.some(name => fields[name]?.kind === 'int32')) return 'partition'
   const isList = lists.some(list => list !== undefined && /topic/i.test(list))
   return TOPIC_FIELDS.some(name => name in fields) || (isList && 'name' in fields) ? 'topic' : 'other'

@@ -7,10 +7,10 @@
  * passes a request to the controller only if the client has the rights on this broker too.
  */
 import { assert } from '../../base/assert.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 
 /** The operations that an API needs. All of them must be allowed. */
-export interface Right {
+export interface ApiRight {
   /** The operation on the cluster. */
   readonly cluster?: number
   /** The operation on the group that the whole request is about. */
@@ -36,10 +36,10 @@ export interface Right {
   readonly waits?: true
 }
 
-const { READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE } = Operation
-const { CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS } = Operation
+const { READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE } = AclOperation
+const { CLUSTER_ACTION, DESCRIBE_CONFIGS, ALTER_CONFIGS } = AclOperation
 
-const EVERYONE: Right = {}
+const EVERYONE: ApiRight = {}
 
 const rights = {
   AddOffsetsToTxn: { transaction: WRITE, notes: 'READ on the group', inHandler: true },
@@ -145,7 +145,7 @@ const rights = {
   UpdateFeatures: { cluster: ALTER },
   WriteShareGroupState: { cluster: CLUSTER_ACTION },
   WriteTxnMarkers: { cluster: CLUSTER_ACTION, notes: 'ALTER on the cluster suffices, too', inHandler: true },
-} as const satisfies Readonly<Record<string, Right>>
+} as const satisfies Readonly<Record<string, ApiRight>>
 
 /** The name of an API that the table has. */
 export type ApiWithRight = keyof typeof rights
@@ -157,9 +157,9 @@ export const ALWAYS_CHECKED: ReadonlySet<string> = new Set<ApiWithRight>([
   'IncrementalAlterConfigs',
 ])
 
-const byName: Readonly<Record<string, Right>> = rights
+const byName: Readonly<Record<string, ApiRight>> = rights
 
-export function rightOf(api: string): Right {
+export function rightOf(api: string): ApiRight {
   const right = byName[api]
   assert(right !== undefined, `the table of rights lacks ${api}`)
   return right

@@ -28,7 +28,7 @@ export interface LoginResponse {
 }
 
 /** The logins on one connection. */
-export interface LoginDialog {
+export interface SaslDialog {
   /** Whether the client has logged in with a delegation token. */
   readonly isByToken: boolean
   /** Begins a login with a mechanism. */
@@ -38,9 +38,12 @@ export interface LoginDialog {
 }
 
 /** A client's connection, as handlers see it. */
-export interface Session {
+export interface ClientSession {
   readonly listenerName: string
-  /** Whether a broker of the cluster asks on its own behalf. It may do everything; see `requests/sender`. */
+  /**
+   * Whether a broker of the cluster asks on its own behalf. It may do everything; see
+   * `requests/request-sender`.
+   */
   readonly isInternal: boolean
   /** The client's address in Kafka's notation, for example `/127.0.0.1`. */
   readonly clientHost: string
@@ -49,7 +52,7 @@ export interface Session {
   /** See `UserIdentity`. Missing if the client has not authenticated. */
   readonly userId?: string | undefined
   /** How clients log in. Missing if the listener has no logins. */
-  readonly login?: LoginDialog | undefined
+  readonly login?: SaslDialog | undefined
   readonly clientPort: number
   /** The name and version that the client sent in ApiVersions (KIP-511), or `unknown` if it sent none. */
   software: ClientSoftware

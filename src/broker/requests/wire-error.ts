@@ -40,7 +40,7 @@ export async function outcomeOf(recipient: ErrorRecipient, run: () => Promise<vo
  */
 export function wireErrorOf(error: unknown, { logger, limitHits }: ErrorRecipient): WireError {
   if (error instanceof InvariantError) throw error
-  limitHits.noteError(error)
+  limitHits.recordError(error)
   if (error instanceof KafkaError) {
     if (isSystemError(error.cause)) reportDisk(error.cause, logger)
     return { errorCode: error.code, errorMessage: error.detail }

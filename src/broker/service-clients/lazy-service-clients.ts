@@ -6,17 +6,17 @@ import type { KafkaClient } from '../../client/kafka-client.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import type { Server } from '../connections/server.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { ServiceClientOptions, ServiceClients } from './service-clients.ts'
 
 export class LazyServiceClients {
   readonly #context: BrokerContext
-  readonly #server: Server
+  readonly #server: SocketServer
   #clients: ServiceClients | undefined
   #isClosed = false
 
-  constructor(context: BrokerContext, server: Server) {
+  constructor(context: BrokerContext, server: SocketServer) {
     this.#context = context
     this.#server = server
     context.cluster.peers.handle(PeerMethod.SERVE_CLIENT, async request =>

@@ -13,12 +13,12 @@ import { SeededRandom } from '../../base/random.ts'
 import { createAcls } from '../../client/admin/acls.ts'
 import { alterQuotas } from '../../client/admin/quotas.ts'
 import { deleteUser, listUsers, setPassword } from '../../client/admin/users.ts'
-import { GroupMember } from '../../client/group-member.ts'
+import { GroupMembership } from '../../client/group-membership.ts'
 import { describeGroup } from '../../client/groups.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { Place, requireOffsets } from '../../client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../client/offsets.ts'
+import { PartitionFetcher } from '../../client/partition-fetcher.ts'
 import { Producer, type ProducerOptions } from '../../client/producer.ts'
-import { Reader } from '../../client/reader.ts'
 import { createTopics } from '../../client/topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
@@ -27,7 +27,7 @@ import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 import { loadConfigWithSecrets } from '../../settings/secret-files.ts'
 import { type Broker, startBroker } from '../broker.ts'
 
@@ -70,7 +70,7 @@ async function produce(client: KafkaClient, values: string[], options: ProducerO
 
 async function read(client: KafkaClient, endOffset: number, maxWaitMs = 500, topic = 't'): Promise<string[]> {
   const values: string[] = []
-  const reader = new Reader(client, [{ topic, partition: 0, offset: 0, endOffset }], { maxWaitMs })
+  const reader = new PartitionFetcher(client, [{ topic, partition: 0, offset: 0, endOffset }], { maxWaitMs })
   for await (const { records } of reader.batches()) values.push(...records.map(({ value }) => `${value}`))
   return values
 }
@@ -95,7 +95,7 @@ describe.each([
       const values = ['a', 'b'.repeat(500_000), 'c']
       await produce(client, values)
       expect(await read(client, 3)).toEqual(values)
-      const member = new GroupMember(client, { group: 'g', topics: ['t'] })
+      const member = new GroupMembership(client, { group: 'g', topics: ['t'] })
       expect(await member.join()).toEqual([{ topic: 't', partition: 0 }])
       const { members } = await describeGroup(client, 'g')
       expect(members).toMatchObject([{ clientId: 'service', host: ALICE.host }])
@@ -104,8 +104,8 @@ describe.each([
   test('has the rights of its user at its host, also in a request for the controller', () =>
     play(async cluster => {
       const topic = { resourceType: ResourceType.TOPIC, resourceName: 't', patternType: PatternType.PREFIXED }
-      const rule = { ...topic, principal: 'User:alice', host: ALICE.host, permission: Permission.ALLOW }
-      await createAcls(cluster.client, [{ ...rule, operation: Operation.ALL }])
+      const rule = { ...topic, principal: 'User:alice', host: ALICE.host, permission: AclPermission.ALLOW }
+      await createAcls(cluster.client, [{ ...rule, operation: AclOperation.ALL }])
       const refused = { error: 'TOPIC_AUTHORIZATION_FAILED' }
       for (const stranger of [
         { ...ALICE, host: '10.0.0.2' },
@@ -279,7 +279,9 @@ describe.each([
       expect(await msOf(cluster, others)).toBeLessThan(500)
       await cluster.pause(10_000)
       expect(await post(cluster)).toBe('done')
-      expect(await requireOffsets(cluster.client, [{ topic: 't', partition: 0 }], Place.END)).toEqual([3])
+      expect(await requireOffsets(cluster.client, [{ topic: 't', partition: 0 }], OffsetSpec.END)).toEqual([
+        3,
+      ])
     }))
 
   test('the requests that wait take none of the memory for requests', () =>
@@ -407,8 +409,8 @@ test('a client reaches brokers that require a login, and all advertise the same 
       const { partitions } = await client.requireTopic('t')
       expect(partitions.map(({ leader }) => leader).sort()).toEqual(NODES)
       const places = partitions.map(({ partition }) => ({ topic: 't', partition }))
-      expect(await requireOffsets(client, places, Place.END)).toEqual([0, 0, 0])
-      await new GroupMember(client, { group: 'g', topics: ['t'] }).join()
+      expect(await requireOffsets(client, places, OffsetSpec.END)).toEqual([0, 0, 0])
+      await new GroupMembership(client, { group: 'g', topics: ['t'] }).join()
     },
     nodeId => ({
       listeners: `SASL_PLAINTEXT://broker-${nodeId}:9092,CONTROLLER://broker-${nodeId}:9093`,
@@ -522,7 +524,7 @@ test('16 MB in each direction over a slow link cause no election, and let others
     const stream = async (name: string) => {
       const client = await clientOn(cluster, 1)
       await produce(client, values, {}, name)
-      const reader = new Reader(client, [{ topic: name, partition: 0, offset: 0, endOffset: 20 }], {
+      const reader = new PartitionFetcher(client, [{ topic: name, partition: 0, offset: 0, endOffset: 20 }], {
         partitionBytesMax: 256 << 10,
       })
       let count = 0

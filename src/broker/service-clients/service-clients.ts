@@ -13,18 +13,18 @@
 import type { Network } from '../../base/network.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
+import { Decompressor } from '../../protocol/decompressor.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
-import { Inflater } from '../../protocol/inflater.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { inflateLimitsOf } from '../../settings/inflate-limits.ts'
+import { decompressionLimitsOf } from '../../settings/decompression-limits.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
-import type { Server } from '../connections/server.ts'
+import type { SocketServer } from '../connections/socket-server.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
-import { decodeSender } from '../requests/sender.ts'
-import type { Session } from '../requests/session.ts'
-import { addressOf, Tunnels } from './tunnels.ts'
+import { decodeSender } from '../requests/request-sender.ts'
+import type { ClientSession } from '../requests/session.ts'
+import { Tunnels, tunnelAddressOf } from './tunnels.ts'
 
 export interface ServiceClientOptions {
   /** The id by which quotas, metrics and groups know the client. */
@@ -39,13 +39,13 @@ const RECHECK_MS = 1_000
 export class ServiceClients {
   readonly tunnels: Tunnels
   readonly #context: BrokerContext
-  readonly #inflater: Inflater
+  readonly #decompressor: Decompressor
   #isClosed = false
 
-  constructor(context: BrokerContext, server: Server) {
+  constructor(context: BrokerContext, server: SocketServer) {
     const { cluster, clock, random } = context
     this.#context = context
-    this.#inflater = new Inflater(clock, inflateLimitsOf(context.config))
+    this.#decompressor = new Decompressor(clock, decompressionLimitsOf(context.config))
     this.tunnels = new Tunnels({
       nodeId: cluster.nodeId,
       peers: cluster.peers,
@@ -76,13 +76,14 @@ export class ServiceClients {
     return new KafkaClient({
       ...options,
       world: { clock, random, network: { connect } },
-      inflater: this.#inflater,
-      bootstrap: [addressOf(cluster.nodeId)],
+      decompressor: this.#decompressor,
+      bootstrap: [tunnelAddressOf(cluster.nodeId)],
       route: (nodeId = cluster.nodeId) => {
-        if (this.#isClosed) throw new ConnectionError(addressOf(cluster.nodeId), 'the broker has stopped')
+        if (this.#isClosed)
+          throw new ConnectionError(tunnelAddressOf(cluster.nodeId), 'the broker has stopped')
         if (isRevoked())
           throw new KafkaError('SASL_AUTHENTICATION_FAILED', `the user ${user} was deleted or revoked`)
-        return addressOf(nodeId)
+        return tunnelAddressOf(nodeId)
       },
     })
   }
@@ -92,7 +93,7 @@ export class ServiceClients {
     this.tunnels.close()
   }
 
-  #waitMsOf(frame: Buffer, session: Session): number {
+  #waitMsOf(frame: Buffer, session: ClientSession): number {
     const header = headerOf(frame)
     if (!header) return 0
     const waitMs = this.#context.throttle.serviceWaitMs({ session, clientId: header.clientId }, header.apiKey)

@@ -11,12 +11,12 @@
  * - Nothing is sent twice. If a call fails, the tunnel closes, and the client retries as after a lost socket.
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 import type { Address, Connection } from '../../base/network.ts'
-import { Queue } from '../../base/queue.ts'
-import type { ServiceEvents } from '../connections/server.ts'
+import type { ServiceEvents } from '../connections/socket-server.ts'
 
 /** The answer to a chunk. The numbers travel between brokers. */
-export const Receipt = { READ: 0, PAUSED: 1, CLOSED: 2 } as const
+export const TunnelReceipt = { READ: 0, PAUSED: 1, CLOSED: 2 } as const
 
 export interface TunnelEndOptions {
   readonly clock: Clock
@@ -45,9 +45,9 @@ export class TunnelEnd implements Connection {
   isClosed = false
   events: ServiceEvents = { data() {}, drain() {}, close() {} }
   readonly #options: TunnelEndOptions
-  readonly #unsent = new Queue<Uint8Array>()
+  readonly #unsent = new FifoQueue<Uint8Array>()
   /** The callbacks of `send`, each with the value of `sendProgress` at which it is due. */
-  readonly #callbacks = new Queue<{ readonly position: number; readonly onSent: () => void }>()
+  readonly #callbacks = new FifoQueue<{ readonly position: number; readonly onSent: () => void }>()
   /** The memory of chunks that join several parts. New memory for each would cause full collections. */
   #gathered = NO_BYTES
   /** The chunk that has arrived during a pause. */
@@ -85,8 +85,8 @@ export class TunnelEnd implements Connection {
       const woken = new Promise<void>(resolve => (this.#wake = resolve))
       await waitAtMost(this.#options.clock, PAUSED_MS, woken, 'tunnel-paused')
     }
-    if (this.isClosed) return Receipt.CLOSED
-    return this.#unread ? Receipt.PAUSED : Receipt.READ
+    if (this.isClosed) return TunnelReceipt.CLOSED
+    return this.#unread ? TunnelReceipt.PAUSED : TunnelReceipt.READ
   }
 
   pause(): void {
@@ -117,8 +117,8 @@ export class TunnelEnd implements Connection {
     while (!isRevoked()) {
       const chunk = this.#takeChunk()
       let receipt = await deliver(chunk)
-      while (receipt === Receipt.PAUSED && !this.isClosed) receipt = await deliver(NO_BYTES)
-      if (receipt !== Receipt.READ || this.isClosed) return this.close()
+      while (receipt === TunnelReceipt.PAUSED && !this.isClosed) receipt = await deliver(NO_BYTES)
+      if (receipt !== TunnelReceipt.READ || this.isClosed) return this.close()
       this.pendingBytes -= chunk.length
       this.sendProgress += chunk.length
       // A callback may send more. If nothing was pending, that begins another loop.

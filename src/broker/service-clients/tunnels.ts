@@ -18,8 +18,8 @@ import { TunnelMessage } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerClient, PeerRequest, Peers } from '../../cluster/links/peers.ts'
 import { decode, encode } from '../../protocol/codec.ts'
-import type { ServiceEvents } from '../connections/server.ts'
-import { NO_BYTES, Receipt, TunnelEnd } from './tunnel-end.ts'
+import type { ServiceEvents } from '../connections/socket-server.ts'
+import { NO_BYTES, TunnelEnd, TunnelReceipt } from './tunnel-end.ts'
 
 export interface TunnelsOptions {
   readonly nodeId: number
@@ -48,7 +48,7 @@ const LARGE_CHUNKS_MAX = 4
 const RECEIPT_MS = 10_000
 
 /** Returns the address under which a client knows a broker. Errors show it as `node:2`. */
-export function addressOf(nodeId: number): Address {
+export function tunnelAddressOf(nodeId: number): Address {
   return { host: 'node', port: nodeId }
 }
 
@@ -101,7 +101,7 @@ export class Tunnels {
     }
     const end = this.#ends.get(keyOf(tunnel))?.end
     if (kind === Kind.CLOSE) end?.close()
-    return end ? end.receive(chunk) : Receipt.CLOSED
+    return end ? end.receive(chunk) : TunnelReceipt.CLOSED
   }
 
   #add(tunnel: Tunnel, isRevoked: () => boolean): TunnelEnd {
@@ -110,11 +110,11 @@ export class Tunnels {
     let kind: number = isClientEnd ? Kind.OPEN : Kind.DATA
     const end: TunnelEnd = new TunnelEnd({
       clock: this.#options.clock,
-      local: isClientEnd ? clientAddress : addressOf(this.#options.nodeId),
-      remote: isClientEnd ? addressOf(nodeId) : clientAddress,
+      local: isClientEnd ? clientAddress : tunnelAddressOf(this.#options.nodeId),
+      remote: isClientEnd ? tunnelAddressOf(nodeId) : clientAddress,
       isRevoked,
       deliver: async chunk => {
-        const send = async () => (end.isClosed ? Receipt.CLOSED : this.#send(tunnel, kind, chunk))
+        const send = async () => (end.isClosed ? TunnelReceipt.CLOSED : this.#send(tunnel, kind, chunk))
         // The receipt for an empty chunk is held back. It must not keep other tunnels waiting.
         const receipt = await (chunk.length === 0 ? send() : this.#limitOf(nodeId, chunk).run(send))
         kind = Kind.DATA
@@ -150,7 +150,7 @@ export class Tunnels {
   async #handOver(tunnel: Tunnel, chunk: Buffer): Promise<number> {
     await this.#turns.yield()
     // An end that has closed has released its buffers.
-    if (!this.#ends.has(keyOf(tunnel))) return Receipt.CLOSED
+    if (!this.#ends.has(keyOf(tunnel))) return TunnelReceipt.CLOSED
     return this.#receive({ ...tunnel, isClientEnd: true }, Kind.DATA, chunk)
   }
 

@@ -9,12 +9,12 @@ import type { AcquiredRecords } from '../../coordinator/delivery/share-partition
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import { requireValidMemberId } from '../../coordinator/groups/share/share-requests.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { isGranted, requireTopicIdRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
-import { keyOf } from './sessions.ts'
 import type { ShareContext } from './share-context.ts'
+import { sessionPartitionKey } from './share-sessions.ts'
 
 type Batches = readonly AcknowledgementBatch[]
 
@@ -31,12 +31,12 @@ export interface ShareRequest {
   }[]
 }
 
-export interface Sender {
+export interface ShareRequester {
   readonly groupId: string
   readonly memberId: string
 }
 
-export interface Place {
+export interface TopicIdPartition {
   readonly topicId: string
   readonly index: number
 }
@@ -45,7 +45,7 @@ const UNKNOWN_LEADER = { leaderId: -1, leaderEpoch: -1 }
 const NOTHING: readonly never[] = []
 
 /** One partition in a response. Hot path: copying such objects by spreading them took a tenth of the time. */
-export class PartitionResult implements Place {
+export class SharePartitionResult implements TopicIdPartition {
   readonly topicId: string
   readonly partitionIndex: number
   errorCode: number = ErrorCode.NONE
@@ -69,7 +69,10 @@ export class PartitionResult implements Place {
 export const NO_ERROR: WireError = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 /** Returns the group and the member of a request. Throws unless the client may read for that group. */
-export function requireSender({ groupId, memberId }: ShareRequest, context: ShareContext): Sender {
+export function requireShareRequester(
+  { groupId, memberId }: ShareRequest,
+  context: ShareContext,
+): ShareRequester {
   if (!groupId) throw new KafkaError('INVALID_REQUEST', 'The groupId is empty.')
   requireGroupRight(groupId, context)
   requireValidMemberId(memberId)
@@ -78,13 +81,13 @@ export function requireSender({ groupId, memberId }: ShareRequest, context: Shar
 }
 
 export function requireGroupRight(groupId: string, context: ShareContext): void {
-  if (context.broker.authorizer && !isGranted(context, Operation.READ, ResourceType.GROUP, groupId))
+  if (context.broker.authorizer && !isGranted(context, AclOperation.READ, ResourceType.GROUP, groupId))
     throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
 }
 
 /** Returns a partition that the client may read, and that this broker leads. */
-export function requireLed({ topicId, index }: Place, context: ShareContext): Partition {
-  requireTopicIdRight(context, Operation.READ, topicId)
+export function requireLedPartition({ topicId, index }: TopicIdPartition, context: ShareContext): Partition {
+  requireTopicIdRight(context, AclOperation.READ, topicId)
   const partition = context.broker.cluster.partitions.requireById(topicId, index)
   partition.requireLeader(-1)
   return partition
@@ -96,27 +99,27 @@ export function hasAcknowledgements({ topics }: ShareRequest): boolean {
 
 /**
  * Carries out the acknowledgements of a request. Resolves when they are durable, with the outcome for each
- * partition that has any, by `keyOf`.
+ * partition that has any, by `sessionPartitionKey`.
  */
 export async function acknowledge(
   request: ShareRequest,
-  sender: Sender,
+  sender: ShareRequester,
   context: ShareContext,
-): Promise<Map<string, PartitionResult>> {
-  const results = new Map<string, PartitionResult>()
-  const entriesOf = new Map<PartitionResult, Batches[]>()
+): Promise<Map<string, SharePartitionResult>> {
+  const results = new Map<string, SharePartitionResult>()
+  const entriesOf = new Map<SharePartitionResult, Batches[]>()
   for (const { topicId, partitions } of request.topics) {
     for (const { partitionIndex, acknowledgementBatches } of partitions) {
       if (acknowledgementBatches.length === 0) continue
-      const key = keyOf(topicId, partitionIndex)
-      const result = results.get(key) ?? new PartitionResult(topicId, partitionIndex)
+      const key = sessionPartitionKey(topicId, partitionIndex)
+      const result = results.get(key) ?? new SharePartitionResult(topicId, partitionIndex)
       const entries = entriesOf.get(result) ?? []
       entries.push(acknowledgementBatches)
       results.set(key, result)
       entriesOf.set(result, entries)
     }
   }
-  const carryOut = async (result: PartitionResult, batches: Batches) => {
+  const carryOut = async (result: SharePartitionResult, batches: Batches) => {
     try {
       await acknowledgeIn(result, batches, request.isRenewAck, sender, context)
     } catch (error) {
@@ -144,14 +147,14 @@ function joined(entries: Batches[]): Batches {
 }
 
 function acknowledgeIn(
-  place: Place,
+  place: TopicIdPartition,
   batches: Batches,
   isRenewAck: boolean,
-  { groupId, memberId }: Sender,
+  { groupId, memberId }: ShareRequester,
   context: ShareContext,
 ): Promise<void> | undefined {
   const acknowledgements = readAcknowledgements(batches, isRenewAck)
-  const queue = context.broker.sharing.queues.find(groupId, requireLed(place, context))
+  const queue = context.broker.shareGroups.queues.find(groupId, requireLedPartition(place, context))
   if (!queue) throw new KafkaError('INVALID_RECORD_STATE', 'The member has no locks in this partition.')
   queue.change((core, now) => core.acknowledge(memberId, acknowledgements, now))
   queue.offer()
@@ -160,7 +163,7 @@ function acknowledgeIn(
 }
 
 /** Groups the results of partitions by topic, and names their new leaders (KIP-951). */
-export function topicsOf(results: Iterable<PartitionResult>, context: ShareContext) {
+export function shareResultsByTopic(results: Iterable<SharePartitionResult>, context: ShareContext) {
   const responses = []
   const moved = []
   for (const [topicId, partitions] of Map.groupBy(results, result => result.topicId)) {

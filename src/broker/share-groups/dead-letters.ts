@@ -9,40 +9,44 @@
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { ConfigResource, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import {
+  type InterBrokerClient,
+  LEADER_TIMEOUT_MS,
+  requireSuccess,
+} from '../../cluster/inter-broker-client.ts'
+import { ConfigResourceCode, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { Range, Status } from '../../coordinator/delivery/ranges.ts'
+import type { InFlightRange, InFlightState } from '../../coordinator/delivery/in-flight-ranges.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import { DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { Users } from '../authentication/users.ts'
-import { readBatches } from '../fetching/log-batches.ts'
-import { type Asking, askingOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
-import type { QueueSettings } from './queue-settings.ts'
+import { readLogBatches } from '../fetching/log-batches.ts'
+import { type AccessContext, accessContextOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
+import type { ShareQueueSettings } from './share-queue-settings.ts'
 
-export interface DeadLetterOptions extends Pick<Asking['broker'], 'authorizer' | 'internalTopics'> {
+export interface DeadLetterOptions extends Pick<AccessContext['broker'], 'authorizer' | 'internalTopics'> {
   readonly cluster: Cluster
   readonly users: Users
   readonly clock: Clock
   readonly settings: SettingsReader
   readonly topicCreation: TopicCreation
-  readonly leaders: Leaders
+  readonly leaders: InterBrokerClient
 }
 
 /** The share partition whose records need letters. */
-export interface LetterSource {
+export interface DeadLetterSource {
   readonly groupId: string
   readonly partition: Partition
-  readonly settings: QueueSettings
+  readonly settings: ShareQueueSettings
   /** Finishes offsets, of which `letters` have got one. Throws if the source has ended. */
   archive(first: number, last: number, letters: number): void
 }
@@ -83,10 +87,10 @@ const ALL_REPLICAS = -1
 
 export class DeadLetters {
   readonly #options: DeadLetterOptions
-  /** A copy can need a whole inflated batch in memory. */
+  /** A copy can need a whole decompressed batch in memory. */
   readonly #copying = new Semaphore(COPYING_AT_ONCE)
   /** The shapes of the copies that their topic would refuse, by offset. A retry need not read them again. */
-  readonly #refused = new WeakMap<LetterSource, Map<number, Shape>>()
+  readonly #refused = new WeakMap<DeadLetterSource, Map<number, Shape>>()
 
   constructor(options: DeadLetterOptions) {
     this.#options = options
@@ -95,7 +99,7 @@ export class DeadLetters {
   /**
    * Writes the letters for some ranges. Rejects if any is missing afterwards, with the remedy in its text.
    */
-  async write(source: LetterSource, ranges: readonly Range[]): Promise<void> {
+  async write(source: DeadLetterSource, ranges: readonly InFlightRange[]): Promise<void> {
     const { hasDeadLetters, copiesRecords } = source.settings
     if (!hasDeadLetters) for (const { first, last } of ranges) source.archive(first, last, 0)
     else if (!copiesRecords) await this.#write(source, ranges, undefined)
@@ -108,15 +112,19 @@ export class DeadLetters {
   }
 
   /** With `loads`, the letters have copies of their records, as far as these are at hand. */
-  async #write(source: LetterSource, ranges: readonly Range[], loads: Promise<void>[] | undefined) {
+  async #write(
+    source: DeadLetterSource,
+    ranges: readonly InFlightRange[],
+    loads: Promise<void>[] | undefined,
+  ) {
     const copies = loads !== undefined
     const topic = await this.#requireTopic(source, copies)
     const rules = this.#rulesOf(topic)
     const known = copies ? this.#refused.get(source) : undefined
-    const [refused, wanted] = [new Map<number, Shape>(), new Map<number, Status>()]
+    const [refused, wanted] = [new Map<number, Shape>(), new Map<number, InFlightState>()]
     for (const [offset, status] of offsetsOf(ranges)) {
       const shape = known?.get(offset)
-      if (shape && findNeed(shape, rules)) refused.set(offset, shape)
+      if (shape && findMissingSetting(shape, rules)) refused.set(offset, shape)
       else if (wanted.set(offset, status).size === PASS_OFFSETS) break
     }
     this.#refused.set(source, copies ? refused : new Map())
@@ -128,7 +136,7 @@ export class DeadLetters {
       : offsetsOnly(wanted)) {
       const letter = letterOf(source, wanted.get(record.offset)!, record)
       // A letter that the topic would refuse must not keep the others back.
-      if (findNeed(letter, rules)) {
+      if (findMissingSetting(letter, rules)) {
         refused.set(record.offset, { bytes: letter.bytes, hasKey: letter.hasKey })
         continue
       }
@@ -142,12 +150,12 @@ export class DeadLetters {
     }
     await this.#send(source, batch, copies)
     for (const [offset, shape] of refused)
-      refuse(`the letter for offset ${offset} needs ${findNeed(shape, rules)} in ${topic.name}`)
+      refuse(`the letter for offset ${offset} needs ${findMissingSetting(shape, rules)} in ${topic.name}`)
   }
 
   #rulesOf({ name }: TopicImage): TopicRules {
     const { cluster, settings } = this.#options
-    const own = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
+    const own = cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name)
     return {
       bytesMax: Number(own.get('max.message.bytes') ?? settings.value('message.max.bytes')),
       needsKeys: (own.get('cleanup.policy') ?? settings.value('log.cleanup.policy')).includes('compact'),
@@ -158,10 +166,13 @@ export class DeadLetters {
    * `copies` is that of the letters at hand, because the group's settings may have changed since they were
    * read.
    */
-  #requireRights({ settings: { runAs, deadLetterTopic }, partition }: LetterSource, copies: boolean): void {
+  #requireRights(
+    { settings: { runAs, deadLetterTopic }, partition }: DeadLetterSource,
+    copies: boolean,
+  ): void {
     if (!runAs) return
     const { metadata } = this.#options.cluster
-    const asking = askingOf(this.#options, runAs)
+    const asking = accessContextOf(this.#options, runAs)
     const fail = (problem: string) =>
       refuse(
         `the user ${runAs.user} ${problem}: grant that right, or set ${DEAD_LETTER_TOPIC} as another user`,
@@ -175,13 +186,13 @@ export class DeadLetters {
       ['WRITE', deadLetterTopic],
     ] as const
     for (const [operation, topic] of rights)
-      if (!isGrantedOnTopic(asking, Operation[operation], topic))
+      if (!isGrantedOnTopic(asking, AclOperation[operation], topic))
         fail(`lacks ${operation} on the topic ${topic}`)
     if (!metadata.findTopic(deadLetterTopic) && !mayCreateTopic(asking, deadLetterTopic))
       fail(`lacks CREATE on the topic ${deadLetterTopic}`)
   }
 
-  async #requireTopic(source: LetterSource, copies: boolean): Promise<TopicImage> {
+  async #requireTopic(source: DeadLetterSource, copies: boolean): Promise<TopicImage> {
     const { deadLetterTopic: name, runAs } = source.settings
     const { cluster, settings, topicCreation } = this.#options
     const prefix = settings.value(PREFIX) ?? ''
@@ -195,11 +206,11 @@ export class DeadLetters {
         owner: runAs && ownerOf(runAs.user),
         configs: [{ name: CONSENT, value: 'true' }],
       }))
-    const consents = cluster.metadata.configsOf(ConfigResource.TOPIC, name).get(CONSENT) === 'true'
+    const consents = cluster.metadata.configsOf(ConfigResourceCode.TOPIC, name).get(CONSENT) === 'true'
     return consents ? topic : refuse(`set ${CONSENT}=true for the topic ${name}`)
   }
 
-  async #send(source: LetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {
+  async #send(source: DeadLetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {
     if (letters.length === 0) return
     const { leaders, clock } = this.#options
     const topic = await this.#requireTopic(source, copies)
@@ -224,7 +235,7 @@ export class DeadLetters {
     // The loop does not visit the offsets that are deleted on the way.
     for (const offset of left) {
       if (offset >= Math.max(readEnd, partition.logStartOffset)) {
-        const { batches, nextOffset, loading } = await readBatches(partition, offset, READ_BYTES)
+        const { batches, nextOffset, loading } = await readLogBatches(partition, offset, READ_BYTES)
         if (loading) return void loads.push(loading)
         readEnd = nextOffset
         for await (const record of this.#recordsIn(batches, partition, left)) yield record
@@ -241,7 +252,7 @@ export class DeadLetters {
   ): AsyncIterable<Original> {
     let seen = TURN_RECORDS
     for (const bytes of batches) {
-      const batch = await log.inflater.open(bytes, 0, opened => opened)
+      const batch = await log.decompressor.open(bytes, 0, opened => opened)
       const { cursor } = batch
       for (let i = 0; i < batch.count; i++) {
         if (seen >= TURN_RECORDS) {
@@ -266,7 +277,7 @@ export class DeadLetters {
   }
 }
 
-function* offsetsOf(ranges: readonly Range[]): Generator<[number, Status]> {
+function* offsetsOf(ranges: readonly InFlightRange[]): Generator<[number, InFlightState]> {
   for (const { first, last, status } of ranges)
     for (let offset = first; offset <= last; offset++) yield [offset, status]
 }
@@ -275,7 +286,11 @@ function offsetsOnly(wanted: ReadonlyMap<number, unknown>): Iterable<Original> {
   return wanted.keys().map(offset => ({ offset }))
 }
 
-function letterOf({ groupId, partition }: LetterSource, status: Status, original: Original): Letter {
+function letterOf(
+  { groupId, partition }: DeadLetterSource,
+  status: InFlightState,
+  original: Original,
+): Letter {
   const { offset, headers = [], ...rest } = original
   const facts = {
     topic: partition.topic,
@@ -293,7 +308,7 @@ function letterOf({ groupId, partition }: LetterSource, status: Status, original
   return { record, sourceOffset: offset, bytes: recordBytes(record, 0, TURN_RECORDS), hasKey: !!rest.key }
 }
 
-/** A letter would otherwise keep the whole inflated batch of its record in memory, until it is sent. */
+/** A letter would otherwise keep the whole decompressed batch of its record in memory, until it is sent. */
 function ownCopyOf(letter: Letter): Letter {
   const { key, value, encodedHeaders } = currentInput(firstRecordOf(buildBatch([letter.record])))
   return { ...letter, record: { key, value, encodedHeaders } }
@@ -306,7 +321,10 @@ function firstRecordOf(bytes: Buffer): OpenBatch {
 }
 
 /** Returns the setting that a topic needs for a letter, if it lacks one. */
-function findNeed({ hasKey, bytes }: Shape, { bytesMax, needsKeys }: TopicRules): string | undefined {
+function findMissingSetting(
+  { hasKey, bytes }: Shape,
+  { bytesMax, needsKeys }: TopicRules,
+): string | undefined {
   if (bytes + BATCH_HEADER_BYTES > bytesMax) return `max.message.bytes=${bytes + BATCH_HEADER_BYTES}`
   return needsKeys && !hasKey ? 'a key, or cleanup.policy=delete' : undefined
 }

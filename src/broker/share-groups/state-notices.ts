@@ -11,14 +11,18 @@ import type { ShareStateCalls } from '../../coordinator/groups/share/share-state
 import { FIRST_STATE_EPOCH, type ShareKey } from '../../coordinator/share-state/share-state.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ShareSnapshotKey } from '../../protocol/internal/share-state-records.ts'
-import type { Queues } from './queues.ts'
-import type { StateClient } from './state-client.ts'
+import type { ShareQueues } from './share-queues.ts'
+import type { ShareStateClient } from './share-state-client.ts'
 
 const TIMEOUT_MS = 1_000
 const NOTHING = Buffer.alloc(0)
 
 /** Begins to take notices. Returns the calls for the group coordinator, which send them. */
-export function withNotices(cluster: Cluster, states: StateClient, queues: Queues): ShareStateCalls {
+export function withNotices(
+  cluster: Cluster,
+  states: ShareStateClient,
+  queues: ShareQueues,
+): ShareStateCalls {
   const { peers, partitions, metadata } = cluster
   peers.handle(PeerMethod.VERIFY_QUEUE, async ({ body }) => {
     const { groupId, topicId, partition: index } = decode(ShareSnapshotKey, 0, body)

@@ -4,7 +4,7 @@ import { type WrittenMetric, writeMetrics } from '../../../test/support/clients/
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MetricRegistry } from '../../base/metrics.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode, MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { Compression, compress } from '../../protocol/compression.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { registerTelemetryMetrics } from '../metrics/telemetry-metrics.ts'
@@ -20,14 +20,14 @@ const CLIENT = {
 
 function setUp({ seriesMax = 100, telemetryBytesMax = 10_000 } = {}) {
   const clock = new ManualClock()
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   const random = new SeededRandom(1)
   const telemetry = new ClientTelemetry({
     clock,
     random,
     metadata,
     telemetryBytesMax: () => telemetryBytesMax,
-    inflateLimits: { outputBytesMax: 4 << 20, ratioMax: 1_000 },
+    decompressionLimits: { outputBytesMax: 4 << 20, ratioMax: 1_000 },
     seriesMax,
   })
   const registry = new MetricRegistry()
@@ -35,7 +35,7 @@ function setUp({ seriesMax = 100, telemetryBytesMax = 10_000 } = {}) {
   const subscribe = (resourceName: string, configs: Record<string, string> | null) =>
     metadata.replay({
       type: 'config',
-      resourceType: ConfigResource.CLIENT_METRICS,
+      resourceType: ConfigResourceCode.CLIENT_METRICS,
       resourceName,
       value: configs && new Map(Object.entries(configs)),
     })

@@ -11,10 +11,10 @@
 import type { Clock } from '../../base/clock.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Random } from '../../base/random.ts'
-import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
-import { Compression, type InflateLimits } from '../../protocol/compression.ts'
+import { ConfigResourceCode, type MetadataImage } from '../../cluster/metadata/metadata-image.ts'
+import { Compression, type DecompressionLimits } from '../../protocol/compression.ts'
+import { Decompressor } from '../../protocol/decompressor.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
-import { Inflater } from '../../protocol/inflater.ts'
 import type { GetTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'
 import type { PushTelemetry } from '../../protocol/messages/push-telemetry.ts'
 import { DecodeError } from '../../protocol/reader.ts'
@@ -25,7 +25,7 @@ import { TelemetrySeries } from './telemetry-series.ts'
 import {
   ALL_METRICS,
   PUSH_INTERVAL_MS,
-  readSubscription,
+  parseTelemetrySubscription,
   type TelemetryClient,
   type TelemetrySubscription,
 } from './telemetry-subscription.ts'
@@ -33,10 +33,10 @@ import {
 export interface ClientTelemetryOptions {
   clock: Clock
   random: Random
-  metadata: Metadata
+  metadata: MetadataImage
   telemetryBytesMax: () => number
   /** The limits for decompressing the metrics of one push. */
-  inflateLimits: InflateLimits
+  decompressionLimits: DecompressionLimits
   seriesMax: number
 }
 
@@ -85,7 +85,7 @@ const RESERVED_UUID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 /** Keeps all client instances, and accepts or refuses their requests. */
 export class ClientTelemetry {
-  readonly #inflater: Inflater
+  readonly #decompressor: Decompressor
   readonly #options: ClientTelemetryOptions
   readonly series: TelemetrySeries
   /** The client instances by id. The least recently seen one is first. */
@@ -99,7 +99,7 @@ export class ClientTelemetry {
 
   constructor(options: ClientTelemetryOptions) {
     this.#options = options
-    this.#inflater = new Inflater(options.clock, options.inflateLimits)
+    this.#decompressor = new Decompressor(options.clock, options.decompressionLimits)
     this.series = new TelemetrySeries(options.seriesMax)
   }
 
@@ -109,7 +109,7 @@ export class ClientTelemetry {
    * no metrics.
    */
   get hasSubscriptions(): boolean {
-    return [...this.#options.metadata.resourcesOf(ConfigResource.CLIENT_METRICS)].length > 0
+    return [...this.#options.metadata.resourcesOf(ConfigResourceCode.CLIENT_METRICS)].length > 0
   }
 
   /**
@@ -160,7 +160,7 @@ export class ClientTelemetry {
       // The frame's memory is reused as soon as the handler waits.
       const metrics = Buffer.from(request.metrics)
       if (metrics.length > 0)
-        await this.#inflater.inflate(request.compressionType, metrics, bytes =>
+        await this.#decompressor.decompress(request.compressionType, metrics, bytes =>
           this.#takeIn(bytes, wanted, pusher),
         )
     } catch (error) {
@@ -231,8 +231,8 @@ export class ClientTelemetry {
     const metrics = new Set<string>()
     let intervalMs = PUSH_INTERVAL_MS
     const { metadata } = this.#options
-    for (const name of metadata.resourcesOf(ConfigResource.CLIENT_METRICS)) {
-      const subscription = this.#subscriptionOf(metadata.configsOf(ConfigResource.CLIENT_METRICS, name))
+    for (const name of metadata.resourcesOf(ConfigResourceCode.CLIENT_METRICS)) {
+      const subscription = this.#subscriptionOf(metadata.configsOf(ConfigResourceCode.CLIENT_METRICS, name))
       if (!subscription.matches(client)) continue
       for (const metric of subscription.metrics) metrics.add(metric)
       intervalMs = Math.min(intervalMs, subscription.intervalMs)
@@ -245,7 +245,7 @@ export class ClientTelemetry {
   #subscriptionOf(configs: ReadonlyMap<string, string>): TelemetrySubscription {
     const known = this.#subscriptions.get(configs)
     if (known) return known
-    const subscription = readSubscription(configs)
+    const subscription = parseTelemetrySubscription(configs)
     this.#subscriptions.set(configs, subscription)
     return subscription
   }

@@ -13,7 +13,7 @@ export function openTelemetry(
     random,
     metadata,
     telemetryBytesMax: () => config.value('telemetry.max.bytes'),
-    inflateLimits: {
+    decompressionLimits: {
       outputBytesMax: config.value('loggerhead.telemetry.decompressed.bytes'),
       ratioMax: config.value('loggerhead.decompressed.batch.ratio'),
       setting: 'loggerhead.telemetry.decompressed.bytes',

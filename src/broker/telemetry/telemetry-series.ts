@@ -7,7 +7,7 @@
  * push. Deltas are the exception: they are added to the sum of the earlier ones. The number of series is
  * limited. Series above the limit are dropped and counted.
  */
-import type { Family, Labels, Sample } from '../../base/metrics.ts'
+import type { MetricFamily, MetricLabels, MetricSample } from '../../base/metrics.ts'
 import type { MetricPoint } from '../../protocol/telemetry/otlp-metrics.ts'
 
 const KAFKA_PREFIX = 'org.apache.kafka.'
@@ -24,7 +24,7 @@ const CHARACTERS_PER_SERIES = 600
 interface Series {
   readonly name: string
   readonly kind: MetricPoint['kind']
-  readonly labels: Labels
+  readonly labels: MetricLabels
   value: number
 }
 
@@ -45,7 +45,7 @@ export class TelemetrySeries {
    * client. If an attribute of the metric has the same name as one of these labels, the label takes
    * precedence.
    */
-  replace(clientInstanceId: string, own: Labels, points: readonly MetricPoint[]): void {
+  replace(clientInstanceId: string, own: MetricLabels, points: readonly MetricPoint[]): void {
     const before = this.#byClient.get(clientInstanceId)
     this.forget(clientInstanceId)
     const series = new Map<string, Series>()
@@ -73,8 +73,8 @@ export class TelemetrySeries {
    * Returns all series, grouped by metric. If some clients push a metric as a counter and others push it as a
    * gauge, it is reported as a gauge.
    */
-  families(): Family[] {
-    const families = new Map<string, Family & { samples: Sample[] }>()
+  families(): MetricFamily[] {
+    const families = new Map<string, MetricFamily & { samples: MetricSample[] }>()
     for (const series of this.#byClient.values()) {
       for (const { name, kind, labels, value } of series.values()) {
         const sample = { labels, value }
@@ -102,7 +102,7 @@ export class TelemetrySeries {
   }
 }
 
-function familyKind(kind: MetricPoint['kind']): Family['kind'] {
+function familyKind(kind: MetricPoint['kind']): MetricFamily['kind'] {
   return kind === 'gauge' ? 'gauge' : 'counter'
 }
 
@@ -111,7 +111,7 @@ function metricName(name: string): string {
   return PREFIX + truncated(short, NAME_LENGTH_MAX).replaceAll(/[^a-zA-Z0-9_]/g, '_')
 }
 
-function labelsOf({ attributes }: MetricPoint): Labels {
+function labelsOf({ attributes }: MetricPoint): MetricLabels {
   const named = attributes.map(
     ([key, value]) => [labelName(key), truncated(value, LABEL_LENGTH_MAX)] as const,
   )
@@ -127,13 +127,13 @@ function labelName(key: string): string {
   return /^(?:\d|__)/.test(name) ? `client${name}` : name
 }
 
-function shortened(labels: Labels): Labels {
+function shortened(labels: MetricLabels): MetricLabels {
   return Object.fromEntries(
     Object.entries(labels).map(([name, value]) => [name, truncated(value, LABEL_LENGTH_MAX)]),
   )
 }
 
-function keyOf(name: string, labels: Labels): string {
+function keyOf(name: string, labels: MetricLabels): string {
   return JSON.stringify([name, Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1))])
 }
 

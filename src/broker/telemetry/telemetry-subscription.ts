@@ -7,7 +7,7 @@
  *   match         comma-separated conditions such as client_id=PATTERN; a client must meet all of them
  */
 import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
-import { itemsOf } from '../../settings/setting.ts'
+import { splitCommaList } from '../../settings/setting.ts'
 
 /** The time between two pushes, in milliseconds, for subscriptions that do not set `interval.ms`. */
 export const PUSH_INTERVAL_MS = 300_000
@@ -30,12 +30,12 @@ export interface TelemetrySubscription {
   matches(client: TelemetryClient): boolean
 }
 
-export function readSubscription(configs: ReadonlyMap<string, string>): TelemetrySubscription {
+export function parseTelemetrySubscription(configs: ReadonlyMap<string, string>): TelemetrySubscription {
   const intervalMs = Number(configs.get('interval.ms') ?? PUSH_INTERVAL_MS)
-  const selectors = itemsOf(configs.get('match')).map(readSelector)
+  const selectors = splitCommaList(configs.get('match')).map(readSelector)
   return {
     intervalMs,
-    metrics: itemsOf(configs.get('metrics')),
+    metrics: splitCommaList(configs.get('metrics')),
     matches: client => selectors.every(selects => selects(client)),
   }
 }

@@ -2,7 +2,7 @@
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 
 /** The abilities of a producer, as the version of its request shows them. */
-export interface ProducerKnowledge {
+export interface ProducerCapabilities {
   /** Whether the broker adds partitions to the producer's transaction (KIP-890). */
   readonly addsPartition: boolean
   /** Whether the producer knows TRANSACTION_ABORTABLE. */
@@ -23,7 +23,7 @@ const TEMPORARY = new Set<ErrorName>([
 
 export function admissionError(
   error: unknown,
-  { addsPartition, knowsAbortable, whileAway }: ProducerKnowledge,
+  { addsPartition, knowsAbortable, whileAway }: ProducerCapabilities,
 ): unknown {
   if (!(error instanceof KafkaError)) return error
   const { error: name } = error

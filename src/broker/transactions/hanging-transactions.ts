@@ -14,7 +14,7 @@
  * A search costs one look at each partition. It sends nothing unless a transaction is open.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import { type Clock, withinTime } from '../../base/clock.ts'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
@@ -26,7 +26,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
-import type { Participants } from './participants.ts'
+import type { TransactionParticipants } from './transaction-participants.ts'
 
 const INTERVAL_MS = 5_000
 const TIMEOUT_MS = 5_000
@@ -48,7 +48,7 @@ export interface HangingTransactionsOptions {
   readonly tasks: BackgroundTasks
   readonly logger: CoordinatorLogger
   readonly transactions: TransactionCoordinator
-  readonly participants: Participants
+  readonly participants: TransactionParticipants
   /** Resolves when this broker knows all topics that exist. */
   readonly confirmMetadata: () => Promise<void>
 }
@@ -63,7 +63,7 @@ export class HangingTransactions {
       const known = await this.#findKnown(decode(FindTransactions, 0, body))
       return encode(FoundTransactions, 0, { known })
     })
-    const onFailure = (error: unknown) => this.#noteFailure(error)
+    const onFailure = (error: unknown) => this.#recordFailure(error)
     this.#task = options.tasks.start('hanging-transactions', { everyMs: INTERVAL_MS, onFailure }, () =>
       this.#search(),
     )
@@ -85,7 +85,7 @@ export class HangingTransactions {
         .map(({ partition, producer, leaderEpoch }) =>
           participants.abortHanging(partition, producer, leaderEpoch),
         )
-        .map(abort => this.#inTime(abort).catch(error => this.#noteFailure(error)))
+        .map(abort => this.#inTime(abort).catch(error => this.#recordFailure(error)))
       await Promise.all(aborts)
     }
   }
@@ -131,11 +131,11 @@ export class HangingTransactions {
 
   #inTime<T>(work: Promise<T>): Promise<T> {
     const lateError = () => new KafkaError('REQUEST_TIMED_OUT')
-    return withinTime(this.#options.clock, TIMEOUT_MS, work, lateError, 'hanging transactions')
+    return withTimeout(this.#options.clock, TIMEOUT_MS, work, lateError, 'hanging transactions')
   }
 
   /** Logs a defect. Errors of the protocol are normal while leaders change, and the next search follows. */
-  #noteFailure(error: unknown): void {
+  #recordFailure(error: unknown): void {
     if (error instanceof KafkaError || this.#task.isStopped) return
     this.#options.logger.limited(
       'hanging search',

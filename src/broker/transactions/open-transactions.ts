@@ -16,7 +16,7 @@ import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { Config } from '../../settings/load.ts'
 import type { AskController } from '../admin/topic-creation.ts'
 import { HangingTransactions } from './hanging-transactions.ts'
-import { Participants } from './participants.ts'
+import { TransactionParticipants } from './transaction-participants.ts'
 
 export interface TransactionParts {
   readonly config: Config
@@ -36,7 +36,7 @@ export interface TransactionParts {
 export function openTransactions(parts: TransactionParts, logger: CoordinatorLogger) {
   const { config, clock, limitHits, time, cluster, groups, askController, confirmMetadata } = parts
   const { metadata } = cluster
-  const participants = new Participants({ cluster, clock, groups, logger, confirmMetadata })
+  const participants = new TransactionParticipants({ cluster, clock, groups, logger, confirmMetadata })
   const transactions = new TransactionCoordinator({
     partitions: () =>
       metadata.findTopic(TRANSACTION_TOPIC)?.partitions.length ??
@@ -54,7 +54,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
       expirationMs: () => parts.agreement.largest('transactional.id.expiration.ms'),
       expirationCheckMs: config.value('transaction.remove.expired.transaction.cleanup.interval.ms'),
       partitionsMax: config.value('loggerhead.transaction.partitions.max'),
-      onLimit: () => limitHits.note('loggerhead.transaction.partitions.max'),
+      onLimit: () => limitHits.record('loggerhead.transaction.partitions.max'),
     },
   })
   participants.coordinator = transactions

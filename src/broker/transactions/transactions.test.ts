@@ -13,7 +13,7 @@ import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { TxnOffsetCommit } from '../../protocol/messages/txn-offset-commit.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 
 const ID = 'orders'
 const OLD = { produce: 11, end: 4, offsets: 4 }
@@ -27,14 +27,19 @@ async function open() {
   return { client, producer: await register(client) }
 }
 
-async function register(client: RawClient): Promise<Producer> {
+async function register(client: RawClient): Promise<ProducerIdAndEpoch> {
   const request = { transactionalId: ID, transactionTimeoutMs: 60_000 }
   const { errorCode, producerId, producerEpoch } = await client.request(InitProducerId, 5, request)
   expect(errorCode).toBe(ErrorCode.NONE)
   return { producerId, producerEpoch }
 }
 
-async function produce(client: RawClient, producer: Producer, baseSequence: number, version: number) {
+async function produce(
+  client: RawClient,
+  producer: ProducerIdAndEpoch,
+  baseSequence: number,
+  version: number,
+) {
   const records = buildBatch([{ value: Buffer.from('v'), timestamp: 1 }], {
     ...producer,
     baseSequence,
@@ -46,7 +51,11 @@ async function produce(client: RawClient, producer: Producer, baseSequence: numb
   return responses[0]!.partitionResponses[0]!.errorCode
 }
 
-async function addPartition(client: RawClient, { producerId, producerEpoch }: Producer, name = 't') {
+async function addPartition(
+  client: RawClient,
+  { producerId, producerEpoch }: ProducerIdAndEpoch,
+  name = 't',
+) {
   const answer = await client.request(AddPartitionsToTxn, 3, {
     v3AndBelowTransactionalId: ID,
     v3AndBelowProducerId: producerId,
@@ -56,7 +65,7 @@ async function addPartition(client: RawClient, { producerId, producerEpoch }: Pr
   return answer.resultsByTopicV3AndBelow![0]!.resultsByPartition[0]!.partitionErrorCode
 }
 
-const end = (client: RawClient, producer: Producer, committed: boolean, version: number) =>
+const end = (client: RawClient, producer: ProducerIdAndEpoch, committed: boolean, version: number) =>
   client.request(EndTxn, version, { transactionalId: ID, ...producer, committed })
 
 /** Returns the last stable offset of the partition. */
@@ -66,7 +75,12 @@ async function stableEnd(client: RawClient): Promise<number> {
   return answer.topics[0]!.partitions[0]!.offset!
 }
 
-async function commitOffset(client: RawClient, producer: Producer, committedOffset: number, version: number) {
+async function commitOffset(
+  client: RawClient,
+  producer: ProducerIdAndEpoch,
+  committedOffset: number,
+  version: number,
+) {
   const partitions = [{ partitionIndex: 0, committedOffset, committedMetadata: null }]
   const topics = [{ name: 't', partitions }]
   const answer = await client.request(TxnOffsetCommit, version, {

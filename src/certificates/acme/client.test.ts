@@ -8,7 +8,7 @@ import {
 } from '../../../test/support/fakes/memory-acme-server.ts'
 import type { SinkAction } from '../../../test/support/fakes/memory-sink.ts'
 import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
-import { newPrivateKey } from '../../base/certificates/authority.ts'
+import { newPrivateKey } from '../../base/certificates/certificate-authority.ts'
 import { pause } from '../../base/clock.ts'
 import { HttpClient } from '../../base/http/http-client.ts'
 import { AcmeClient } from './client.ts'
@@ -28,7 +28,7 @@ async function setUp(simulation: Simulation) {
   return { server, client, clock, register, answer }
 }
 
-function play(story: (scene: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
+function play(story: (fixture: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
   useInstantCrypto()
   const simulation = new Simulation(1)
   return simulation.schedule.finish(setUp(simulation).then(story), 600_000)

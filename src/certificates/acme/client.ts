@@ -15,22 +15,22 @@ import { canonicalIp } from '../../base/ip-address.ts'
 import { TlsError } from '../../base/tls.ts'
 
 /** A problem document (RFC 8555, section 6.7). */
-export interface Problem {
+export interface AcmeProblem {
   readonly type?: string
   readonly detail?: string
   readonly identifier?: { readonly value: string }
-  readonly subproblems?: readonly Problem[]
+  readonly subproblems?: readonly AcmeProblem[]
 }
 
-export interface Order {
+export interface AcmeOrderResource {
   readonly status: 'pending' | 'ready' | 'processing' | 'valid' | 'invalid'
   readonly authorizations: readonly string[]
   readonly finalize: string
   readonly certificate?: string
-  readonly error?: Problem
+  readonly error?: AcmeProblem
 }
 
-export interface Authorization {
+export interface AcmeAuthorization {
   readonly status: string
   readonly identifier: { readonly value: string }
   readonly wildcard?: boolean
@@ -39,7 +39,7 @@ export interface Authorization {
     readonly url: string
     readonly token: string
     readonly status: string
-    readonly error?: Problem
+    readonly error?: AcmeProblem
   }[]
 }
 
@@ -49,7 +49,7 @@ export interface RenewalWindow {
   readonly end: number
 }
 
-export interface Account {
+export interface AcmeAccount {
   /** The private key in the PEM format. */
   readonly key: string
   readonly url?: string | undefined
@@ -65,12 +65,12 @@ export interface ExternalAccount {
 export class AcmeError extends Error {
   override name = 'AcmeError'
   readonly status: number
-  readonly problem: Problem
+  readonly problem: AcmeProblem
   /** The last part of the problem's type, such as `rateLimited`. */
   readonly kind: string
   readonly retryAfterMs: number | undefined
 
-  constructor(status: number, problem: Problem, retryAfterMs?: number) {
+  constructor(status: number, problem: AcmeProblem, retryAfterMs?: number) {
     super(`the authority answers ${status}: ${describeProblem(problem)}`)
     this.status = status
     this.problem = problem
@@ -130,7 +130,7 @@ export class AcmeClient {
 
   /** Creates an order, and returns its URL. `replaces` is the id of the certificate that it renews. */
   async order(
-    account: Account,
+    account: AcmeAccount,
     names: readonly string[],
     wishes: { readonly profile?: string | undefined; readonly replaces?: string | undefined },
   ): Promise<string> {
@@ -147,14 +147,18 @@ export class AcmeClient {
   }
 
   /** Reads an order or an authorization, again and again while its status is one of `busy`. */
-  async read<T extends Order | Authorization>(account: Account, url: string, ...busy: string[]): Promise<T> {
+  async read<T extends AcmeOrderResource | AcmeAuthorization>(
+    account: AcmeAccount,
+    url: string,
+    ...busy: string[]
+  ): Promise<T> {
     const resource = await this.poll<T>(account, url, ({ status }) => busy.includes(status))
     if (busy.includes(resource.status)) throw new Error(`${url} is still ${resource.status}`)
     return resource
   }
 
   /** Like `read`, but returns the last state if the time is up. */
-  async poll<T>(account: Account, url: string, isBusy: (resource: T) => boolean): Promise<T> {
+  async poll<T>(account: AcmeAccount, url: string, isBusy: (resource: T) => boolean): Promise<T> {
     const deadline = this.#clock.mono() + POLL_TIMEOUT_MS
     for (let retries = 0; ; retries++) {
       const response = await this.post(account, url)
@@ -182,7 +186,7 @@ export class AcmeClient {
   }
 
   /** Sends a signed request. One without a payload only reads (POST-as-GET). */
-  async post({ key, url: kid }: Account, url: string, payload?: object): Promise<IncomingResponse> {
+  async post({ key, url: kid }: AcmeAccount, url: string, payload?: object): Promise<IncomingResponse> {
     for (let tries = 1; ; tries++) {
       if (this.#nonce === undefined) await this.#send('GET', (await this.#readDirectory()).newNonce)
       const nonce = this.#nonce
@@ -228,7 +232,7 @@ export class AcmeClient {
     const isProblem = response.headers.get('content-type')?.includes('json')
     const isMissing = url === this.#directoryUrl && response.status < 500
     const detail = `no answer of ACME at ${url}${isMissing ? ': check loggerhead.acme.directory' : ''}`
-    const problem = isProblem ? jsonOf<Problem>(response) : { detail }
+    const problem = isProblem ? jsonOf<AcmeProblem>(response) : { detail }
     throw new AcmeError(response.status, problem, this.#retryAfterOf(response))
   }
 
@@ -241,16 +245,16 @@ export class AcmeClient {
 }
 
 /** Returns the answer to the challenge with this token (RFC 8555, section 8.1). */
-export async function keyAuthorizationOf({ key }: Account, token: string): Promise<string> {
+export async function keyAuthorizationOf({ key }: AcmeAccount, token: string): Promise<string> {
   return `${token}.${await calculateJwkThumbprint(publicKeyOf(key))}`
 }
 
-export function describeProblem(problem: Problem): string {
+export function describeProblem(problem: AcmeProblem): string {
   const detail = String(problem.detail ?? 'no reason').slice(0, DETAIL_LENGTH_MAX)
   return kindOf(problem) ? `${detail} (${kindOf(problem)})` : detail
 }
 
-function kindOf({ type }: Problem): string {
+function kindOf({ type }: AcmeProblem): string {
   return /\w{0,64}$/.exec(String(type ?? ''))![0]
 }
 

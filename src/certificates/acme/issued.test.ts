@@ -1,15 +1,15 @@
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { Authority, newPrivateKey } from '../../base/certificates/authority.ts'
 import { makeCertificate } from '../../base/certificates/certificate.ts'
+import { CertificateAuthority, newPrivateKey } from '../../base/certificates/certificate-authority.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { findChainFault, renewalIdOf, validityOf } from './issued.ts'
+import { renewalIdOf, validateChain, validityOf } from './issued.ts'
 
 const HOUR = 3_600_000
 const NOW = Date.UTC(2030, 0, 1)
 const NAMES = ['a.example', '*.b.example', '2001:db8::1']
 const random = new SeededRandom(1)
-const root = Authority.create('root', NOW, random)
+const root = CertificateAuthority.create('root', NOW, random)
 const { key, certificate, authority } = root.issue(NAMES, 2, NOW)
 const good = { chain: certificate + authority, key, names: NAMES, now: NOW }
 
@@ -26,21 +26,24 @@ test.each<[string, Partial<typeof good>]>([
   ['that begins some hours later by our clock', { now: NOW - 20 * HOUR }],
 ])('a certificate %s is accepted', (_, change) => {
   const { chain, key, names, now } = { ...good, ...change }
-  expect(findChainFault(chain, key, names, now)).toBeUndefined()
+  expect(validateChain(chain, key, names, now)).toBeUndefined()
 })
 
 test.each<[string, Partial<typeof good>]>([
   ['it has no certificate', { chain: '<html>' }],
   ['its private key does not belong to its certificate', { key: newPrivateKey(random) }],
   ['its chain is not in order', { chain: authority + certificate }],
-  ['its chain is not in order', { chain: certificate + Authority.create('root', NOW, random).certificate }],
+  [
+    'its chain is not in order',
+    { chain: certificate + CertificateAuthority.create('root', NOW, random).certificate },
+  ],
   ['a signature in its chain is wrong', { chain: forged() + authority }],
   ['it lacks c.example, *.a.example, ::1', { names: ['a.example', 'c.example', '*.a.example', '::1'] }],
   ["expired at 2030-01-03T00:00:00.000Z, and this broker's clock shows 2030-01-04", { now: NOW + 72 * HOUR }],
   ['is not valid before 2029-12-31T23:00:00.000Z', { now: NOW - 26 * HOUR }],
 ])('a chain is refused: %s', (fault, change) => {
   const { chain, key, names, now } = { ...good, ...change }
-  expect(findChainFault(chain, key, names, now)).toContain(fault)
+  expect(validateChain(chain, key, names, now)).toContain(fault)
 })
 
 test('the first certificate of a chain decides its validity', () => {

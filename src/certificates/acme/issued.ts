@@ -1,9 +1,9 @@
 /** Checks a certificate that an authority has sent, and reads what its renewal needs. */
 import { X509Certificate } from 'node:crypto'
-import { EXTENSIONS_TAG, Id, KEY_ID_TAG } from '../../base/certificates/certificate.ts'
+import { EXTENSIONS_TAG, KEY_ID_TAG, Oid } from '../../base/certificates/certificate.ts'
 import { DerTag, objectIdOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
-import { findCertificateFaults } from '../../security/key-store/certificate-faults.ts'
+import { validateCertificateUse } from '../../security/key-store/certificate-validation.ts'
 import { certificatesIn, parseIdentity } from '../../security/key-store/key-store.ts'
 import type { Validity } from './schedule.ts'
 
@@ -11,7 +11,7 @@ import type { Validity } from './schedule.ts'
 const CLOCK_SKEW_MS = 86_400_000
 
 /** Returns why clients would refuse a chain in the PEM format, or undefined if it can be used. */
-export function findChainFault(
+export function validateChain(
   chain: string,
   key: string,
   names: readonly string[],
@@ -34,7 +34,7 @@ export function findChainFault(
   if (missing.length > 0) return `it lacks ${missing.join(', ')}`
   const { begin } = validityOf(chain)
   const time = begin > now && begin - now < CLOCK_SKEW_MS ? begin : now
-  const [fault] = findCertificateFaults(chain, { hosts: [], isClient: false }, time)
+  const [fault] = validateCertificateUse(chain, { hosts: [], isClient: false }, time)
   return fault && `${fault.text.split(': ')[0]}, and this broker's clock shows ${new Date(now).toISOString()}`
 }
 
@@ -50,7 +50,7 @@ export function renewalIdOf(chain: string): string | undefined {
   const serial = fields.find(({ tag }) => tag === DerTag.INTEGER)!
   const list = fields.find(({ tag }) => tag === EXTENSIONS_TAG)
   const extensions = list ? partsOf(partsOf(list)[0]!).map(partsOf) : []
-  const value = extensions.find(([id]) => objectIdOf(id!) === Id.AUTHORITY_KEY)?.at(-1)
+  const value = extensions.find(([id]) => objectIdOf(id!) === Oid.AUTHORITY_KEY)?.at(-1)
   const keyId = value && partsOf(readDer(value.content)).find(({ tag }) => tag === KEY_ID_TAG)
   return keyId && `${keyId.content.toString('base64url')}.${serial.content.toString('base64url')}`
 }

@@ -4,13 +4,13 @@ import {
   afterFailure,
   afterIssue,
   ariWaitMs,
-  isOverdue,
+  isRenewalOverdue,
   mayAttempt,
   mayContinue,
   namesToOrder,
   nextAttempt,
+  type RenewalSchedule,
   renewalTimeOf,
-  type Schedule,
 } from './schedule.ts'
 
 const MINUTE = 60_000
@@ -29,7 +29,7 @@ test.each([
   const renewAt = renewalTimeOf(lasting(days))
   expect(renewAt).toBe(due * DAY)
   const scheduled = { ...certificate, ...lasting(days), renewAt }
-  expect([-1, 0].map(ms => isOverdue(scheduled, renewAt + late * DAY + ms))).toEqual([false, true])
+  expect([-1, 0].map(ms => isRenewalOverdue(scheduled, renewAt + late * DAY + ms))).toEqual([false, true])
 })
 
 test('renewals spread over the window of the authority, but leave a sixth of the lifetime', () => {
@@ -76,7 +76,7 @@ test('the first certificate lacks the refused names, and another issuer replaces
 })
 
 test('the wait doubles up to six hours, and begins again with other settings', () => {
-  let schedule: Schedule = { refused: {} }
+  let schedule: RenewalSchedule = { refused: {} }
   const minutes = Array.from({ length: 2_000 }, () => {
     schedule = { refused: {}, attempt: nextAttempt(schedule, wish, 0, MINUTE) }
     return schedule.attempt!.waitMs / MINUTE
@@ -112,7 +112,7 @@ test.each([
 })
 
 test.each([90, 6])('certificates of %i days that are due at once stay under five a week in the end', days => {
-  let schedule: Schedule = { attempt, refused: {} }
+  let schedule: RenewalSchedule = { attempt, refused: {} }
   let now = 0
   const times = Array.from({ length: 40 }, () => {
     schedule = afterIssue(schedule, { ...wish, ...lasting(days, now) }, now, MINUTE)
@@ -125,7 +125,7 @@ test.each([90, 6])('certificates of %i days that are due at once stay under five
 })
 
 test('a certificate ends the count of failures, unless a name is left out', () => {
-  const after = (refused: Schedule['refused']) =>
+  const after = (refused: RenewalSchedule['refused']) =>
     afterIssue({ attempt, refused, misses: 2 }, { ...wish, ...lasting(90) }, 0, MINUTE)
   expect(after({ a: 'no' })).toMatchObject({ attempt: { count: 0, waitMs: MINUTE }, misses: 0 })
   expect(after({ a: 'no', c: 'no' }).attempt).toMatchObject({ count: 3, waitMs: HOUR })

@@ -23,7 +23,7 @@ export interface Validity {
 }
 
 /** The certificate that the settings and the brokers call for. */
-export interface Wish {
+export interface DesiredCertificate {
   readonly names: readonly string[]
   /** The directory and the profile. A certificate with other ones is replaced. */
   readonly issuer: string
@@ -40,7 +40,7 @@ export interface ScheduledCertificate extends Validity {
   readonly streak: number
 }
 
-export interface Attempt {
+export interface OrderAttempt {
   /** Number of attempts in a row that have not got all names. */
   readonly count: number
   readonly at: number
@@ -48,10 +48,10 @@ export interface Attempt {
   readonly settingsHash: string
 }
 
-export interface Schedule {
+export interface RenewalSchedule {
   readonly certificate?: ScheduledCertificate | undefined
   /** The last attempt. */
-  readonly attempt?: Attempt | undefined
+  readonly attempt?: OrderAttempt | undefined
   /** The names that the authority has refused, each with the reason. */
   readonly refused: Readonly<Record<string, string>>
   /** Number of attempts since the last certificate in which the authority has refused one of its names. */
@@ -82,36 +82,49 @@ export function ariWaitMs({ begin, end }: Validity, retryMs: number, retryAfterM
 }
 
 /** Returns whether a renewal is so late that somebody should look. For 90 days, that takes 3 days. */
-export function isOverdue({ begin, end, renewAt }: ScheduledCertificate, now: number): boolean {
+export function isRenewalOverdue({ begin, end, renewAt }: ScheduledCertificate, now: number): boolean {
   const lifetime = end - begin
   // An order takes a while, however short the lifetime is.
   return now >= renewAt + Math.max(lifetime / 30, Math.min(lifetime / 6, HOUR_MS))
 }
 
 /** Returns whether a certificate must be renewed, even if it has all names. */
-export function isDue({ certificate }: Schedule, wish: Wish, now: number): boolean {
+export function isRenewalDue(
+  { certificate }: RenewalSchedule,
+  wish: DesiredCertificate,
+  now: number,
+): boolean {
   return !certificate || now >= certificate.renewAt || certificate.issuer !== wish.issuer
 }
 
 /** Returns the names of the next order. Empty if the certificate needs none. */
-export function namesToOrder(schedule: Schedule, wish: Wish, now: number): readonly string[] {
+export function namesToOrder(
+  schedule: RenewalSchedule,
+  wish: DesiredCertificate,
+  now: number,
+): readonly string[] {
   const { certificate, refused, misses = 0 } = schedule
   const isNew = (name: string) => !certificate?.names.includes(name)
   const isRefused = (name: string) => Object.hasOwn(refused, name)
-  const due = isDue(schedule, wish, now)
+  const due = isRenewalDue(schedule, wish, now)
   if (!due && !wish.names.some(isNew)) return []
   // The clients of a name would fail as soon as the certificate loses it. Its broker may only be restarting.
   const othersWait = wish.names.some(name => isNew(name) && !isRefused(name))
   const isPatient =
     certificate &&
     certificate.end - now > (certificate.end - certificate.begin) / 12 &&
-    (misses < PATIENT_ATTEMPTS || !(othersWait || isOverdue(certificate, now)))
+    (misses < PATIENT_ATTEMPTS || !(othersWait || isRenewalOverdue(certificate, now)))
   const usable = wish.names.filter(name => !isRefused(name) || (isPatient && !isNew(name)))
   return usable.length > 0 && (due || usable.some(isNew)) ? usable : wish.names
 }
 
 /** Returns whether the next attempt may begin. After a change of the settings, it follows soon. */
-export function mayAttempt({ attempt }: Schedule, wish: Wish, now: number, retryMs: number): boolean {
+export function mayAttempt(
+  { attempt }: RenewalSchedule,
+  wish: DesiredCertificate,
+  now: number,
+  retryMs: number,
+): boolean {
   if (!attempt) return true
   const waitMs = attempt.settingsHash === wish.settingsHash ? attempt.waitMs : retryMs
   // A controller whose clock was years ahead must not stop its successors for that long.
@@ -119,13 +132,18 @@ export function mayAttempt({ attempt }: Schedule, wish: Wish, now: number, retry
 }
 
 /** Returns whether an order is continued after a failure. It may never lead to a usable certificate. */
-export function mayContinue({ certificate }: Schedule, createdAt: number, now: number): boolean {
+export function mayContinue({ certificate }: RenewalSchedule, createdAt: number, now: number): boolean {
   const lifetime = certificate ? certificate.end - certificate.begin : Infinity
   return Math.abs(now - createdAt) < Math.min(ORDER_MS_MAX, lifetime / 4)
 }
 
 /** Returns the attempt that begins now. */
-export function nextAttempt({ attempt }: Schedule, wish: Wish, now: number, retryMs: number): Attempt {
+export function nextAttempt(
+  { attempt }: RenewalSchedule,
+  wish: DesiredCertificate,
+  now: number,
+  retryMs: number,
+): OrderAttempt {
   const { settingsHash } = wish
   const count = (attempt?.settingsHash === settingsHash ? attempt.count : 0) + 1
   const waitMs = backoffMs(count - 1, { minMs: retryMs, maxMs: RETRY_MS_MAX })
@@ -133,17 +151,17 @@ export function nextAttempt({ attempt }: Schedule, wish: Wish, now: number, retr
 }
 
 /** Returns the attempt after its failure. The authority may have asked for a longer wait. */
-export function afterFailure(attempt: Attempt, now: number, retryAfterMs = 0): Attempt {
+export function afterFailure(attempt: OrderAttempt, now: number, retryAfterMs = 0): OrderAttempt {
   return { ...attempt, at: now, waitMs: Math.max(attempt.waitMs, Math.min(retryAfterMs, WEEK_MS)) }
 }
 
 /** Returns the schedule with a certificate that the last attempt has brought. */
 export function afterIssue(
-  { certificate: previous, attempt, refused }: Schedule,
-  issued: Validity & Pick<Wish, 'names' | 'issuer'>,
+  { certificate: previous, attempt, refused }: RenewalSchedule,
+  issued: Validity & Pick<DesiredCertificate, 'names' | 'issuer'>,
   now: number,
   retryMs: number,
-): Schedule & { readonly certificate: ScheduledCertificate } {
+): RenewalSchedule & { readonly certificate: ScheduledCertificate } {
   const quickMs = Math.min((issued.end - issued.begin) / 4, WEEK_MS)
   // The longest pause must not end the streak.
   const streak = previous && Math.abs(now - previous.receivedAt) < 1.5 * quickMs ? previous.streak + 1 : 1

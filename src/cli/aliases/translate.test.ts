@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { loadAllCommands, runCommand } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { habits } from './habits.ts'
-import { optionOf, translate } from './translate.ts'
+import { cliAliases } from './aliases.ts'
+import { optionOf, translateAliases } from './translate.ts'
 
 const program = await loadAllCommands()
 
 async function translated(line: string): Promise<string> {
   const find = async (name: string) => program.commands.find(one => one.name() === name)
-  const { path, rest } = await translate(line.split(' '), { find })
+  const { path, rest } = await translateAliases(line.split(' '), { find })
   return [...path, ...rest].join(' ')
 }
 
@@ -102,16 +102,16 @@ test('every row of the table leads to a command or an option that exists', () =>
   const commands = new Map([['', program]])
   for (const [path, { commands: children }] of commands)
     for (const child of children) commands.set(`${path} ${child.name()}`.trim(), child)
-  const broken = habits.filter(habit => {
-    const places = [...commands].filter(([path]) => habit.in.test(path))
+  const broken = cliAliases.filter(alias => {
+    const places = [...commands].filter(([path]) => alias.in.test(path))
     if (places.length === 0) return true
-    if ('runs' in habit)
+    if ('runs' in alias)
       return (
-        habit.runs !== '--version' && !places.every(([path]) => commands.has(habit.runs.replace('{}', path)))
+        alias.runs !== '--version' && !places.every(([path]) => commands.has(alias.runs.replace('{}', path)))
       )
-    if ('means' in habit)
-      return habit.means !== '{}' && !places.some(([, one]) => optionOf(one, habit.means.split(' ')[0]!))
-    return [...habit.hint.matchAll(/loggerhead (\w+(?: [a-z][\w-]*)?)/g)].some(
+    if ('means' in alias)
+      return alias.means !== '{}' && !places.some(([, one]) => optionOf(one, alias.means.split(' ')[0]!))
+    return [...alias.hint.matchAll(/loggerhead (\w+(?: [a-z][\w-]*)?)/g)].some(
       ([, path]) => !commands.has(path!),
     )
   })

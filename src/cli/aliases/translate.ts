@@ -6,7 +6,13 @@
  */
 import type { Command } from 'commander'
 import { UsageError } from '../failure.ts'
-import { type CommandHabit, type HintedHabit, habits, leadingOptions, type OptionHabit } from './habits.ts'
+import {
+  type CommandAlias,
+  cliAliases,
+  type HintedAlias,
+  leadingOptions,
+  type OptionAlias,
+} from './aliases.ts'
 
 /** The commands of the program. Each one is loaded on its first use. */
 export interface Verbs {
@@ -22,7 +28,7 @@ interface Line {
 }
 
 /** Returns the line in our words, and the command that it names. Throws a `UsageError` with a hint. */
-export async function translate(
+export async function translateAliases(
   args: readonly string[],
   verbs: Pick<Verbs, 'find'>,
 ): Promise<Line & { readonly command: Command | undefined }> {
@@ -50,17 +56,17 @@ async function descend(
   const first = firstAfterOptions(rest)
   const own = first < rest.length && (await find([...path, rest[first]!]))
   if (own) return { path: [...path, own.name()], rest: rest.toSpliced(first, 1) }
-  const match = findCommandHabit(path.join(' '), rest, first)
+  const match = findCommandAlias(path.join(' '), rest, first)
   if (!match) return undefined
-  const { habit, words, at } = match
-  if ('hint' in habit) throw new UsageError(`${words.join(' ')}: ${habit.hint}`)
+  const { alias, words, at } = match
+  if ('hint' in alias) throw new UsageError(`${words.join(' ')}: ${alias.hint}`)
   const line = {
-    path: habit.runs.replace('{}', path.join(' ')).split(' '),
+    path: alias.runs.replace('{}', path.join(' ')).split(' '),
     rest: rest.toSpliced(at, words.length),
   }
-  if (habit.orElse === undefined) return line
+  if (alias.orElse === undefined) return line
   const hasArgument = /^[^-]/.test(line.rest[firstAfterOptions(line.rest)] ?? '-')
-  return (await descend(line, find)) ?? (hasArgument ? line : { ...line, path: [...line.path, habit.orElse] })
+  return (await descend(line, find)) ?? (hasArgument ? line : { ...line, path: [...line.path, alias.orElse] })
 }
 
 /** Returns the place of the first word that does not belong to an option for the connection. */
@@ -70,15 +76,15 @@ function firstAfterOptions(words: readonly string[]): number {
   return at
 }
 
-/** Returns the habit that names a command with the most words. */
-function findCommandHabit(path: string, rest: readonly string[], first: number) {
+/** Returns the alias that names a command with the most words. */
+function findCommandAlias(path: string, rest: readonly string[], first: number) {
   // Kafka's tools and kcat have only options, and one of them names the command.
   const options = rest[first]?.startsWith('-') ? beforeSeparator(rest) : []
-  const matches = habits
-    .filter((habit): habit is CommandHabit | HintedHabit => !('means' in habit) && habit.in.test(path))
-    .flatMap(habit =>
-      habit.typed.map(typed => ({
-        habit,
+  const matches = cliAliases
+    .filter((alias): alias is CommandAlias | HintedAlias => !('means' in alias) && alias.in.test(path))
+    .flatMap(alias =>
+      alias.typed.map(typed => ({
+        alias,
         words: typed.split(' '),
         at: typed.startsWith('-') ? options.indexOf(typed) : first,
       })),
@@ -92,7 +98,7 @@ function beforeSeparator(words: readonly string[]): readonly string[] {
 }
 
 /** An argument, or an option with its value. */
-export interface Item {
+export interface CommandLineItem {
   /** The words as they were typed. */
   readonly words: readonly string[]
   /** The name of the option. Undefined for an argument. */
@@ -101,8 +107,11 @@ export interface Item {
 }
 
 /** Divides words into arguments and options. */
-export function itemsOf(words: readonly string[], hasValue: (flag: string) => boolean): Item[] {
-  const items: Item[] = []
+export function commandLineItems(
+  words: readonly string[],
+  hasValue: (flag: string) => boolean,
+): CommandLineItem[] {
+  const items: CommandLineItem[] = []
   for (let at = 0; at < words.length; at += items.at(-1)!.words.length) {
     const word = words[at]!
     const [, flag, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? /^(-.+)$/s.exec(word) ?? []
@@ -119,7 +128,7 @@ export function optionOf(command: Command, flag: string) {
 
 /** One entry of a row's `typed`. */
 interface Spelling {
-  readonly habit: OptionHabit | HintedHabit
+  readonly alias: OptionAlias | HintedAlias
   readonly flag: string
   readonly value: string | undefined
 }
@@ -130,18 +139,18 @@ function translateOptions(command: Command, { path, rest }: Line): string[] {
     optionOf(command, flag)?.required ??
     spellings.some(one => one.flag === flag && (one.value !== undefined || meaningOf(one).includes('{}')))
   const words = beforeSeparator(rest)
-  const items = itemsOf(words, hasValue)
+  const items = commandLineItems(words, hasValue)
   const hasArgument = items.some(({ flag, words }) => flag === undefined && !words[0]!.startsWith('@'))
   const [args, others]: [string[], string[]] = [[], []]
   for (const item of items) {
     const isOwn = item.flag !== undefined && optionOf(command, item.flag) !== undefined
-    const found = spellings.find(({ habit, flag, value }) => {
+    const found = spellings.find(({ alias, flag, value }) => {
       // The value of a short option may follow without a space, as in `-K:` of kcat.
-      if ('hint' in habit && value === undefined && flag === item.flag?.slice(0, 2)) return !isOwn
+      if ('hint' in alias && value === undefined && flag === item.flag?.slice(0, 2)) return !isOwn
       if (flag !== item.flag) return false
       if (value !== undefined)
         return /[=.]$/.test(value) ? item.value?.startsWith(value) : item.value === value
-      return !isOwn || ('ifNoArgument' in habit && !hasArgument)
+      return !isOwn || ('ifNoArgument' in alias && !hasArgument)
     })
     if (!found) others.push(...item.words)
     else (meaningOf(found) === '{}' ? args : others).push(...ourWords(found, item))
@@ -152,25 +161,25 @@ function translateOptions(command: Command, { path, rest }: Line): string[] {
 /** Returns the spellings that count in a command. Those that name a value come first. */
 function spellingsIn(command: Command, path: string): Spelling[] {
   const fits = (means: string) => means === '{}' || optionOf(command, means.split(' ')[0]!) !== undefined
-  return habits
-    .flatMap(habit => ('runs' in habit || !habit.in.test(path) ? [] : [habit]))
-    .filter(habit => 'hint' in habit || fits(habit.means))
-    .flatMap(habit =>
-      habit.typed.map(typed => typed.split(' ')).map(([flag, value]) => ({ habit, flag: flag!, value })),
+  return cliAliases
+    .flatMap(alias => ('runs' in alias || !alias.in.test(path) ? [] : [alias]))
+    .filter(alias => 'hint' in alias || fits(alias.means))
+    .flatMap(alias =>
+      alias.typed.map(typed => typed.split(' ')).map(([flag, value]) => ({ alias, flag: flag!, value })),
     )
     .sort((a, b) => Number(a.value === undefined) - Number(b.value === undefined))
 }
 
-function meaningOf({ habit }: Spelling): string {
-  return 'means' in habit ? habit.means : ''
+function meaningOf({ alias }: Spelling): string {
+  return 'means' in alias ? alias.means : ''
 }
 
-function ourWords({ habit, flag, value: start }: Spelling, { value }: Item): string[] {
+function ourWords({ alias, flag, value: start }: Spelling, { value }: CommandLineItem): string[] {
   // The message has no value, which could be a password.
-  if ('hint' in habit)
-    throw new UsageError(`${start ? `${flag} ${value!.split('=')[0]}` : flag}: ${habit.hint}`)
-  if (value === undefined && habit.means.includes('{}')) throw new UsageError(`${flag} needs a value`)
-  if (value !== undefined && start === undefined && !habit.means.includes('{}'))
+  if ('hint' in alias)
+    throw new UsageError(`${start ? `${flag} ${value!.split('=')[0]}` : flag}: ${alias.hint}`)
+  if (value === undefined && alias.means.includes('{}')) throw new UsageError(`${flag} needs a value`)
+  if (value !== undefined && start === undefined && !alias.means.includes('{}'))
     throw new UsageError(`${flag} takes no value`)
-  return habit.means.split(' ').map(word => word.replace('{}', () => value!.slice(start?.length)))
+  return alias.means.split(' ').map(word => word.replace('{}', () => value!.slice(start?.length)))
 }

@@ -6,9 +6,9 @@ import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import { readFeature } from '../../client/admin/features.ts'
 import type { ClusterNode } from '../../client/cluster-nodes.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import type { Broker } from '../../cluster/balance/layout.ts'
+import type { LayoutBroker } from '../../cluster/balance/replica-layout.ts'
 import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
-import { type BrokerList, DRAINED_BROKERS } from '../../cluster/metadata/metadata.ts'
+import { type BrokerList, DRAINED_BROKERS } from '../../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
 const ALL_BROKERS = { type: 'broker', name: '' } as const
@@ -16,7 +16,7 @@ const ALL_BROKERS = { type: 'broker', name: '' } as const
 /**
  * Returns running brokers with their hosts and racks. A host is known only if `loggerhead.node.host` is set.
  */
-export function locate(client: KafkaClient, nodes: readonly ClusterNode[]): Promise<Broker[]> {
+export function locateBrokers(client: KafkaClient, nodes: readonly ClusterNode[]): Promise<LayoutBroker[]> {
   const locateOne = async ({ nodeId: id, rack }: ClusterNode) => {
     return { id, rack, host: await readSetting(client, String(id), 'loggerhead.node.host') }
   }
@@ -26,11 +26,15 @@ export function locate(client: KafkaClient, nodes: readonly ClusterNode[]): Prom
 /** Returns the brokers that shall have no replicas. Returns undefined for Kafka, which has no balancer. */
 export async function readDrained(client: KafkaClient): Promise<number[] | undefined> {
   const { level } = await client.retry(() => readFeature(client, LEVEL_FEATURE))
-  return level === 0 ? undefined : readList(client, DRAINED_BROKERS)
+  return level === 0 ? undefined : readBrokerList(client, DRAINED_BROKERS)
 }
 
 /** Returns the ids in a list, as one broker knows them. The default is the controller. */
-export async function readList(client: KafkaClient, name: BrokerList, nodeId?: number): Promise<number[]> {
+export async function readBrokerList(
+  client: KafkaClient,
+  name: BrokerList,
+  nodeId?: number,
+): Promise<number[]> {
   const list = await readSetting(client, ALL_BROKERS.name, name, nodeId)
   return (list.match(/\d+/g) ?? []).map(Number)
 }

@@ -6,15 +6,15 @@
  * continues it.
  */
 import { pause } from '../../base/clock.ts'
-import { findMoving, reassignPartitions } from '../../client/admin/reassignments.ts'
+import { listReassignments, reassignPartitions } from '../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { isTemporary } from '../../client/retry.ts'
-import { keyOf, type TopicPartition } from '../../client/topic-partition.ts'
-import { copiesOf, type Move } from '../../cluster/balance/plan.ts'
+import { type TopicPartition, topicPartitionKey } from '../../client/topic-partition.ts'
+import { copiesOf, type PartitionMove } from '../../cluster/balance/plan.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
-import { Leaderless } from './leaderless.ts'
+import { LeaderlessMonitor } from './leaderless-monitor.ts'
 
-export interface Watcher {
+export interface MoveListener {
   /** Receives how many partitions still have to move. */
   progress(left: number): void
   /** Whether no more moves shall begin. */
@@ -22,7 +22,7 @@ export interface Watcher {
 }
 
 /** The result of moving partitions. */
-export interface Moved {
+export interface MovesResult {
   /**
    * Number of partitions that have not moved yet. It is 0 unless the watcher has stopped the work, or some
    * are blocked.
@@ -41,17 +41,17 @@ const INTERVAL_MS = 100
 
 export async function executeMoves(
   client: KafkaClient,
-  moves: readonly Move[],
-  watcher: Watcher,
-): Promise<Moved> {
+  moves: readonly PartitionMove[],
+  watcher: MoveListener,
+): Promise<MovesResult> {
   const failures: (TopicPartition & { error: KafkaError })[] = []
-  const isCopied = (move: Move) => copiesOf(move).length > 0
+  const isCopied = (move: PartitionMove) => copiesOf(move).length > 0
   // Moves that copy nothing are done at once, so they come first.
   const quick = new Set(moves.filter(move => !isCopied(move)))
   const slow = new Set(moves.filter(isCopied))
-  const leaderless = new Leaderless(client)
+  const leaderless = new LeaderlessMonitor(client)
   for (;;) {
-    const moving = await asking(client, () => findMoving(client))
+    const moving = await asking(client, () => listReassignments(client))
     await leaderless.update()
     const left = [...quick, ...slow, ...moving]
     const blocked = left.filter(one => leaderless.isBlocked(one))
@@ -72,8 +72,12 @@ export async function executeMoves(
 }
 
 /** Removes the first `count` moves that can begin, and returns them. */
-function take(moves: Set<Move>, count: number, canBegin: (move: Move) => boolean): Move[] {
-  const taken: Move[] = []
+function take(
+  moves: Set<PartitionMove>,
+  count: number,
+  canBegin: (move: PartitionMove) => boolean,
+): PartitionMove[] {
+  const taken: PartitionMove[] = []
   for (const move of moves) {
     if (taken.length === count) break
     if (canBegin(move)) taken.push(move)
@@ -85,14 +89,14 @@ function take(moves: Set<Move>, count: number, canBegin: (move: Move) => boolean
 /** Begins some moves, and returns those that the cluster refuses. */
 async function begin(
   client: KafkaClient,
-  moves: readonly Move[],
-): Promise<{ move: Move; error: KafkaError }[]> {
+  moves: readonly PartitionMove[],
+): Promise<{ move: PartitionMove; error: KafkaError }[]> {
   if (moves.length === 0) return []
   const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
   const results = await asking(client, () => reassignPartitions(client, wanted))
-  const errors = new Map(results.map(one => [keyOf(one), one.error]))
+  const errors = new Map(results.map(one => [topicPartitionKey(one), one.error]))
   return moves.flatMap(move => {
-    const error = errors.get(keyOf(move))
+    const error = errors.get(topicPartitionKey(move))
     return error ? [{ move, error }] : []
   })
 }

@@ -4,8 +4,8 @@
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { keyOf } from '../../client/topic-partition.ts'
-import type { PlacedPartition } from '../../cluster/balance/layout.ts'
+import { topicPartitionKey } from '../../client/topic-partition.ts'
+import type { PlacedPartition } from '../../cluster/balance/replica-layout.ts'
 import { InputError } from '../failure.ts'
 
 const EXAMPLE = '{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}'
@@ -24,8 +24,8 @@ export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
       throw refusal(`must have the form ${EXAMPLE}`)
     if (!Array.isArray(dirs) || dirs.some(dir => dir !== 'any'))
       throw refusal('names log directories: leave them out, and use loggerhead cluster log-dirs move')
-    if (seen.has(keyOf({ topic, partition }))) throw refusal(`repeats ${topic}-${partition}`)
-    seen.add(keyOf({ topic, partition }))
+    if (seen.has(topicPartitionKey({ topic, partition }))) throw refusal(`repeats ${topic}-${partition}`)
+    seen.add(topicPartitionKey({ topic, partition }))
     return { topic, partition, replicas }
   })
 }

@@ -1,11 +1,11 @@
 /** Tells the user what a plan changes: how much is copied, and what each broker has before and after. */
-import { keyOf } from '../../client/topic-partition.ts'
-import type { PlacedPartition } from '../../cluster/balance/layout.ts'
-import { copiesOf, type Move } from '../../cluster/balance/plan.ts'
+import { topicPartitionKey } from '../../client/topic-partition.ts'
+import { copiesOf, type PartitionMove } from '../../cluster/balance/plan.ts'
+import type { PlacedPartition } from '../../cluster/balance/replica-layout.ts'
 import { bytesText, pairLines, tableLines } from '../output/table.ts'
 
 /** The changes of a plan, in numbers. */
-export interface Summary {
+export interface PlanSummary {
   readonly partitions: number
   /** Number of replicas that are copied. */
   readonly copies: number
@@ -20,12 +20,12 @@ export interface Summary {
 /** `sizes` has the bytes of partitions, by their keys, and `brokers` the ids of the brokers that are up. */
 export function summaryOf(
   partitions: readonly PlacedPartition[],
-  moves: readonly Move[],
+  moves: readonly PartitionMove[],
   { sizes, brokers }: { sizes: ReadonlyMap<string, number>; brokers: readonly number[] },
-): Summary {
-  const changed = new Map(moves.map(one => [keyOf(one), one.to]))
+): PlanSummary {
+  const changed = new Map(moves.map(one => [topicPartitionKey(one), one.to]))
   const before = partitions.map(({ replicas }) => replicas)
-  const after = partitions.map(one => changed.get(keyOf(one)) ?? one.replicas)
+  const after = partitions.map(one => changed.get(topicPartitionKey(one)) ?? one.replicas)
   const ids = [...new Set([...brokers, ...before.flat()])].sort((a, b) => a - b)
   const count = (all: readonly number[], id: number) => all.filter(one => one === id).length
   const [wereFirst, areFirst] = [before, after].map(places => places.map(([first]) => first!))
@@ -33,7 +33,10 @@ export function summaryOf(
   return {
     partitions: moves.length,
     copies: moves.flatMap(copiesOf).length,
-    bytes: moves.reduce((sum, one) => sum + (sizes.get(keyOf(one)) ?? 0) * copiesOf(one).length, 0),
+    bytes: moves.reduce(
+      (sum, one) => sum + (sizes.get(topicPartitionKey(one)) ?? 0) * copiesOf(one).length,
+      0,
+    ),
     brokers: ids.map(id => ({
       id,
       replicas: [count(had, id), count(have, id)],
@@ -43,7 +46,7 @@ export function summaryOf(
 }
 
 /** Returns a summary as text for the user. */
-export function linesOf({ partitions, copies, bytes, brokers }: Summary): string[] {
+export function planSummaryLines({ partitions, copies, bytes, brokers }: PlanSummary): string[] {
   if (partitions === 0) return ['The partitions are where they should be.']
   const change = ([before, after]: readonly [number, number]) =>
     before === after ? `${before}` : `${before} → ${after}`

@@ -1,13 +1,13 @@
 /** `loggerhead acl …`: creates, lists and deletes access rules. */
 import type { Command } from 'commander'
 import { createAcls, deleteAcls, findAcls } from '../../client/admin/acls.ts'
-import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 import { asksAboutMatches, isConfirmed } from '../confirm.ts'
-import { withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import { withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
-import { collect } from '../repeated.ts'
+import { collectRepeated } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 import { type AclOptions, filtersFrom, newRulesFrom, selectsAll, wordFor } from './acl/selection.ts'
 
@@ -62,8 +62,8 @@ function withSelection(command: Command): Command {
     ['--delegation-token <id>', 'a delegation token'],
     ['--user-principal <user>', 'a user whose delegation tokens are concerned'],
   ]
-  for (const [flags, description] of repeated) command.option(flags, description, collect, [])
-  return withClusterOptions(
+  for (const [flags, description] of repeated) command.option(flags, description, collectRepeated, [])
+  return withClusterFlags(
     command
       .option('--cluster', 'the cluster itself')
       .option(
@@ -140,7 +140,7 @@ function jsonOf({ principal, host, resourceType, resourceName, patternType, oper
     resourceType: wordFor(ResourceType, resourceType),
     resourceName,
     patternType: wordFor(PatternType, patternType),
-    operation: wordFor(Operation, operation),
-    permission: wordFor(Permission, permission),
+    operation: wordFor(AclOperation, operation),
+    permission: wordFor(AclPermission, permission),
   }
 }

@@ -3,7 +3,7 @@
  * copy of the backup.
  */
 import type { Command } from 'commander'
-import type { BackedUp } from '../../backup/backup.ts'
+import type { BackupResult } from '../../backup/backup.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
@@ -84,7 +84,7 @@ async function backup(
 }
 
 async function report(
-  { partitions, damaged, bytes, directories, brokers, wasRunning, flaws, snapshot, elsewhere }: BackedUp,
+  { partitions, damaged, bytes, directories, brokers, wasRunning, flaws, snapshot, elsewhere }: BackupResult,
   since: string,
   options: { json?: boolean },
   terminal: Terminal,

@@ -14,7 +14,7 @@ import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
-import { configOf } from '../../embedded/broker-options.ts'
+import { brokerConfigOf } from '../../embedded/broker-options.ts'
 import { startServedBroker } from '../../server/served-broker.ts'
 
 const PASSPHRASE = { 'loggerhead.certificates.passphrase': 'a long and random passphrase' }
@@ -24,7 +24,7 @@ const PASSPHRASE = { 'loggerhead.certificates.passphrase': 'a long and random pa
  * must succeed, and returns its output with single spaces.
  */
 async function open(settings: object) {
-  const config = configOf({ httpPort: 0, config: { listeners: 'SSL://localhost:0', ...settings } })
+  const config = brokerConfigOf({ httpPort: 0, config: { listeners: 'SSL://localhost:0', ...settings } })
   const world = { ...nodeWorld(), disk: new MemoryDisk(), logger: silentLogger }
   const { broker, http, close } = await startServedBroker({ ...world, config })
   onTestFinished(close)

@@ -2,19 +2,19 @@
 import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
-import type { ViewOutput } from '../../broker/introspection/insight.ts'
+import type { ViewOutput } from '../../broker/introspection/introspection.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { HTTP_PORT } from '../connect/rest-servers.ts'
 import { InputError } from '../failure.ts'
-import { parseWhole } from '../numbers.ts'
+import { parseNonNegative } from '../numbers.ts'
 import { printList, printResult } from '../output/results.ts'
 import { namesText, pairLines, tableLines, timeText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 
 type Report = ViewOutput<'certificates'>
-type Options = ClusterOptions & { wait: string; switch?: boolean; yes?: boolean }
+type Options = ClusterFlags & { wait: string; switch?: boolean; yes?: boolean }
 type Action = (api: ApiClient, terminal: Terminal, options: Options) => Promise<void>
 
 const PATH = '/certificates'
@@ -75,7 +75,7 @@ function listLines({ certificates }: Report): string[] {
 }
 
 async function renew(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
-  const waitMs = parseWhole(options.wait, '--wait') * 1_000
+  const waitMs = parseNonNegative(options.wait, '--wait') * 1_000
   const clock = new NodeClock({ keepsAlive: true })
   const { certificates } = await api.send<Report>('GET', PATH)
   const before = new Map(certificates.map(one => [one.source, one]))

@@ -10,7 +10,7 @@ import { checkDirectory } from '../../storage/directory/check.ts'
 import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
-import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
+import { findEngine, findEngineLeftovers } from '../../storage/directory/engine-kind.ts'
 import { checkBlobLogs } from '../blob-check.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
@@ -47,7 +47,7 @@ async function check(dir: string, terminal: Terminal): Promise<void> {
 
 async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerator<string> {
   const counts = { damage: 0, missing: 0, note: 0 }
-  const isEngine = ((await findEngine(disk, dir)) ?? (await findRemains(disk, dir))) !== undefined
+  const isEngine = ((await findEngine(disk, dir)) ?? (await findEngineLeftovers(disk, dir))) !== undefined
   const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)
   let hasDamagedLog = false
   for await (const { kind, file, position, reason } of findings) {

@@ -9,21 +9,16 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { TWIN_REMEDY, twinText } from '../../cluster/membership/twins.ts'
-import { REMOVED_BROKERS } from '../../cluster/metadata/metadata.ts'
-import { readList } from '../balance/brokers.ts'
-import { type ClusterHealth, type LaggingReplica, readHealth, seeNodes } from '../cluster-health.ts'
-import {
-  type ClusterOptions,
-  clientLender,
-  withClient,
-  withClusterOptions,
-} from '../connect/cluster-options.ts'
+import { ID_CONFLICT_REMEDY, idConflictText } from '../../cluster/membership/cluster-id-conflicts.ts'
+import { REMOVED_BROKERS } from '../../cluster/metadata/metadata-image.ts'
+import { readBrokerList } from '../balance/brokers.ts'
+import { type ClusterHealthReport, type LaggingReplica, probeNodes, readHealth } from '../cluster-health.ts'
+import { type ClusterFlags, clientProvider, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import type { FailureTolerance } from '../failure-tolerance.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
-import { bytesText, type Cell, namesText, pairLines, tableLines } from '../output/table.ts'
+import { bytesText, namesText, pairLines, type TableCell, tableLines } from '../output/table.ts'
 import { printWarnings } from '../replica-warnings.ts'
-import type { Survival } from '../survival.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerBalance } from './cluster/balance.ts'
 import { registerElect } from './cluster/elect.ts'
@@ -35,7 +30,7 @@ import { registerRecover } from './cluster/recover.ts'
 import { registerRemoval } from './cluster/remove.ts'
 import { registerUpgrade } from './cluster/upgrade.ts'
 
-interface HealthOptions extends ClusterOptions {
+interface HealthOptions extends ClusterFlags {
   exitWhenHealthy?: boolean
 }
 
@@ -52,15 +47,15 @@ export function register(program: Command, terminal: Terminal): void {
     .command('cluster')
     .description('show brokers, check their health, move partitions, remove brokers')
     .addHelpText('after', examples)
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('info')
       .alias('metadata')
       .description('show brokers with what they lead, the controller, and the number of topics'),
-  ).action((options: ClusterOptions) =>
+  ).action((options: ClusterFlags) =>
     withClient(options, terminal, client => showCluster(client, terminal, options)),
   )
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('health')
       .description(
@@ -79,9 +74,9 @@ export function register(program: Command, terminal: Terminal): void {
   registerUpgrade(cluster, terminal)
 }
 
-async function showCluster(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+async function showCluster(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
   const topics = await client.refresh(null)
-  const [nodes, quorum] = await Promise.all([seeNodes(client, topics), readQuorum(client)])
+  const [nodes, quorum] = await Promise.all([probeNodes(client, topics), readQuorum(client)])
   const { clusterId, controllerId } = client.view
   const controller = quorum?.leader ?? controllerId
   const partitions = topics.flatMap(topic => topic.partitions)
@@ -92,7 +87,7 @@ async function showCluster(client: KafkaClient, terminal: Terminal, options: Clu
     return { id, host, port, rack, reachable, misses, leads, replicas, inSync }
   })
   const asked = nodes.find(({ isReached }) => isReached)
-  const listed = asked ? await readList(client, REMOVED_BROKERS, asked.nodeId) : []
+  const listed = asked ? await readBrokerList(client, REMOVED_BROKERS, asked.nodeId) : []
   const removed = listed.filter(id => !nodes.some(({ nodeId }) => nodeId === id))
   const value = {
     clusterId,
@@ -126,7 +121,7 @@ async function showCluster(client: KafkaClient, terminal: Terminal, options: Clu
   ])
 }
 
-function stateOf(isReached: boolean, misses: readonly number[]): Cell {
+function stateOf(isReached: boolean, misses: readonly number[]): TableCell {
   if (!isReached) return { alert: 'unreachable' }
   return misses.length === 0 ? 'up' : { alert: `cannot reach ${misses.join(', ')}` }
 }
@@ -153,17 +148,22 @@ async function showHealth(terminal: Terminal, options: HealthOptions): Promise<v
       ['LAGGING', problems(health.lagging.map(laggingText))],
       ['DAMAGED', problems(health.damaged.map(({ partition, broker }) => `${partition} on ${broker}`))],
       ['FULL DISKS', problems(health.fullDisks.map(({ directory, broker }) => `${directory} on ${broker}`))],
-      ['CLUSTER ID CONFLICT', problems(health.twins.map(twinText))],
+      ['CLUSTER ID CONFLICT', problems(health.twins.map(idConflictText))],
     ]),
   )
   printWarnings(terminal, health.warnings)
   if (health.fullDisks.length > 0 && !options.json) terminal.note(FULL_DISK)
-  if (health.twins.length > 0 && !options.json) terminal.note(TWIN_REMEDY)
+  if (health.twins.length > 0 && !options.json) terminal.note(ID_CONFLICT_REMEDY)
   for (const line of options.json ? [] : remediesOf(health)) terminal.note(line)
   if (!healthy) terminal.exit(1)
 }
 
-function remediesOf({ controller, withoutMajority, withoutVoters, unreachable }: ClusterHealth): string[] {
+function remediesOf({
+  controller,
+  withoutMajority,
+  withoutVoters,
+  unreachable,
+}: ClusterHealthReport): string[] {
   if (controller < 0)
     return [
       'There is no controller. To elect one, more than half of the brokers must run and reach each other.',
@@ -182,7 +182,7 @@ function remediesOf({ controller, withoutMajority, withoutVoters, unreachable }:
   ]
 }
 
-function survivalText({ failures, ofMetadata, limitedBy }: Survival): string {
+function survivalText({ failures, ofMetadata, limitedBy }: FailureTolerance): string {
   const count = failures === 1 ? '1 failure' : `${failures} failures`
   if (limitedBy.length === 0) return count
   return `${count} (limited by ${namesText(limitedBy)}; the metadata survives ${ofMetadata})`
@@ -198,13 +198,13 @@ function laggingText({ broker, partition, missingBytes, lateMs }: LaggingReplica
   return `${partition} on ${broker}${amount}`
 }
 
-function problems(names: readonly (string | number)[]): Cell {
+function problems(names: readonly (string | number)[]): TableCell {
   return names.length === 0 ? null : { alert: namesText(names) }
 }
 
 /** Repeats the check until the cluster is healthy or the timeout is over, and returns the last result. */
-async function waitForHealth(terminal: Terminal, options: HealthOptions): Promise<ClusterHealth> {
-  const lendClient = await clientLender(options, terminal)
+async function waitForHealth(terminal: Terminal, options: HealthOptions): Promise<ClusterHealthReport> {
+  const lendClient = await clientProvider(options, terminal)
   const clock = new NodeClock({ keepsAlive: true })
   const deadline = clock.mono() + parseCount(options.timeout ?? '10', '--timeout') * 1000
   for (;;) {

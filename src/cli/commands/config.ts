@@ -1,6 +1,6 @@
 /** `loggerhead config`: prints the settings in force and where each was set, without secrets. */
 import type { Command } from 'commander'
-import { type Config, isSecret } from '../../settings/load.ts'
+import { type Config, isSecretSetting } from '../../settings/load.ts'
 import { type ConfigOptions, configFrom, withConfigOptions } from '../config-options.ts'
 import { printLines } from '../output/output.ts'
 import type { Terminal } from '../terminal.ts'
@@ -36,5 +36,5 @@ function lines(config: Config, all: boolean): string[] {
 }
 
 function shown(config: Config, name: string): string {
-  return isSecret(name, config.table) && config.isGiven(name) ? '[hidden]' : (config.text(name) ?? '')
+  return isSecretSetting(name, config.table) && config.isGiven(name) ? '[hidden]' : (config.text(name) ?? '')
 }

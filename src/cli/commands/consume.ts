@@ -2,10 +2,10 @@
 import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { type AssignorName, assignors } from '../../client/assignors.ts'
-import type { ReaderOptions } from '../../client/reader.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import type { PartitionFetcherOptions } from '../../client/partition-fetcher.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { kafkaText, UsageError } from '../failure.ts'
-import { parseCount, parseList, parseWhole } from '../numbers.ts'
+import { parseCount, parseList, parseNonNegative } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
@@ -13,7 +13,7 @@ import { DEFAULT_FORMAT, styleFrom } from '../records/record-printer.ts'
 import { askingOnce, withRegistryOption } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface ConsumeOptions extends ClusterOptions {
+interface ConsumeOptions extends ClusterFlags {
   offset: string
   partitions?: string
   regex?: boolean
@@ -83,18 +83,18 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a response for each partition')
     .option('--fetch-max-wait <ms>', 'how long the broker may wait for new records')
     .addHelpText('after', examples)
-  withClusterOptions(withRegistryOption(command)).action((topics: string[], given: ConsumeOptions) => {
+  withClusterFlags(withRegistryOption(command)).action((topics: string[], given: ConsumeOptions) => {
     const options = withBalancer(given)
     const asking = askingOnce(terminal)
     const consumption = {
-      ...consumptionFrom(topics, options, noteUnreadable(terminal)),
+      ...consumptionFrom(topics, options, warnUnreadable(terminal)),
       openDecoder: decoderFrom(options, asking),
     }
-    const sharing = sharingFrom(options, command)
+    const shareGroups = sharingFrom(options, command)
     return withClient(options, asking, async client => {
-      if (sharing) {
+      if (shareGroups) {
         const { consumeShared } = await import('../records/consume-share.ts')
-        return consumeShared(client, terminal, { ...consumption, ...sharing })
+        return consumeShared(client, terminal, { ...consumption, ...shareGroups })
       }
       if (options.group === undefined) return consumePartitions(client, terminal, consumption)
       const { consumeAsMember } = await import('../records/consume-group.ts')
@@ -147,13 +147,13 @@ function parseBalancer(name: string): AssignorName {
   throw new UsageError(`--balancer ${name}: must be one of ${BALANCERS}`)
 }
 
-type OnUnreadable = NonNullable<ReaderOptions['onUnreadable']>
+type OnUnreadable = NonNullable<PartitionFetcherOptions['onUnreadable']>
 
 /**
  * Returns a callback for partitions that cannot be read. The callback reports the partition and sets the exit
  * code to 1. The other partitions are still printed.
  */
-function noteUnreadable(terminal: Terminal): OnUnreadable {
+function warnUnreadable(terminal: Terminal): OnUnreadable {
   return ({ topic, partition }, error) => {
     terminal.note(
       `${topic}-${partition} cannot be read and is skipped: ${withOwnCommand(kafkaText(error), terminal.command)}`,
@@ -177,7 +177,7 @@ function consumptionFrom(
     partitions: partitions === undefined ? undefined : parseList(partitions, '--partitions'),
     range: parseOffsetRange(options.offset, new NodeClock().wall()),
     follow: !options.exit,
-    limit: options.num === undefined ? Infinity : parseWhole(options.num, '--num') || Infinity,
+    limit: options.num === undefined ? Infinity : parseNonNegative(options.num, '--num') || Infinity,
     style: styleFrom(options),
     reading: { ...readingFrom(options), onUnreadable },
   }
@@ -190,7 +190,7 @@ function decoderFrom(options: ConsumeOptions, terminal: Terminal): Consumption['
   return async () => (await import('../schemas/record-schemas.ts')).openDecoder(options, terminal)
 }
 
-function readingFrom(options: ConsumeOptions): ReaderOptions {
+function readingFrom(options: ConsumeOptions): PartitionFetcherOptions {
   const { fetchMaxBytes, fetchMaxPartitionBytes, fetchMaxWait, rack } = options
   return {
     isolation: options.readCommitted ? 'read-committed' : 'read-uncommitted',

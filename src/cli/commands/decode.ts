@@ -1,6 +1,6 @@
 /** `loggerhead decode NAME VERSION HEX`: prints a Kafka message as JSON. */
 import type { Command } from 'commander'
-import { decodeLine, decodeMessage, parseVersion } from '../dump/message-lines.ts'
+import { decodeHexMessage, decodeLine, parseVersion } from '../dump/message-lines.ts'
 import { UsageError } from '../failure.ts'
 import { inputLines } from '../input.ts'
 import { printLines } from '../output/output.ts'
@@ -36,6 +36,6 @@ async function decode(
   if (name === undefined || version === undefined || hex.length === 0) {
     throw new UsageError('decode needs NAME VERSION HEX, or --jsonl; see loggerhead decode --help')
   }
-  const message = decodeMessage(name, parseVersion(version), hex.join(''))
+  const message = decodeHexMessage(name, parseVersion(version), hex.join(''))
   await printLines([JSON.stringify(message, null, process.stdout.isTTY ? 2 : 0)])
 }

@@ -1,6 +1,6 @@
 /** `loggerhead encode NAME VERSION JSON`: prints the bytes of a Kafka message as hex. */
 import type { Command } from 'commander'
-import { encodeLine, encodeMessage, parseJson, parseVersion } from '../dump/message-lines.ts'
+import { encodeHexMessage, encodeLine, parseJsonInput, parseVersion } from '../dump/message-lines.ts'
 import { UsageError } from '../failure.ts'
 import { inputLines } from '../input.ts'
 import { printLines } from '../output/output.ts'
@@ -35,5 +35,5 @@ async function encode(
   if (name === undefined || version === undefined || json === undefined) {
     throw new UsageError('encode needs NAME VERSION JSON, or --jsonl; see loggerhead encode --help')
   }
-  await printLines([encodeMessage(name, parseVersion(version), parseJson(json))])
+  await printLines([encodeHexMessage(name, parseVersion(version), parseJsonInput(json))])
 }

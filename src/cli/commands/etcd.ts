@@ -8,9 +8,9 @@ import { allSettings, closedPorts } from '../../services/catalogue.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { areAllLocal } from '../../settings/quorum.ts'
 import { NotSingleError, requireIdentity } from '../../storage/directory/data-folder.ts'
-import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
-import { watchRemoval } from '../etcd/removal.ts'
-import { folderOf, settingsOf } from '../etcd/settings.ts'
+import { flags, readFlags, SUPPORTED_FLAGS } from '../etcd/flags.ts'
+import { monitorRemoval } from '../etcd/removal.ts'
+import { folderOf, translateEtcdFlags } from '../etcd/settings.ts'
 import { tlsSettingsOf, unusedFilesOf } from '../etcd/tls-settings.ts'
 import { upgradeCluster } from '../etcd/upgrade.ts'
 import { UsageError } from '../failure.ts'
@@ -18,7 +18,7 @@ import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import { untilStopped } from '../lifecycle/until-stopped.ts'
 import type { Terminal } from '../terminal.ts'
 
-const [DEFAULT_TOKEN] = FOLLOWED['initial-cluster-token']
+const [DEFAULT_TOKEN] = SUPPORTED_FLAGS['initial-cluster-token']
 
 const examples = `
 Every flag can also be a variable, such as ETCD_DATA_DIR. The other flags of etcd are accepted if they have no
@@ -71,7 +71,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
   const stored = await requireIdentity(disk, folderOf(read)).catch(() => undefined)
   const config = loadConfig({
     table: allSettings(),
-    flags: [...closed, ...settingsOf(read, stored?.nodeId), ...(await tlsSettingsOf(read, disk))],
+    flags: [...closed, ...translateEtcdFlags(read, stored?.nodeId), ...(await tlsSettingsOf(read, disk))],
   })
   const lifecycle = new Lifecycle()
   const [{ createLogger }, { MemoryNetwork }, { nodeWorld }, { startServedBroker }] = await Promise.all([
@@ -122,7 +122,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
       logger.info({ event: 'ready', ...places }, text),
     )
   })
-  const removal = watchRemoval(served.broker.context.cluster, world.clock, logger)
+  const removal = monitorRemoval(served.broker.context.cluster, world.clock, logger)
   await untilStopped(served, lifecycle, logger, removal.isOver).finally(() => {
     endUpgrade()
     removal.close()

@@ -1,37 +1,37 @@
 /** The parts that `loggerhead volume` and `loggerhead files` share. The kind of export is data. */
 import type { Command } from 'commander'
-import { path } from '../../base/http/url-path.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import type { ExportRow, ExportView } from '../../services/export-access.ts'
 import type { ExportRule } from '../../services/exports/rules.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { HTTP_PORT } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
-import { bytesText, type Cell, pairLines, tableLines, timeText } from '../output/table.ts'
-import { collect } from '../repeated.ts'
+import { bytesText, pairLines, type TableCell, tableLines, timeText } from '../output/table.ts'
+import { collectRepeated } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 
-export interface Kind {
+export interface ExportCommandKind {
   readonly noun: 'volume' | 'file system'
   /** The first segment of its paths. */
   readonly service: 'volumes' | 'files'
   /** The form of one line of an address list. */
   readonly rule: string
   /** The facts that `list` and `describe` show, by their heading. */
-  readonly columns: Readonly<Record<string, (view: ExportView) => Cell>>
+  readonly columns: Readonly<Record<string, (view: ExportView) => TableCell>>
 }
 
 /** The options of all commands on an export. Each command has only some of them. */
-interface Options extends ClusterOptions, Partial<Record<'yes' | 'force', boolean>> {
+interface Options extends ClusterFlags, Partial<Record<'yes' | 'force', boolean>> {
   readonly size?: string
   readonly quota?: string
   readonly allow?: readonly string[]
 }
 
 /** One run of a command on an export. */
-export interface Run {
+export interface ExportCommandRun {
   readonly name: string
   /** The argument after the name. */
   readonly argument: string
@@ -47,9 +47,9 @@ export interface Run {
 }
 
 /** Returns a function that adds a command on one export, and the commands that both kinds have. */
-export function commandsFor(parent: Command, kind: Kind, terminal: Terminal) {
+export function commandsFor(parent: Command, kind: ExportCommandKind, terminal: Terminal) {
   const { noun, service } = kind
-  const add = (usage: string, description: string, act: (run: Run) => Promise<void>) => {
+  const add = (usage: string, description: string, act: (run: ExportCommandRun) => Promise<void>) => {
     const [verb, ...rest] = usage.split(' ')
     const command = parent.command([verb, `<${noun.replace(' ', '-')}>`, ...rest].join(' '))
     return withApiOptions(command.description(description), HTTP_PORT).action(async () =>
@@ -57,10 +57,15 @@ export function commandsFor(parent: Command, kind: Kind, terminal: Terminal) {
     )
   }
   const withRules = (command: Command, more = '') =>
-    command.option(`--allow <${kind.rule}>`, `addresses that may use it; may be repeated${more}`, collect, [])
+    command.option(
+      `--allow <${kind.rule}>`,
+      `addresses that may use it; may be repeated${more}`,
+      collectRepeated,
+      [],
+    )
   const addShared = () => {
     withApiOptions(parent.command('list').description(`list the ${noun}s`), HTTP_PORT).action(
-      async (options: ClusterOptions) => {
+      async (options: ClusterFlags) => {
         const { rows } = await listExports(await connectApi(HTTP_PORT, options, terminal), service)
         await printList(terminal, options, rows, `there are no ${noun}s`, () => listLines(kind, rows))
       },
@@ -86,13 +91,18 @@ export function commandsFor(parent: Command, kind: Kind, terminal: Terminal) {
   return { add, withRules, addShared, addDelete }
 }
 
-async function runOf(command: Command, { noun, service }: Kind, terminal: Terminal): Promise<Run> {
+async function runOf(
+  command: Command,
+  { noun, service }: ExportCommandKind,
+  terminal: Terminal,
+): Promise<ExportCommandRun> {
   const [[name = '', argument = ''], options] = [command.args, command.opts<Options>()]
   if (name === '') throw new UsageError(`the name of a ${noun} must not be empty`)
   const api = await connectApi(HTTP_PORT, options, terminal)
-  const send: Run['send'] = (method, change = '', body) =>
-    api.send(method, path`/${service}/${name}/${change}?force=${String(options.force ?? false)}`, body)
-  const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
+  const send: ExportCommandRun['send'] = (method, change = '', body) =>
+    api.send(method, urlPath`/${service}/${name}/${change}?force=${String(options.force ?? false)}`, body)
+  const print: ExportCommandRun['print'] = (result, ...lines) =>
+    printResult(terminal, options, result, () => lines)
   return {
     ...{ name, argument, options, api, send, print },
     change: async (change, input, done) =>
@@ -101,14 +111,14 @@ async function runOf(command: Command, { noun, service }: Kind, terminal: Termin
   }
 }
 
-async function allow({ options, change }: Run): Promise<void> {
-  const rules = rulesOf(options)
+async function allow({ options, change }: ExportCommandRun): Promise<void> {
+  const rules = parseAllowRules(options)
   if (!rules) throw new UsageError('name the addresses with --allow, such as --allow 10.0.0.0/24')
   await change('configure', { rules }, 'has a new address list')
 }
 
 /** Returns all exports of a kind, and the size of the broker's disks if the user may know it. */
-export async function listExports(api: ApiClient, service: Kind['service']) {
+export async function listExports(api: ApiClient, service: ExportCommandKind['service']) {
   for (const rows: ExportRow[] = []; ; ) {
     type Page = { rows: ExportRow[]; isTruncated: boolean; diskBytes?: number }
     const page = await api.send<Page>('GET', `/${service}?after=${rows.at(-1)?.name ?? ''}`)
@@ -118,7 +128,7 @@ export async function listExports(api: ApiClient, service: Kind['service']) {
 }
 
 /** Parses the values of `--allow`. Returns undefined without any. The broker checks the ranges. */
-export function rulesOf({ allow = [] }: Options): ExportRule[] | undefined {
+export function parseAllowRules({ allow = [] }: Options): ExportRule[] | undefined {
   const rules = allow.map(text => {
     const [, range, flags] = /^(.*?)((?::ro|:root)*)$/s.exec(text) as unknown as [string, string, string]
     const has = (flag: string) => flags.split(':').includes(flag)
@@ -136,11 +146,11 @@ export function parseSize(text: string, what: string): number {
   return bytes
 }
 
-function columnsOf(kind: Kind): [string, (view: ExportView) => Cell][] {
+function columnsOf(kind: ExportCommandKind): [string, (view: ExportView) => TableCell][] {
   return [...Object.entries(kind.columns), ['on disk', view => bytesText(view.logBytes)]]
 }
 
-function listLines(kind: Kind, rows: readonly ExportRow[]): string[] {
+function listLines(kind: ExportCommandKind, rows: readonly ExportRow[]): string[] {
   const columns = columnsOf(kind)
   const headings = ['name', ...columns.map(([heading]) => heading)].map(text => text.toUpperCase())
   const cells = rows.map(row => [
@@ -151,7 +161,7 @@ function listLines(kind: Kind, rows: readonly ExportRow[]): string[] {
   return [...tableLines(headings, cells), ...problems]
 }
 
-function describeLines(kind: Kind, view: ExportView): string[] {
+function describeLines(kind: ExportCommandKind, view: ExportView): string[] {
   const { name, rules, fenced = [], snapshots = [], command } = view
   const list = rules.map(
     rule => rule.range + (rule.isReadOnly ? ':ro' : '') + (rule.trustsRoot ? ':root' : ''),

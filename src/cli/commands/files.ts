@@ -2,9 +2,15 @@
 import type { Command } from 'commander'
 import { bytesText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
-import { commandsFor, type Kind, parseSize, type Run, rulesOf } from './exports.ts'
+import {
+  commandsFor,
+  type ExportCommandKind,
+  type ExportCommandRun,
+  parseAllowRules,
+  parseSize,
+} from './exports.ts'
 
-const FILE_SYSTEMS: Kind = {
+const FILE_SYSTEMS: ExportCommandKind = {
   noun: 'file system',
   service: 'files',
   rule: 'range[:ro][:root]',
@@ -51,8 +57,8 @@ export function register(program: Command, terminal: Terminal): void {
   addDelete()
 }
 
-async function create({ name, options, send, print }: Run): Promise<void> {
+async function create({ name, options, send, print }: ExportCommandRun): Promise<void> {
   const quotaBytes = options.quota === undefined ? undefined : parseSize(options.quota, '--quota')
-  await send('PUT', '', { quotaBytes, rules: rulesOf(options) })
+  await send('PUT', '', { quotaBytes, rules: parseAllowRules(options) })
   await print({ name }, `file system ${name} is created`)
 }

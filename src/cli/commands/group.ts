@@ -1,17 +1,12 @@
 /** `loggerhead group …`: shows groups, moves their offsets, sends dead letters back, and deletes groups. */
 import type { Command } from 'commander'
 import { withDeleteOptions } from '../confirm.ts'
-import {
-  type ClusterOptions,
-  clusterAction,
-  withClient,
-  withClusterOptions,
-} from '../connect/cluster-options.ts'
+import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import type { Terminal } from '../terminal.ts'
 import { withPartitionsOption } from '../topic-names.ts'
 import { removeGroups, removeOffsets } from './group/delete.ts'
 import { describeGroups } from './group/describe.ts'
-import { listAll } from './group/list.ts'
+import { printGroupList } from './group/list.ts'
 import { redriveGroup } from './group/redrive.ts'
 import { seekGroup } from './group/seek.ts'
 
@@ -32,8 +27,8 @@ export function register(program: Command, terminal: Terminal): void {
     .description('show groups, move their offsets, delete groups')
     .addHelpText('after', examples)
   const list = group.command('list').description('list the groups of all brokers')
-  withClusterOptions(list).action((options: ClusterOptions) =>
-    withClient(options, terminal, client => listAll(client, terminal, options)),
+  withClusterFlags(list).action((options: ClusterFlags) =>
+    withClient(options, terminal, client => printGroupList(client, terminal, options)),
   )
   clusterAction(
     terminal,

@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { METADATA_FOLDER } from '../../backup/kafka-import/kafka-files.ts'
-import type { Imported } from '../../backup/kafka-import/kafka-import.ts'
+import type { KafkaImportResult } from '../../backup/kafka-import/kafka-import.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
@@ -13,7 +13,7 @@ import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { collectFile, configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
-import { Progress } from '../output/progress.ts'
+import { ProgressLine } from '../output/progress.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { partitionsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
@@ -75,7 +75,7 @@ async function importFolders(
   const metadataRoot = metadataDir ? resolve(metadataDir) : undefined
   const { importKafka } = await import('../../backup/kafka-import/kafka-import.ts')
   // An import reads no records. Its time depends on the number of partitions, and on Kafka's metadata log.
-  const listing = new Progress(terminal, world.clock)
+  const listing = new ProgressLine(terminal, world.clock)
   const reading = new ReadProgress(world.disk, terminal, world.clock)
   const metadataFolders = [...new Set([...roots, metadataRoot ?? []].flat())].map(
     root => `${root}/${METADATA_FOLDER}`,
@@ -101,7 +101,7 @@ async function importFolders(
   ])
 }
 
-function* importedLines(imported: Imported, authorizer: string): Iterable<string> {
+function* importedLines(imported: KafkaImportResult, authorizer: string): Iterable<string> {
   const { topics, partitions, nodeId, clusterId, accessRules, users } = imported
   yield `imported ${topics} topics with ${partitions} partitions of node ${nodeId}, cluster ${clusterId}`
   if (!imported.hasMetadata)

@@ -6,7 +6,7 @@
 import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
-import type { StoreSummary } from '../../kv/machine/store-check.ts'
+import type { KvSummary } from '../../kv/machine/kv-check.ts'
 import type { RegionSummary } from '../../kv/regions/regions-check.ts'
 import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
@@ -20,7 +20,7 @@ interface CheckOptions {
   readonly json?: boolean
 }
 
-type Summary = Omit<StoreSummary, 'shard'> | { readonly regions: readonly RegionSummary[] }
+type Summary = Omit<KvSummary, 'shard'> | { readonly regions: readonly RegionSummary[] }
 
 const examples = `
 The last line has the hash that etcdctl endpoint hashkv prints. The brokers of a cluster have the
@@ -84,9 +84,9 @@ async function findDamage({ disk }: World, dir: string): Promise<string[]> {
 
 /** Returns the summary of the store, or those of the regions that this broker has. */
 async function readStore(world: World, dir: string, problems: string[]): Promise<Summary | undefined> {
-  const [{ KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }, { checkStore }, { checkRegions }] = await Promise.all([
+  const [{ KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }, { checkKv }, { checkRegions }] = await Promise.all([
     import('../../storage/directory/engine-folder.ts'),
-    import('../../kv/machine/store-check.ts'),
+    import('../../kv/machine/kv-check.ts'),
     import('../../kv/regions/regions-check.ts'),
   ])
   const root = await openFound(world, `${dir}/${KV_ENGINE_FOLDER}`)
@@ -94,7 +94,7 @@ async function readStore(world: World, dir: string, problems: string[]): Promise
   const report = (problem: string) => problems.push(problem)
   let others: KeyValueEngine | undefined
   try {
-    const summary = await checkStore(root, report)
+    const summary = await checkKv(root, report)
     if (!summary) return undefined
     const { shard, ...whole } = summary
     if (!shard) return whole

@@ -10,14 +10,14 @@ import { CorruptionError, type File } from '../../base/disk.ts'
 import type { World } from '../../base/world.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
 import { KvError } from '../../kv/errors.ts'
-import type { NewCommand } from '../../kv/machine/command.ts'
+import type { NewKvCommand } from '../../kv/machine/command.ts'
 import { closedPorts } from '../../services/catalogue.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { procedures } from '../kv/etcd-client.ts'
 import { isUnimplemented, reasonOf } from '../kv/kv-failure.ts'
 import { KvSession } from '../kv/kv-session.ts'
-import { Progress } from '../output/progress.ts'
+import { ProgressLine } from '../output/progress.ts'
 import { printResult } from '../output/results.ts'
 import { keysText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
@@ -92,7 +92,7 @@ async function fillRunning(
   const session = new KvSession(terminal, endpoints === undefined ? {} : { endpoints })
   try {
     const client = await session.connect()
-    const propose = async ({ restore, grant }: NewCommand) => {
+    const propose = async ({ restore, grant }: NewKvCommand) => {
       if (restore) await client.call(procedures.restore, restore, { timeoutMs: COMMAND_MS })
       else if (grant) await client.call(procedures.grantLease, { id: grant.lease!, ttl: grant.ttl! })
     }
@@ -119,16 +119,16 @@ async function fillFolder(
 ): Promise<void> {
   if ((await configFrom(options)).quorum) throw new InputError(`kv restore: the settings ${OF_CLUSTER}`)
   const config = await configFrom(withoutClients(options))
-  const { findCluster } = await import('../local-cluster/cluster-folder.ts')
+  const { findLocalCluster } = await import('../local-cluster/cluster-folder.ts')
   const [folder] = config.logDirs
-  if (await findCluster(world.disk, folder!)) throw new InputError(`${folder}: the data ${OF_CLUSTER}`)
+  if (await findLocalCluster(world.disk, folder!)) throw new InputError(`${folder}: the data ${OF_CLUSTER}`)
   const { createLogger } = await import('../../base/json-logger.ts')
   const { startServedBroker } = await import('../../server/served-broker.ts')
   const logger = createLogger({ level: 'error', pretty: true, write: line => terminal.note(line.trimEnd()) })
   const served = await startServedBroker({ config, logger, ...world })
   try {
     const store = await served.broker.context.store.open()
-    const propose = (command: NewCommand) => store.region.propose(command)
+    const propose = (command: NewKvCommand) => store.region.propose(command)
     const revision = await fill(propose, snapshot, options, terminal, world.clock)
     const { count = 0 } = await store.range(EVERY_KEY)
     const start = `start --data ${config.logDirs.join(',')}`
@@ -173,13 +173,13 @@ function withoutClients(options: ConfigOptions): ConfigOptions {
 }
 
 async function fill(
-  propose: (command: NewCommand) => Promise<unknown>,
+  propose: (command: NewKvCommand) => Promise<unknown>,
   snapshot: SnapshotReader,
   { replace = false, keepRevision }: RestoreOptions,
   terminal: Terminal,
   clock: World['clock'],
 ): Promise<number> {
-  const progress = new Progress(terminal, clock)
+  const progress = new ProgressLine(terminal, clock)
   const { restoreSnapshot } = await import('../../kv/backup/restore-snapshot.ts')
   let restored = 0
   try {

@@ -7,7 +7,7 @@ import { addClusterCommands } from './kv/cluster.ts'
 import { addCompactionCommand } from './kv/compaction.ts'
 import { addKeyCommands } from './kv/keys.ts'
 import { addLeaseCommands } from './kv/lease.ts'
-import { addTurnCommands } from './kv/locks.ts'
+import { addLockCommands } from './kv/locks.ts'
 import { addMirrorCommands } from './kv/mirror.ts'
 import { addRegionCommands } from './kv/region.ts'
 import { addRoleCommands } from './kv/roles.ts'
@@ -41,7 +41,7 @@ export function register(program: Command, terminal: Terminal): void {
   addWatchCommand(kv, terminal)
   addLeaseCommands(kv, terminal)
   addCompactionCommand(kv, terminal)
-  addTurnCommands(kv, terminal)
+  addLockCommands(kv, terminal)
   addClusterCommands(kv, terminal)
   addSnapshotCommands(kv, terminal)
   addRegionCommands(kv, terminal)

@@ -6,22 +6,22 @@ import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type OutgoingRecord, Producer } from '../../client/producer.ts'
 import { Compression, type CompressionName } from '../../protocol/compression.ts'
 import type { HeaderInput } from '../../protocol/record-writer.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { UsageError } from '../failure.ts'
-import { fileChunks, sizeOf } from '../input.ts'
-import { parseCount, parseWhole } from '../numbers.ts'
-import { Progress } from '../output/progress.ts'
+import { fileChunks, fileSizeOf } from '../input.ts'
+import { parseCount, parseNonNegative } from '../numbers.ts'
+import { ProgressLine } from '../output/progress.ts'
 import { bytesText } from '../output/table.ts'
 import { Interruptible } from '../records/interruptible.ts'
 import { compileFormat } from '../records/record-format.ts'
-import { type InputRecord, RecordInput } from '../records/record-input.ts'
+import { type InputRecord, RecordParser } from '../records/record-parser.ts'
 import { SentRecords } from '../records/sent-records.ts'
 import { parseTime, TIME_EXAMPLES } from '../records/time-text.ts'
-import { askingOnce, UnfitRecordError, withRegistryOption } from '../schemas/registry-options.ts'
+import { askingOnce, SchemaMismatchError, withRegistryOption } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 
-interface ProduceOptions extends ClusterOptions {
+interface ProduceOptions extends ClusterFlags {
   compression: string
   compressionLevel?: string
   partition?: string
@@ -78,7 +78,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--acks <acks>', 'all, 1 or 0', 'all')
     .option('--allow-auto-topic-creation', 'let the broker create the topic')
     .addHelpText('after', examples)
-  withClusterOptions(withRegistryOption(command)).action(
+  withClusterFlags(withRegistryOption(command)).action(
     (topic: string, files: string[], options: ProduceOptions) => {
       const stray = files.find(file => !file.startsWith('@'))
       if (stray === undefined) return produce(topic, files, options, askingOnce(terminal))
@@ -93,7 +93,7 @@ async function produce(
   options: ProduceOptions,
   terminal: Terminal,
 ): Promise<void> {
-  const input = new RecordInput(options.format)
+  const input = new RecordParser(options.format)
   const outputFormat = options.outputFormat === undefined ? undefined : compileFormat(options.outputFormat)
   const complete = completer(options)
   const count = parseCount(options.num, '--num')
@@ -119,7 +119,7 @@ async function produce(
     const isTyped = terminal.isTyped && (files.length === 0 || files.includes('@-'))
     if (isTyped) terminal.note(`type records for ${topic}, one per line; Ctrl-D ends the input`)
     const source = new Interruptible(chunksFrom(files, terminal), terminal)
-    const progress = new Progress(terminal, client.clock)
+    const progress = new ProgressLine(terminal, client.clock)
     const step = { name: 'sending', done: 0, total: await inputBytes(files, terminal), amountText: bytesText }
     const finish = async () => {
       await producer.flush()
@@ -136,7 +136,7 @@ async function produce(
       if (!source.isInterrupted) await send(input.finish())
     } catch (error) {
       // The user can then go on at the record that the message names.
-      if (error instanceof UnfitRecordError) await finish()
+      if (error instanceof SchemaMismatchError) await finish()
       throw error
     }
     await finish()
@@ -177,7 +177,8 @@ function producerSettings({ acks, compression, compressionLevel }: ProduceOption
 /** Returns a function that adds the key, headers, partition and timestamp of the options to a record. */
 function completer(options: ProduceOptions): (record: InputRecord) => OutgoingRecord {
   const clock = new NodeClock()
-  const partition = options.partition === undefined ? undefined : parseWhole(options.partition, '--partition')
+  const partition =
+    options.partition === undefined ? undefined : parseNonNegative(options.partition, '--partition')
   const timestamp = options.timestamp === undefined ? undefined : parseTime(options.timestamp, clock.wall())
   if (options.timestamp !== undefined && timestamp === undefined)
     throw new UsageError(`--timestamp ${options.timestamp}: must be a time such as ${TIME_EXAMPLES}`)
@@ -200,7 +201,9 @@ async function inputBytes(files: readonly string[], terminal: Terminal): Promise
   let total = 0
   for (const file of files.length === 0 ? ['@-'] : files) {
     const bytes =
-      file === '@-' ? terminal.inputBytes : await sizeOf(new NodeDisk(), file.slice(1)).catch(() => undefined)
+      file === '@-'
+        ? terminal.inputBytes
+        : await fileSizeOf(new NodeDisk(), file.slice(1)).catch(() => undefined)
     if (bytes === undefined) return undefined
     total += bytes
   }

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
 import { certificatePath } from '../../../test/support/fixtures/certificates.ts'
 import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
-import type { ConnectOptions } from '../connect/client-settings.ts'
+import type { ConnectFlags } from '../connect/client-settings.ts'
 import { settingsFor } from '../profiles/chosen-profile.ts'
 import { configHome } from '../profiles/profile-folder.ts'
 
@@ -17,7 +17,7 @@ async function newUser() {
   await cli('profile create test -b test:1 --user bob')
   await cli('profile use test')
   /** Returns where a command would connect, and with which user and password. */
-  const target = async (options: ConnectOptions, env = {}) => {
+  const target = async (options: ConnectFlags, env = {}) => {
     const settings = await settingsFor(options, { env: { XDG_CONFIG_HOME: home, ...env }, note() {} })
     return ['bootstrap.servers', 'sasl.username', 'sasl.password']
       .flatMap(name => settings.text(name) ?? [])

@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatProperty } from '../../settings/properties-file.ts'
-import { ClientSettings, type ConnectOptions, readFileOf } from '../connect/client-settings.ts'
-import { addressesIn, withSecurityOptions } from '../connect/cluster-options.ts'
+import { ClientSettings, type ConnectFlags, readFileOf } from '../connect/client-settings.ts'
+import { addressesIn, withSecurityOptions } from '../connect/cluster-flags.ts'
 import { readNewPassword } from '../connect/passwords.ts'
 import { EVENT_BUS, HTTP_PORT, REGISTRY, urlsIn } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
@@ -14,7 +14,7 @@ import { chooseProfile, PROTECTED, protectedError } from '../profiles/chosen-pro
 import { ProfileFolder } from '../profiles/profile-folder.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface CreateOptions extends ConnectOptions {
+interface CreateOptions extends ConnectFlags {
   savePassword?: boolean
   protected?: boolean
   replace?: boolean

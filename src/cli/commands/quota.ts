@@ -7,22 +7,22 @@ import {
   findQuotas,
   type Quota,
 } from '../../client/admin/quotas.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
-import { collect, parsePair } from '../repeated.ts'
+import { collectRepeated, parsePair } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface GetOptions extends ClusterOptions {
+interface GetOptions extends ClusterFlags {
   name: string[]
   default: string[]
   any: string[]
   strict?: boolean
 }
 
-interface SetOptions extends ClusterOptions {
+interface SetOptions extends ClusterFlags {
   name: string[]
   default: string[]
   delete: string[]
@@ -51,22 +51,27 @@ export function register(program: Command, terminal: Terminal): void {
     .option(
       '--name <type=name>',
       `quotas of the ${TYPES.join(', ')} with this name; may be repeated`,
-      collect,
+      collectRepeated,
       [],
     )
-    .option('--default <type>', 'default quotas of this type; may be repeated', collect, [])
-    .option('--any <type>', 'all quotas of this type; may be repeated', collect, [])
+    .option('--default <type>', 'default quotas of this type; may be repeated', collectRepeated, [])
+    .option('--any <type>', 'all quotas of this type; may be repeated', collectRepeated, [])
     .option('--strict', 'only quotas that have exactly these types')
-  withClusterOptions(get).action((options: GetOptions) => showQuotas(terminal, options))
+  withClusterFlags(get).action((options: GetOptions) => showQuotas(terminal, options))
   const set = quota
     .command('set')
     .description('set the quotas of one entity')
     .argument('[quotas...]', 'new values, each as quota=number')
-    .option('--name <type=name>', `the ${TYPES.join(', ')} with this name; may be repeated`, collect, [])
-    .option('--default <type>', 'the default of this type; may be repeated', collect, [])
-    .option('-d, --delete <quota>', 'remove a quota; may be repeated', collect, [])
+    .option(
+      '--name <type=name>',
+      `the ${TYPES.join(', ')} with this name; may be repeated`,
+      collectRepeated,
+      [],
+    )
+    .option('--default <type>', 'the default of this type; may be repeated', collectRepeated, [])
+    .option('-d, --delete <quota>', 'remove a quota; may be repeated', collectRepeated, [])
     .option('--dry', 'check the change without making it')
-  withClusterOptions(set).action((quotas: string[], options: SetOptions) =>
+  withClusterFlags(set).action((quotas: string[], options: SetOptions) =>
     changeQuotas(terminal, quotas, options),
   )
 }

@@ -8,7 +8,7 @@
 import type { Command } from 'commander'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import type { Cut } from '../../storage/directory/repair.ts'
+import type { RepairPoint } from '../../storage/directory/repair.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -109,7 +109,7 @@ async function restore(root: string, isSurelyCopy: boolean, progress: ReadProgre
   if (damaged.length > 0) process.exitCode = 1
 }
 
-function parseCut(text: string): Cut {
+function parseCut(text: string): RepairPoint {
   const match = /^(?:(\d{1,20})(?:\.log)?:)?(\d{1,15})$/.exec(text)
   if (!match)
     throw new UsageError(`--cut-at ${text}: must be a position in bytes, or segment:position such as 0:4096`)

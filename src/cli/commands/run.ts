@@ -10,8 +10,8 @@ import type { ClusterOptions } from '../../embedded/cluster-options.ts'
 import { RemoteBrokers } from '../../embedded/remote/remote-brokers.ts'
 import type { NewTopic } from '../../embedded/topics.ts'
 import { UsageError } from '../failure.ts'
-import { parseCount, parseWhole } from '../numbers.ts'
-import { collect, parsePair } from '../repeated.ts'
+import { parseCount, parseNonNegative } from '../numbers.ts'
+import { collectRepeated, parsePair } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface RunOptions {
@@ -57,18 +57,23 @@ export function register(program: Command, terminal: Terminal): void {
     .option(
       '-t, --topic <name[:partitions]>',
       'create a topic, also after each reset; may be repeated',
-      collect,
+      collectRepeated,
       [],
     )
-    .option('-s, --set <name=value>', 'set one setting; may be repeated', collect, [])
-    .option('--user <name:password>', 'require a login, and create this user; may be repeated', collect, [])
+    .option('-s, --set <name=value>', 'set one setting; may be repeated', collectRepeated, [])
+    .option(
+      '--user <name:password>',
+      'require a login, and create this user; may be repeated',
+      collectRepeated,
+      [],
+    )
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
     .option('--kv [port]', 'serve clients of etcd, on this port or on any free one')
     .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
     .option('--events [port]', 'serve the event bus, on this port or on any free one')
     .option('--s3 [port]', "serve S3's API, on this port or on any free one")
-    .option('--bucket <name>', 'create a bucket, also after each reset; may be repeated', collect, [])
+    .option('--bucket <name>', 'create a bucket, also after each reset; may be repeated', collectRepeated, [])
     .option('--volumes [port]', 'serve volumes over NBD, on this port or on any free one')
     .option('--files [port]', 'serve file systems over NFS, on this port or on any free one')
     .option('--console [port]', 'serve the console, health and metrics, on this port or on any free one')
@@ -105,7 +110,7 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     config: Object.fromEntries(set.map(pair => parsePair(pair, '--set'))),
     ...(user.length > 0 && { users: Object.fromEntries(user.map(parseUser)) }),
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
-    ...(port !== undefined && { port: parseWhole(port, '--port') }),
+    ...(port !== undefined && { port: parseNonNegative(port, '--port') }),
     kv: parseOptionalPort(kv, '--kv'),
     schemaRegistry: parseOptionalPort(schemaRegistry, '--schema-registry'),
     events: parseOptionalPort(events, '--events'),
@@ -120,7 +125,7 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
 }
 
 function parseOptionalPort(value: string | true | undefined, flag: string): number | boolean {
-  return typeof value === 'string' ? parseWhole(value, flag) : value === true
+  return typeof value === 'string' ? parseNonNegative(value, flag) : value === true
 }
 
 function parseUser(text: string): [name: string, password: string] {

@@ -1,12 +1,7 @@
 /** `loggerhead s3 key …`: creates, lists and deletes the access keys with which clients of S3 sign. */
 import type { Command } from 'commander'
 import { createAccessKey, deleteAccessKey, listAccessKeys } from '../../client/admin/access-keys.ts'
-import {
-  type ClusterOptions,
-  clusterAction,
-  withClient,
-  withClusterOptions,
-} from '../connect/cluster-options.ts'
+import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printList, printResult } from '../output/results.ts'
 import { tableLines, timeText } from '../output/table.ts'
@@ -23,12 +18,12 @@ export function register(program: Command, terminal: Terminal): void {
   const s3 = program.command('s3').description('manage the access keys of the S3 API')
   const key = s3.command('key').description('create, list and delete access keys')
   for (const command of [s3, key]) command.addHelpText('after', examples)
-  withClusterOptions(
+  withClusterFlags(
     key
       .command('create')
       .description('create an access key, and print its id and its secret')
       .option('--owner <user>', 'the user whose rights the key has (default: the one who logs in)'),
-  ).action((options: ClusterOptions & { owner?: string }) =>
+  ).action((options: ClusterFlags & { owner?: string }) =>
     withClient(options, terminal, async client => {
       const created = await createAccessKey(client, options.owner?.replace(/^User:/, ''))
       terminal.note(`this key has the rights of ${created.user}. Its secret is shown only once:`)
@@ -38,8 +33,8 @@ export function register(program: Command, terminal: Terminal): void {
       ])
     }),
   )
-  withClusterOptions(key.command('list').description('list access keys, without their secrets')).action(
-    async (options: ClusterOptions) => {
+  withClusterFlags(key.command('list').description('list access keys, without their secrets')).action(
+    async (options: ClusterFlags) => {
       const keys = await withClient(options, terminal, listAccessKeys)
       const rows = keys.map(one => [one.accessKeyId, one.user, timeText(one.createdAt)])
       await printList(terminal, options, keys, 'there are no access keys', () =>

@@ -1,18 +1,18 @@
 /** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
 import { type Command, Option } from 'commander'
-import { path } from '../../base/http/url-path.ts'
-import { LEVELS, MODES, readConfig } from '../../services/registry/state/config.ts'
+import { urlPath } from '../../base/http/url-path.ts'
+import { COMPATIBILITY_LEVELS, REGISTRY_MODES, readConfig } from '../../services/registry/state/config.ts'
 import { isContext } from '../../services/registry/state/subjects.ts'
 import { isConfirmed } from '../confirm.ts'
 import { withApiOptions } from '../connect/api-client.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
-import { collect, parsePair } from '../repeated.ts'
-import { connectRegistry, type RegistryClient, type Version } from '../schemas/registry-client.ts'
-import { checkSchema, createSchema, noteIfEmpty } from '../schemas/schema-files.ts'
+import { collectRepeated, parsePair } from '../repeated.ts'
+import { connectRegistry, type RegistryClient, type RegistryVersion } from '../schemas/registry-client.ts'
+import { checkSchema, createSchema, warnIfEmpty } from '../schemas/schema-files.ts'
 import { exportSchemas, importSchemas } from '../schemas/transfer.ts'
 import type { Terminal } from '../terminal.ts'
 
@@ -31,7 +31,7 @@ export function register(program: Command, terminal: Terminal): void {
     .command('schema')
     .description('manage the schemas in a registry: Avro, JSON Schema and Protobuf')
     .addHelpText('after', examples)
-  const add = <Args, Options extends ClusterOptions>(
+  const add = <Args, Options extends ClusterFlags>(
     name: string,
     description: string,
     act: (registry: RegistryClient, terminal: Terminal, args: Args, options: Options) => Promise<void>,
@@ -71,7 +71,7 @@ export function register(program: Command, terminal: Terminal): void {
       .option(
         '-s, --set <name=value>',
         'another setting, such as normalize=true; may be repeated',
-        collect,
+        collectRepeated,
         [],
       )
       .option('--reset', 'remove its own settings first'),
@@ -103,13 +103,13 @@ function withFile(command: Command): Command {
     .option(
       '--reference <name=subject[:version]>',
       'a schema to which it refers; may be repeated',
-      collect,
+      collectRepeated,
       [],
     )
     .option(
       '-I, --proto-path <folder>',
       "where imports are (default: the file's folder and those above it); may be repeated",
-      collect,
+      collectRepeated,
       [],
     )
     .option('--normalize', 'let the registry sort what has no order')
@@ -119,7 +119,7 @@ async function list(
   registry: RegistryClient,
   terminal: Terminal,
   [subject]: [string?],
-  options: ClusterOptions & { deleted?: boolean },
+  options: ClusterFlags & { deleted?: boolean },
 ): Promise<void> {
   const query = { subjectPrefix: subject ?? ':*:', latestOnly: `${!subject && !options.deleted}` }
   const found = await (options.deleted ? registry.listWithDeleted(query) : registry.list(query))
@@ -134,7 +134,7 @@ async function list(
     }))
   // The registry says what is wrong with the subject.
   if (subject !== undefined && rows.length === 0)
-    await registry.send('GET', path`/subjects/${subject}/versions`)
+    await registry.send('GET', urlPath`/subjects/${subject}/versions`)
   await printList(terminal, options, rows, 'there are no schemas', () =>
     tableLines(
       ['SUBJECT', 'VERSION', 'ID', 'TYPE', ...(options.deleted ? ['DELETED'] : [])],
@@ -147,16 +147,16 @@ async function get(
   registry: RegistryClient,
   terminal: Terminal,
   [subject, version]: [string | undefined, string],
-  options: ClusterOptions & { id?: string; deleted?: boolean },
+  options: ClusterFlags & { id?: string; deleted?: boolean },
 ): Promise<void> {
   const { id, deleted = false } = options
   if (subject === undefined && id === undefined) throw new UsageError('name a subject, or an id with --id')
   const place =
     id === undefined
-      ? path`/subjects/${subject!}/versions/${version}?deleted=${deleted}`
-      : path`/schemas/${id.includes('-') ? 'guids' : 'ids'}/${id}` +
-        (subject ? path`?subject=${subject}` : '')
-  const found = await registry.send<Version>('GET', place)
+      ? urlPath`/subjects/${subject!}/versions/${version}?deleted=${deleted}`
+      : urlPath`/schemas/${id.includes('-') ? 'guids' : 'ids'}/${id}` +
+        (subject ? urlPath`?subject=${subject}` : '')
+  const found = await registry.send<RegistryVersion>('GET', place)
   await printResult(terminal, options, found, () => [found.schema.trimEnd()])
 }
 
@@ -164,16 +164,20 @@ async function remove(
   registry: RegistryClient,
   terminal: Terminal,
   [subject, given]: [string, string?],
-  options: ClusterOptions & { permanent?: boolean; yes?: boolean },
+  options: ClusterFlags & { permanent?: boolean; yes?: boolean },
 ): Promise<void> {
   // After the soft deletion, another version would be the latest.
   const version =
     given === undefined
       ? undefined
-      : (await registry.send<Version>('GET', path`/subjects/${subject}/versions/${given}?deleted=true`))
-          .version
+      : (
+          await registry.send<RegistryVersion>(
+            'GET',
+            urlPath`/subjects/${subject}/versions/${given}?deleted=true`,
+          )
+        ).version
   const place =
-    version === undefined ? path`/subjects/${subject}` : path`/subjects/${subject}/versions/${version}`
+    version === undefined ? urlPath`/subjects/${subject}` : urlPath`/subjects/${subject}/versions/${version}`
   if (options.permanent) {
     const question = `Delete ${version === undefined ? '' : `version ${version} of `}${subject} for good?`
     if (
@@ -184,7 +188,10 @@ async function remove(
     await registry.find('DELETE', place)
   }
   const versions = [
-    await registry.send<number | number[]>('DELETE', place + path`?permanent=${options.permanent ?? false}`),
+    await registry.send<number | number[]>(
+      'DELETE',
+      place + urlPath`?permanent=${options.permanent ?? false}`,
+    ),
   ].flat()
   const result = { subject, versions, permanent: options.permanent ?? false }
   await printResult(terminal, options, result, () =>
@@ -212,10 +219,10 @@ async function configure(
   registry: RegistryClient,
   terminal: Terminal,
   args: ScopeArguments,
-  options: ClusterOptions & { set: string[]; reset?: boolean },
+  options: ClusterFlags & { set: string[]; reset?: boolean },
 ): Promise<void> {
-  const [scope, compatibility] = scopeAndValue(args, LEVELS)
-  const place = path`/config/${scope}`
+  const [scope, compatibility] = scopeAndValue(args, COMPATIBILITY_LEVELS)
+  const place = urlPath`/config/${scope}`
   const changes = options.set.map(parseSetting)
   if (compatibility !== undefined) changes.push(['compatibility', compatibility])
   if (options.reset) await registry.find('DELETE', place)
@@ -241,12 +248,13 @@ async function changeMode(
   registry: RegistryClient,
   terminal: Terminal,
   args: ScopeArguments,
-  options: ClusterOptions & { force?: boolean; reset?: boolean },
+  options: ClusterFlags & { force?: boolean; reset?: boolean },
 ): Promise<void> {
-  const [scope, mode] = scopeAndValue(args, MODES)
-  const place = path`/mode/${scope}`
+  const [scope, mode] = scopeAndValue(args, REGISTRY_MODES)
+  const place = urlPath`/mode/${scope}`
   if (options.reset) await registry.find('DELETE', place)
-  if (mode !== undefined) await registry.send('PUT', place + path`?force=${options.force ?? false}`, { mode })
+  if (mode !== undefined)
+    await registry.send('PUT', place + urlPath`?force=${options.force ?? false}`, { mode })
   await showSettings(registry, terminal, scope, place, options)
 }
 
@@ -256,9 +264,9 @@ async function showSettings(
   terminal: Terminal,
   scope: string,
   place: string,
-  options: ClusterOptions,
+  options: ClusterFlags,
 ) {
-  if (!isContext(scope)) await noteIfEmpty(registry, terminal, scope)
+  if (!isContext(scope)) await warnIfEmpty(registry, terminal, scope)
   const settings = await registry.send<object>('GET', `${place}?defaultToGlobal=true`)
   await printResult(terminal, options, settings, () =>
     pairLines(

@@ -22,7 +22,7 @@ import {
   type LogOptions,
   logNotices,
   openLog,
-  type ReadyPlaces,
+  type ReadyAddresses,
   readyFields,
   readyText,
 } from '../start-log.ts'
@@ -115,7 +115,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const localTls = options.tls ? await import('../local-tls.ts') : undefined
   const plain = await configFrom(given)
   const config = localTls
-    ? await configFrom(withSettings(given, localTls.tlsSettings(plain), '--tls'))
+    ? await configFrom(withSettings(given, localTls.localTlsSettings(plain), '--tls'))
     : plain
   const [log, { startServedBroker }, { nodeWorld }, { requireNoCluster }] = await Promise.all([
     openLog(options, config),
@@ -145,7 +145,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     .finally(() => held.release())
   const { broker, http, ports } = served
   if (isSupervised) answerSupervisor(served.monitor, broker.context.certificates)
-  const places: ReadyPlaces = { listeners: broker.listeners, http, ports, data: config.logDirs }
+  const places: ReadyAddresses = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.
   const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }
   const text = readyText(places, config, ownCommand, localTls?.localCertificatesOf(config))

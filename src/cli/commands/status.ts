@@ -9,7 +9,7 @@ import {
   withoutFolderArgument,
 } from '../config-options.ts'
 import { InputError } from '../failure.ts'
-import { findUser } from '../lifecycle/folder-status.ts'
+import { findFolderHolder } from '../lifecycle/folder-status.ts'
 import { reportOf, type StatusReport } from '../lifecycle/status-report.ts'
 import { printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
@@ -52,7 +52,7 @@ export function register(program: Command, terminal: Terminal): void {
 }
 
 async function printPid(disk: NodeDisk, folder: string, terminal: Terminal): Promise<void> {
-  const user = await findUser(disk, folder)
+  const user = await findFolderHolder(disk, folder)
   if (!user) {
     terminal.note(`no broker runs on ${folder}`)
     return terminal.exit(NOT_RUNNING)

@@ -14,7 +14,7 @@ import {
   withoutFolderArgument,
 } from '../config-options.ts'
 import { InputError } from '../failure.ts'
-import { type FolderUser, findNodes, findUser } from '../lifecycle/folder-status.ts'
+import { type FolderHolder, findFolderHolder, findNodes } from '../lifecycle/folder-status.ts'
 import { requestStop, withdrawStop } from '../lifecycle/process-files.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
@@ -52,7 +52,7 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const seconds = parseCount(options.timeout, '--timeout')
   const folder = disk.absolute((await configFrom(options)).logDirs[0]!)
-  const user = await findUser(disk, folder)
+  const user = await findFolderHolder(disk, folder)
   const running = user ? [{ folder, user }] : await findNodes(disk, folder)
   for (const { folder, user } of running)
     await stopUser({ disk, clock }, folder, user, seconds).finally(() => withdrawStop(disk, folder))
@@ -72,12 +72,12 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
 async function stopUser(
   { disk, clock }: { disk: Disk; clock: Clock },
   folder: string,
-  { description }: FolderUser,
+  { description }: FolderHolder,
   seconds: number,
 ): Promise<void> {
   const began = clock.mono()
   for (;;) {
-    const user = await findUser(disk, folder)
+    const user = await findFolderHolder(disk, folder)
     // A supervisor may have started the next process already.
     if (user?.description !== description) return
     const waitedMs = clock.mono() - began

@@ -1,10 +1,10 @@
 /** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
 import { type Command, Option } from 'commander'
-import { path } from '../../base/http/url-path.ts'
-import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
+import { urlPath } from '../../base/http/url-path.ts'
+import type { DeliveryAttempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
 import { isConfirmed } from '../confirm.ts'
-import { type ApiClient, ApiRefusal, connectApi, withApiOptions } from '../connect/api-client.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { type ApiClient, ApiResponseError, connectApi, withApiOptions } from '../connect/api-client.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { EVENT_BUS } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
@@ -12,9 +12,9 @@ import { recordsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import {
   type RangeOptions,
-  rangeOf,
   type SpecOptions,
   specOf,
+  subscriptionRangeOf,
   withRangeOptions,
   withSpecOptions,
 } from './subscription/options.ts'
@@ -23,7 +23,7 @@ import { attemptLines, isDelivered, subscriptionLines, subscriptionTable } from 
 /** One run of a command on a subscription. */
 interface Run<Options = unknown> {
   readonly name: string
-  readonly options: ClusterOptions & Options
+  readonly options: ClusterFlags & Options
   readonly terminal: Terminal
   /** Sends a request to the subscription, or to a path below it. */
   send<Result = SubscriptionView>(method: string, below?: string, body?: object): Promise<Result>
@@ -57,7 +57,7 @@ export function register(program: Command, terminal: Terminal): void {
         if (name === '') throw new UsageError('the name of a subscription must not be empty')
         const bus = await connectApi(EVENT_BUS, options, terminal)
         const send: Run['send'] = (method, below = '', body) =>
-          bus.send(method, path`/subscriptions/${name}/${below}`, body)
+          bus.send(method, urlPath`/subscriptions/${name}/${below}`, body)
         const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
         await act({ name, options, terminal, send, print })
       },
@@ -69,7 +69,7 @@ export function register(program: Command, terminal: Terminal): void {
   withApiOptions(
     parent.command('list').description('list the subscriptions with their backlogs'),
     EVENT_BUS,
-  ).action(async (options: ClusterOptions) =>
+  ).action(async (options: ClusterFlags) =>
     list(await connectApi(EVENT_BUS, options, terminal), terminal, options),
   )
   add('describe', 'show its options and its state, and why it waits', describe)
@@ -105,10 +105,10 @@ async function create(run: Run<SpecOptions & { replace?: boolean }>): Promise<vo
 }
 
 function unlessMissing(error: unknown): undefined {
-  if (!(error instanceof ApiRefusal) || error.status !== 404) throw error
+  if (!(error instanceof ApiResponseError) || error.status !== 404) throw error
 }
 
-async function list(bus: ApiClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+async function list(bus: ApiClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
   const { subscriptions } = await bus.send<{ subscriptions: SubscriptionView[] }>('GET', '/subscriptions')
   await printList(terminal, options, subscriptions, 'there are no subscriptions', () =>
     subscriptionTable(subscriptions),
@@ -121,12 +121,12 @@ async function describe({ send, print }: Run): Promise<void> {
 }
 
 async function showAttempts({ send, print }: Run): Promise<void> {
-  const { attempts } = await send<{ attempts: Attempt[] }>('GET', 'attempts')
+  const { attempts } = await send<{ attempts: DeliveryAttempt[] }>('GET', 'attempts')
   await print(attempts, ...attemptLines(attempts))
 }
 
 async function test({ terminal, send, print }: Run): Promise<void> {
-  const attempt = await send<Attempt>('POST', 'test')
+  const attempt = await send<DeliveryAttempt>('POST', 'test')
   await print(attempt, ...attemptLines([attempt], { isTest: true }))
   if (!isDelivered(attempt)) terminal.exit(1)
 }
@@ -143,7 +143,7 @@ function startJob(kind: 'replay' | 'redrive') {
     // A forgotten option must not send a whole topic to the sink.
     if (kind === 'replay' && options.from === undefined)
       throw new UsageError('say where the replay begins with --from: a time, an offset, or earliest')
-    const started = await send('POST', kind, rangeOf(options))
+    const started = await send('POST', kind, subscriptionRangeOf(options))
     const total = recordsText(started.status.job?.total ?? 0)
     await print(started, `subscription ${name} has begun a ${kind} of ${total}; describe shows its progress`)
   }

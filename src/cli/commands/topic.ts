@@ -2,15 +2,15 @@
 import type { Command } from 'commander'
 import { withChangeOptions } from '../config-changes.ts'
 import { withDeleteOptions } from '../confirm.ts'
-import { clusterAction } from '../connect/cluster-options.ts'
-import { collect } from '../repeated.ts'
+import { clusterAction } from '../connect/cluster-flags.ts'
+import { collectRepeated } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 import { withPartitionsOption } from '../topic-names.ts'
 import { alterTopics } from './topic/alter.ts'
 import { createTopic } from './topic/create.ts'
 import { describeTopics } from './topic/describe.ts'
-import { listAll } from './topic/list.ts'
-import { addPartitions, removeTopics, trimTopic } from './topic/partitions.ts'
+import { printTopicList } from './topic/list.ts'
+import { addTopicPartitions, removeTopics, trimTopic } from './topic/partitions.ts'
 
 const examples = `
 Examples:
@@ -35,7 +35,7 @@ export function register(program: Command, terminal: Terminal): void {
       .argument('<topics...>', 'their names')
       .option('-p, --partitions <count>', "the number of partitions (default: the broker's)")
       .option('-r, --replicas <count>', "the number of replicas of each partition (default: the broker's)")
-      .option('-c, --topic-config <name=value>', 'a setting; may be repeated', collect, [])
+      .option('-c, --topic-config <name=value>', 'a setting; may be repeated', collectRepeated, [])
       .option('-d, --dry', 'check the request without creating anything')
       .option('--if-not-exists', 'succeed if the topic already exists'),
     createTopic,
@@ -48,7 +48,7 @@ export function register(program: Command, terminal: Terminal): void {
       .argument('[topics...]', 'only these, or regular expressions with --regex')
       .option('-r, --regex', 'the names are regular expressions')
       .option('-i, --internal', 'include internal topics'),
-    listAll,
+    printTopicList,
   )
   clusterAction(
     terminal,
@@ -77,7 +77,7 @@ export function register(program: Command, terminal: Terminal): void {
       .description('add partitions; new records with a key may then go to another partition than older ones')
       .argument('<topics...>', 'topics')
       .requiredOption('-n, --num <count>', 'the number of partitions to add'),
-    addPartitions,
+    addTopicPartitions,
   )
   clusterAction(
     terminal,

@@ -1,6 +1,6 @@
 /** `loggerhead transaction …`: shows transactions and producers, and ends transactions by force. */
 import type { Command } from 'commander'
-import { clusterAction, withClient, withClusterOptions } from '../connect/cluster-options.ts'
+import { clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import type { Terminal } from '../terminal.ts'
 import { withPartitionsOption } from '../topic-names.ts'
 import { describeAll, type ListOptions, listAll, terminate } from './transaction/coordinators.ts'
@@ -20,7 +20,7 @@ export function register(program: Command, terminal: Terminal): void {
     .command('transaction')
     .description('show transactions and producers, and end transactions by force')
     .addHelpText('after', examples)
-  withClusterOptions(
+  withClusterFlags(
     transaction
       .command('list')
       .description('list the transactional ids of all brokers')

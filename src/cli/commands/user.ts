@@ -4,12 +4,7 @@ import { NodeRandom } from '../../base/node/node-random.ts'
 import { deleteUsers, listUsers, mechanismName, revokeUsers, setPassword } from '../../client/admin/users.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import {
-  type ClusterOptions,
-  clusterAction,
-  withClient,
-  withClusterOptions,
-} from '../connect/cluster-options.ts'
+import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { readNewPassword } from '../connect/passwords.ts'
 import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'
@@ -18,7 +13,7 @@ import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerToken } from './user/token.ts'
 
-interface CreateOptions extends ClusterOptions {
+interface CreateOptions extends ClusterFlags {
   replace?: boolean
 }
 
@@ -44,7 +39,7 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--replace', 'set a new password if the user exists'),
     createUser,
   )
-  withClusterOptions(user.command('list').description('list users')).action((options: ClusterOptions) =>
+  withClusterFlags(user.command('list').description('list users')).action((options: ClusterFlags) =>
     withClient(options, terminal, client => showUsers(client, terminal, options)),
   )
   clusterAction(
@@ -82,7 +77,7 @@ async function createUser(
   await printOutcomes(terminal, options, [{ name, error }], { kind: 'user', done: 'OK' })
 }
 
-async function showUsers(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+async function showUsers(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
   const users = (await listUsers(client)).toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const rows = users.map(({ name, mechanisms }) => ({
     user: name,
@@ -100,7 +95,7 @@ async function deleteNamedUsers(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const users = new Map((await listUsers(client)).map(user => [user.name, user]))
   const distinct = [...new Set(names)]
@@ -120,7 +115,7 @@ async function revokeNamedUsers(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const distinct = [...new Set(names.map(principal => principal.replace(/^User:/, '')))]
   const errors = await revokeUsers(client, distinct)

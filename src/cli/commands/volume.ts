@@ -2,9 +2,16 @@
 import type { Command } from 'commander'
 import { bytesText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
-import { commandsFor, type Kind, listExports, parseSize, type Run, rulesOf } from './exports.ts'
+import {
+  commandsFor,
+  type ExportCommandKind,
+  type ExportCommandRun,
+  listExports,
+  parseAllowRules,
+  parseSize,
+} from './exports.ts'
 
-const VOLUMES: Kind = {
+const VOLUMES: ExportCommandKind = {
   noun: 'volume',
   service: 'volumes',
   rule: 'range[:ro]',
@@ -35,7 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
   const creating = add('create', 'create a volume; it takes space only for what is written', async run => {
     const { name, options, send, print } = run
     const size = parseSize(options.size!, '--size')
-    await send('PUT', '', { size, rules: rulesOf(options) })
+    await send('PUT', '', { size, rules: parseAllowRules(options) })
     await print({ name, size }, `volume ${name} is created, with ${bytesText(size)}`)
     await warnOfSpace(run, terminal)
   })
@@ -71,7 +78,7 @@ export function register(program: Command, terminal: Terminal): void {
   addDelete()
 }
 
-async function rollback({ name, argument, accepts, send, print }: Run): Promise<void> {
+async function rollback({ name, argument, accepts, send, print }: ExportCommandRun): Promise<void> {
   const loss = `${name} loses all that was written after ${argument}, and all later snapshots`
   if (!(await accepts(loss, 'Roll the volume back?'))) return
   const result = await send<{ deleted: string[] }>('POST', 'rollback', { name: argument })
@@ -80,7 +87,7 @@ async function rollback({ name, argument, accepts, send, print }: Run): Promise<
 }
 
 /** Garbage can double the space of a volume. The change is done, so a failure here must not look like its. */
-async function warnOfSpace({ api }: Run, terminal: Terminal): Promise<void> {
+async function warnOfSpace({ api }: ExportCommandRun, terminal: Terminal): Promise<void> {
   const { rows = [], diskBytes } = (await listExports(api, 'volumes').catch(() => undefined)) ?? {}
   const total = rows.reduce((sum, { size = 0 }) => sum + size, 0)
   if (diskBytes && total > diskBytes / 2)

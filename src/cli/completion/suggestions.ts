@@ -7,11 +7,17 @@
  * two seconds for all of them.
  */
 import type { Command } from 'commander'
-import { withinTime } from '../../base/clock.ts'
+import { withTimeout } from '../../base/clock.ts'
 import { listGroups } from '../../client/groups.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { type Item, itemsOf, optionOf, translate, type Verbs } from '../aliases/translate.ts'
-import { type ClusterOptions, type ConnectTerminal, clientLender } from '../connect/cluster-options.ts'
+import {
+  type CommandLineItem,
+  commandLineItems,
+  optionOf,
+  translateAliases,
+  type Verbs,
+} from '../aliases/translate.ts'
+import { type ClusterFlags, type ConnectTerminal, clientProvider } from '../connect/cluster-flags.ts'
 import { EVENT_BUS, HTTP_PORT } from '../connect/rest-servers.ts'
 import { ProfileFolder } from '../profiles/profile-folder.ts'
 import { listTopics } from '../topic-names.ts'
@@ -41,9 +47,9 @@ export async function suggest(
   // This option may also come before the command.
   if (words.at(-1) === '--profile') return matching(await namesOf('profile', start, {}, terminal), current)
   const asked = words[0] === 'help' ? words.slice(1) : words
-  const { command = program, rest } = await translate([...asked, `${flag ?? ''}${CURSOR}`], verbs)
+  const { command = program, rest } = await translateAliases([...asked, `${flag ?? ''}${CURSOR}`], verbs)
   if (command === program) await verbs.loadAll()
-  const items = itemsOf(rest, one => optionOf(command, one)?.required ?? false)
+  const items = commandLineItems(rest, one => optionOf(command, one)?.required ?? false)
   const item = items.find(({ words }) => words.at(-1)!.endsWith(CURSOR))
   if (!item) return []
   if (item.flag === undefined && (current.startsWith('-') || command.commands.length > 0))
@@ -73,7 +79,7 @@ function ownWords(command: Command, current: string): Suggestion[] {
     .map(({ long, short, description }) => ({ text: (long ?? short)!, description }))
 }
 
-function argumentKind(command: Command, items: readonly Item[], item: Item): Kind {
+function argumentKind(command: Command, items: readonly CommandLineItem[], item: CommandLineItem): Kind {
   // The user makes up the name of a new thing. A new schema often has an old subject.
   if (command.name() === 'create' && command.parent?.name() !== 'schema') return []
   const given = items.filter(({ flag }) => flag === undefined)
@@ -95,7 +101,7 @@ function optionKind(command: Command, flag: string): Kind {
 async function namesOf(
   kind: Kind,
   start: string,
-  options: ClusterOptions,
+  options: ClusterFlags,
   terminal: ConnectTerminal,
 ): Promise<readonly string[]> {
   if (typeof kind !== 'string') return kind
@@ -134,11 +140,11 @@ async function namesOf(
 }
 
 async function fromCluster(
-  options: ClusterOptions,
+  options: ClusterFlags,
   terminal: ConnectTerminal,
   read: (client: KafkaClient) => Promise<string[]>,
 ): Promise<string[]> {
-  const lendClient = await clientLender(options, terminal, { timeoutMs: RESPONSE_MS, waitsForStart: false })
+  const lendClient = await clientProvider(options, terminal, { timeoutMs: RESPONSE_MS, waitsForStart: false })
   const late = () => new Error('the cluster is slow')
-  return lendClient(client => withinTime(client.clock, TOTAL_MS, read(client), late, 'completion'))
+  return lendClient(client => withTimeout(client.clock, TOTAL_MS, read(client), late, 'completion'))
 }

@@ -1,12 +1,12 @@
 /** A client for the JSON APIs of the event bus and of the HTTP port, and the options of their commands. */
 import type { Command } from 'commander'
 import { InputError } from '../failure.ts'
-import { type ClusterOptions, type ConnectTerminal, withSecurityOptions } from './cluster-options.ts'
+import { type ClusterFlags, type ConnectTerminal, withSecurityOptions } from './cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from './rest-client.ts'
 import { type RestServer, withUrlOption } from './rest-servers.ts'
 
 /** The server has refused a request. */
-export class ApiRefusal extends InputError {
+export class ApiResponseError extends InputError {
   readonly status: number
 
   constructor(status: number, message: string) {
@@ -24,7 +24,7 @@ export function withApiOptions(command: Command, server: RestServer): Command {
 }
 
 /** Returns a client. It connects with its first request. */
-export async function connectApi(server: RestServer, options: ClusterOptions, terminal: ConnectTerminal) {
+export async function connectApi(server: RestServer, options: ClusterFlags, terminal: ConnectTerminal) {
   return new ApiClient(server, await restOptionsFor(server, options, terminal))
 }
 
@@ -39,16 +39,16 @@ export class ApiClient {
 
   /**
    * Returns the body of the response. `path` is what follows the server's `prefix`. Rejects with an
-   * `ApiRefusal`, or with an `InputError` if no such server responds.
+   * `ApiResponseError`, or with an `InputError` if no such server responds.
    */
   async send<Result = void>(method: string, path: string, request?: object): Promise<Result> {
     const { prefix = '', title, flag } = this.#server
     const { origin, status, result } = await this.#rest.exchange(method, prefix + path, request)
     if (status === 204 || (status < 300 && result !== undefined)) return result as Result
     const { message } = (result ?? {}) as { message?: unknown }
-    if (typeof message === 'string') throw new ApiRefusal(status, message)
-    if (status === 401 || status === 403) throw new ApiRefusal(status, `${origin} refuses the request`)
-    if (status === 503) throw new ApiRefusal(status, `${origin} is not ready: try again`)
+    if (typeof message === 'string') throw new ApiResponseError(status, message)
+    if (status === 401 || status === 403) throw new ApiResponseError(status, `${origin} refuses the request`)
+    if (status === 503) throw new ApiResponseError(status, `${origin} is not ready: try again`)
     throw new InputError(
       `${origin} has responded with status ${status}, and not as an ${title}: check ${flag}`,
     )

@@ -8,7 +8,7 @@ import { certificatePath, certificateText } from '../../../test/support/fixtures
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { loginFrom } from './client-login.ts'
-import { ClientSettings, type ConnectOptions } from './client-settings.ts'
+import { ClientSettings, type ConnectFlags } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
 
 const clock = new NodeClock()
@@ -20,7 +20,7 @@ async function fileWith(text: string, name = 'client.properties'): Promise<strin
   return path
 }
 
-async function read(options: ConnectOptions, env: Record<string, string> = {}, typed?: string) {
+async function read(options: ConnectFlags, env: Record<string, string> = {}, typed?: string) {
   const prompt = { askSecret: async () => typed }
   const settings = await ClientSettings.load(options, env)
   return { login: await loginFrom(settings, clock, prompt), tls: await tlsFrom(settings, prompt) }
@@ -114,7 +114,7 @@ test.each([
 
 test('the file of an option names the brokers, even if a variable names others', async () => {
   const commandConfig = await fileWith('bootstrap.servers=file:1')
-  const brokers = async (options: ConnectOptions, env = {}) =>
+  const brokers = async (options: ConnectFlags, env = {}) =>
     (await ClientSettings.load(options, { LOGGERHEAD_BROKERS: 'variable:1', ...env })).text(
       'bootstrap.servers',
     )

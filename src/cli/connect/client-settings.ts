@@ -17,7 +17,7 @@ import { UsageError } from '../failure.ts'
 import { parseJaas } from './jaas.ts'
 
 /** The values of the options that say which cluster a command connects to, and how. */
-export interface ConnectOptions {
+export interface ConnectFlags {
   brokers?: string
   schemaRegistryUrl?: string
   eventsUrl?: string
@@ -84,12 +84,12 @@ export class ClientSettings {
   /** Demands of the options, which count more than `security.protocol`. */
   readonly #wanted: { readonly tls: boolean; readonly login: boolean }
 
-  private constructor({ tls, tlsCa, tlsCert, user }: ConnectOptions, hasVariable: boolean) {
+  private constructor({ tls, tlsCa, tlsCert, user }: ConnectFlags, hasVariable: boolean) {
     const hasTls = tls === true || tlsCa !== undefined || tlsCert !== undefined
     this.#wanted = { tls: hasTls, login: user !== undefined || hasVariable }
   }
 
-  static load(options: ConnectOptions, env: Variables): Promise<ClientSettings> {
+  static load(options: ConnectFlags, env: Variables): Promise<ClientSettings> {
     const { commandConfig } = options
     const file = commandConfig === undefined ? undefined : { text: commandConfig, origin: '--command-config' }
     return ClientSettings.#load(file, options, env)
@@ -99,7 +99,7 @@ export class ClientSettings {
    * Loads the file of a profile. The variables may belong to another cluster, so they supply only a password
    * or a token that the profile needs and lacks.
    */
-  static async loadProfile(path: string, options: ConnectOptions, env: Variables): Promise<ClientSettings> {
+  static async loadProfile(path: string, options: ConnectFlags, env: Variables): Promise<ClientSettings> {
     const settings = await ClientSettings.#load({ text: path, origin: '--profile' }, options, {})
     const needsToken =
       /^OAUTHBEARER$/i.test(settings.text('sasl.mechanism') ?? '') && !settings.get(TOKEN_URL)
@@ -111,7 +111,7 @@ export class ClientSettings {
     return settings
   }
 
-  static async #load(file: ClientSetting | undefined, options: ConnectOptions, env: Variables) {
+  static async #load(file: ClientSetting | undefined, options: ConnectFlags, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
     const { brokers, property = [], user, tlsCa, tlsCert, tlsKey } = options
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)

@@ -1,7 +1,7 @@
 /** Determines from the settings of a client which certificates it shows and trusts. */
 import type { TlsClient, TlsVersion } from '../../base/tls.ts'
 import {
-  type Identity,
+  type KeyStoreIdentity,
   parseIdentity,
   readAuthorities,
   readIdentity,
@@ -44,7 +44,7 @@ async function authoritiesFrom(settings: ClientSettings, prompt: Prompt): Promis
   return store && understood(store, prompt, typed => readAuthorities(store.bytes, typed ?? password))
 }
 
-async function certificateFrom(settings: ClientSettings, prompt: Prompt): Promise<Partial<Identity>> {
+async function certificateFrom(settings: ClientSettings, prompt: Prompt): Promise<Partial<KeyStoreIdentity>> {
   const keyPassword = settings.text('ssl.key.password') ?? null
   const certificate =
     inlineStore(settings, 'ssl.keystore.certificate.chain') ??

@@ -15,7 +15,7 @@ import { chooseProfile, settingsFor } from '../profiles/chosen-profile.ts'
 import { loginFrom } from './client-login.ts'
 import { ClientSettings } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
-import { type ClusterOptions, type ConnectTerminal, patienceOf } from './cluster-options.ts'
+import { type ClusterFlags, type ConnectTerminal, timeoutOptionsOf } from './cluster-flags.ts'
 import { REGISTRY, type RestServer, urlsIn } from './rest-servers.ts'
 
 export interface RestOptions {
@@ -41,7 +41,7 @@ const IDLE_MS = 5
 
 export async function restSettingsFor(
   server: RestServer,
-  options: ClusterOptions,
+  options: ClusterFlags,
   terminal: ConnectTerminal,
 ): Promise<ClientSettings> {
   const { env } = terminal
@@ -62,7 +62,7 @@ export function knowsServer(server: RestServer, settings: ClientSettings): boole
 /** Returns what a client of the server needs. It may ask for a password, but does not connect. */
 export async function restOptionsFor(
   server: RestServer,
-  options: ClusterOptions,
+  options: ClusterFlags,
   terminal: ConnectTerminal,
   known?: ClientSettings,
 ): Promise<RestOptions> {
@@ -78,7 +78,7 @@ export async function restOptionsFor(
   const ownLogin = server === REGISTRY ? registryLoginIn(settings) : undefined
   return {
     urls,
-    timeoutMs: patienceOf(options).timeoutMs,
+    timeoutMs: timeoutOptionsOf(options).timeoutMs,
     tls: urls.some(({ protocol }) => protocol === 'https:') ? await tlsFrom(settings, terminal) : undefined,
     authorization: ownLogin ?? (await brokerLoginIn(settings, terminal)),
   }

@@ -11,7 +11,7 @@ import { KafkaClient } from '../../client/kafka-client.ts'
 import type { RunningCluster } from '../local-cluster/start-cluster.ts'
 
 /** One run of a program. */
-export interface Actor {
+export interface DemoActor {
   readonly client: KafkaClient
   readonly random: Random
   /** Returns the URLs of a service, such as `kv`, on the brokers that run. */
@@ -22,10 +22,10 @@ export interface Actor {
   defer(close: () => unknown): void
 }
 
-export const TIMEOUT_MS = 5_000
+export const DEMO_TIMEOUT_MS = 5_000
 const RESTART_MS = 1_000
 
-export class Actors {
+export class DemoActors {
   readonly #cluster: RunningCluster
   readonly #runs = new Set<() => void>()
 
@@ -37,7 +37,7 @@ export class Actors {
   }
 
   /** Runs a program in the background, and again whenever it ends. Its name is its client id. */
-  start(name: string, program: (actor: Actor) => Promise<void>): void {
+  start(name: string, program: (actor: DemoActor) => Promise<void>): void {
     const { signal, world, logger } = this.#cluster
     const keepRunning = async () => {
       while (!signal.aborted) {
@@ -53,8 +53,8 @@ export class Actors {
   /** Runs a program once, and closes its clients. */
   async run<Result>(
     name: string,
-    program: (actor: Actor) => Promise<Result>,
-    timeoutMs = TIMEOUT_MS,
+    program: (actor: DemoActor) => Promise<Result>,
+    timeoutMs = DEMO_TIMEOUT_MS,
   ): Promise<Result> {
     const { signal, world } = this.#cluster
     signal.throwIfAborted()

@@ -1,12 +1,12 @@
 /** The programs of the demo's shop that read records: groups that keep up, lag or rebalance, and a queue. */
-import { GroupMember } from '../../client/group-member.ts'
+import { GroupMembership } from '../../client/group-membership.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
-import { Place, requireOffsets } from '../../client/offsets.ts'
-import { Reader } from '../../client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../client/offsets.ts'
+import { PartitionFetcher } from '../../client/partition-fetcher.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
 import { prepareShareGroup } from '../../client/share/share-start.ts'
-import { keyOf, type TopicPartition } from '../../client/topic-partition.ts'
-import type { Actor, Actors } from './actors.ts'
+import { type TopicPartition, topicPartitionKey } from '../../client/topic-partition.ts'
+import type { DemoActor, DemoActors } from './actors.ts'
 
 interface Habits {
   readonly group: string
@@ -19,7 +19,7 @@ interface Habits {
 
 const POLL_MS = 1_000
 
-export function startConsumers(actors: Actors): void {
+export function startConsumers(actors: DemoActors): void {
   const members: Record<string, Habits> = {
     'billing-1': { group: 'billing', topics: ['orders', 'payments'] },
     'billing-2': { group: 'billing', topics: ['orders', 'payments'] },
@@ -32,7 +32,7 @@ export function startConsumers(actors: Actors): void {
 }
 
 async function consume(
-  actor: Actor,
+  actor: DemoActor,
   { group, topics, pace = 1_000, shiftMs = Infinity }: Habits,
 ): Promise<void> {
   const { client } = actor
@@ -41,7 +41,7 @@ async function consume(
   const rebalancing = () => {
     mustJoin = true
   }
-  const member = new GroupMember(client, { group, topics, rebalancing, rebalanceTimeoutMs: 10_000 })
+  const member = new GroupMembership(client, { group, topics, rebalancing, rebalanceTimeoutMs: 10_000 })
   try {
     let assigned: TopicPartition[] = []
     while (client.clock.mono() < leavesAt) {
@@ -60,19 +60,24 @@ async function consume(
 }
 
 /** Reads up to `pace` records of each partition after the group's offsets, and returns the new offsets. */
-async function poll({ client }: Actor, group: string, assigned: readonly TopicPartition[], pace: number) {
-  const committed = new Map((await fetchCommitted(client, group)).map(one => [keyOf(one), one.offset]))
-  const starts = await requireOffsets(client, assigned, Place.START)
-  const ends = await requireOffsets(client, assigned, Place.END, 'read-committed')
+async function poll({ client }: DemoActor, group: string, assigned: readonly TopicPartition[], pace: number) {
+  const committed = new Map(
+    (await fetchCommitted(client, group)).map(one => [topicPartitionKey(one), one.offset]),
+  )
+  const starts = await requireOffsets(client, assigned, OffsetSpec.START)
+  const ends = await requireOffsets(client, assigned, OffsetSpec.END, 'read-committed')
   const positions = assigned.map((place, index) => {
-    const offset = Math.max(committed.get(keyOf(place)) ?? 0, starts[index]!)
+    const offset = Math.max(committed.get(topicPartitionKey(place)) ?? 0, starts[index]!)
     return { ...place, offset, endOffset: Math.min(offset + pace, ends[index]!) }
   })
-  const reader = new Reader(client, positions, { isolation: 'read-committed', partitionBytesMax: 100 * pace })
+  const reader = new PartitionFetcher(client, positions, {
+    isolation: 'read-committed',
+    partitionBytesMax: 100 * pace,
+  })
   const batches = await Array.fromAsync(reader.batches())
   const offsets = new Map(
     batches.map(({ topic, partition, nextOffset }) => [
-      keyOf({ topic, partition }),
+      topicPartitionKey({ topic, partition }),
       { topic, partition, offset: nextOffset },
     ]),
   )
@@ -80,7 +85,7 @@ async function poll({ client }: Actor, group: string, assigned: readonly TopicPa
 }
 
 /** Works on the emails as a queue, and rejects those without an address. */
-async function sendEmails({ client, sleep, defer }: Actor): Promise<void> {
+async function sendEmails({ client, sleep, defer }: DemoActor): Promise<void> {
   const queue = { group: 'mailer', topics: ['emails'] }
   const config = {
     'errors.deadletterqueue.topic.name': 'dlq.emails',

@@ -9,7 +9,7 @@ import { type ConfigOptions, withSettings } from '../config-options.ts'
 import { areFree } from '../local-cluster/free-ports.ts'
 import { type RunningCluster, startCluster } from '../local-cluster/start-cluster.ts'
 import type { Terminal } from '../terminal.ts'
-import { Actors } from './actors.ts'
+import { DemoActors } from './actors.ts'
 import { startConsumers } from './consumers.ts'
 import { startKeys } from './keys.ts'
 import { startProducers } from './producers.ts'
@@ -69,7 +69,7 @@ async function freePortsFrom(usual: number, network: Network, step = 1): Promise
 }
 
 async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<void> {
-  const actors = new Actors(cluster)
+  const actors = new DemoActors(cluster)
   await actors.run('shop-setup', setUpShop, SETUP_MS)
   const encoders = await actors.run('shop-setup', registerSchemas)
   startProducers(actors, encoders)

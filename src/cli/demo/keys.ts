@@ -2,7 +2,7 @@
 import { pick } from '../../base/random.ts'
 import { regionMessages } from '../../services/etcd/grpc/loggerhead-services.ts'
 import { EtcdClient, procedures } from '../kv/etcd-client.ts'
-import { type Actor, type Actors, TIMEOUT_MS } from './actors.ts'
+import { DEMO_TIMEOUT_MS, type DemoActor, type DemoActors } from './actors.ts'
 import { PRODUCTS } from './shop.ts'
 
 const SETTINGS = {
@@ -14,7 +14,7 @@ const SETTINGS = {
   ...Object.fromEntries(PRODUCTS.map(({ sku, cents }) => [`prices/${sku}`, (cents / 100).toFixed(2)])),
 }
 
-export function startKeys(actors: Actors): void {
+export function startKeys(actors: DemoActors): void {
   actors.start('back-office', changeSettings)
   actors.start('settings-cache', watchSettings)
   actors.start('checkout', actor => announce(actor, 'services/checkout/10.0.1.12', 15))
@@ -22,10 +22,10 @@ export function startKeys(actors: Actors): void {
   actors.start('fulfilment-spot', actor => announce(actor, 'services/fulfilment/10.0.2.31', 20, 1))
 }
 
-async function connect({ urlsOf, defer }: Actor) {
+async function connect({ urlsOf, defer }: DemoActor) {
   const store = await EtcdClient.connect(urlsOf('kv'), {
-    dialTimeoutMs: TIMEOUT_MS,
-    callTimeoutMs: TIMEOUT_MS,
+    dialTimeoutMs: DEMO_TIMEOUT_MS,
+    callTimeoutMs: DEMO_TIMEOUT_MS,
   })
   defer(() => store.close())
   const put = (key: string, value: string, lease = 0n) =>
@@ -33,7 +33,7 @@ async function connect({ urlsOf, defer }: Actor) {
   return { store, put }
 }
 
-async function changeSettings(actor: Actor): Promise<void> {
+async function changeSettings(actor: DemoActor): Promise<void> {
   const { store, put } = await connect(actor)
   for (const [key, value] of Object.entries(SETTINGS)) await put(key, value)
   const { regions } = await store.call({ path: '/loggerhead.Regions/List', ...regionMessages.List }, {})
@@ -50,7 +50,7 @@ async function changeSettings(actor: Actor): Promise<void> {
   }
 }
 
-async function watchSettings(actor: Actor): Promise<void> {
+async function watchSettings(actor: DemoActor): Promise<void> {
   const { store } = await connect(actor)
   const watch = store.converse(procedures.watch)
   for (const folder of ['config', 'flags', 'services'])
@@ -59,7 +59,7 @@ async function watchSettings(actor: Actor): Promise<void> {
 }
 
 /** Keeps a key for as long as a lease lasts. After its last renewal, the lease runs out. */
-async function announce(actor: Actor, key: string, ttl: number, renewals = Infinity): Promise<void> {
+async function announce(actor: DemoActor, key: string, ttl: number, renewals = Infinity): Promise<void> {
   const { store, put } = await connect(actor)
   const { id } = await store.call(procedures.grantLease, { ttl })
   await put(key, JSON.stringify({ port: 8080, version: '2.4.1' }), id)

@@ -2,7 +2,7 @@
 import { pick } from '../../base/random.ts'
 import { type OutgoingRecord, Producer } from '../../client/producer.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
-import type { Actor, Actors } from './actors.ts'
+import type { DemoActor, DemoActors } from './actors.ts'
 import type { Encoders } from './schemas.ts'
 import { CUSTOMERS, demand, newOrder, PRODUCTS, toJson } from './shop.ts'
 
@@ -15,13 +15,13 @@ interface Message {
 }
 
 /** Returns what a program sends in one step. */
-type Step = (actor: Actor, timestamp: number, encoders: Encoders) => Message[]
+type Step = (actor: DemoActor, timestamp: number, encoders: Encoders) => Message[]
 
 const STEP_MS = 1_000
 /** The shop begins with a past, so that no page is empty at first. */
 const PAST_STEPS = 90
 
-export function startProducers(actors: Actors, encoders: Encoders): void {
+export function startProducers(actors: DemoActors, encoders: Encoders): void {
   const start = (name: string, topics: string[], step: Step, pastSteps = PAST_STEPS) =>
     actors.start(name, async actor => {
       const { client } = actor
@@ -115,7 +115,7 @@ const updateCustomer: Step = ({ random }, _, encoders) => {
 }
 
 /** Writes payments in transactions, and aborts those with a suspicious one. */
-async function takePayments({ client, random, sleep }: Actor, encoders: Encoders): Promise<void> {
+async function takePayments({ client, random, sleep }: DemoActor, encoders: Encoders): Promise<void> {
   await client.requireTopic('payments')
   const options = { transactionalId: 'payment-gateway', timeoutMs: 20_000 }
   const producer = await TransactionalProducer.open(client, options)
@@ -135,7 +135,7 @@ async function takePayments({ client, random, sleep }: Actor, encoders: Encoders
 }
 
 /** Tries what a rule forbids, so that the console has a refusal to explain. */
-async function writeToArchive({ client, sleep }: Actor): Promise<void> {
+async function writeToArchive({ client, sleep }: DemoActor): Promise<void> {
   const producer = new Producer(client, { acks: 1 })
   await client.requireTopic('payments-archive')
   const record = recordOf({ key: 'totals', value: { closed: true } }, client.clock.wall())

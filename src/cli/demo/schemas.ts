@@ -1,10 +1,10 @@
 /** The schemas of the demo's shop, in all three formats. Their later versions add optional fields. */
 import type { SchemaType } from '../../schemas/format.ts'
-import { budgetFor, parseStored } from '../../schemas/record-decoder.ts'
+import { budgetFor, parseStored } from '../../schemas/schema-record-decoder.ts'
 import { writePrefix } from '../../schemas/wire-format.ts'
 import { UsageError } from '../failure.ts'
 import { RegistryClient } from '../schemas/registry-client.ts'
-import { type Actor, TIMEOUT_MS } from './actors.ts'
+import { DEMO_TIMEOUT_MS, type DemoActor } from './actors.ts'
 import { toJson } from './shop.ts'
 
 export type Encoders = Readonly<Record<'payment' | 'shipment' | 'customer', (value: object) => Buffer>>
@@ -49,7 +49,7 @@ const CUSTOMERS = [{}, { tier: { enum: ['new', 'regular', 'gold'] } }].map(added
 )
 
 /** Registers all versions, and returns functions that encode values with the latest ones. */
-export async function registerSchemas({ urlsOf }: Actor): Promise<Encoders> {
+export async function registerSchemas({ urlsOf }: DemoActor): Promise<Encoders> {
   const urls = urlsOf('schemas').map(url => new URL(url))
   if (urls.length === 0)
     throw new UsageError(
@@ -57,7 +57,7 @@ export async function registerSchemas({ urlsOf }: Actor): Promise<Encoders> {
     )
   const registry = new RegistryClient({
     urls,
-    timeoutMs: 6 * TIMEOUT_MS,
+    timeoutMs: 6 * DEMO_TIMEOUT_MS,
     tls: undefined,
     authorization: undefined,
   })

@@ -3,8 +3,8 @@ import { createAcls } from '../../client/admin/acls.ts'
 import { alterQuotas } from '../../client/admin/quotas.ts'
 import { setPassword } from '../../client/admin/users.ts'
 import { createTopics } from '../../client/topics.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
-import type { Actor } from './actors.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
+import type { DemoActor } from './actors.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': 15_000, 'min.cleanable.dirty.ratio': 0.2 }
 /** A demo that somebody has forgotten must not fill the disk. */
@@ -29,7 +29,7 @@ const RULES = [
   ['DENY', 'analytics', 'READ', 'payments'],
 ] as const
 
-export async function setUpShop({ client, random }: Actor): Promise<void> {
+export async function setUpShop({ client, random }: DemoActor): Promise<void> {
   const topics = Object.entries(TOPICS).map(([name, [partitions, configs]]) => ({
     name,
     partitions,
@@ -37,10 +37,10 @@ export async function setUpShop({ client, random }: Actor): Promise<void> {
     configs: new Map(Object.entries(configs).map(([setting, value]) => [setting, String(value)])),
   }))
   const acls = RULES.map(([permission, user, operation, topic]) => ({
-    permission: Permission[permission],
+    permission: AclPermission[permission],
     principal: `User:${user}`,
     host: '*',
-    operation: Operation[operation],
+    operation: AclOperation[operation],
     resourceType: ResourceType.TOPIC,
     resourceName: topic,
     patternType: PatternType.LITERAL,

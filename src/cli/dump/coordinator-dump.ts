@@ -3,16 +3,16 @@
  * of a log tells its topic.
  */
 import { basename, dirname, resolve } from 'node:path'
-import { decodeChange } from '../../cluster/metadata/metadata-records.ts'
+import { decodeMetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 
 /** Returns the type, key and value of a record as text, or undefined if this version cannot decode them. */
-export type RecordDecoder = (key: Buffer | null, value: Buffer | null) => string | undefined
+export type DumpDecoder = (key: Buffer | null, value: Buffer | null) => string | undefined
 
 /** Returns undefined for the log of a user's topic. */
-export function decoderOf(path: string): RecordDecoder | undefined {
+export function dumpDecoderOf(path: string): DumpDecoder | undefined {
   const topic = basename(dirname(resolve(path))).replace(/-\d+(?:\.[\w-]+-(?:delete|future|stray))?$/, '')
   if (topic === METADATA_TOPIC) return certificateText
   const types = RECORD_TYPES_BY_TOPIC.get(topic)
@@ -28,7 +28,7 @@ function certificateText(key: Buffer | null, value: Buffer | null): string | und
   if (!key || key.length < 2 || key.readInt16BE(0) !== MetadataRecordType.CERTIFICATE) return undefined
   const hide = (name: string, part: unknown) => (name === 'salt' || name === 'ciphertext' ? undefined : part)
   try {
-    return JSON.stringify(decodeChange(key, value), hide)
+    return JSON.stringify(decodeMetadataChange(key, value), hide)
   } catch {
     return 'a certificate that this version cannot decode'
   }

@@ -4,7 +4,7 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { listKafkaFiles, readKafkaFile, readOldMessages } from '../../../test/support/fixtures/kafka-log.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { encodeChange } from '../../cluster/metadata/metadata-records.ts'
+import { encodeMetadataChange } from '../../cluster/metadata/metadata-records.ts'
 import {
   encodeRecordKey,
   encodeRecordValue,
@@ -81,7 +81,7 @@ test('decodes the records of share groups and of their state', async () => {
 
 test('prints the certificates in the metadata, but not their sealed keys', async () => {
   const key = { passphraseId: '0a1b', salt: 'c2FsdA==', ciphertext: 'c2VhbGVk' }
-  const record = encodeChange({
+  const record = encodeMetadataChange({
     type: 'certificate',
     name: 'acme',
     value: { order: { key, names: ['a.b'] } },

@@ -47,7 +47,7 @@ const formats: readonly { name: RegExp; describe: () => Promise<Describe> }[] = 
   ),
   format(
     /^\d{20}\.checkpoint$/,
-    async () => (await import('../../storage/wal/checkpoint.ts')).describeCheckpoint,
+    async () => (await import('../../storage/wal/checkpoint.ts')).describeWalCheckpoint,
   ),
   format(
     /^\d{20}\.table$/,
@@ -59,7 +59,7 @@ const formats: readonly { name: RegExp; describe: () => Promise<Describe> }[] = 
   ),
   format(
     /^peer-positions$/,
-    async () => (await import('../../cluster/membership/rollbacks.ts')).describePositions,
+    async () => (await import('../../cluster/membership/rollback-detector.ts')).describePositions,
   ),
   format(/^manifest$/, async () => (await import('../../storage/lsm/manifest.ts')).describeManifest),
   format(/^manifest-\d+-\w+$/, async () => (await import('./remote-dump.ts')).describeRemoteManifest),

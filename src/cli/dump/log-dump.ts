@@ -6,12 +6,15 @@
  */
 import { basename } from 'node:path'
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
-import { compressionName, decompress, storedLimits } from '../../protocol/compression.ts'
+import { compressionName, decompress, storedBatchLimits } from '../../protocol/compression.ts'
 import * as batch from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
-import { findOtherFormat, otherFormatError } from '../../storage/log/recovery/other-format.ts'
-import { decoderOf, type RecordDecoder } from './coordinator-dump.ts'
+import {
+  findUnsupportedFormat,
+  unsupportedFormatError,
+} from '../../storage/log/recovery/unsupported-format.ts'
+import { type DumpDecoder, dumpDecoderOf } from './coordinator-dump.ts'
 
 const WINDOW_BYTES = 1 << 20
 
@@ -21,10 +24,10 @@ export async function* describeLog(
   path: string,
   options: { records: boolean },
 ): AsyncGenerator<string> {
-  const decode = decoderOf(path)
+  const decode = dumpDecoderOf(path)
   const file = await disk.open(path, { mode: 'read' })
   try {
-    for await (const { buffer, at, position } of batchesOf(file)) {
+    for await (const { buffer, at, position } of batchesInFile(file)) {
       yield batchLine(buffer, at, position)
       if (options.records) yield* recordLines(buffer, at, batch.isControl(buffer, at) ? undefined : decode)
     }
@@ -36,7 +39,7 @@ export async function* describeLog(
 /**
  * Yields the batches of a file. Throws `CorruptionError` at the first bytes that are not a complete batch.
  */
-export async function* batchesOf(
+export async function* batchesInFile(
   file: File,
 ): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
   const size = await file.size()
@@ -52,10 +55,11 @@ export async function* batchesOf(
       if (reach > length && !isLast && position + reach <= size) break
       // The CRC does not cover the offset.
       const damage =
-        findDamage(window, at, length) ?? (!batch.hasPlausibleOffset(window, at) && 'its offset is invalid')
+        findCorruption(window, at, length) ??
+        (!batch.hasPlausibleOffset(window, at) && 'its offset is invalid')
       if (damage) {
-        const format = findOtherFormat(window, at, length, nextOffset)
-        if (format) throw otherFormatError(file.path, position + at, format)
+        const format = findUnsupportedFormat(window, at, length, nextOffset)
+        if (format) throw unsupportedFormatError(file.path, position + at, format)
         const reason = `${damage}; ${size - position - at} bytes remain unread`
         throw new CorruptionError(file.path, position + at, reason)
       }
@@ -91,25 +95,27 @@ function batchLine(buffer: Buffer, at: number, position: number): string {
   )
 }
 
-function* recordLines(buffer: Buffer, at: number, decode: RecordDecoder | undefined): Generator<string> {
+function* recordLines(buffer: Buffer, at: number, decode: DumpDecoder | undefined): Generator<string> {
   const end = at + batch.batchBytesOf(buffer, at)
   const stored = buffer.subarray(at + batch.BATCH_HEADER_BYTES, end)
   const codec = batch.codecOf(buffer, at)
-  const bytes = codec === 0 ? stored : decompress(codec, stored, storedLimits())
+  const bytes = codec === 0 ? stored : decompress(codec, stored, storedBatchLimits())
   const cursor = new RecordCursor().open(bytes, 0, bytes.length)
   for (let i = 0; i < batch.recordCountOf(buffer, at); i++) {
     cursor.next()
     const offset = batch.baseOffsetOf(buffer, at) + cursor.offsetDelta
     const time = timeText(batch.baseTimestampOf(buffer, at) + cursor.timestampDelta)
-    const headers = cursor.headers.map(({ key, value }) => `${shown(key)}: ${shown(value)}`).join(', ')
+    const headers = cursor.headers
+      .map(({ key, value }) => `${printableBytes(key)}: ${printableBytes(value)}`)
+      .join(', ')
     const { key, value } = cursor
-    const text = decode?.(key, value) ?? `key ${shown(key)} value ${shown(value)}`
+    const text = decode?.(key, value) ?? `key ${printableBytes(key)} value ${printableBytes(value)}`
     yield `  offset ${offset} ${time} ${text}${headers === '' ? '' : ` headers {${headers}}`}`
   }
 }
 
 /** Formats bytes for people: readable text in quotes, and any other bytes as hex with the prefix `0x`. */
-export function shown(bytes: Buffer | null): string {
+export function printableBytes(bytes: Buffer | null): string {
   if (bytes === null) return 'null'
   const text = bytes.toString('utf8')
   return Buffer.from(text, 'utf8').equals(bytes) && !/[\0-\x08\x0e-\x1f]/.test(text)

@@ -4,9 +4,9 @@ import { describe, expect, test } from 'vitest'
 import { vectors } from '../../../test/support/fixtures/kafka-reference.ts'
 import { allMessages, findAnyMessage } from '../../protocol/catalogue.ts'
 import { encode } from '../../protocol/codec.ts'
-import { type Json, messageFromJson } from '../../protocol/json.ts'
+import { type MessageJson, messageFromJson } from '../../protocol/json.ts'
 import type { AnyField, AnyMessage } from '../../protocol/schema.ts'
-import { decodeLine, decodeMessage, encodeLine, encodeMessage } from './message-lines.ts'
+import { decodeHexMessage, decodeLine, encodeHexMessage, encodeLine } from './message-lines.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 /**
@@ -22,7 +22,7 @@ test('decodes every vector to a message with the same bytes in every field', { t
     // Some test vectors contain tagged fields with their default values, which `decodeLine` omits. All other
     // fields must be equal.
     expect(vector.message).toMatchObject(message)
-    expect(encodeMessage(vector.name, vector.version, message)).toBe(vector.hex)
+    expect(encodeHexMessage(vector.name, vector.version, message)).toBe(vector.hex)
   }
 })
 
@@ -41,8 +41,8 @@ test('encodes what decode prints, for every version of every message', () => {
   for (const message of allMessages) {
     for (let version = message.versions[0]; version <= message.versions[1]; version++) {
       const hex = encodeEmpty(message, version)
-      const json = decodeMessage(message.name, version, hex)
-      expect([message.name, version, encodeMessage(message.name, version, json)]).toEqual([
+      const json = decodeHexMessage(message.name, version, hex)
+      expect([message.name, version, encodeHexMessage(message.name, version, json)]).toEqual([
         message.name,
         version,
         hex,
@@ -61,7 +61,7 @@ function encodeEmpty(message: AnyMessage, version: number): string {
 
 describe('names the field that cannot be converted:', () => {
   const heartbeat = { groupId: 'g', generationId: 1, memberId: 'm' }
-  test.each<[Json, string]>([
+  test.each<[MessageJson, string]>([
     [{ ...heartbeat, generationId: '1' }, 'generationId: "1" is not a whole number'],
     [{ ...heartbeat, generationId: 1.5 }, 'generationId: 1.5 is not a whole number'],
     [
@@ -76,7 +76,7 @@ describe('names the field that cannot be converted:', () => {
     [[], 'message: [] is not an object'],
     [null, 'message: null is not an object'],
   ])('%j', (message, reason) => {
-    expect(() => encodeMessage('HeartbeatRequest', 0, message)).toThrow(reason)
+    expect(() => encodeHexMessage('HeartbeatRequest', 0, message)).toThrow(reason)
   })
 
   test('in lists, with the index', () => {
@@ -84,7 +84,7 @@ describe('names the field that cannot be converted:', () => {
       { name: 'a', partitions: [] },
       { name: 'b', partitions: [{ partitionIndex: 'x', timestamp: 0 }] },
     ]
-    expect(() => encodeMessage('ListOffsetsRequest', 1, { replicaId: -1, topics })).toThrow(
+    expect(() => encodeHexMessage('ListOffsetsRequest', 1, { replicaId: -1, topics })).toThrow(
       'topics[1].partitions[0].partitionIndex: "x" is not a whole number',
     )
   })
@@ -92,28 +92,28 @@ describe('names the field that cannot be converted:', () => {
   test('bytes, uuids, floats and numbers beyond 2^53', () => {
     const message = findAnyMessage('SyncGroupResponse')!
     expect(() => messageFromJson(message, 0, { errorCode: 0, assignment: '!' })).toThrow('"!" is not base64')
-    expect(() => encodeMessage('MetadataRequest', 12, { topics: [{ name: null, topicId: 'x' }] })).toThrow(
+    expect(() => encodeHexMessage('MetadataRequest', 12, { topics: [{ name: null, topicId: 'x' }] })).toThrow(
       'uuid',
     )
     const records =
       '{"topics":[{"name":"t","partitions":[{"partitionIndex":0,"offset":9007199254740993}]}],"timeoutMs":0}'
-    expect(() => encodeMessage('DeleteRecordsRequest', 0, JSON.parse(records))).toThrow('is outside int64')
+    expect(() => encodeHexMessage('DeleteRecordsRequest', 0, JSON.parse(records))).toThrow('is outside int64')
   })
 
   test('unknown names and versions', () => {
-    expect(() => decodeMessage('Fetch', 4, '')).toThrow(
+    expect(() => decodeHexMessage('Fetch', 4, '')).toThrow(
       'there is no message Fetch; a valid name is FetchRequest',
     )
-    expect(() => encodeMessage('FetchRequest', 99, {})).toThrow(
+    expect(() => encodeHexMessage('FetchRequest', 99, {})).toThrow(
       'FetchRequest has no version 99, only 4 to 18',
     )
-    expect(() => decodeMessage('FetchRequest', 4, 'abc')).toThrow('the bytes are not hex')
-    expect(() => decodeMessage('HeartbeatResponse', 0, '000000')).toThrow('1 bytes after the end')
+    expect(() => decodeHexMessage('FetchRequest', 4, 'abc')).toThrow('the bytes are not hex')
+    expect(() => decodeHexMessage('HeartbeatResponse', 0, '000000')).toThrow('1 bytes after the end')
   })
 })
 
 test('accepts 2^63−1 where Kafka uses it for “no limit”', () => {
-  const fetch = (highWatermark: number): Json => ({
+  const fetch = (highWatermark: number): MessageJson => ({
     maxWaitMs: 0,
     minBytes: 0,
     maxBytes: 0,
@@ -141,9 +141,9 @@ test('accepts 2^63−1 where Kafka uses it for “no limit”', () => {
   })
   const unbounded = JSON.parse('9223372036854775807')
   expect(
-    decodeMessage('FetchRequest', 18, encodeMessage('FetchRequest', 18, fetch(unbounded))),
+    decodeHexMessage('FetchRequest', 18, encodeHexMessage('FetchRequest', 18, fetch(unbounded))),
   ).not.toHaveProperty('topics.0.partitions.0.highWatermark')
-  expect(decodeMessage('FetchRequest', 18, encodeMessage('FetchRequest', 18, fetch(5)))).toHaveProperty(
+  expect(decodeHexMessage('FetchRequest', 18, encodeHexMessage('FetchRequest', 18, fetch(5)))).toHaveProperty(
     'topics.0.partitions.0.highWatermark',
     5,
   )

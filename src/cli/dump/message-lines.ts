@@ -6,7 +6,7 @@
 import { findAnyMessage } from '../../protocol/catalogue.ts'
 import { decode, encode, encoderOf } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { type Json, messageFromJson, messageToJson } from '../../protocol/json.ts'
+import { type MessageJson, messageFromJson, messageToJson } from '../../protocol/json.ts'
 import { DecodeError } from '../../protocol/reader.ts'
 import type { AnyMessage } from '../../protocol/schema.ts'
 import { EncodeError } from '../../protocol/writer.ts'
@@ -16,7 +16,7 @@ import { InputError } from '../failure.ts'
  * Decodes a message from hex to JSON. If this fails, the function throws an `InputError` that says in one
  * line what is wrong.
  */
-export function decodeMessage(name: string, version: number, hex: string): Json {
+export function decodeHexMessage(name: string, version: number, hex: string): MessageJson {
   if (hex.length % 2 === 1 || !/^[0-9a-f]*$/i.test(hex)) throw new InputError('the bytes are not hex')
   return sayingWhy(() => {
     const message = requireMessage(name)
@@ -25,7 +25,7 @@ export function decodeMessage(name: string, version: number, hex: string): Json 
 }
 
 /** Encodes a message from JSON to hex. Throws an `InputError` if this fails. */
-export function encodeMessage(name: string, version: number, json: Json): string {
+export function encodeHexMessage(name: string, version: number, json: MessageJson): string {
   return sayingWhy(() => {
     const message = requireMessage(name)
     encoderOf(message, version) // throws if the version is unknown, before the JSON is checked
@@ -40,7 +40,7 @@ export function encodeMessage(name: string, version: number, json: Json): string
 export function decodeLine(line: string): string {
   return withAdded(line, 'message', ({ name, version, hex }) => {
     if (typeof hex !== 'string') throw new InputError('hex is missing')
-    return decodeMessage(requireName(name), requireVersion(version), hex)
+    return decodeHexMessage(requireName(name), requireVersion(version), hex)
   })
 }
 
@@ -51,12 +51,12 @@ export function decodeLine(line: string): string {
 export function encodeLine(line: string): string {
   return withAdded(line, 'hex', ({ name, version, message }) => {
     if (message === undefined) throw new InputError('message is missing')
-    return encodeMessage(requireName(name), requireVersion(version), message)
+    return encodeHexMessage(requireName(name), requireVersion(version), message)
   })
 }
 
 /** Parses JSON from a command line or a file. */
-export function parseJson(text: string): Json {
+export function parseJsonInput(text: string): MessageJson {
   try {
     return JSON.parse(text)
   } catch (error) {
@@ -70,12 +70,12 @@ export function parseVersion(text: string): number {
   return Number(text)
 }
 
-type Line = Readonly<Record<string, Json>>
+type Line = Readonly<Record<string, MessageJson>>
 
-function withAdded(text: string, part: 'hex' | 'message', convert: (line: Line) => Json): string {
+function withAdded(text: string, part: 'hex' | 'message', convert: (line: Line) => MessageJson): string {
   let line: Line = {}
   try {
-    const json = parseJson(text)
+    const json = parseJsonInput(text)
     if (typeof json !== 'object' || json === null || Array.isArray(json)) {
       throw new InputError('the line is not a JSON object')
     }
@@ -94,12 +94,12 @@ function requireMessage(name: string): AnyMessage {
   return message
 }
 
-function requireName(name: Json | undefined): string {
+function requireName(name: MessageJson | undefined): string {
   if (typeof name !== 'string') throw new InputError('name is missing')
   return name
 }
 
-function requireVersion(version: Json | undefined): number {
+function requireVersion(version: MessageJson | undefined): number {
   if (typeof version !== 'number' || !Number.isInteger(version)) throw new InputError('version is missing')
   return version
 }

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import { bytes } from '../../store/encodings.ts'
 import { openStoreIn } from '../../store/open.ts'
-import { shown } from './log-dump.ts'
+import { printableBytes } from './log-dump.ts'
 
 export async function* describeStore(place: {
   disk: Disk
@@ -12,7 +12,7 @@ export async function* describeStore(place: {
 }): AsyncGenerator<string> {
   const store = await openStoreIn(place, { keys: bytes, values: bytes }, { readOnly: true })
   try {
-    for await (const [key, value] of store.entries()) yield `${shown(key)}: ${shown(value)}`
+    for await (const [key, value] of store.entries()) yield `${printableBytes(key)}: ${printableBytes(value)}`
   } finally {
     await store.close()
   }

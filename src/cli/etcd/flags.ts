@@ -6,7 +6,7 @@
 import { UsageError } from '../failure.ts'
 
 /** The flags that Loggerhead follows, with etcd's defaults. */
-export const FOLLOWED = {
+export const SUPPORTED_FLAGS = {
   name: ['default', 'the name of this member'],
   'data-dir': ['', 'the data folder (default: NAME.etcd)'],
   'listen-client-urls': ['http://localhost:2379', 'where clients connect'],
@@ -46,9 +46,9 @@ export const FOLLOWED = {
   'log-format': ['json', 'json or console'],
 } as const satisfies Record<string, readonly [defaultText: string, description: string]>
 
-export type FollowedFlag = keyof typeof FOLLOWED
+export type SupportedFlag = keyof typeof SUPPORTED_FLAGS
 
-const FOLLOWED_SWITCHES: ReadonlySet<string> = new Set<FollowedFlag>(['client-cert-auth', 'upgrade-cluster'])
+const FOLLOWED_SWITCHES: ReadonlySet<string> = new Set<SupportedFlag>(['client-cert-auth', 'upgrade-cluster'])
 
 /** The flags that have a value and no effect. They tune parts of etcd that Loggerhead does not have. */
 const IGNORED = [
@@ -118,7 +118,7 @@ const REFUSED_SWITCHES: readonly (readonly [names: readonly string[], remedy: st
 ]
 
 /** A flag as the command declares it. */
-export interface Flag {
+export interface EtcdFlag {
   readonly name: string
   readonly isSwitch: boolean
   /** The description, for flags that have an effect. */
@@ -130,8 +130,8 @@ const remedies = new Map(
 )
 const switches = [...IGNORED_SWITCHES, ...ALWAYS, ...REFUSED_SWITCHES.flatMap(([names]) => names)]
 
-export const flags: readonly Flag[] = [
-  ...Object.entries(FOLLOWED).map(([name, [, description]]) => ({
+export const flags: readonly EtcdFlag[] = [
+  ...Object.entries(SUPPORTED_FLAGS).map(([name, [, description]]) => ({
     name,
     description,
     isSwitch: FOLLOWED_SWITCHES.has(name),
@@ -143,11 +143,11 @@ export const flags: readonly Flag[] = [
 /** The flags that were given. */
 export interface GivenFlags {
   /** The text of each flag that Loggerhead follows, or etcd's default. */
-  readonly texts: Readonly<Record<FollowedFlag, string>>
+  readonly texts: Readonly<Record<SupportedFlag, string>>
   /** The flags that have no effect, as they were given. */
   readonly ignored: readonly string[]
   /** Returns a flag as it was given, for messages: `--name` or `ETCD_NAME`. */
-  originOf(name: FollowedFlag): string
+  originOf(name: SupportedFlag): string
 }
 
 /**
@@ -169,7 +169,7 @@ export function readFlags(
     const remedy = text === 'false' ? undefined : remedies.get(name)
     if (remedy) throw new UsageError(`${origin}: ${remedy}`)
   }
-  const texts = Object.entries(FOLLOWED).map(([name, [text]]) => [name, found.get(name)?.text ?? text])
+  const texts = Object.entries(SUPPORTED_FLAGS).map(([name, [text]]) => [name, found.get(name)?.text ?? text])
   return {
     texts: Object.fromEntries(texts),
     ignored: [...IGNORED, ...IGNORED_SWITCHES].flatMap(name => found.get(name)?.origin ?? []),

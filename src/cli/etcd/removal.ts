@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 const CHECK_MS = 1_000
 
 /** `isOver` resolves when the cluster has forgotten this member, and no longer counts its votes. */
-export function watchRemoval(
+export function monitorRemoval(
   cluster: Cluster,
   clock: Clock,
   logger: Logger,

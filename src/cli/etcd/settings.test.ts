@@ -6,14 +6,14 @@ import { etcd } from '../../services/etcd/definition.ts'
 import { portOf } from '../../services/port.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { readFlags } from './flags.ts'
-import { settingsOf } from './settings.ts'
+import { translateEtcdFlags } from './settings.ts'
 
 type Texts = Record<string, string>
 
 function configOf(flags: Texts, env: Texts = {}) {
   return loadConfig({
     table: allSettings(),
-    flags: settingsOf(readFlags(new Map(Object.entries(flags)), env)),
+    flags: translateEtcdFlags(readFlags(new Map(Object.entries(flags)), env)),
   })
 }
 
@@ -29,7 +29,7 @@ describe('the flags of etcd become settings:', () => {
   })
 
   test('a member keeps the id of its folder, even without --initial-cluster', () => {
-    const flags = settingsOf(readFlags(new Map(), {}), 3)
+    const flags = translateEtcdFlags(readFlags(new Map(), {}), 3)
     expect(loadConfig({ table: allSettings(), flags }).nodeId).toBe(3)
   })
 

@@ -4,14 +4,14 @@ import { parseDurationMs } from '../../kv/go-duration.ts'
 import { addedNodeIdOf } from '../../kv/member-id.ts'
 import type { ConfigSources } from '../../settings/load.ts'
 import { isWildcard } from '../../settings/quorum.ts'
-import { itemsOf } from '../../settings/setting.ts'
+import { splitCommaList } from '../../settings/setting.ts'
 import { UsageError } from '../failure.ts'
-import type { FollowedFlag, GivenFlags } from './flags.ts'
+import type { GivenFlags, SupportedFlag } from './flags.ts'
 
-export type Setting = NonNullable<ConfigSources['flags']>[number]
+export type TranslatedSetting = NonNullable<ConfigSources['flags']>[number]
 
 /** The flags whose texts are those of a setting. */
-const SAME: readonly (readonly [flag: FollowedFlag, setting: string])[] = [
+const SAME: readonly (readonly [flag: SupportedFlag, setting: string])[] = [
   ['election-timeout', 'controller.quorum.election.timeout.ms'],
   ['host-whitelist', 'loggerhead.http.names'],
   ['max-txn-ops', 'loggerhead.kv.txn.operations.max'],
@@ -29,10 +29,10 @@ export function folderOf({ texts }: GivenFlags): string {
  * Returns the settings of this member. `storedId` is the id in its folder, if it has one. Throws if a flag
  * cannot be followed.
  */
-export function settingsOf(given: GivenFlags, storedId?: number): Setting[] {
+export function translateEtcdFlags(given: GivenFlags, storedId?: number): TranslatedSetting[] {
   const { texts, originOf } = given
-  const setting = (name: string, text: string, flag: FollowedFlag) => ({ name, text, flag: originOf(flag) })
-  const urls = (flag: FollowedFlag) => urlsOf(given, flag)
+  const setting = (name: string, text: string, flag: SupportedFlag) => ({ name, text, flag: originOf(flag) })
+  const urls = (flag: SupportedFlag) => urlsOf(given, flag)
   const settings = [
     { ...setting('log.dirs', folderOf(given), 'data-dir'), isOneItem: true },
     setting('loggerhead.log.level', LEVELS[texts['log-level']] ?? texts['log-level'], 'log-level'),
@@ -66,7 +66,7 @@ export function settingsOf(given: GivenFlags, storedId?: number): Setting[] {
 }
 
 /** Returns how often quiet watches report their progress. In etcd, 0 means the default. */
-function progressOf({ texts, originOf }: GivenFlags): Setting[] {
+function progressOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
   const text = texts['watch-progress-notify-interval']
   const flag = originOf('watch-progress-notify-interval')
   const ms = parseDurationMs(text || '0')
@@ -79,7 +79,7 @@ function progressOf({ texts, originOf }: GivenFlags): Setting[] {
  * Returns how long a client stays logged in. Clients do not look into tokens, and ours are valid on all
  * members, which is what `jwt` is chosen for. So only its time counts, and not its keys.
  */
-function loginsOf({ texts, originOf }: GivenFlags): Setting[] {
+function loginsOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
   const name = 'loggerhead.kv.token.lifetime.ms'
   const [kind, ...options] = texts['auth-token'].split(',')
   if (kind === 'jwt') {
@@ -98,7 +98,7 @@ function loginsOf({ texts, originOf }: GivenFlags): Setting[] {
 }
 
 /** Returns where health and metrics are served, which is nowhere by default. */
-function metricsOf(given: GivenFlags): Setting[] {
+function metricsOf(given: GivenFlags): TranslatedSetting[] {
   const flag = given.originOf('listen-metrics-urls')
   const [url] = urlsOf(given, 'listen-metrics-urls')
   if (!url) return [{ name: 'loggerhead.http.port', text: '-1', flag }]
@@ -114,7 +114,7 @@ function metricsOf(given: GivenFlags): Setting[] {
  * Returns the settings that name the members of the cluster. Without `--initial-cluster`, this one runs
  * alone.
  */
-function membersOf(given: GivenFlags, storedId: number | undefined): Setting[] {
+function membersOf(given: GivenFlags, storedId: number | undefined): TranslatedSetting[] {
   const { texts, originOf } = given
   const flag = originOf('initial-cluster')
   const state = texts['initial-cluster-state']
@@ -173,7 +173,7 @@ function idsOf(
   given: GivenFlags,
   members: ReadonlyMap<string, string>,
   storedId: number | undefined,
-): Setting[] {
+): TranslatedSetting[] {
   const { texts, originOf } = given
   const flag = originOf('initial-cluster')
   const names = [...members.keys()].sort()
@@ -203,7 +203,7 @@ function idsOf(
 }
 
 /** Returns the URLs that a member without others shows. Tools such as kubeadm recognize it by them. */
-function ownPeerUrlsOf(given: GivenFlags): Setting[] {
+function ownPeerUrlsOf(given: GivenFlags): TranslatedSetting[] {
   const text = given.texts['initial-advertise-peer-urls']
   const flag = given.originOf('initial-advertise-peer-urls')
   return text === '' ? [] : [{ name: 'loggerhead.kv.member.peer.urls', text, flag }]
@@ -221,8 +221,8 @@ function parseMembers(text: string, flag: string): Map<string, string> {
   return members
 }
 
-export function urlsOf({ texts, originOf }: GivenFlags, flag: FollowedFlag): string[] {
-  return itemsOf(texts[flag]).map(url => requireUrl(url, originOf(flag)))
+export function urlsOf({ texts, originOf }: GivenFlags, flag: SupportedFlag): string[] {
+  return splitCommaList(texts[flag]).map(url => requireUrl(url, originOf(flag)))
 }
 
 function requireUrl(text: string, flag: string): string {

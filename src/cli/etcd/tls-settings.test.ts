@@ -11,14 +11,14 @@ import { startServedBroker } from '../../server/served-broker.ts'
 import { allSettings } from '../../services/catalogue.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { readFlags } from './flags.ts'
-import { settingsOf } from './settings.ts'
+import { translateEtcdFlags } from './settings.ts'
 import { tlsSettingsOf, unusedFilesOf } from './tls-settings.ts'
 
 async function configOf(flags: Record<string, string>) {
   const given = readFlags(new Map(Object.entries(flags)), {})
   return loadConfig({
     table: allSettings(),
-    flags: [...settingsOf(given), ...(await tlsSettingsOf(given, new NodeDisk()))],
+    flags: [...translateEtcdFlags(given), ...(await tlsSettingsOf(given, new NodeDisk()))],
   })
 }
 

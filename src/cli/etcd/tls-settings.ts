@@ -6,15 +6,15 @@ import { type Disk, readWhole } from '../../base/disk.ts'
 import { parseIdentity, readAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { UsageError } from '../failure.ts'
-import type { FollowedFlag, GivenFlags } from './flags.ts'
-import { isSecure, type Setting, urlsOf } from './settings.ts'
+import type { GivenFlags, SupportedFlag } from './flags.ts'
+import { isSecure, type TranslatedSetting, urlsOf } from './settings.ts'
 
 /** The flags with the files of a port. */
 interface Files {
-  readonly urls: FollowedFlag
-  readonly certificate: FollowedFlag
-  readonly key: FollowedFlag
-  readonly authority: FollowedFlag
+  readonly urls: SupportedFlag
+  readonly certificate: SupportedFlag
+  readonly key: SupportedFlag
+  readonly authority: SupportedFlag
 }
 
 const CLIENT_FILES = { certificate: 'cert-file', key: 'key-file', authority: 'trusted-ca-file' } as const
@@ -47,11 +47,11 @@ export function unusedFilesOf(given: GivenFlags): string[] {
 }
 
 /** Returns the settings for all ports whose URLs have `https://`. Throws if a file cannot be used. */
-export async function tlsSettingsOf(given: GivenFlags, disk: Disk): Promise<Setting[]> {
+export async function tlsSettingsOf(given: GivenFlags, disk: Disk): Promise<TranslatedSetting[]> {
   const { texts, originOf } = given
   const secure = securePortsOf(given)
   if (secure.length === 0) return []
-  const settings: Setting[] = [versionsOf(given)]
+  const settings: TranslatedSetting[] = [versionsOf(given)]
   if (texts['cipher-suites'] !== '')
     settings.push({
       name: 'ssl.cipher.suites',
@@ -68,15 +68,15 @@ async function settingsOfPort(
   files: Files,
   given: GivenFlags,
   disk: Disk,
-): Promise<Setting[]> {
+): Promise<TranslatedSetting[]> {
   const { texts, originOf } = given
-  const setting = (name: string, text: string, flag: FollowedFlag): Setting => ({
+  const setting = (name: string, text: string, flag: SupportedFlag): TranslatedSetting => ({
     name: `listener.name.${listener}.ssl.${name}`,
     text,
     flag: originOf(flag),
   })
   /** Returns the text of a file, which the URLs of the port need. */
-  const read = async (flag: FollowedFlag): Promise<string> => {
+  const read = async (flag: SupportedFlag): Promise<string> => {
     const path = texts[flag]
     if (path === '') throw new UsageError(`${originOf(files.urls)} has https://: set --${flag}, too`)
     try {
@@ -117,7 +117,7 @@ function check(origin: string, run: () => unknown): void {
   }
 }
 
-function versionsOf({ texts, originOf }: GivenFlags): Setting {
+function versionsOf({ texts, originOf }: GivenFlags): TranslatedSetting {
   const placeOf = (flag: 'tls-min-version' | 'tls-max-version') => {
     const place = VERSIONS.indexOf(texts[flag])
     if (place < 0) throw new UsageError(`${originOf(flag)} ${texts[flag]}: must be ${VERSIONS.join(' or ')}`)

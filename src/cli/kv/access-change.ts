@@ -1,5 +1,5 @@
 /** The parts that the commands for users and roles have in common. */
-import type { ChangeResponse } from './auth-procedures.ts'
+import type { AuthChangeResponse } from './auth-procedures.ts'
 import { changeView } from './auth-views.ts'
 import type { EtcdClient } from './etcd-client.ts'
 import { badArguments } from './kv-failure.ts'
@@ -19,7 +19,7 @@ export function requireArguments<Names extends readonly string[]>(
 export async function change(
   session: KvSession,
   done: string,
-  make: (client: EtcdClient) => Promise<ChangeResponse>,
+  make: (client: EtcdClient) => Promise<AuthChangeResponse>,
 ): Promise<void> {
   const answer = await make(await session.connect())
   await session.print(changeView(done, answer, session.isHex))

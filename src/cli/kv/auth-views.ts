@@ -1,12 +1,12 @@
 /** The output of `auth`, `user` and `role`. */
 import { PermissionKind } from '../../kv/access/key-rights.ts'
-import type { ChangeResponse, PermissionView, StatusResponse } from './auth-procedures.ts'
-import { quote } from './go-text.ts'
-import { type Header, headerFields, headerJson } from './header-view.ts'
-import { type KeyRange, prefixRange } from './key-range.ts'
-import type { View } from './output.ts'
+import type { AuthChangeResponse, AuthStatusResponse, PermissionView } from './auth-procedures.ts'
+import { goQuote } from './go-text.ts'
+import { type EtcdctlHeader, headerFields, headerJson } from './header-view.ts'
+import { type EtcdctlRange, etcdctlPrefixRange } from './key-range.ts'
+import type { EtcdctlView } from './output.ts'
 
-export function changeView(text: string, { header }: ChangeResponse, isHex: boolean): View {
+export function changeView(text: string, { header }: AuthChangeResponse, isHex: boolean): EtcdctlView {
   return {
     simple: () => [text],
     fields: () => headerFields(header, isHex),
@@ -14,7 +14,7 @@ export function changeView(text: string, { header }: ChangeResponse, isHex: bool
   }
 }
 
-export function statusView({ header, enabled, authRevision }: StatusResponse): View {
+export function authStatusView({ header, enabled, authRevision }: AuthStatusResponse): EtcdctlView {
   return {
     simple: () => [`Authentication Status: ${enabled}`, `AuthRevision: ${authRevision}`],
     json: () => ({ header: headerJson(header), enabled: enabled || undefined, authRevision }),
@@ -22,7 +22,11 @@ export function statusView({ header, enabled, authRevision }: StatusResponse): V
 }
 
 /** Shows a list of names. `key` is its name in JSON. */
-export function namesView(key: 'users' | 'roles', header: Header, names: readonly string[]): View {
+export function namesView(
+  key: 'users' | 'roles',
+  header: EtcdctlHeader,
+  names: readonly string[],
+): EtcdctlView {
   return {
     simple: () => names,
     json: () => ({ header: headerJson(header), [key]: names.length > 0 ? names : undefined }),
@@ -30,11 +34,11 @@ export function namesView(key: 'users' | 'roles', header: Header, names: readonl
 }
 
 interface RoleResponse {
-  readonly header: Header
+  readonly header: EtcdctlHeader
   readonly perm: readonly PermissionView[]
 }
 
-export function roleView(role: string, { header, perm }: RoleResponse, isHex: boolean): View {
+export function roleView(role: string, { header, perm }: RoleResponse, isHex: boolean): EtcdctlView {
   const allowed = (other: number) =>
     perm.filter(({ permType }) => permType !== other).map(range => `\t${rangeText(range)}`)
   return {
@@ -49,8 +53,8 @@ export function roleView(role: string, { header, perm }: RoleResponse, isHex: bo
       ...headerFields(header, isHex),
       ...perm.flatMap(({ permType, key, rangeEnd }) => [
         `"PermType" :  ${Object.keys(PermissionKind)[permType]}`,
-        `"Key" : ${quote(key)}`,
-        `"RangeEnd" : ${quote(rangeEnd)}`,
+        `"Key" : ${goQuote(key)}`,
+        `"RangeEnd" : ${goQuote(rangeEnd)}`,
       ]),
     ],
     json: () => ({
@@ -67,17 +71,17 @@ export function roleView(role: string, { header, perm }: RoleResponse, isHex: bo
 const textIfAny = (bytes: Buffer) => (bytes.length > 0 ? bytes.toString('base64') : undefined)
 
 /** Returns a key or a range as etcdctl shows it, such as `[a/, a0) (prefix a/)`. */
-function rangeText({ key, rangeEnd }: KeyRange): string {
+function rangeText({ key, rangeEnd }: EtcdctlRange): string {
   if (rangeEnd.length === 0) return String(key)
-  const isPrefix = key.length > 0 && prefixRange(key).rangeEnd.equals(rangeEnd)
+  const isPrefix = key.length > 0 && etcdctlPrefixRange(key).rangeEnd.equals(rangeEnd)
   return `${openRangeText({ key, rangeEnd })}${isPrefix ? ` (prefix ${key})` : ''}`
 }
 
-function openRangeText({ key, rangeEnd }: KeyRange): string {
+function openRangeText({ key, rangeEnd }: EtcdctlRange): string {
   return rangeEnd.equals(Buffer.of(0)) ? `[${key}, <open ended>` : `[${key}, ${rangeEnd})`
 }
 
 /** Returns what a revoked permission was for. */
-export function revokedText(range: KeyRange): string {
+export function revokedText(range: EtcdctlRange): string {
   return range.rangeEnd.length === 0 ? `key ${range.key}` : `range ${openRangeText(range)}`
 }

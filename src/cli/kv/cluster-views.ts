@@ -4,13 +4,13 @@ import type { AlarmResponse } from '../../services/etcd/grpc/alarm-method.ts'
 import type { MemberListResponse } from '../../services/etcd/grpc/cluster-service.ts'
 import { type MoveLeaderResponse, StatusResponse } from '../../services/etcd/grpc/maintenance-service.ts'
 import { HashResponse } from './etcd-client.ts'
-import { quote } from './go-text.ts'
+import { goQuote } from './go-text.ts'
 import { headerFields, headerJson, idText } from './header-view.ts'
 import { messageJson } from './message-json.ts'
-import type { Table, View } from './output.ts'
+import type { EtcdctlTable, EtcdctlView } from './output.ts'
 
 /** Returns a view whose simple form has the rows of its table. */
-function tabular(table: Table, forms: Omit<View, 'simple' | 'table'>): View {
+function tabular(table: EtcdctlTable, forms: Omit<EtcdctlView, 'simple' | 'table'>): EtcdctlView {
   return { ...forms, table: () => table, simple: () => table.rows.map(row => row.join(', ')) }
 }
 
@@ -20,7 +20,7 @@ const nonEmpty = <T>(list: readonly T[]) => (list.length > 0 ? list : undefined)
 export function membersView(
   { header, members }: DecodedMessage<typeof MemberListResponse>,
   isHex: boolean,
-): View {
+): EtcdctlView {
   const idJson = (id: bigint) => (isHex ? idText(id) : id)
   const { cluster_id, member_id, ...others } = headerJson(header)
   const ids = { cluster_id: idJson(header?.clusterId ?? 0n), member_id: idJson(header?.memberId ?? 0n) }
@@ -40,9 +40,9 @@ export function membersView(
       yield* headerFields(header, isHex)
       for (const { id, name, peerUrls, clientUrls, isLearner } of members) {
         yield `"ID" : ${idText(id, isHex)}`
-        yield `"Name" : ${quote(name)}`
-        for (const url of peerUrls) yield `"PeerURL" : ${quote(url)}`
-        for (const url of clientUrls) yield `"ClientURL" : ${quote(url)}`
+        yield `"Name" : ${goQuote(name)}`
+        for (const url of peerUrls) yield `"PeerURL" : ${goQuote(url)}`
+        for (const url of clientUrls) yield `"ClientURL" : ${goQuote(url)}`
         yield `"IsLearner" : ${isLearner}`
         yield ''
       }
@@ -64,7 +64,7 @@ export function movedView(
   { header }: DecodedMessage<typeof MoveLeaderResponse>,
   from: bigint,
   to: bigint,
-): View {
+): EtcdctlView {
   return {
     simple: () => [`Leadership transferred from ${idText(from)} to ${idText(to)}`],
     json: () => ({ header: header && headerJson(header) }),
@@ -82,7 +82,7 @@ const STATUS_HEADINGS = [
   ...['downgrade target version', 'downgrade enabled'],
 ]
 
-export function statusView(list: readonly EndpointStatus[], isHex: boolean): View {
+export function endpointStatusView(list: readonly EndpointStatus[], isHex: boolean): EtcdctlView {
   const table = { headings: STATUS_HEADINGS, rows: list.map(statusRow) }
   return tabular(table, {
     *fields() {
@@ -130,8 +130,8 @@ function statusRow({ endpoint, status }: EndpointStatus): string[] {
 
 function* statusFields({ endpoint, status }: EndpointStatus, isHex: boolean): Generator<string> {
   yield* headerFields(status.header, isHex)
-  yield `"Version" : ${quote(status.version)}`
-  yield `"StorageVersion" : ${quote(status.storageVersion)}`
+  yield `"Version" : ${goQuote(status.version)}`
+  yield `"StorageVersion" : ${goQuote(status.storageVersion)}`
   yield `"DBSize" : ${status.dbSize}`
   yield `"DBSizeInUse" : ${status.dbSizeInUse}`
   yield `"DBSizeQuota" : ${status.dbSizeQuota}`
@@ -140,8 +140,8 @@ function* statusFields({ endpoint, status }: EndpointStatus, isHex: boolean): Ge
   yield `"RaftIndex" : ${status.raftIndex}`
   yield `"RaftAppliedIndex" : ${status.raftAppliedIndex}`
   yield `"Errors" : [${status.errors.join(' ')}]`
-  yield `"Endpoint" : ${quote(endpoint)}`
-  yield `"DowngradeTargetVersion" : ${quote(status.downgradeInfo?.targetVersion ?? '')}`
+  yield `"Endpoint" : ${goQuote(endpoint)}`
+  yield `"DowngradeTargetVersion" : ${goQuote(status.downgradeInfo?.targetVersion ?? '')}`
   yield `"DowngradeEnabled" : ${status.downgradeInfo?.enabled ?? false}`
   yield ''
 }
@@ -166,7 +166,7 @@ export interface EndpointHealth {
   readonly error: string | undefined
 }
 
-export function healthView(list: readonly EndpointHealth[]): View {
+export function healthView(list: readonly EndpointHealth[]): EtcdctlView {
   return {
     // The others are errors, which the command prints itself.
     simple: () =>
@@ -177,7 +177,7 @@ export function healthView(list: readonly EndpointHealth[]): View {
         ),
     fields: () =>
       list.flatMap(({ endpoint, took, error }) => [
-        `"Endpoint" : ${quote(endpoint)}`,
+        `"Endpoint" : ${goQuote(endpoint)}`,
         `"Health" : ${error === undefined}`,
         `"Took" : ${took}`,
         `"Error" : ${error ?? ''}`,
@@ -202,7 +202,7 @@ export interface EndpointHash {
   readonly answer: DecodedMessage<typeof HashResponse>
 }
 
-export function hashView(list: readonly EndpointHash[], isHex: boolean): View {
+export function hashView(list: readonly EndpointHash[], isHex: boolean): EtcdctlView {
   const table = {
     headings: ['endpoint', 'hash', 'hash revision'],
     rows: list.map(({ endpoint, answer }) => [endpoint, String(answer.hash), String(answer.hashRevision)]),
@@ -211,7 +211,7 @@ export function hashView(list: readonly EndpointHash[], isHex: boolean): View {
     fields: () =>
       list.flatMap(({ endpoint, answer }) => [
         ...headerFields(answer.header, isHex),
-        `"Endpoint" : ${quote(endpoint)}`,
+        `"Endpoint" : ${goQuote(endpoint)}`,
         `"Hash" : ${answer.hash}`,
         `"HashRevision" : ${answer.hashRevision}`,
         '',
@@ -227,7 +227,10 @@ export function alarmName(alarm: number): string {
   return ALARMS[alarm] ?? 'UNKNOWN'
 }
 
-export function alarmView({ header, alarms }: DecodedMessage<typeof AlarmResponse>, isHex: boolean): View {
+export function alarmView(
+  { header, alarms }: DecodedMessage<typeof AlarmResponse>,
+  isHex: boolean,
+): EtcdctlView {
   return {
     simple: () =>
       alarms.map(({ memberId, alarm }) => `memberID:${idText(memberId, false)} alarm:${alarmName(alarm)}`),

@@ -5,7 +5,7 @@
  */
 import { type CallHeaders, RpcClient, RpcError } from '../../base/node/rpc-client.ts'
 import type { TlsClient } from '../../base/tls.ts'
-import { Restore } from '../../kv/machine/restore.ts'
+import { RestoreCommand } from '../../kv/machine/restore.ts'
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -50,7 +50,7 @@ import {
 } from '../../services/etcd/grpc/maintenance-service.ts'
 import { WatchRequest, WatchResponse } from '../../services/etcd/grpc/watch-messages.ts'
 
-export interface Procedure<Request extends ProtobufFields, Response extends ProtobufFields> {
+export interface EtcdProcedure<Request extends ProtobufFields, Response extends ProtobufFields> {
   readonly path: string
   readonly request: Request
   readonly response: Response
@@ -60,7 +60,7 @@ export function procedure<Request extends ProtobufFields, Response extends Proto
   name: string,
   request: Request,
   response: Response,
-): Procedure<Request, Response> {
+): EtcdProcedure<Request, Response> {
   return { path: `/etcdserverpb.${name}`, request, response }
 }
 
@@ -99,11 +99,11 @@ export const procedures = {
   defragment: procedure('Maintenance/Defragment', {}, DefragmentResponse),
   moveLeader: procedure('Maintenance/MoveLeader', MoveLeaderRequest, MoveLeaderResponse),
   snapshot: procedure('Maintenance/Snapshot', {}, SnapshotResponse),
-  restore: { path: '/loggerhead.Snapshots/Restore', request: Restore, response: RestoreResponse },
+  restore: { path: '/loggerhead.Snapshots/Restore', request: RestoreCommand, response: RestoreResponse },
 }
 
 /** A call with several requests, or several responses. */
-export interface Conversation<Request extends ProtobufFields, Response extends ProtobufFields> {
+export interface EtcdStream<Request extends ProtobufFields, Response extends ProtobufFields> {
   readonly responses: AsyncIterable<DecodedMessage<Response>>
   send(request: EncodableMessage<Request>): void
   /** Tells the server that no more requests follow. */
@@ -111,7 +111,7 @@ export interface Conversation<Request extends ProtobufFields, Response extends P
   cancel(): void
 }
 
-export interface CallOptions {
+export interface EtcdCallOptions {
   /** With infinity, the call waits for any time. */
   readonly timeoutMs?: number
   readonly headers?: CallHeaders
@@ -155,9 +155,9 @@ export class EtcdClient {
   }
 
   async call<Request extends ProtobufFields, Response extends ProtobufFields>(
-    { path, request: requestFields, response: responseFields }: Procedure<Request, Response>,
+    { path, request: requestFields, response: responseFields }: EtcdProcedure<Request, Response>,
     request: EncodableMessage<Request>,
-    { timeoutMs = this.#options.callTimeoutMs, headers }: CallOptions = {},
+    { timeoutMs = this.#options.callTimeoutMs, headers }: EtcdCallOptions = {},
   ): Promise<DecodedMessage<Response>> {
     const bytes = encodeMessage(requestFields, request)
     const limitMs = Number.isFinite(timeoutMs) ? timeoutMs : undefined
@@ -190,9 +190,9 @@ export class EtcdClient {
   }
 
   converse<Request extends ProtobufFields, Response extends ProtobufFields>(
-    { path, request: requestFields, response: responseFields }: Procedure<Request, Response>,
+    { path, request: requestFields, response: responseFields }: EtcdProcedure<Request, Response>,
     headers = {},
-  ): Conversation<Request, Response> {
+  ): EtcdStream<Request, Response> {
     const { responses, send, end, cancel } = this.#rpc.converse(path, { ...this.#token, ...headers })
     return {
       responses: decodeAll(responseFields, responses),

@@ -4,7 +4,7 @@
  */
 import { Command, Option } from 'commander'
 import type { Terminal } from '../terminal.ts'
-import { type ConnectionOptions, KvSession } from './kv-session.ts'
+import { KvSession, type KvSessionOptions } from './kv-session.ts'
 import { formats } from './output.ts'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
@@ -83,7 +83,7 @@ export function withSession<Options extends object>(
   run: (session: KvSession, args: readonly string[], options: Options) => Promise<void>,
 ) {
   return async (args: readonly string[], _: object, command: Command): Promise<void> => {
-    const options = command.optsWithGlobals<Options & ConnectionOptions>()
+    const options = command.optsWithGlobals<Options & KvSessionOptions>()
     await KvSession.run(terminal, options, session => run(session, args, options))
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseDurationMs } from '../../kv/go-duration.ts'
-import { durationText, jsonText, parseInteger, quote, unquote } from './go-text.ts'
+import { goDurationText, goQuote, goUnquote, jsonText, parseInteger } from './go-text.ts'
 
 test.each([
   ['plain "text"\\', '"plain \\"text\\"\\\\"'],
@@ -8,20 +8,20 @@ test.each([
   ['\n\t\x07\x00\x7f', '"\\n\\t\\a\\x00\\x7f"'],
   ['\u00ad\u{e0001}', '"\\u00ad\\U000e0001"'],
 ])('quotes %j', (text, quoted) => {
-  expect(quote(text)).toBe(quoted)
-  expect(Buffer.from(unquote(quoted)!, 'latin1').length).toBeGreaterThan(0)
+  expect(goQuote(text)).toBe(quoted)
+  expect(Buffer.from(goUnquote(quoted)!, 'latin1').length).toBeGreaterThan(0)
 })
 
 test('quotes bytes that are no text, and reads them again', () => {
   const bytes = Buffer.from([0xff, 0x41, 0xc3, 0xe2, 0x82])
-  expect(quote(bytes)).toBe('"\\xffA\\xc3\\xe2\\x82"')
-  expect(Buffer.from(unquote(quote(bytes))!, 'latin1')).toEqual(bytes)
+  expect(goQuote(bytes)).toBe('"\\xffA\\xc3\\xe2\\x82"')
+  expect(Buffer.from(goUnquote(goQuote(bytes))!, 'latin1')).toEqual(bytes)
 })
 
 test('refuses an escape that does not exist', () => {
-  expect(unquote('"\\q"')).toBeUndefined()
-  expect(unquote('"\\x4"')).toBeUndefined()
-  expect(unquote('"\\101\\u00e9"')).toBe('A\xc3\xa9')
+  expect(goUnquote('"\\q"')).toBeUndefined()
+  expect(goUnquote('"\\x4"')).toBeUndefined()
+  expect(goUnquote('"\\101\\u00e9"')).toBe('A\xc3\xa9')
 })
 
 test('parses integers of 64 bits', () => {
@@ -35,7 +35,7 @@ test('reads and writes durations', () => {
   expect(parseDurationMs('1m30s')).toBe(90_000)
   expect(parseDurationMs('1.5s')).toBe(1500)
   expect(parseDurationMs('5')).toBeUndefined()
-  expect([0.25, 12.893824, 1500, 62_500, 3_600_000].map(durationText)).toEqual([
+  expect([0.25, 12.893824, 1500, 62_500, 3_600_000].map(goDurationText)).toEqual([
     '250µs',
     '12.893824ms',
     '1.5s',

@@ -22,7 +22,7 @@ const ESCAPES = new Map(Object.entries(LETTERS).map(([letter, character]) => [ch
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u
 
 /** Returns a text in quotes, with escapes for bytes that cannot be printed. */
-export function quote(value: string | Uint8Array): string {
+export function goQuote(value: string | Uint8Array): string {
   const bytes = Buffer.from(value)
   let text = ''
   for (let at = 0; at < bytes.length; ) {
@@ -59,7 +59,7 @@ function hex(value: number, digits: number): string {
 export const QUOTED = /"(?:[^"\\]|\\.)*"/
 
 /** Returns the contents of a text in double quotes, or undefined if it has an invalid escape. */
-export function unquote(text: string): string | undefined {
+export function goUnquote(text: string): string | undefined {
   let isValid = true
   const contents = text
     .slice(1, -1)
@@ -91,7 +91,7 @@ export function fromLatin1(latin1: string): string {
 /** Parses an integer of 64 bits. Throws an error with Go's text if it is none. */
 export function parseInteger(text: string, radix: 10 | 16 = 10): bigint {
   const [, sign, digits] = (radix === 16 ? /^([+-]?)([\da-f]+)$/i : /^([+-]?)(\d+)$/).exec(text) ?? []
-  const refuse = (reason: string) => new Error(`strconv.ParseInt: parsing ${quote(text)}: ${reason}`)
+  const refuse = (reason: string) => new Error(`strconv.ParseInt: parsing ${goQuote(text)}: ${reason}`)
   if (digits === undefined) throw refuse('invalid syntax')
   const size = BigInt(radix === 16 ? `0x${digits}` : digits)
   const value = sign === '-' ? -size : size
@@ -100,7 +100,7 @@ export function parseInteger(text: string, radix: 10 | 16 = 10): bigint {
 }
 
 /** Returns a duration as `12.893824ms` or `1m2.5s`. */
-export function durationText(ms: number): string {
+export function goDurationText(ms: number): string {
   if (ms < 1) return `${trimmed(ms * 1000, 3)}µs`
   if (ms < 1000) return `${trimmed(ms, 6)}ms`
   const minutes = Math.floor(ms / 60_000)

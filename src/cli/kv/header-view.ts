@@ -4,9 +4,9 @@ import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { messageJson } from './message-json.ts'
 
-export type Header = DecodedMessage<typeof ResponseHeader> | undefined
+export type EtcdctlHeader = DecodedMessage<typeof ResponseHeader> | undefined
 
-export function* headerFields(header: Header, isHex: boolean): Generator<string> {
+export function* headerFields(header: EtcdctlHeader, isHex: boolean): Generator<string> {
   const { clusterId, memberId, revision, raftTerm } = header ?? completeMessage(ResponseHeader, {})
   yield `"ClusterID" : ${idText(clusterId, isHex)}`
   yield `"MemberID" : ${idText(memberId, isHex)}`
@@ -25,6 +25,6 @@ export function leaseText(id: bigint, isHex = true): string {
   return id < 0n ? `-${(-id).toString(16).padStart(15, '0')}` : id.toString(16).padStart(16, '0')
 }
 
-export function headerJson(header: Header): Record<string, unknown> {
+export function headerJson(header: EtcdctlHeader): Record<string, unknown> {
   return messageJson(ResponseHeader, header) ?? {}
 }

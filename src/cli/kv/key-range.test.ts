@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
-import { keyRange, prefixRange } from './key-range.ts'
+import { etcdctlPrefixRange, keyRange } from './key-range.ts'
 
 const bytes = (...values: number[]) => Buffer.from(values)
 
 test('the range of a prefix ends before the next prefix', () => {
-  expect(prefixRange(Buffer.from('ab')).rangeEnd).toEqual(Buffer.from('ac'))
-  expect(prefixRange(bytes(1, 0xff, 0xff)).rangeEnd).toEqual(bytes(2))
+  expect(etcdctlPrefixRange(Buffer.from('ab')).rangeEnd).toEqual(Buffer.from('ac'))
+  expect(etcdctlPrefixRange(bytes(1, 0xff, 0xff)).rangeEnd).toEqual(bytes(2))
 })
 
 test('a prefix without a next one reaches to the last key', () => {
-  expect(prefixRange(bytes(0xff, 0xff))).toEqual({ key: bytes(0xff, 0xff), rangeEnd: bytes(0) })
-  expect(prefixRange(bytes())).toEqual({ key: bytes(0), rangeEnd: bytes(0) })
+  expect(etcdctlPrefixRange(bytes(0xff, 0xff))).toEqual({ key: bytes(0xff, 0xff), rangeEnd: bytes(0) })
+  expect(etcdctlPrefixRange(bytes())).toEqual({ key: bytes(0), rangeEnd: bytes(0) })
 })
 
 test('takes a range from one key on, or between two keys, but not both', () => {

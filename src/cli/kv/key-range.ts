@@ -1,7 +1,7 @@
 /** The range of keys that a command names by a key, a prefix or two ends. */
 import { badArguments } from './kv-failure.ts'
 
-export interface KeyRange {
+export interface EtcdctlRange {
   readonly key: Buffer
   readonly rangeEnd: Buffer
 }
@@ -11,7 +11,7 @@ const ZERO = Buffer.from([0])
 const NONE = Buffer.alloc(0)
 
 /** Returns the keys that begin with a prefix. An empty prefix is that of all keys. */
-export function prefixRange(prefix: Buffer): KeyRange {
+export function etcdctlPrefixRange(prefix: Buffer): EtcdctlRange {
   if (prefix.length === 0) return { key: ZERO, rangeEnd: ZERO }
   const last = prefix.findLastIndex(byte => byte < 0xff)
   if (last < 0) return { key: prefix, rangeEnd: ZERO }
@@ -23,13 +23,13 @@ export function prefixRange(prefix: Buffer): KeyRange {
 export function keyRange(
   [key, end]: readonly Buffer[],
   { prefix = false, fromKey = false }: { prefix?: boolean; fromKey?: boolean },
-): KeyRange {
+): EtcdctlRange {
   if (prefix && fromKey)
     throw badArguments('`--prefix` and `--from-key` cannot be set at the same time, choose one')
   if (end !== undefined && (prefix || fromKey)) {
     throw badArguments('too many arguments, only accept one argument when `--prefix` or `--from-key` is set')
   }
-  if (prefix) return prefixRange(key!)
+  if (prefix) return etcdctlPrefixRange(key!)
   if (fromKey) return { key: key!.length === 0 ? ZERO : key!, rangeEnd: ZERO }
   return { key: key!, rangeEnd: end ?? NONE }
 }

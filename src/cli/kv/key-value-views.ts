@@ -7,10 +7,10 @@ import {
   type TxnResponse,
 } from '../../kv/messages.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { quote } from './go-text.ts'
+import { goQuote } from './go-text.ts'
 import { headerFields, headerJson, leaseText } from './header-view.ts'
 import { messageJson } from './message-json.ts'
-import type { Line, View } from './output.ts'
+import type { EtcdctlLine, EtcdctlView } from './output.ts'
 
 export interface KeyValueStyle {
   readonly isHex: boolean
@@ -20,7 +20,7 @@ export interface KeyValueStyle {
 export function* keyValueLines(
   { key, value }: KeyValue,
   { isHex, isValueOnly }: KeyValueStyle,
-): Generator<Line> {
+): Generator<EtcdctlLine> {
   if (!isValueOnly) yield isHex ? hexText(key) : key
   yield isHex ? hexText(value) : value
 }
@@ -30,15 +30,15 @@ function hexText(bytes: Buffer): string {
 }
 
 export function* keyValueFields(prefix: string, pair: KeyValue, isHex: boolean): Generator<string> {
-  yield `"${prefix}Key" : ${quote(pair.key)}`
+  yield `"${prefix}Key" : ${goQuote(pair.key)}`
   yield `"${prefix}CreateRevision" : ${pair.createRevision}`
   yield `"${prefix}ModRevision" : ${pair.modRevision}`
   yield `"${prefix}Version" : ${pair.version}`
-  yield `"${prefix}Value" : ${quote(pair.value)}`
+  yield `"${prefix}Value" : ${goQuote(pair.value)}`
   yield `"${prefix}Lease" : ${leaseText(pair.lease, isHex)}`
 }
 
-export function rangeView(response: DecodedMessage<typeof RangeResponse>, style: KeyValueStyle): View {
+export function rangeView(response: DecodedMessage<typeof RangeResponse>, style: KeyValueStyle): EtcdctlView {
   return {
     *simple() {
       for (const pair of response.kvs) yield* keyValueLines(pair, style)
@@ -53,7 +53,7 @@ export function rangeView(response: DecodedMessage<typeof RangeResponse>, style:
   }
 }
 
-export function putView(response: DecodedMessage<typeof PutResponse>, style: KeyValueStyle): View {
+export function putView(response: DecodedMessage<typeof PutResponse>, style: KeyValueStyle): EtcdctlView {
   const { header, prevKv } = response
   return {
     *simple() {
@@ -68,7 +68,10 @@ export function putView(response: DecodedMessage<typeof PutResponse>, style: Key
   }
 }
 
-export function deleteView(response: DecodedMessage<typeof DeleteRangeResponse>, style: KeyValueStyle): View {
+export function deleteView(
+  response: DecodedMessage<typeof DeleteRangeResponse>,
+  style: KeyValueStyle,
+): EtcdctlView {
   const { header, deleted, prevKvs } = response
   return {
     *simple() {
@@ -87,7 +90,7 @@ export function deleteView(response: DecodedMessage<typeof DeleteRangeResponse>,
 export function transactionView(
   { header, succeeded, responses }: DecodedMessage<typeof TxnResponse>,
   style: KeyValueStyle,
-): View {
+): EtcdctlView {
   const views = responses.map(({ range, put, deleteRange }) => {
     if (range) return { name: 'response_range', view: rangeView(range, style) }
     if (put) return { name: 'response_put', view: putView(put, style) }

@@ -7,17 +7,24 @@
 import type { Clock } from '../../base/clock.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
-import { Pauses } from '../../client/retry.ts'
+import { Backoff } from '../../client/retry.ts'
 import { parseDurationMs } from '../../kv/go-duration.ts'
 import { withOwnCommand } from '../own-command.ts'
 import type { Terminal } from '../terminal.ts'
 import { EtcdClient, type EtcdClientOptions } from './etcd-client.ts'
-import { quote } from './go-text.ts'
+import { goQuote } from './go-text.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from './kv-failure.ts'
 import { loginOf, type SecurityOptions, tlsOf, withVariables } from './kv-security.ts'
-import { type Format, formats, type Line, printLines, printView, type View } from './output.ts'
+import {
+  type EtcdctlFormat,
+  type EtcdctlLine,
+  type EtcdctlView,
+  formats,
+  printRawLines,
+  printView,
+} from './output.ts'
 
-export interface ConnectionOptions extends SecurityOptions {
+export interface KvSessionOptions extends SecurityOptions {
   readonly endpoints?: string
   readonly dialTimeout?: string
   readonly commandTimeout?: string
@@ -35,7 +42,7 @@ export class KvSession {
   /** Its timers do not keep the process alive, but calls that are not finished do. */
   readonly clock: Clock = new NodeClock()
   readonly endpoints: readonly string[]
-  readonly format: Format
+  readonly format: EtcdctlFormat
   /** Whether keys, values and ids are printed in hexadecimal. */
   readonly isHex: boolean
   readonly commandTimeoutMs: number
@@ -47,7 +54,7 @@ export class KvSession {
   readonly #clients: EtcdClient[] = []
   #isClosed = false
 
-  constructor(terminal: Terminal, options: ConnectionOptions) {
+  constructor(terminal: Terminal, options: KvSessionOptions) {
     const { env } = terminal
     this.terminal = terminal
     if (options.discoverySrv ?? env.ETCDCTL_DISCOVERY_SRV)
@@ -69,7 +76,7 @@ export class KvSession {
   /** Runs a command, prints its error, and closes its connections. */
   static async run(
     terminal: Terminal,
-    options: ConnectionOptions,
+    options: KvSessionOptions,
     command: (session: KvSession) => Promise<void>,
   ): Promise<void> {
     let session: KvSession | undefined
@@ -103,7 +110,7 @@ export class KvSession {
 
   /** Connects. If the user has chosen how long to wait, the server may also begin to listen in that time. */
   async #dial(endpoints: readonly string[], options: EtcdClientOptions): Promise<EtcdClient> {
-    const pauses = new Pauses(
+    const pauses = new Backoff(
       new NodeClock({ keepsAlive: true }),
       this.#waitsForStart ? this.#dialTimeoutMs : 0,
     )
@@ -131,16 +138,16 @@ export class KvSession {
     for (const client of this.#clients) client.close()
   }
 
-  async print(view: View): Promise<void> {
+  async print(view: EtcdctlView): Promise<void> {
     await printView(this.terminal, this.format, view)
   }
 
-  async printLines(...lines: readonly Line[]): Promise<void> {
-    await printLines(this.terminal, lines)
+  async printLines(...lines: readonly EtcdctlLine[]): Promise<void> {
+    await printRawLines(this.terminal, lines)
   }
 }
 
-function formatOf(text: string): Format {
+function formatOf(text: string): EtcdctlFormat {
   const format = formats.find(one => one === text)
   if (!format) throw new KvFailure('unsupported output format', ExitCode.BAD_VALUE)
   return format
@@ -149,6 +156,8 @@ function formatOf(text: string): Format {
 function durationOf(name: string, text: string): number {
   const ms = parseDurationMs(text)
   if (ms === undefined)
-    throw badArguments(`invalid argument ${quote(text)} for "--${name}" flag: must be a duration such as 5s`)
+    throw badArguments(
+      `invalid argument ${goQuote(text)} for "--${name}" flag: must be a duration such as 5s`,
+    )
   return ms
 }

@@ -7,14 +7,14 @@ import type {
   LeaseRevokeResponse,
   LeaseTimeToLiveResponse,
 } from '../../services/etcd/grpc/lease-service.ts'
-import { quote } from './go-text.ts'
+import { goQuote } from './go-text.ts'
 import { headerFields, headerJson, leaseText } from './header-view.ts'
-import type { View } from './output.ts'
+import type { EtcdctlView } from './output.ts'
 
 export function grantView(
   { header, id, ttl, error }: DecodedMessage<typeof LeaseGrantResponse>,
   isHex: boolean,
-): View {
+): EtcdctlView {
   return {
     simple: () => [`lease ${leaseText(id)} granted with TTL(${ttl}s)`],
     fields: () => [...headerFields(header, isHex), `"ID" : ${leaseText(id, isHex)}`, `"TTL" : ${ttl}`],
@@ -26,7 +26,7 @@ export function revokeView(
   id: bigint,
   { header }: DecodedMessage<typeof LeaseRevokeResponse>,
   isHex: boolean,
-): View {
+): EtcdctlView {
   return {
     simple: () => [`lease ${leaseText(id)} revoked`],
     fields: () => headerFields(header, isHex),
@@ -37,7 +37,7 @@ export function revokeView(
 export function keepAliveView(
   { header, id, ttl }: DecodedMessage<typeof LeaseKeepAliveResponse>,
   isHex: boolean,
-): View {
+): EtcdctlView {
   return {
     simple: () => [`lease ${leaseText(id)} keepalived with TTL(${ttl})`],
     fields: () => [...headerFields(header, isHex), `"ID" : ${leaseText(id, isHex)}`, `"TTL" : ${ttl}`],
@@ -48,7 +48,7 @@ export function keepAliveView(
 export function timeToLiveView(
   { header, id, ttl, grantedTtl, keys }: DecodedMessage<typeof LeaseTimeToLiveResponse>,
   { isHex, hasKeys }: { isHex: boolean; hasKeys: boolean },
-): View {
+): EtcdctlView {
   return {
     simple() {
       if (grantedTtl === 0 && ttl === -1) return [`lease ${leaseText(id)} already expired`]
@@ -60,7 +60,7 @@ export function timeToLiveView(
       `"ID" : ${leaseText(id, isHex)}`,
       `"TTL" : ${ttl}`,
       `"GrantedTTL" : ${grantedTtl}`,
-      ...keys.map(key => `"Key" : ${quote(key)}`),
+      ...keys.map(key => `"Key" : ${goQuote(key)}`),
     ],
     json: () => ({
       ...headerJson(header),
@@ -75,7 +75,7 @@ export function timeToLiveView(
 export function leasesView(
   { header, leases }: DecodedMessage<typeof LeaseLeasesResponse>,
   isHex: boolean,
-): View {
+): EtcdctlView {
   return {
     simple: () => [`found ${leases.length} leases`, ...leases.map(({ id }) => leaseText(id))],
     fields: () => [

@@ -7,13 +7,13 @@
  */
 import { EventType, SortOrder, SortTarget } from '../../kv/messages.ts'
 import { type EtcdClient, procedures } from './etcd-client.ts'
-import { FollowedWatch } from './followed-watch.ts'
 import { keepLease } from './kept-lease.ts'
-import { prefixRange } from './key-range.ts'
+import { etcdctlPrefixRange } from './key-range.ts'
 import { KvFailure } from './kv-failure.ts'
 import type { KvSession } from './kv-session.ts'
+import { ResumingWatch } from './resuming-watch.ts'
 
-export class Mutex {
+export class EtcdMutex {
   readonly key: Buffer
   /** Revision of the store when the turn began. */
   readonly revision: number
@@ -41,7 +41,7 @@ export class Mutex {
     session: KvSession,
     { name, value, ttl }: { name: string; value: string; ttl: number },
     interrupted: Promise<never>,
-  ): Promise<Mutex> {
+  ): Promise<EtcdMutex> {
     const client = await session.connect()
     const { id: lease } = await client.call(procedures.grantLease, { ttl })
     const lost = endOf(session, client, lease)
@@ -53,7 +53,7 @@ export class Mutex {
     try {
       const waited = waitForOlder(session, client, prefix, created)
       const revision = await Promise.race([waited, lost, interrupted])
-      return new Mutex(key, revision, lost, client, lease)
+      return new EtcdMutex(key, revision, lost, client, lease)
     } catch (error) {
       await client.call(procedures.revokeLease, { id: lease }).catch(() => {}) // it ends by itself
       throw error
@@ -80,7 +80,7 @@ async function waitForOlder(
 ): Promise<number> {
   for (;;) {
     const { kvs, header } = await client.call(procedures.range, {
-      ...prefixRange(prefix),
+      ...etcdctlPrefixRange(prefix),
       maxCreateRevision: created - 1,
       sortTarget: SortTarget.CREATE,
       sortOrder: SortOrder.DESCEND,
@@ -94,14 +94,14 @@ async function waitForOlder(
 }
 
 async function deletionOf(session: KvSession, key: Buffer, startRevision: number): Promise<void> {
-  for await (const { events } of new FollowedWatch(session, { key, startRevision }).answers())
+  for await (const { events } of new ResumingWatch(session, { key, startRevision }).answers())
     if (events.some(({ type }) => type === EventType.DELETE)) return
 }
 
 /** Yields the key of each holder of the turn, from the current one on. */
-export async function* observeTurns(session: KvSession, name: string) {
+export async function* observeElection(session: KvSession, name: string) {
   const client = await session.connect()
-  const range = prefixRange(Buffer.from(`${name}/`))
+  const range = etcdctlPrefixRange(Buffer.from(`${name}/`))
   const oldest = {
     ...range,
     sortTarget: SortTarget.CREATE,
@@ -111,7 +111,7 @@ export async function* observeTurns(session: KvSession, name: string) {
   let shown = 0
   let answer = await client.call(procedures.range, oldest)
   const startRevision = answer.header!.revision + 1
-  const watch = new FollowedWatch(session, { ...range, startRevision })
+  const watch = new ResumingWatch(session, { ...range, startRevision })
   if (answer.kvs[0]) {
     shown = answer.kvs[0].modRevision
     yield answer

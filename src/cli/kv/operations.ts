@@ -11,7 +11,7 @@ import {
 } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { EtcdctlCommand } from './etcdctl-command.ts'
-import { parseInteger, quote } from './go-text.ts'
+import { goQuote, parseInteger } from './go-text.ts'
 import { keyRange } from './key-range.ts'
 import { badArguments, ExitCode, KvFailure } from './kv-failure.ts'
 
@@ -104,7 +104,7 @@ function choose(values: Readonly<Record<string, number>>, text = '', what: strin
 
 export function isSerializable(consistency = 'l'): boolean {
   if (consistency !== 'l' && consistency !== 's')
-    throw new KvFailure(`unknown consistency flag ${quote(consistency)}`, ExitCode.BAD_VALUE)
+    throw new KvFailure(`unknown consistency flag ${goQuote(consistency)}`, ExitCode.BAD_VALUE)
   return consistency === 's'
 }
 
@@ -155,14 +155,14 @@ export function leaseIdOf(text: string, complaint: string): bigint {
   }
 }
 
-export interface DeleteOptions {
+export interface DelOptions {
   prefix?: boolean
   fromKey?: boolean
   prevKv?: boolean
   range?: boolean
 }
 
-export function withDeleteOptions(command: EtcdctlCommand): EtcdctlCommand {
+export function withDelOptions(command: EtcdctlCommand): EtcdctlCommand {
   return command
     .option('--prefix', 'all keys that begin with the given one')
     .option('--from-key', 'all keys from the given one on')
@@ -172,7 +172,7 @@ export function withDeleteOptions(command: EtcdctlCommand): EtcdctlCommand {
 
 export function deleteRequestOf(
   args: readonly Buffer[],
-  options: DeleteOptions,
+  options: DelOptions,
 ): EncodableMessage<typeof DeleteRangeRequest> {
   if (args.length === 0 || args.length > 2) {
     throw badArguments('del command needs one argument as key and an optional argument as range_end')
@@ -185,6 +185,6 @@ export function integerOption(name: string, text = '0'): number {
   try {
     return Number(parseInteger(text))
   } catch (error) {
-    throw new KvFailure(`invalid argument ${quote(text)} for "--${name}" flag: ${(error as Error).message}`)
+    throw new KvFailure(`invalid argument ${goQuote(text)} for "--${name}" flag: ${(error as Error).message}`)
   }
 }

@@ -8,34 +8,34 @@ import { jsonText } from './go-text.ts'
 import { ExitCode, KvFailure } from './kv-failure.ts'
 
 export const formats = ['simple', 'fields', 'json', 'table'] as const
-export type Format = (typeof formats)[number]
+export type EtcdctlFormat = (typeof formats)[number]
 
 /** A line of output. Keys and values can contain any bytes. */
-export type Line = string | Uint8Array
+export type EtcdctlLine = string | Uint8Array
 
-export interface Table {
+export interface EtcdctlTable {
   readonly headings: readonly string[]
   readonly rows: readonly (readonly string[])[]
 }
 
-export interface View {
-  simple(): Iterable<Line>
-  fields?(): Iterable<Line>
+export interface EtcdctlView {
+  simple(): Iterable<EtcdctlLine>
+  fields?(): Iterable<EtcdctlLine>
   json?(): unknown
-  table?(): Table
+  table?(): EtcdctlTable
 }
 
-export async function printView(terminal: Terminal, format: Format, view: View): Promise<void> {
-  await printLines(terminal, linesOf(view, format))
+export async function printView(terminal: Terminal, format: EtcdctlFormat, view: EtcdctlView): Promise<void> {
+  await printRawLines(terminal, linesOf(view, format))
 }
 
-export async function printLines(terminal: Terminal, lines: Iterable<Line>): Promise<void> {
+export async function printRawLines(terminal: Terminal, lines: Iterable<EtcdctlLine>): Promise<void> {
   const newline = Buffer.from('\n')
   const bytes = [...lines].flatMap(line => [Buffer.from(line), newline])
   if (bytes.length > 0) await terminal.write(Buffer.concat(bytes))
 }
 
-function linesOf(view: View, format: Format): Iterable<Line> {
+function linesOf(view: EtcdctlView, format: EtcdctlFormat): Iterable<EtcdctlLine> {
   if (format === 'simple') return view.simple()
   if (format === 'fields' && view.fields) return view.fields()
   if (format === 'json' && view.json) return [jsonText(view.json())]
@@ -44,7 +44,7 @@ function linesOf(view: View, format: Format): Iterable<Line> {
 }
 
 /** Returns a table with frames. Headings are centred, and cells are aligned to the right. */
-function tableLines({ headings, rows }: Table): string[] {
+function tableLines({ headings, rows }: EtcdctlTable): string[] {
   const titles = headings.map(heading => heading.toUpperCase())
   const widths = titles.map((title, at) => columnWidth([title, ...rows.map(row => row[at]!)]))
   const rule = (left: string, middle: string, right: string) =>

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { CompareResult, CompareTarget } from '../../kv/messages.ts'
 import { linesOf } from '../terminal.ts'
-import { parseCompare, parseOperation, readPart, splitArguments } from './transaction-input.ts'
+import { parseCompare, parseOperation, readTransactionPart, splitArguments } from './transaction-input.ts'
 
 async function* chunks(...texts: string[]) {
   for (const text of texts) yield Buffer.from(text)
@@ -9,8 +9,8 @@ async function* chunks(...texts: string[]) {
 
 test('reads a part up to an empty line, wherever the input is cut', async () => {
   const lines = linesOf(chunks('on', 'e\n  two \n', '\nthree\n'))
-  expect(await readPart(lines, line => line)).toEqual(['one', 'two'])
-  await expect(readPart(lines, line => line)).rejects.toThrow('EOF')
+  expect(await readTransactionPart(lines, line => line)).toEqual(['one', 'two'])
+  await expect(readTransactionPart(lines, line => line)).rejects.toThrow('EOF')
 })
 
 test('reads compares by all their names', () => {

@@ -13,13 +13,13 @@
 import { type Compare, CompareResult, CompareTarget, type RequestOp } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { EtcdctlCommand } from './etcdctl-command.ts'
-import { fromLatin1, parseInteger, QUOTED, quote, unquote } from './go-text.ts'
+import { fromLatin1, goQuote, goUnquote, parseInteger, QUOTED } from './go-text.ts'
 import { ExitCode, KvFailure } from './kv-failure.ts'
 import {
   deleteRequestOf,
   putRequestOf,
   rangeRequestOf,
-  withDeleteOptions,
+  withDelOptions,
   withGetOptions,
   withPutOptions,
 } from './operations.ts'
@@ -31,7 +31,7 @@ function invalid(text: string): KvFailure {
 }
 
 /** Reads one part of a transaction: the lines up to an empty one. */
-export async function readPart<T>(
+export async function readTransactionPart<T>(
   lines: AsyncIterator<string>,
   parse: (line: string) => T | Promise<T>,
 ): Promise<T[]> {
@@ -71,7 +71,7 @@ export function parseCompare(line: string): Comparison {
   const name = line.slice(0, parenthesis)
   const [key, operator, value] = partsOf(line.slice(parenthesis + 1))
   if (value === undefined) {
-    const found = `${name}(${quote(key ?? '')}) ${operator ?? ''} ""`
+    const found = `${name}(${goQuote(key ?? '')}) ${operator ?? ''} ""`
     throw invalid(`malformed comparison: ${line}; got ${found}`)
   }
   const targetOf = targets[shortNames[name] ?? name]
@@ -95,7 +95,7 @@ function partsOf(text: string): string[] {
   let rest = text
   for (const pattern of [QUOTED_KEY, OPERATOR, QUOTED_VALUE]) {
     const match = pattern.exec(rest)
-    const part = pattern === OPERATOR ? match?.[1] : match && unquote(match[1]!)
+    const part = pattern === OPERATOR ? match?.[1] : match && goUnquote(match[1]!)
     if (!match || part === undefined || part === null) break
     parts.push(part)
     rest = rest.slice(match[0].length)
@@ -109,7 +109,7 @@ export function splitArguments(line: string): string[] {
   return [...line.matchAll(pattern)].map(([part]) => {
     if (part.startsWith("'")) return part.slice(1, -1)
     if (!part.startsWith('"')) return part
-    const contents = unquote(part)
+    const contents = goUnquote(part)
     if (contents === undefined) throw invalid('invalid syntax')
     return contents
   })
@@ -126,7 +126,7 @@ export async function parseOperation(line: string): Promise<Operation> {
   withGetOptions(verb('get')).action((texts, options) => {
     operation = { range: rangeRequestOf(bytesOf(texts), options) }
   })
-  withDeleteOptions(verb('del')).action((texts, options) => {
+  withDelOptions(verb('del')).action((texts, options) => {
     operation = { deleteRange: deleteRequestOf(bytesOf(texts), options) }
   })
   withPutOptions(verb('put')).action(async (texts, options) => {

@@ -1,16 +1,16 @@
 /** The output of `watch`. */
 import { Event, EventType } from '../../kv/messages.ts'
-import type { DecodedWatchResponse } from './followed-watch.ts'
 import { headerFields, headerJson } from './header-view.ts'
 import { type KeyValueStyle, keyValueFields, keyValueLines } from './key-value-views.ts'
 import { messageJson } from './message-json.ts'
-import type { View } from './output.ts'
+import type { EtcdctlView } from './output.ts'
+import type { DecodedWatchResponse } from './resuming-watch.ts'
 
 export function eventName(type: number): string {
   return type === EventType.PUT ? 'PUT' : 'DELETE'
 }
 
-export function watchView(answer: DecodedWatchResponse, style: KeyValueStyle): View {
+export function watchView(answer: DecodedWatchResponse, style: KeyValueStyle): EtcdctlView {
   const { header, events } = answer
   return {
     *simple() {

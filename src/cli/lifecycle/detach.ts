@@ -17,7 +17,7 @@ import { fileChunks } from '../input.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
 import { linesOf, type Terminal } from '../terminal.ts'
-import { findUser, requireUnused } from './folder-status.ts'
+import { findFolderHolder, requireUnused } from './folder-status.ts'
 import type { ReadyMessage } from './lifecycle.ts'
 import { reportOf } from './status-report.ts'
 
@@ -53,7 +53,7 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
     // A folder that is refused may belong to another program, and must not change. But if another start has
     // taken the folder meanwhile, the log is now that of its broker.
     const isOwnLog = reasons.length === lines.length && program.logPosition === 0 && !options.logFile
-    if (isOwnLog && !(await findUser(disk, folder))) await disk.remove(log)
+    if (isOwnLog && !(await findFolderHolder(disk, folder))) await disk.remove(log)
     return terminal.exit(outcome.code || 1)
   }
   for (const warning of lines.flatMap(warningIn)) terminal.note(warning)

@@ -4,10 +4,10 @@
  */
 import { type Disk, LockedError } from '../../base/disk.ts'
 import { type LockHolder, parseHolder } from '../../base/node/folder-lock.ts'
-import { findRecord, type ProcessRecord } from './process-files.ts'
+import { findProcessRecord, type ProcessRecord } from './process-files.ts'
 
 /** The process that has locked a folder. */
-export interface FolderUser {
+export interface FolderHolder {
   /** The text that names the process in messages. It differs for every start. */
   readonly description: string
   /** Undefined if the process could not write its name, because the disk was full. */
@@ -17,7 +17,7 @@ export interface FolderUser {
 }
 
 /** Returns undefined if no process uses the folder, or if there is no such folder. Changes no file. */
-export async function findUser(disk: Disk, folder: string): Promise<FolderUser | undefined> {
+export async function findFolderHolder(disk: Disk, folder: string): Promise<FolderHolder | undefined> {
   if (!(await disk.exists(`${folder}/.lock`))) return undefined
   try {
     await (await disk.lock(folder, 'loggerhead status', { isReader: true, isShared: true })).release()
@@ -28,7 +28,7 @@ export async function findUser(disk: Disk, folder: string): Promise<FolderUser |
     return {
       description: error.holder,
       holder,
-      record: holder && (await findRecord(disk, folder, holder.pid)),
+      record: holder && (await findProcessRecord(disk, folder, holder.pid)),
     }
   }
 }
@@ -38,11 +38,14 @@ export async function findUser(disk: Disk, folder: string): Promise<FolderUser |
  * `start --nodes`, and an embedded cluster locks only these folders. A broker that was started on its own in
  * such a subfolder is no node.
  */
-export async function findNodes(disk: Disk, folder: string): Promise<{ folder: string; user: FolderUser }[]> {
+export async function findNodes(
+  disk: Disk,
+  folder: string,
+): Promise<{ folder: string; user: FolderHolder }[]> {
   const names = (await disk.exists(folder)) ? await disk.list(folder) : []
   const nodes = []
   for (const name of names.filter(name => /^\d+$/.test(name)).sort()) {
-    const user = await findUser(disk, `${folder}/${name}`)
+    const user = await findFolderHolder(disk, `${folder}/${name}`)
     if (user && (!user.record || user.record.isSupervised)) nodes.push({ folder: `${folder}/${name}`, user })
   }
   return nodes
@@ -50,6 +53,6 @@ export async function findNodes(disk: Disk, folder: string): Promise<{ folder: s
 
 /** Throws `LockedError` if a process uses the folder. */
 export async function requireUnused(disk: Disk, folder: string): Promise<void> {
-  const user = await findUser(disk, folder)
+  const user = await findFolderHolder(disk, folder)
   if (user) throw new LockedError(folder, user.description)
 }

@@ -7,10 +7,10 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import { whenReaderGoes } from '../output/output.ts'
-import { type ProcessRecord, watchForStop, writeRecord } from './process-files.ts'
+import { onBrokenPipe } from '../output/output.ts'
+import { type ProcessRecord, watchForStop, writeProcessRecord } from './process-files.ts'
 import { StopSignals } from './stop-signals.ts'
-import { tellSystemd } from './systemd.ts'
+import { notifySystemd } from './systemd.ts'
 
 /** The message with which a process tells the command that has started it that it is ready. */
 export interface ReadyMessage extends Pick<ProcessRecord, 'listeners' | 'http' | 'ports'> {
@@ -29,14 +29,14 @@ export class Lifecycle {
   constructor(role: Pick<ProcessRecord, 'log' | 'nodes' | 'isSupervised'> = {}) {
     this.#signals = new StopSignals({ isSupervised: role.isSupervised ?? false })
     this.#record = { pid: process.pid, state: 'starting', ...role }
-    whenReaderGoes(process.stderr, 'go on')
+    onBrokenPipe(process.stderr, 'go on')
   }
 
   /** Begins to answer `loggerhead status` and `loggerhead stop`. This process must have locked the folder. */
   serve({ disk, clock }: { disk: Disk; clock: Clock }, folder: string): void {
     // A broker must also start on a full disk, where these two commands know less.
     const ignore = () => {}
-    this.#write = record => writeRecord(disk, folder, record).catch(ignore)
+    this.#write = record => writeProcessRecord(disk, folder, record).catch(ignore)
     const stop = () => this.#signals.request('loggerhead stop')
     this.#written = watchForStop(disk, clock, folder, stop).catch(ignore)
     void this.#update({})
@@ -50,7 +50,7 @@ export class Lifecycle {
     const { isSupervised, log: logFile } = this.#record
     // The command that has started this process may be gone, or may close the channel at any moment.
     if ((isSupervised || logFile) && process.connected) process.send?.(message, () => {})
-    if (!isSupervised) await tellSystemd(process.env, logger)
+    if (!isSupervised) await notifySystemd(process.env, logger)
   }
 
   /** Resolves when somebody asks the process to stop. Before this call, such a request ends it at once. */

@@ -36,7 +36,7 @@ export interface ProcessRecord {
 }
 
 /** Replaces the record at once, so that no reader sees a part of it. */
-export async function writeRecord(disk: Disk, folder: string, record: ProcessRecord): Promise<void> {
+export async function writeProcessRecord(disk: Disk, folder: string, record: ProcessRecord): Promise<void> {
   const path = `${folder}/${RECORD_FILE}`
   const file = await disk.open(`${path}.tmp`, { mode: 'replace' })
   await file.write(0, [Buffer.from(`${JSON.stringify(record)}\n`)]).finally(() => file.close())
@@ -44,7 +44,7 @@ export async function writeRecord(disk: Disk, folder: string, record: ProcessRec
 }
 
 /** Returns the record of the process with this id, if the folder has one. */
-export async function findRecord(
+export async function findProcessRecord(
   disk: Disk,
   folder: string,
   pid: number,

@@ -4,7 +4,7 @@
 import type { Disk } from '../../base/disk.ts'
 import { type Address, formatAddress } from '../../base/network.ts'
 import { allPorts } from '../../services/catalogue.ts'
-import { findNodes, findUser } from './folder-status.ts'
+import { findFolderHolder, findNodes } from './folder-status.ts'
 import type { ProcessRecord } from './process-files.ts'
 
 export interface StatusReport {
@@ -26,7 +26,7 @@ export interface StatusReport {
 }
 
 export async function reportOf(disk: Disk, folder: string): Promise<StatusReport> {
-  const user = await findUser(disk, folder)
+  const user = await findFolderHolder(disk, folder)
   const [left] = user ? [] : await findNodes(disk, folder)
   if (left) return { ...(await reportOf(disk, left.folder)), state: left.user.record ? 'stopping' : 'in use' }
   const { holder, record } = user ?? {}

@@ -5,7 +5,7 @@
 import type { Logger } from '../../base/logger.ts'
 
 /** Does nothing if systemd does not wait. Node cannot write to systemd's socket, so a program does it. */
-export async function tellSystemd(env: Readonly<NodeJS.ProcessEnv>, logger: Logger): Promise<void> {
+export async function notifySystemd(env: Readonly<NodeJS.ProcessEnv>, logger: Logger): Promise<void> {
   if (!env.NOTIFY_SOCKET) return
   // Other starts do not need the code that runs programs.
   const { runProgram } = await import('../../base/node/foreground-process.ts')

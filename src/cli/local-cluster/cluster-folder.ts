@@ -15,7 +15,7 @@ import { newUuid } from '../../protocol/uuid.ts'
 import { isOnEveryBroker } from '../../services/catalogue.ts'
 import { parseProperties } from '../../settings/properties-file.ts'
 import { readCheckpoint } from '../../storage/directory/checkpoint.ts'
-import { findOwner, hasNeverJoined } from '../../storage/directory/data-folder.ts'
+import { findFolderOwner, hasNeverJoined } from '../../storage/directory/data-folder.ts'
 import { META_FILE } from '../../storage/directory/folder-identity.ts'
 import { InputError } from '../failure.ts'
 
@@ -23,7 +23,7 @@ const CLUSTER_FILE = 'cluster.properties'
 const SECRET_BYTES = 32
 
 /** The brokers that shall run in a folder. */
-export interface Crew {
+export interface ClusterShape {
   /** The name of the option that starts them. */
   readonly kind: 'nodes' | 'workers'
   readonly count: number
@@ -34,8 +34,8 @@ export interface Crew {
 }
 
 /** The properties that the nodes of a cluster share. */
-export interface ClusterIdentity {
-  readonly kind: Crew['kind']
+export interface LocalClusterIdentity {
+  readonly kind: ClusterShape['kind']
   readonly nodes: number
   readonly clusterId: string
   readonly secret: string
@@ -53,11 +53,11 @@ export interface ClusterIdentity {
 export async function openClusterFolder(
   { disk, random }: { disk: Disk; random: Random },
   folder: string,
-  { kind, count: nodes, firstId, isWhole }: Crew,
+  { kind, count: nodes, firstId, isWhole }: ClusterShape,
   clusterId: string | null,
   logDirs: readonly string[] = [folder],
-): Promise<ClusterIdentity> {
-  const found = await findCluster(disk, folder)
+): Promise<LocalClusterIdentity> {
+  const found = await findLocalCluster(disk, folder)
   if (found && found.kind !== kind) throw new InputError(otherCluster(folder, found))
   if (found?.nodes === nodes) return found
   if (found) {
@@ -89,7 +89,11 @@ export async function openClusterFolder(
 }
 
 /** Throws `InputError` if the folder belongs to a single broker, so a cluster cannot use it. */
-export async function requireNoSingleBroker(disk: Disk, folder: string, kind: Crew['kind']): Promise<void> {
+export async function requireNoSingleBroker(
+  disk: Disk,
+  folder: string,
+  kind: ClusterShape['kind'],
+): Promise<void> {
   if (!(await disk.exists(`${folder}/${META_FILE}`))) return
   throw new InputError(
     `${folder} has the data of a single broker: start it without --${kind}. To make it the first broker of a cluster, move the folder to ${folder}/1, as docs/guides/operations.md shows`,
@@ -117,7 +121,7 @@ async function mayVote(disk: Disk, roots: readonly string[], ids: readonly numbe
 /** Returns the cluster id in the folder of a node that was a single broker before, if there is one. */
 async function findClusterId(disk: Disk, folder: string, nodes: number): Promise<string | undefined> {
   for (let nodeId = 1; nodeId <= nodes; nodeId++) {
-    const owner = await findOwner(disk, `${folder}/${nodeId}`)
+    const owner = await findFolderOwner(disk, `${folder}/${nodeId}`)
     if (owner.kind === 'loggerhead') return owner.identity.clusterId
   }
   return undefined
@@ -125,12 +129,15 @@ async function findClusterId(disk: Disk, folder: string, nodes: number): Promise
 
 /** Throws `InputError` if the folder belongs to a cluster, so a single broker cannot use it. */
 export async function requireNoCluster(disk: Disk, folder: string): Promise<void> {
-  const found = await findCluster(disk, folder)
+  const found = await findLocalCluster(disk, folder)
   if (found) throw new InputError(otherCluster(folder, found))
 }
 
 /** Returns the identity of the cluster to which a folder belongs, if there is one. */
-export async function findCluster(disk: Disk, folder: string): Promise<ClusterIdentity | undefined> {
+export async function findLocalCluster(
+  disk: Disk,
+  folder: string,
+): Promise<LocalClusterIdentity | undefined> {
   const path = `${folder}/${CLUSTER_FILE}`
   const bytes = await readIfExists(disk, path)
   if (!bytes) return undefined
@@ -145,11 +152,11 @@ export async function findCluster(disk: Disk, folder: string): Promise<ClusterId
   )
 }
 
-function otherCluster(folder: string, { kind, nodes }: ClusterIdentity): string {
+function otherCluster(folder: string, { kind, nodes }: LocalClusterIdentity): string {
   return `${folder} has the data of a cluster with ${nodes} ${kind}: start it with --${kind} ${nodes}, or choose another folder with --data`
 }
 
-function textOf({ kind, nodes, clusterId, secret }: ClusterIdentity): string {
+function textOf({ kind, nodes, clusterId, secret }: LocalClusterIdentity): string {
   return `# Written by loggerhead start --${kind}. Everyone who knows the secret can join the cluster.
 ${kind}=${nodes}
 cluster.id=${clusterId.replaceAll('=', '\\=')}

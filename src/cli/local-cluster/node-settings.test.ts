@@ -6,9 +6,9 @@ import {
   clusterSettings,
   dependentSettings,
   nodeArguments,
+  nodeServicePortsOf,
   parseNodes,
   requirePlainListeners,
-  servicePortsOf,
 } from './node-settings.ts'
 
 const freePorts = async (count: number) => [5001, 5002, 5003].slice(0, count)
@@ -122,7 +122,7 @@ test('a node must have the ports that the user has chosen, and can do without th
 
 test('each further broker adds 100 to the ports of the registry and of the event bus', () => {
   const portsOf = (overrides: Record<string, boolean>) =>
-    servicePortsOf(3, loadConfig({ table: allSettings(), overrides }))
+    nodeServicePortsOf(3, loadConfig({ table: allSettings(), overrides }))
   expect(portsOf({})).toMatchObject({
     'loggerhead.schemas.listeners': 'http://localhost:8281',
     'loggerhead.events.listeners': '',

@@ -9,7 +9,7 @@ import { localPortOf } from '../../services/port.ts'
 import { type Config, type ConfigSources, rawSettings } from '../../settings/load.ts'
 import type { ConfigOptions } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
-import type { ClusterIdentity } from './cluster-folder.ts'
+import type { LocalClusterIdentity } from './cluster-folder.ts'
 
 /** The listener for clients and the controller listener have ports that differ by this number. */
 const CONTROLLER_OFFSET = 10_000
@@ -101,7 +101,7 @@ export function clusterSettings(nodeId: number, ports: ClusterPorts, host = 'loc
 export function dependentSettings(
   nodeId: number,
   config: Config,
-  { nodes, clusterId }: ClusterIdentity,
+  { nodes, clusterId }: LocalClusterIdentity,
 ): NodeSettings {
   const replicas = Math.min(3, nodes)
   const defaults = {
@@ -115,7 +115,7 @@ export function dependentSettings(
   return {
     'log.dirs': nodeFolders(nodeId, config).join(','),
     'loggerhead.http.port': httpPortOf(nodeId, config),
-    ...servicePortsOf(nodeId, config),
+    ...nodeServicePortsOf(nodeId, config),
     ...Object.fromEntries(Object.entries(defaults).filter(([name]) => !config.isGiven(name))),
   }
 }
@@ -127,7 +127,7 @@ export function httpPortOf(nodeId: number, config: Config): number {
 }
 
 /** Returns where a node serves each service, and where clients find it. The ports count up, too. */
-export function servicePortsOf(nodeId: number, config: Config) {
+export function nodeServicePortsOf(nodeId: number, config: Config) {
   const entries = allPorts().flatMap(description => {
     const countUp = (text: string) => {
       const first = parseEndpoint(text)

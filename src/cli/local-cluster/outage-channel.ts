@@ -3,18 +3,18 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerStatus, OutageControl, OutageRequest } from '../../services/outages.ts'
 
 /** A message of a node. Without a request, it only asks for the list. */
-export interface OutageQuestion {
+export interface OutageMessage {
   readonly type: 'outages'
   readonly id: number
   readonly request?: OutageRequest | undefined
 }
 
-interface OutageAnswer extends Pick<OutageQuestion, 'type' | 'id'> {
+interface OutageAnswer extends Pick<OutageMessage, 'type' | 'id'> {
   readonly brokers: BrokerStatus[]
   readonly objection: string | undefined
 }
 
-export async function answerNode(outages: OutageControl, question: OutageQuestion): Promise<OutageAnswer> {
+export async function answerNode(outages: OutageControl, question: OutageMessage): Promise<OutageAnswer> {
   const { type, id, request } = question
   const objection =
     request &&
@@ -33,7 +33,7 @@ export function outagesOfSupervisor(): OutageControl {
     if (answer.type === 'outages') waiting.get(answer.id)?.(answer)
   })
   async function ask(request?: OutageRequest): Promise<BrokerStatus[]> {
-    const question: OutageQuestion = { type: 'outages', id: ++lastId, request }
+    const question: OutageMessage = { type: 'outages', id: ++lastId, request }
     const { brokers, objection } = await new Promise<OutageAnswer>((resolve, reject) => {
       waiting.set(question.id, resolve)
       process.send!(

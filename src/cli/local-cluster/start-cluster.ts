@@ -1,19 +1,19 @@
 /**
  * `loggerhead start --nodes 3` and `--workers 8`: runs several brokers on this machine, with one process for
- * each, until a signal or `loggerhead stop` stops them. `lineup` has the differences between the two options.
- * This process locks the cluster's folder, and each node its subfolder.
+ * each, until a signal or `loggerhead stop` stops them. `topology` has the differences between the two
+ * options. This process locks the cluster's folder, and each node its subfolder.
  *
  * The log has the lines of all nodes, and one line when the whole cluster is ready.
  */
 import { prettyLine } from '../../base/json-logger.ts'
-import { LockWatch } from '../../base/lock-watch.ts'
+import { LockMonitor } from '../../base/lock-monitor.ts'
 import type { Logger } from '../../base/logger.ts'
 import { startOwnCommand } from '../../base/node/child-program.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'
-import type { Identity } from '../../security/key-store/key-store.ts'
+import type { KeyStoreIdentity } from '../../security/key-store/key-store.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { consoleUrlOf } from '../../services/endpoints.ts'
 import { Outages } from '../../services/outages.ts'
@@ -21,15 +21,15 @@ import type { Config } from '../../settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../../settings/security/certificate-settings.ts'
 import { usesSource } from '../../settings/security/certificate-sources.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
-import { explain } from '../failure.ts'
+import { cliFailureOf } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
-import { keepCertificates, localCertificatesOf, logTrust, tlsSettings } from '../local-tls.ts'
+import { keepCertificates, localCertificatesOf, localTlsSettings, logTrust } from '../local-tls.ts'
 import {
   type LogOptions,
   logNotices,
   openLog,
-  type ReadyPlaces,
+  type ReadyAddresses,
   readyFields,
   readyText,
   type StartLog,
@@ -37,16 +37,16 @@ import {
 import type { Terminal } from '../terminal.ts'
 import { openClusterFolder, requireNoSingleBroker } from './cluster-folder.ts'
 import { replaceTakenPorts } from './default-ports.ts'
-import { type Lineup, nodesLineup, workersLineup } from './lineup.ts'
 import { nodeArguments, nodeFolders, parseNodes } from './node-settings.ts'
-import { answerNode, type OutageQuestion } from './outage-channel.ts'
+import { answerNode, type OutageMessage } from './outage-channel.ts'
 import {
-  type NodePlaces,
+  type NodeAddresses,
   type NodeProcess,
   type NodeReports,
-  type Refusal,
+  type NodeStartFailure,
   Supervisor,
 } from './supervisor.ts'
+import { type ClusterTopology, nodesTopology, workersTopology } from './topology.ts'
 import { WorkerChannel, type WorkerMessage } from './worker-channel.ts'
 import { parseWorkers } from './worker-settings.ts'
 
@@ -66,7 +66,7 @@ export interface RunningCluster {
   /** Aborted before the nodes are stopped. */
   readonly signal: AbortSignal
   /** Returns the addresses of the nodes that run now. */
-  places(): readonly NodePlaces[]
+  places(): readonly NodeAddresses[]
 }
 
 /** `onReady` may use the cluster. If it rejects, the cluster stops, and the command fails with its error. */
@@ -79,24 +79,24 @@ export async function startCluster(
   const nodes = workers === undefined ? parseNodes(options.nodes!) : parseWorkers(workers)
   const lifecycle = new Lifecycle({ nodes, log: options.detached })
   const world = nodeWorld()
-  const lineup = await (workers === undefined ? nodesLineup : workersLineup)(nodes, options, world)
-  const nodeIds = numbersOf(nodes).map(number => lineup.firstId + number - 1)
+  const topology = await (workers === undefined ? nodesTopology : workersTopology)(nodes, options, world)
+  const nodeIds = numbersOf(nodes).map(number => topology.firstId + number - 1)
   const outages: Outages = new Outages(world.clock, () =>
     nodeIds.map(nodeId => supervisor.controlled(nodeId)),
   )
-  const { config, log, startNode, ...ofWorkers } = await prepare(options, lineup, world, outages)
+  const { config, log, startNode, ...ofWorkers } = await prepare(options, topology, world, outages)
   const { logger, held } = log
   const { disk, clock } = world
   const folder = disk.absolute(config.logDirs[0]!)
-  const lock = await disk.lock(folder, `loggerhead, cluster of ${nodes} ${lineup.kind}`)
+  const lock = await disk.lock(folder, `loggerhead, cluster of ${nodes} ${topology.kind}`)
   const port =
     workers === undefined
       ? undefined
       : await (await import('./workers-port.ts')).openWorkersPort(world, config, logger, ofWorkers)
   lifecycle.serve(world, folder)
   // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
-  const lost = Promise.withResolvers<Refusal>()
-  const watch = new LockWatch(clock, lock, ({ message }) =>
+  const lost = Promise.withResolvers<NodeStartFailure>()
+  const watch = new LockMonitor(clock, lock, ({ message }) =>
     lost.resolve({ lines: [`${folder} cannot be used any more, because ${message}`], exitCode: 1 }),
   )
   const interrupted = lifecycle.stopRequested(logger).finally(() => held.release())
@@ -112,7 +112,7 @@ export async function startCluster(
     await announce(places, { options, config, log, lifecycle }, terminal)
     const consoleUrl = places.http[0] && consoleUrlOf(places.http[0], config)
     const running = { world, logger, consoleUrl, signal: stopping.signal, places: () => supervisor.places }
-    await onReady?.(running).catch(error => lost.resolve(explain(error)))
+    await onReady?.(running).catch(error => lost.resolve(cliFailureOf(error)))
   })
   const refusal = await Promise.race([interrupted, supervisor.refused, lost.promise])
   stopping.abort()
@@ -130,7 +130,7 @@ export async function startCluster(
 }
 
 function announce(
-  places: ReadyPlaces,
+  places: ReadyAddresses,
   start: { options: ClusterOptions; config: Config; log: StartLog; lifecycle: Lifecycle },
   { command }: Terminal,
 ): Promise<void> {
@@ -143,36 +143,36 @@ function announce(
 }
 
 /** Checks the settings, the folder and the ports, and returns a function that starts a node. */
-async function prepare(options: ClusterOptions, lineup: Lineup, world: World, outages: Outages) {
-  const { kind, count, firstId, isWhole } = lineup
+async function prepare(options: ClusterOptions, topology: ClusterTopology, world: World, outages: Outages) {
+  const { kind, count, firstId, isWhole } = topology
   const { host: _host, port: _port, ...others } = options
-  const first = withSettings(others, lineup.clusterSettings(1), `--${kind}`)
+  const first = withSettings(others, topology.clusterSettings(1), `--${kind}`)
   const plain = await configFrom(first)
-  const tls = options.tls ? tlsSettings(plain, isWhole) : {}
+  const tls = options.tls ? localTlsSettings(plain, isWhole) : {}
   const config = await configFrom(withSettings(first, tls, '--tls'))
   const folder = config.logDirs[0]!
   // These checks come before the folder is made. Otherwise a start that fails would leave the folder of a
   // cluster.
   await requireUnused(world.disk, world.disk.absolute(folder))
   await requireNoSingleBroker(world.disk, folder, kind)
-  await lineup.requireFreePorts(config)
+  await topology.requireFreePorts(config)
   const clusterId = config.value('loggerhead.cluster.id')
-  const identity = await openClusterFolder(world, folder, lineup, clusterId, config.logDirs)
+  const identity = await openClusterFolder(world, folder, topology, clusterId, config.logDirs)
   const log = await openLog(options, config)
   const { logger } = log
   if (options.tls) await keepCertificates(config, world.clock, logger)
   // Workers on a single host are one broker to their user, so warnings about small clusters do not apply.
-  logNotices(lineup.userConfig ?? config, logger, { hasLocalNodes: isWhole })
+  logNotices(topology.userConfig ?? config, logger, { hasLocalNodes: isWhole })
   const needsSecret = isWhole && !config.value('loggerhead.cluster.secret')
   const env = needsSecret ? { LOGGERHEAD_CLUSTER_SECRET: identity.secret } : {}
   const replaced = await replaceTakenPorts(numbersOf(count), { ...world, config, logger })
   const channels = new Map<number, WorkerChannel>()
-  const onIdentity = new Subscribers<[Identity]>()
+  const onIdentity = new Subscribers<[KeyStoreIdentity]>()
   const startNode = (nodeId: number, reports: NodeReports): NodeProcess => {
     const number = nodeId - firstId + 1
     const settings = {
-      ...lineup.clusterSettings(number),
-      ...lineup.dependentSettings(number, config, identity),
+      ...topology.clusterSettings(number),
+      ...topology.dependentSettings(number, config, identity),
       ...replaced,
       ...tls,
       ...(number > 1 && usesSource(config, 'acme') && NO_CHALLENGE_PORT),
@@ -186,7 +186,7 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World, ou
       output: line => log.write(nodeLine(nodeId, line, log)),
       error: reports.complain,
       message(received) {
-        const message = received as NodePlaces | WorkerMessage | OutageQuestion
+        const message = received as NodeAddresses | WorkerMessage | OutageMessage
         if (!('type' in message)) reports.ready(message)
         else if (message.type === 'outages') void answerNode(outages, message).then(program.send)
         else if (message.type === 'identity') onIdentity.notify(message.identity)
@@ -212,7 +212,7 @@ function nodeLine(node: number, line: string, { isPretty }: StartLog): string {
   return prettyLine(JSON.stringify({ ...fields, text: `node ${node}: ${fields.text || fields.event}` }))
 }
 
-function placesOf(nodes: readonly NodePlaces[], config: Config): ReadyPlaces {
+function placesOf(nodes: readonly NodeAddresses[], config: Config): ReadyAddresses {
   return {
     // `localhost` means two addresses with the same port. One of them is enough to find the node.
     listeners: nodes.map(({ listeners }) => listeners[0]!),

@@ -145,13 +145,13 @@ test('killing ends all processes at once', () => {
 
 /** Returns three nodes that are ready, with the console's control over them. */
 function withOutages() {
-  const scene = supervise()
-  const { supervisor, clock, node } = scene
+  const fixture = supervise()
+  const { supervisor, clock, node } = fixture
   for (const id of [1, 2, 3]) node(id).beReady(9091 + id)
   const outages = new Outages(clock, () => [1, 2, 3].map(id => supervisor.controlled(id)))
   const act = (action: BrokerAction, nodeId: number, delayMs = 0) =>
     outages.request({ nodeId, action, delayMs })
-  return { ...scene, outages, act, states: async () => (await outages.list()).map(({ state }) => state) }
+  return { ...fixture, outages, act, states: async () => (await outages.list()).map(({ state }) => state) }
 }
 
 test('a node that the console has killed or frozen comes back after five minutes, and no earlier', async () => {

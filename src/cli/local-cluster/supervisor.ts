@@ -13,7 +13,7 @@ import type { Address } from '../../base/network.ts'
 import type { BrokerState, ControlledBroker } from '../../services/outages.ts'
 
 /** The addresses of a node that is ready. */
-export interface NodePlaces {
+export interface NodeAddresses {
   readonly listeners: readonly Address[]
   readonly http: readonly Address[]
   readonly ports: Readonly<Record<string, readonly Address[]>>
@@ -21,7 +21,7 @@ export interface NodePlaces {
 
 /** Receives the reports of a node that runs. */
 export interface NodeReports {
-  ready(places: NodePlaces): void
+  ready(places: NodeAddresses): void
   /** Receives a line that the node has written to standard error. */
   complain(line: string): void
 }
@@ -42,7 +42,7 @@ export interface SupervisorOptions {
 }
 
 /** The reason why a node did not start, as it has written it to standard error. */
-export interface Refusal {
+export interface NodeStartFailure {
   readonly lines: readonly string[]
   readonly exitCode: number
 }
@@ -55,11 +55,11 @@ const LINES_MAX = 100
 
 export class Supervisor {
   /** Resolves with the addresses of all nodes when each of them has been ready. */
-  readonly ready: Promise<readonly NodePlaces[]>
+  readonly ready: Promise<readonly NodeAddresses[]>
   /** Resolves if a node refuses to start before the cluster was ready. */
-  readonly refused: Promise<Refusal>
+  readonly refused: Promise<NodeStartFailure>
   readonly #options: SupervisorOptions
-  readonly #places = new Map<number, NodePlaces>()
+  readonly #places = new Map<number, NodeAddresses>()
   readonly #processes = new Map<number, NodeProcess>()
   /** Functions that end the pauses before the next start of a node. */
   readonly #pauses = new Set<() => void>()
@@ -67,8 +67,8 @@ export class Supervisor {
   /** The nodes that were ended on purpose. Each starts again when its promise resolves. */
   readonly #holds = new Map<number, PromiseWithResolvers<void>>()
   readonly #runs: readonly Promise<void>[]
-  #reportReady!: (places: readonly NodePlaces[]) => void
-  #reportRefusal!: (refusal: Refusal) => void
+  #reportReady!: (places: readonly NodeAddresses[]) => void
+  #reportRefusal!: (refusal: NodeStartFailure) => void
   #isStopping = false
 
   constructor(options: SupervisorOptions) {
@@ -83,7 +83,7 @@ export class Supervisor {
   }
 
   /** The addresses of the nodes that run now. */
-  get places(): NodePlaces[] {
+  get places(): NodeAddresses[] {
     const running = this.#options.nodeIds.filter(nodeId => this.#states.get(nodeId) === 'running')
     return running.flatMap(nodeId => this.#places.get(nodeId) ?? [])
   }
@@ -163,7 +163,7 @@ export class Supervisor {
       ready: places => {
         isReady = true
         for (const line of lines.splice(0)) complaint(line)
-        this.#noteReady(nodeId, places)
+        this.#markReady(nodeId, places)
       },
       complain(line) {
         if (isReady) complaint(line)
@@ -187,7 +187,7 @@ export class Supervisor {
     return this.#places.size === this.#options.nodeIds.length
   }
 
-  #noteReady(nodeId: number, places: NodePlaces): void {
+  #markReady(nodeId: number, places: NodeAddresses): void {
     const wasReady = this.#wasReady
     const isKnown = this.#places.has(nodeId)
     this.#places.set(nodeId, places)

@@ -8,18 +8,18 @@ import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import { NO_BODY, responseTo } from '../../base/http/http-exchange.ts'
 import type { Certificates } from '../../certificates/certificates.ts'
-import type { Identity } from '../../security/key-store/key-store.ts'
+import type { KeyStoreIdentity } from '../../security/key-store/key-store.ts'
 import type { ProxyMessage, WorkerProxy } from './worker-proxy.ts'
 
 /** A response of a worker. */
-export interface Answer {
+export interface WorkerHttpResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>> | undefined
   readonly body: string
 }
 
 /** A request for a worker. */
-export interface Question extends Pick<HttpRequest, 'method' | 'url' | 'clientHost'> {
+export interface WorkerHttpRequest extends Pick<HttpRequest, 'method' | 'url' | 'clientHost'> {
   readonly id: number
   readonly authorization: string | undefined
 }
@@ -27,9 +27,9 @@ export interface Question extends Pick<HttpRequest, 'method' | 'url' | 'clientHo
 /** A message of a worker. The first one says that it listens. */
 export type WorkerMessage =
   | { readonly type: 'listens' }
-  | { readonly type: 'identity'; readonly identity: Identity }
+  | { readonly type: 'identity'; readonly identity: KeyStoreIdentity }
   | ProxyMessage
-  | ({ readonly type: 'answer'; readonly id: number } & Answer)
+  | ({ readonly type: 'answer'; readonly id: number } & WorkerHttpResponse)
 
 /** Time after which a worker counts as hanging. Prometheus waits for ten seconds. */
 const PATIENCE_MS = 5_000
@@ -39,7 +39,7 @@ export function answerSupervisor(handler: HttpHandler, certificates: Pick<Certif
   // The supervisor may close the channel at any moment.
   const send = (message: WorkerMessage) => process.connected && process.send?.(message, () => {})
   let proxy: Promise<WorkerProxy> | undefined
-  process.on('message', async (message: Question | ProxyMessage | { type: 'outages' }) => {
+  process.on('message', async (message: WorkerHttpRequest | ProxyMessage | { type: 'outages' }) => {
     if ('type' in message) {
       if (message.type !== 'proxy') return
       proxy ??= import('./worker-proxy.ts').then(({ WorkerProxy }) => new WorkerProxy(send, handler))
@@ -57,23 +57,30 @@ export function answerSupervisor(handler: HttpHandler, certificates: Pick<Certif
 
 /** The supervisor's end of the channel to one process. */
 export class WorkerChannel {
-  readonly #send: (message: Question | ProxyMessage) => void
+  readonly #send: (message: WorkerHttpRequest | ProxyMessage) => void
   readonly #clock: Clock
-  readonly #waiting = new Map<number, (answer: Answer | 'starting' | 'hanging') => void>()
+  readonly #waiting = new Map<number, (answer: WorkerHttpResponse | 'starting' | 'hanging') => void>()
   #proxy: WorkerProxy | undefined
   #listens = false
   #lastId = 0
 
-  constructor(send: (message: Question | ProxyMessage) => void, clock: Clock) {
+  constructor(send: (message: WorkerHttpRequest | ProxyMessage) => void, clock: Clock) {
     this.#send = send
     this.#clock = clock
   }
 
   /** Returns the response of the worker, or why there is none. */
-  async ask({ method, url, clientHost, header }: HttpRequest): Promise<Answer | 'starting' | 'hanging'> {
+  async ask({
+    method,
+    url,
+    clientHost,
+    header,
+  }: HttpRequest): Promise<WorkerHttpResponse | 'starting' | 'hanging'> {
     if (!this.#listens) return 'starting'
     const id = ++this.#lastId
-    const answered = new Promise<Answer | 'starting' | 'hanging'>(resolve => this.#waiting.set(id, resolve))
+    const answered = new Promise<WorkerHttpResponse | 'starting' | 'hanging'>(resolve =>
+      this.#waiting.set(id, resolve),
+    )
     this.#send({ id, method, url, clientHost, authorization: header('authorization') })
     const answer = await waitAtMost(this.#clock, PATIENCE_MS, answered, 'worker-answer')
     this.#waiting.delete(id)

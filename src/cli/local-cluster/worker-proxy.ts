@@ -17,7 +17,7 @@ import {
   type WritePart,
 } from '../../base/http/http.ts'
 import { bufferOf, responseTo } from '../../base/http/http-exchange.ts'
-import { json } from '../../services/router.ts'
+import { jsonResponse } from '../../services/router.ts'
 
 type Step =
   | ({ kind: 'request'; headers: Record<string, string | undefined> } & Pick<
@@ -138,7 +138,9 @@ export class WorkerProxy {
   #end(id: number): void {
     const exchange = this.#exchanges.get(id)
     this.#exchanges.delete(id)
-    const error = new HttpError(json(503, { error: 'BROKER_NOT_AVAILABLE', message: 'the worker has ended' }))
+    const error = new HttpError(
+      jsonResponse(503, { error: 'BROKER_NOT_AVAILABLE', message: 'the worker has ended' }),
+    )
     exchange?.ended.abort(error)
     exchange?.answer?.reject(error)
   }

@@ -11,8 +11,8 @@ import type { ListenerConfig } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 import { isWildcard, registeredAddress } from '../../settings/quorum.ts'
 import { UsageError } from '../failure.ts'
-import type { ClusterIdentity } from './cluster-folder.ts'
-import { type NodeSettings, nodeFolders, servicePortsOf } from './node-settings.ts'
+import type { LocalClusterIdentity } from './cluster-folder.ts'
+import { type NodeSettings, nodeFolders, nodeServicePortsOf } from './node-settings.ts'
 
 const WORKERS_MAX = 64
 const PORT_MAX = 65_535
@@ -100,7 +100,7 @@ function ownClusterSettings({ listeners, nodeId }: Config, controllerPorts: read
 export function dependentWorkerSettings(
   number: number,
   config: Config,
-  { clusterId }: ClusterIdentity,
+  { clusterId }: LocalClusterIdentity,
 ): NodeSettings {
   // Several copies on one host would cost disk and time, and fail together.
   const alone = {
@@ -111,7 +111,7 @@ export function dependentWorkerSettings(
   const defaults = Object.entries(config.quorum ? {} : alone).filter(([name]) => !config.isGiven(name))
   return {
     'log.dirs': nodeFolders(number, config).join(),
-    ...servicePortsOf(number, config),
+    ...nodeServicePortsOf(number, config),
     ...Object.fromEntries(defaults),
   }
 }

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
-import { type Answer, type Question, WorkerChannel } from './worker-channel.ts'
+import { WorkerChannel, type WorkerHttpRequest, type WorkerHttpResponse } from './worker-channel.ts'
 import { workerRoutes } from './workers-port.ts'
 
-type Worker = ((question: Question) => Partial<Answer>) | 'starting' | 'hanging'
+type Worker = ((question: WorkerHttpRequest) => Partial<WorkerHttpResponse>) | 'starting' | 'hanging'
 
 /** Sends a request to the port of some workers, whose ids begin with 11. */
 async function get(url: string, ...workers: Worker[]) {
@@ -53,7 +53,7 @@ test('the metrics of all workers that run are one valid text, with a label for t
 })
 
 test('the workers judge the client by its own address and password', async () => {
-  const refuse = ({ clientHost, authorization }: Question) => ({
+  const refuse = ({ clientHost, authorization }: WorkerHttpRequest) => ({
     status: 401,
     body: `${clientHost} ${authorization}`,
   })

@@ -13,13 +13,13 @@ import type { Logger } from '../../base/logger.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'
 import { Certificates } from '../../certificates/certificates.ts'
-import type { Identity } from '../../security/key-store/key-store.ts'
+import type { KeyStoreIdentity } from '../../security/key-store/key-store.ts'
 import { hostNamesOf } from '../../server/cross-site.ts'
 import { isMonitoringPath, openHealthPort } from '../../server/health-port.ts'
 import type { OpenPort } from '../../server/port.ts'
-import { json } from '../../services/router.ts'
+import { jsonResponse } from '../../services/router.ts'
 import type { Config } from '../../settings/load.ts'
-import type { Answer, WorkerChannel } from './worker-channel.ts'
+import type { WorkerChannel, WorkerHttpResponse } from './worker-channel.ts'
 
 /** The channel to the newest process of each worker, by `node.id`. */
 type Channels = ReadonlyMap<number, Pick<WorkerChannel, 'ask' | 'forward'>>
@@ -29,7 +29,7 @@ export function openWorkersPort(
   world: World,
   config: Config,
   logger: Logger,
-  { channels, onIdentity }: { channels: Channels; onIdentity: Subscribers<[Identity]> },
+  { channels, onIdentity }: { channels: Channels; onIdentity: Subscribers<[KeyStoreIdentity]> },
 ): Promise<OpenPort> {
   const routes = workerRoutes(channels)
   // The port has a limit of its own, and this process has no other clients.
@@ -52,13 +52,13 @@ export function workerRoutes(channels: Channels): HttpHandler {
     const first = channels.values().next().value
     // A probe must fail in time if the worker hangs, and the console needs bodies and streams.
     if (!isMonitoringPath(pathOf(request.url)))
-      return (await first?.forward(request)) ?? json(503, { status: 'starting' })
+      return (await first?.forward(request)) ?? jsonResponse(503, { status: 'starting' })
     const answer = (await first?.ask(request)) ?? 'starting'
-    return typeof answer === 'string' ? json(503, { status: answer }) : responseOf(answer)
+    return typeof answer === 'string' ? jsonResponse(503, { status: answer }) : responseOf(answer)
   }
 }
 
-function responseOf({ status, headers = {}, body }: Answer): HttpResponse {
+function responseOf({ status, headers = {}, body }: WorkerHttpResponse): HttpResponse {
   return { status, headers, body }
 }
 
@@ -76,7 +76,7 @@ async function healthOf(channels: Channels, request: HttpRequest, path: string):
   const worst =
     reports.find(({ ok }) => !ok) ?? reports.find(({ status }) => status !== 'ready') ?? reports[0]
   const workers = reports.map(({ ok: _, ...report }) => report)
-  return json(worst?.ok ? 200 : 503, { status: worst?.status ?? 'starting', workers })
+  return jsonResponse(worst?.ok ? 200 : 503, { status: worst?.status ?? 'starting', workers })
 }
 
 async function metricsOf(channels: Channels, request: HttpRequest): Promise<HttpResponse> {
@@ -86,7 +86,7 @@ async function metricsOf(channels: Channels, request: HttpRequest): Promise<Http
   const served = answered.filter(({ status }) => status === 200)
   // All workers check the same rights, so the refusal of one speaks for all.
   if (!served[0])
-    return answered[0] ? responseOf(answered[0]) : json(503, { error: 'the workers are starting' })
+    return answered[0] ? responseOf(answered[0]) : jsonResponse(503, { error: 'the workers are starting' })
   return { ...responseOf(served[0]), body: joinMetrics(served) }
 }
 

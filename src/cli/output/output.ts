@@ -17,7 +17,7 @@ export async function printLines(lines: Iterable<string> | AsyncIterable<string>
  * its log messages are no longer printed. That also holds for other errors, such as EIO from a closed
  * terminal.
  */
-export function whenReaderGoes(stream: NodeJS.WriteStream, then: 'end' | 'go on'): void {
+export function onBrokenPipe(stream: NodeJS.WriteStream, then: 'end' | 'go on'): void {
   stream.on('error', (error: NodeJS.ErrnoException) => {
     if (then === 'go on') return
     if (error.code !== 'EPIPE') throw error

@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { processTerminal } from '../terminal.ts'
-import { Progress } from './progress.ts'
+import { ProgressLine } from './progress.ts'
 import { ReadProgress } from './read-progress.ts'
 import { recordsText } from './table.ts'
 
@@ -14,7 +14,7 @@ function screen(columns = 80) {
     progress: { value: (line: string) => lines.push(line) },
   })
   const clock = new ManualClock()
-  const progress = new Progress(terminal, clock)
+  const progress = new ProgressLine(terminal, clock)
   const showAfter = async (ms: number, done: number, total?: number, name = 'reading') => {
     await clock.advance(ms)
     progress.show(() => ({ name, done, total, amountText: recordsText }))

@@ -15,7 +15,7 @@ const BAR_COLUMNS = 20
 const ESTIMATE_AFTER_MS = 1_000
 
 /** How far one step of the work has come. */
-export interface Step {
+export interface ProgressStep {
   /** The name of the step, such as `copying`. The estimate begins again when the name changes. */
   readonly name: string
   readonly done: number
@@ -26,7 +26,7 @@ export interface Step {
 }
 
 /** The progress line of one command. */
-export class Progress {
+export class ProgressLine {
   readonly #terminal: Terminal
   readonly #clock: Clock
   #nextAt: number
@@ -40,7 +40,7 @@ export class Progress {
     this.#nextAt = clock.mono() + EVERY_MS
   }
 
-  show(stepOf: () => Step): void {
+  show(stepOf: () => ProgressStep): void {
     const now = this.#clock.mono()
     if (now < this.#nextAt) return
     this.#nextAt = now + EVERY_MS
@@ -59,7 +59,11 @@ export class Progress {
   }
 }
 
-function lineOf({ name, done: counted, total, amountText }: Step, perMs: number, columns: number): string {
+function lineOf(
+  { name, done: counted, total, amountText }: ProgressStep,
+  perMs: number,
+  columns: number,
+): string {
   if (!total) return `${name} ${amountText(counted)}`.slice(0, columns)
   // A total may be an estimate, as for the files of a running broker.
   const done = Math.min(counted, total)

@@ -6,12 +6,12 @@
  * read everything and begins again, so does the bar, as a second pass.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Disk, File, OpenOptions } from '../../base/disk.ts'
+import type { Disk, File, FileOpenOptions } from '../../base/disk.ts'
 import { ForwardingDisk, forwardingFile } from '../../base/disks/forwarding-disk.ts'
 import { isEngineFolder } from '../../storage/directory/engine-folder.ts'
-import { sizeOf } from '../input.ts'
+import { fileSizeOf } from '../input.ts'
 import type { Terminal } from '../terminal.ts'
-import { Progress } from './progress.ts'
+import { ProgressLine } from './progress.ts'
 import { bytesText } from './table.ts'
 
 /** The files of one step. */
@@ -43,15 +43,15 @@ export class ReadProgress {
   /** The disk for the work. */
   readonly disk: Disk
   readonly #plain: Disk
-  readonly #progress: Progress
+  readonly #progress: ProgressLine
   readonly #isShown: boolean
   #reading: Reading | undefined
 
   constructor(disk: Disk, terminal: Terminal, clock: Clock) {
     this.#plain = disk
-    this.#progress = new Progress(terminal, clock)
+    this.#progress = new ProgressLine(terminal, clock)
     this.#isShown = terminal.progressColumns !== undefined
-    this.disk = this.#isShown ? new WatchedDisk(disk, (...read) => this.#noteRead(...read)) : disk
+    this.disk = this.#isShown ? new WatchedDisk(disk, (...read) => this.#recordRead(...read)) : disk
   }
 
   /**
@@ -86,7 +86,7 @@ export class ReadProgress {
     this.#progress.end()
   }
 
-  #noteRead(path: string, position: number, bytes: number): void {
+  #recordRead(path: string, position: number, bytes: number): void {
     const reading = this.#reading
     const root = reading?.roots.find(
       one => path === one || (path.startsWith(one) && /[\\/]/.test(path[one.length]!)),
@@ -115,7 +115,7 @@ export class ReadProgress {
   async #measure(reading: Reading, root: string, below: string): Promise<number> {
     if (this.#reading !== reading || !isCounted(reading, below)) return 0
     const names = await this.#plain.list(root + below).catch(() => undefined)
-    if (!names) return sizeOf(this.#plain, root + below).catch(() => 0)
+    if (!names) return fileSizeOf(this.#plain, root + below).catch(() => 0)
     let bytes = 0
     for (const name of names) bytes += await this.#measure(reading, root, `${below}/${name}`)
     return bytes
@@ -143,7 +143,7 @@ class WatchedDisk extends ForwardingDisk {
     this.#onRead = onRead
   }
 
-  override async open(path: string, options: OpenOptions): Promise<File> {
+  override async open(path: string, options: FileOpenOptions): Promise<File> {
     const file = await super.open(path, options)
     const absolute = this.absolute(path)
     const report = (position: number, bytes: number) => {

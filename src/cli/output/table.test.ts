@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { closeNames, suggestion } from '../../base/did-you-mean.ts'
+import { didYouMean, similarNames } from '../../base/did-you-mean.ts'
 import { bytesText, pairLines, tableLines, withoutColours } from './table.ts'
 
 test('fits columns to their contents, aligns numbers to the right, and shows missing values as a dash', () => {
@@ -49,12 +49,12 @@ test('shows sizes with a unit', () => {
 
 test('suggests names that are a few typing errors away, or that begin with what was typed', () => {
   const names = ['greetings', 'orders', 'orders-dead', 'meetings', 'x']
-  expect(closeNames('greetins', names)).toEqual(['greetings'])
-  expect(closeNames('oredrs', names)).toEqual(['orders'])
-  expect(closeNames('order', names)).toEqual(['orders', 'orders-dead'])
-  expect(closeNames('payments', names)).toEqual([])
-  expect(suggestion('Orders', names)).toBe(', did you mean orders?')
-  expect(suggestion('zzz', names)).toBe('')
+  expect(similarNames('greetins', names)).toEqual(['greetings'])
+  expect(similarNames('oredrs', names)).toEqual(['orders'])
+  expect(similarNames('order', names)).toEqual(['orders', 'orders-dead'])
+  expect(similarNames('payments', names)).toEqual([])
+  expect(didYouMean('Orders', names)).toBe(', did you mean orders?')
+  expect(didYouMean('zzz', names)).toBe('')
 })
 
 test('escapes control characters', () => {

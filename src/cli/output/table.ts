@@ -7,10 +7,10 @@
 import { lazyLibrary } from '../../base/lazy-library.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 
-export type Cell = string | number | boolean | null | undefined | Alert
+export type TableCell = string | number | boolean | null | undefined | AlertCell
 
 /** A text that tells of a problem. */
-export interface Alert {
+export interface AlertCell {
   readonly alert: string
 }
 
@@ -28,13 +28,13 @@ export function withoutColours(line: string): string {
  * Returns the lines of a table. A missing value is shown as a dash. A table without rows has only its
  * headings.
  */
-export function tableLines(headings: readonly string[], rows: readonly (readonly Cell[])[]): string[] {
+export function tableLines(headings: readonly string[], rows: readonly (readonly TableCell[])[]): string[] {
   const texts = rows.map(row => row.map(textOf))
   const columns = headings.map((heading, at) => ({
     width: columnWidth([heading, ...texts.map(row => row[at] ?? '')]),
     isNumber: rows.length > 0 && rows.every(row => isNumber(row[at])) && rows.some(row => row[at] != null),
   }))
-  const line = (cells: readonly string[], row: readonly Cell[] = []) =>
+  const line = (cells: readonly string[], row: readonly TableCell[] = []) =>
     columns
       .map(({ width, isNumber }, at) => {
         const text = cells[at] ?? ''
@@ -47,7 +47,7 @@ export function tableLines(headings: readonly string[], rows: readonly (readonly
 }
 
 /** Returns one line for each name and value, with the values aligned. */
-export function pairLines(pairs: readonly (readonly [string, Cell])[]): string[] {
+export function pairLines(pairs: readonly (readonly [string, TableCell])[]): string[] {
   const width = columnWidth(pairs.map(([name]) => name))
   return pairs.map(([name, value]) => `${name}${cellPadding(name, width)}  ${coloured(textOf(value), value)}`)
 }
@@ -66,15 +66,15 @@ function displayWidth(text: string): number {
   return /\P{ASCII}/u.test(text) ? stringWidth().default(text) : text.length
 }
 
-function coloured(text: string, cell: Cell): string {
+function coloured(text: string, cell: TableCell): string {
   return isAlert(cell) ? RED + text + PLAIN : text
 }
 
-function isAlert(cell: Cell): cell is Alert {
+function isAlert(cell: TableCell): cell is AlertCell {
   return typeof cell === 'object' && cell !== null
 }
 
-function isNumber(cell: Cell): boolean {
+function isNumber(cell: TableCell): boolean {
   return typeof cell === 'number' || cell === null || cell === undefined
 }
 
@@ -82,7 +82,7 @@ function isNumber(cell: Cell): boolean {
  * Escapes control characters. Group names and settings can come from any client, and must not control the
  * terminal.
  */
-function textOf(cell: Cell): string {
+function textOf(cell: TableCell): string {
   if (isAlert(cell)) return textOf(cell.alert)
   if (cell === null || cell === undefined || cell === '') return '-'
   return String(cell).replace(

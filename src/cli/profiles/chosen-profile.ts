@@ -9,7 +9,7 @@
  * names both a profile and another cluster, or a profile that does not exist, the command fails. It never
  * guesses.
  */
-import { ClientSettings, type ConnectOptions, namesBrokers } from '../connect/client-settings.ts'
+import { ClientSettings, type ConnectFlags, namesBrokers } from '../connect/client-settings.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 import { ProfileFolder } from './profile-folder.ts'
@@ -24,7 +24,7 @@ interface Choice {
 
 /** Returns the profile that a command with these options uses, or undefined if it uses none. */
 export async function chooseProfile(
-  options: ConnectOptions,
+  options: ConnectFlags,
   env: Terminal['env'],
 ): Promise<Choice | undefined> {
   const option = rivalOption(options)
@@ -37,7 +37,7 @@ export async function chooseProfile(
   return name === undefined ? undefined : { name, origin: 'loggerhead profile use' }
 }
 
-function rivalOption({ brokers, commandConfig, property = [] }: ConnectOptions): string | undefined {
+function rivalOption({ brokers, commandConfig, property = [] }: ConnectFlags): string | undefined {
   if (brokers !== undefined) return '--brokers'
   if (commandConfig !== undefined) return '--command-config'
   return property.some(namesBrokers) ? '-X bootstrap.servers' : undefined
@@ -50,7 +50,7 @@ function unrivalled(choice: Choice, rival: string | undefined): Choice {
 
 /** Returns the settings of a command. If it uses a profile that its command line does not name, says so. */
 export async function settingsFor(
-  options: ConnectOptions,
+  options: ConnectFlags,
   { env, note }: Pick<Terminal, 'env' | 'note'>,
 ): Promise<ClientSettings> {
   const choice = await chooseProfile(options, env)

@@ -9,7 +9,7 @@
  * an environment without a home folder has no profiles. Tests rely on that.
  */
 import { dirname, join } from 'node:path'
-import { suggestion } from '../../base/did-you-mean.ts'
+import { didYouMean } from '../../base/did-you-mean.ts'
 import { hasCode, readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { writePrivateFile } from '../../base/node/private-file.ts'
@@ -69,7 +69,7 @@ export class ProfileFolder {
   async require(name: string, origin?: string): Promise<string> {
     const names = await this.names()
     if (names.includes(name)) return this.fileOf(name)
-    const advice = suggestion(name, names) || '; loggerhead profile list shows the existing ones'
+    const advice = didYouMean(name, names) || '; loggerhead profile list shows the existing ones'
     throw new UsageError(`there is no profile ${name}${origin ? ` (${origin})` : ''}${advice}`)
   }
 

@@ -8,11 +8,11 @@
  */
 import type { Timer } from '../../base/clock.ts'
 import type { AssignorName } from '../../client/assignors.ts'
-import { GroupMember } from '../../client/group-member.ts'
+import { GroupMembership } from '../../client/group-membership.ts'
 import { fetchCommitted, type PartitionOffset } from '../../client/group-offsets.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { Reader, type ReadPosition } from '../../client/reader.ts'
-import { keyOf, type TopicPartition } from '../../client/topic-partition.ts'
+import { PartitionFetcher, type ReadPosition } from '../../client/partition-fetcher.ts'
+import { type TopicPartition, topicPartitionKey } from '../../client/topic-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
@@ -47,7 +47,7 @@ export async function consumeAsMember(
   const { topics, regex, group, assignor } = consumption
   const views = await requireTopics(client, topics, { regex })
   const session = new GroupSession(client, terminal, consumption)
-  const member = new GroupMember(client, {
+  const member = new GroupMembership(client, {
     group,
     topics: views.map(({ name }) => name),
     assignor,
@@ -69,7 +69,7 @@ class GroupSession {
   readonly #consumption: GroupConsumption
   readonly #printer: RecordPrinter
   readonly #uncommitted = new Map<string, PartitionOffset>()
-  #reader: Reader | undefined
+  #reader: PartitionFetcher | undefined
   #isOver = false
   #isRebalancing = false
 
@@ -86,7 +86,7 @@ class GroupSession {
   }
 
   /** Reads the assigned partitions until the command has finished reading, or until the group rebalances. */
-  async read(member: GroupMember, assigned: readonly TopicPartition[]): Promise<void> {
+  async read(member: GroupMembership, assigned: readonly TopicPartition[]): Promise<void> {
     this.#isRebalancing = false
     const positions = await this.#positionsOf(assigned)
     if (this.#isOver) return
@@ -123,8 +123,8 @@ class GroupSession {
     })
   }
 
-  async #print(member: GroupMember, positions: readonly ReadPosition[]): Promise<void> {
-    this.#reader = new Reader(this.#client, positions, this.#consumption.reading)
+  async #print(member: GroupMembership, positions: readonly ReadPosition[]): Promise<void> {
+    this.#reader = new PartitionFetcher(this.#client, positions, this.#consumption.reading)
     // The group may have started to rebalance while the start offsets were being looked up.
     if (this.#isRebalancing || this.#isOver) return
     // A timer commits, because the next batch may never come.
@@ -140,7 +140,7 @@ class GroupSession {
       for await (const batch of this.#reader.batches()) {
         const { topic, partition } = batch
         const offset = await this.#printer.print(batch)
-        this.#uncommitted.set(keyOf(batch), { topic, partition, offset })
+        this.#uncommitted.set(topicPartitionKey(batch), { topic, partition, offset })
         if (this.#printer.isDone) this.#isOver = true
         if (this.#isOver) return
         timer ??= this.#client.clock.after(COMMIT_EVERY_MS, commitInTurn, 'consume-commit')
@@ -152,7 +152,7 @@ class GroupSession {
     }
   }
 
-  async #commit(member: GroupMember): Promise<void> {
+  async #commit(member: GroupMembership): Promise<void> {
     const offsets = [...this.#uncommitted.values()]
     this.#uncommitted.clear()
     try {
@@ -168,11 +168,11 @@ class GroupSession {
     if (assigned.length === 0) return []
     const { group, range, follow, reading } = this.#consumption
     const committed = await fetchCommitted(this.#client, group, assigned)
-    const offsets = new Map(committed.map(one => [keyOf(one), one.offset]))
+    const offsets = new Map(committed.map(one => [topicPartitionKey(one), one.offset]))
     const positions = await readPositions(this.#client, assigned, range, { follow, reading })
     return positions.map(position => ({
       ...position,
-      offset: offsets.get(keyOf(position)) ?? position.offset,
+      offset: offsets.get(topicPartitionKey(position)) ?? position.offset,
     }))
   }
 }

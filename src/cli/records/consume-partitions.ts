@@ -1,23 +1,23 @@
 /** `loggerhead consume` without a group: reads all partitions of the topics, or only the given partitions. */
-import type { TopicView } from '../../client/cluster-view.ts'
+import type { KnownTopic } from '../../client/cluster-view.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { Reader, type ReaderOptions } from '../../client/reader.ts'
+import { PartitionFetcher, type PartitionFetcherOptions } from '../../client/partition-fetcher.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 import { InputError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
-import type { OffsetRange } from './offset-range.ts'
-import { type Printing, RecordPrinter } from './record-printer.ts'
+import type { ConsumeRange } from './offset-range.ts'
+import { type PrintOptions, RecordPrinter } from './record-printer.ts'
 import { readPositions } from './resolve-offsets.ts'
 
 /** The records to read, and how to print them. */
-export interface Consumption extends Printing {
+export interface Consumption extends PrintOptions {
   readonly topics: readonly string[]
   readonly regex: boolean
   readonly partitions: readonly number[] | undefined
-  readonly range: OffsetRange
+  readonly range: ConsumeRange
   readonly follow: boolean
-  readonly reading: ReaderOptions
+  readonly reading: PartitionFetcherOptions
 }
 
 /**
@@ -37,7 +37,7 @@ export async function consumePartitions(
   })
   const printer = new RecordPrinter(terminal, client.clock, consumption)
   printer.expect(positions)
-  const reader = new Reader(client, positions, reading)
+  const reader = new PartitionFetcher(client, positions, reading)
   const stopListening = terminal.onInterrupt(() => reader.stop())
   try {
     for await (const batch of reader.batches()) {
@@ -51,7 +51,7 @@ export async function consumePartitions(
 }
 
 function chosenPartitions(
-  topics: readonly TopicView[],
+  topics: readonly KnownTopic[],
   chosen: readonly number[] | undefined,
 ): TopicPartition[] {
   return topics.flatMap(({ name, partitions }) => {

@@ -5,7 +5,7 @@
 import type { Timer } from '../../base/clock.ts'
 import { describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import type { Delivery, Outcome } from '../../client/share/held-records.ts'
+import type { AcknowledgeOutcome, ShareDelivery } from '../../client/share/held-records.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
 import { OFFSET_RESET, prepareShareGroup, type ShareStart } from '../../client/share/share-start.ts'
 import { findGroup } from '../group-names.ts'
@@ -16,7 +16,7 @@ import { RecordPrinter } from './record-printer.ts'
 
 export interface ShareConsumption extends Consumption {
   readonly group: string
-  readonly outcome: Outcome
+  readonly outcome: AcknowledgeOutcome
   /** The value of `--offset`, if the user has typed it. */
   readonly from: ShareStart['from']
 }
@@ -100,7 +100,7 @@ class SharePrinter {
     if (this.#failure) throw this.#failure
   }
 
-  async #print(delivery: Delivery): Promise<void> {
+  async #print(delivery: ShareDelivery): Promise<void> {
     const { source, record, deliveryCount } = delivery
     await this.#printer.printOne({
       ...record,

@@ -14,21 +14,21 @@
  *
  * The end of a range is exclusive. kcat's `beginning` is accepted as well.
  */
-import type { OffsetPlace } from '../../client/offsets.ts'
+import type { SeekTarget } from '../../client/offsets.ts'
 import { UsageError } from '../failure.ts'
 import { parseTime, TIME_EXAMPLES } from './time-text.ts'
 
 /** A range of records. If `until` is missing, the range has no end. */
-export interface OffsetRange {
-  readonly from: OffsetPlace
-  readonly until?: OffsetPlace
+export interface ConsumeRange {
+  readonly from: SeekTarget
+  readonly until?: SeekTarget
 }
 
-export const START: OffsetPlace = { at: 'start', shift: 0 }
-export const END: OffsetPlace = { at: 'end', shift: 0 }
+export const START: SeekTarget = { at: 'start', shift: 0 }
+export const END: SeekTarget = { at: 'end', shift: 0 }
 
 /** Parses a range. `nowMs` is the time to which relative times refer. */
-export function parseOffsetRange(text: string, nowMs: number): OffsetRange {
+export function parseOffsetRange(text: string, nowMs: number): ConsumeRange {
   const range = text.startsWith('@') ? parseTimes(text.slice(1), nowMs) : parseOffsets(text)
   if (range) return range
   throw new UsageError(
@@ -36,7 +36,7 @@ export function parseOffsetRange(text: string, nowMs: number): OffsetRange {
   )
 }
 
-function parseOffsets(text: string): OffsetRange | undefined {
+function parseOffsets(text: string): ConsumeRange | undefined {
   const colon = text.indexOf(':')
   if (colon < 0) {
     const from = parseFrom(text)
@@ -50,7 +50,7 @@ function parseOffsets(text: string): OffsetRange | undefined {
   return until && { from, until }
 }
 
-function parseFrom(text: string): OffsetPlace | undefined {
+function parseFrom(text: string): SeekTarget | undefined {
   if (text === 'start' || text === 'beginning' || text === 'earliest') return START
   if (text === 'end' || text === 'latest') return END
   const shift = /^(start|end)?([+-])(\d{1,15})$/.exec(text)
@@ -62,7 +62,7 @@ function parseFrom(text: string): OffsetPlace | undefined {
   return isFromEnd ? { at: 'end', shift: -Number(digits) } : { at: 'start', shift: Number(digits) }
 }
 
-function parseExact(text: string): OffsetPlace | undefined {
+function parseExact(text: string): SeekTarget | undefined {
   return /^\d{1,15}$/.test(text) ? { at: 'offset', offset: Number(text) } : undefined
 }
 
@@ -70,7 +70,7 @@ function parseExact(text: string): OffsetPlace | undefined {
  * Parses one time, or two times with a colon between them. Times also contain colons themselves, so the
  * function looks for a colon that has a valid time on both sides.
  */
-function parseTimes(text: string, nowMs: number): OffsetRange | undefined {
+function parseTimes(text: string, nowMs: number): ConsumeRange | undefined {
   const whole = parsePlace(text, nowMs)
   if (whole) return { from: whole }
   for (let colon = text.indexOf(':'); colon >= 0; colon = text.indexOf(':', colon + 1)) {
@@ -84,7 +84,7 @@ function parseTimes(text: string, nowMs: number): OffsetRange | undefined {
   return undefined
 }
 
-function parsePlace(text: string, nowMs: number): OffsetPlace | undefined {
+function parsePlace(text: string, nowMs: number): SeekTarget | undefined {
   const timeMs = parseTime(text, nowMs)
   return timeMs === undefined ? undefined : { at: 'time', timeMs }
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { recordJson } from '../../client/records/record-json.ts'
 import { UsageError } from '../failure.ts'
 import { compileFormat } from './record-format.ts'
-import { RecordInput } from './record-input.ts'
+import { RecordParser } from './record-parser.ts'
 
 const record = {
   topic: 't',
@@ -76,7 +76,7 @@ test('prints bytes as text in JSON, or as base64 under another name if they are 
 
 /** Parses `text` according to a format. The text arrives in chunks of `pieceBytes` bytes. */
 function read(format: string, text: string, pieceBytes = text.length) {
-  const input = new RecordInput(format)
+  const input = new RecordParser(format)
   const bytes = Buffer.from(text, 'latin1')
   const records = []
   for (let at = 0; at < bytes.length; at += pieceBytes)
@@ -137,6 +137,6 @@ test.each([
   ['%v{gzip}', 'use hex or base64'],
   ['', 'the format is empty'],
 ])('refuses the input format %j and says why', (format, reason) => {
-  expect(() => new RecordInput(format)).toThrow(UsageError)
-  expect(() => new RecordInput(format)).toThrow(reason)
+  expect(() => new RecordParser(format)).toThrow(UsageError)
+  expect(() => new RecordParser(format)).toThrow(reason)
 })

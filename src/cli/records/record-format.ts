@@ -18,7 +18,7 @@ import { type FormatPart, parseFormat, unknownVerb } from './format-text.ts'
 import { findNumberEncoding, NUMBER_ENCODINGS } from './number-encoding.ts'
 
 /** The fields of a record that a format can print. A missing number is printed as −1. */
-export interface ShownRecord {
+export interface PrintableRecord {
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -37,19 +37,19 @@ export interface ShownRecord {
 }
 
 /** Formats one record. `count` is the number of the record, starting at 1. */
-export type RecordFormat = (record: ShownRecord, count: number) => Buffer
+export type RecordFormatter = (record: PrintableRecord, count: number) => Buffer
 
-type Writer = (record: ShownRecord, count: number) => Buffer
+type Writer = (record: PrintableRecord, count: number) => Buffer
 
 const NOTHING = Buffer.alloc(0)
 
-const texts: Readonly<Record<string, (record: ShownRecord) => Buffer | string | null>> = {
+const texts: Readonly<Record<string, (record: PrintableRecord) => Buffer | string | null>> = {
   t: ({ topic }) => topic,
   k: ({ key }) => key,
   v: ({ value }) => value,
 }
 
-const numbers: Readonly<Record<string, (record: ShownRecord, count: number) => number>> = {
+const numbers: Readonly<Record<string, (record: PrintableRecord, count: number) => number>> = {
   p: ({ partition }) => partition,
   o: ({ offset }) => offset,
   d: ({ timestamp }) => timestamp,
@@ -71,7 +71,7 @@ const numbers: Readonly<Record<string, (record: ShownRecord, count: number) => n
 const VERBS = [...Object.keys(texts), 'h', ...Object.keys(numbers)].map(verb => `%${verb}`).join(' ')
 
 /** Compiles a format, or throws a `UsageError` that says what is wrong with it. */
-export function compileFormat(format: string): RecordFormat {
+export function compileFormat(format: string): RecordFormatter {
   const writers = parseFormat(format).map(writerOf)
   return (record, count) => Buffer.concat(writers.map(write => write(record, count)))
 }
@@ -99,10 +99,10 @@ function writerOf(part: FormatPart): Writer {
 function textEncoder(verb: string, modifier: string | undefined): (text: Buffer | string | null) => Buffer {
   switch (modifier) {
     case undefined:
-      return text => (text === null ? NOTHING : bytesOf(text))
+      return text => (text === null ? NOTHING : textAsBuffer(text))
     case 'hex':
     case 'base64':
-      return text => (text === null ? NOTHING : Buffer.from(bytesOf(text).toString(modifier)))
+      return text => (text === null ? NOTHING : Buffer.from(textAsBuffer(text).toString(modifier)))
     default:
       throw new UsageError(`format: %${verb}{${modifier}} is unknown; use hex or base64`)
   }
@@ -121,14 +121,14 @@ function headersWriter(modifier: string | undefined): Writer {
   return (record, count) =>
     Buffer.concat(
       record.headers.flatMap(header => {
-        const value = header.value === null ? null : bytesOf(header.value)
-        const shown = { ...record, key: bytesOf(header.key), value }
+        const value = header.value === null ? null : textAsBuffer(header.value)
+        const shown = { ...record, key: textAsBuffer(header.key), value }
         return writers.map(write => write(shown, count))
       }),
     )
 }
 
-export function bytesOf(text: Buffer | string): Buffer {
+export function textAsBuffer(text: Buffer | string): Buffer {
   return typeof text === 'string' ? Buffer.from(text) : text
 }
 

@@ -3,23 +3,23 @@
  * reader. If the results go to a file, the terminal shows how far the reading has come.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { ReadBatch, ReadPosition } from '../../client/reader.ts'
+import type { ReadBatch, ReadPosition } from '../../client/partition-fetcher.ts'
 import { type DecodedParts, recordJson, withDecodedParts } from '../../client/records/record-json.ts'
-import { keyOf } from '../../client/topic-partition.ts'
+import { topicPartitionKey } from '../../client/topic-partition.ts'
 import { findSchemaTag, type RecordPart, type TaggedRecord } from '../../schemas/wire-format.ts'
 import { UsageError } from '../failure.ts'
-import { Progress } from '../output/progress.ts'
+import { ProgressLine } from '../output/progress.ts'
 import { recordsText } from '../output/table.ts'
 import type { DecodePart } from '../schemas/record-schemas.ts'
 import type { Terminal } from '../terminal.ts'
-import { bytesOf, compileFormat, type RecordFormat, type ShownRecord } from './record-format.ts'
+import { compileFormat, type PrintableRecord, type RecordFormatter, textAsBuffer } from './record-format.ts'
 
 /** The output for each record: JSON, or text according to a format. */
 export type RecordStyle =
   | { readonly json: true; readonly metaOnly: boolean }
-  | { readonly json: false; readonly format: RecordFormat }
+  | { readonly json: false; readonly format: RecordFormatter }
 
-export interface Printing {
+export interface PrintOptions {
   /** The maximum number of records to print, or Infinity to print all. */
   readonly limit: number
   readonly style: RecordStyle
@@ -27,7 +27,7 @@ export interface Printing {
   readonly openDecoder?: (() => Promise<DecodePart>) | undefined
 }
 
-type ReadRecord = ShownRecord & TaggedRecord
+type ReadRecord = PrintableRecord & TaggedRecord
 
 const PARTS = ['key', 'value'] as const
 
@@ -53,9 +53,9 @@ export class RecordPrinter {
   readonly #terminal: Terminal
   readonly #style: RecordStyle
   readonly #limit: number
-  readonly #openDecoder: Printing['openDecoder']
+  readonly #openDecoder: PrintOptions['openDecoder']
   #decode: DecodePart | undefined
-  readonly #progress: Progress
+  readonly #progress: ProgressLine
   /** The next offset of each partition, by its key. */
   readonly #offsets = new Map<string, number>()
   /** The number of offsets up to the end. Compaction and transactions leave some without a record. */
@@ -63,12 +63,12 @@ export class RecordPrinter {
   #passed = 0
   #count = 0
 
-  constructor(terminal: Terminal, clock: Clock, { style, limit, openDecoder }: Printing) {
+  constructor(terminal: Terminal, clock: Clock, { style, limit, openDecoder }: PrintOptions) {
     this.#terminal = terminal
     this.#style = style
     this.#limit = limit
     this.#openDecoder = openDecoder
-    this.#progress = new Progress(terminal, clock)
+    this.#progress = new ProgressLine(terminal, clock)
   }
 
   /** Says where the reading begins and ends, so that its progress has a total. */
@@ -76,7 +76,7 @@ export class RecordPrinter {
     this.#total = 0
     for (const position of positions) {
       const { offset, endOffset = Infinity } = position
-      this.#offsets.set(keyOf(position), offset)
+      this.#offsets.set(topicPartitionKey(position), offset)
       this.#total += Math.max(0, endOffset - offset)
     }
   }
@@ -113,7 +113,7 @@ export class RecordPrinter {
   }
 
   #pass(batch: ReadBatch): void {
-    const key = keyOf(batch)
+    const key = topicPartitionKey(batch)
     this.#passed += batch.nextOffset - (this.#offsets.get(key) ?? batch.nextOffset)
     this.#offsets.set(key, batch.nextOffset)
     this.#showProgress()
@@ -143,10 +143,10 @@ export class RecordPrinter {
     return this.#line({ ...record, key: shown('key'), value: shown('value') }, decoded)
   }
 
-  #line(shown: ShownRecord, decoded?: DecodedParts): Buffer {
+  #line(shown: PrintableRecord, decoded?: DecodedParts): Buffer {
     this.#count++
     if (!this.#style.json) return this.#style.format(shown, this.#count)
     const fields = recordJson(shown, { metaOnly: this.#style.metaOnly })
-    return bytesOf(`${decoded ? withDecodedParts(fields, decoded) : JSON.stringify(fields)}\n`)
+    return textAsBuffer(`${decoded ? withDecodedParts(fields, decoded) : JSON.stringify(fields)}\n`)
   }
 }

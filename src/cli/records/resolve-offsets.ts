@@ -1,9 +1,9 @@
 /** Resolves a range of records to the offsets at which reading starts and stops, by asking the brokers. */
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../client/offsets.ts'
-import type { ReaderOptions, ReadPosition } from '../../client/reader.ts'
+import type { PartitionFetcherOptions, ReadPosition } from '../../client/partition-fetcher.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
-import { END, type OffsetRange } from './offset-range.ts'
+import { type ConsumeRange, END } from './offset-range.ts'
 
 /**
  * Returns the offsets at which to start and stop reading each partition. If `follow` is false, records that
@@ -12,8 +12,8 @@ import { END, type OffsetRange } from './offset-range.ts'
 export async function readPositions(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
-  range: OffsetRange,
-  { follow, reading }: { follow: boolean; reading: ReaderOptions },
+  range: ConsumeRange,
+  { follow, reading }: { follow: boolean; reading: PartitionFetcherOptions },
 ): Promise<ReadPosition[]> {
   const bounds = await readBounds(client, partitions, reading.isolation, reading.onUnreadable)
   const from = await offsetsAt(client, bounds, range.from)

@@ -5,7 +5,7 @@
 import type { DeliveredBatch, OutgoingRecord } from '../../client/producer.ts'
 import { recordsText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
-import { bytesOf, type RecordFormat } from './record-format.ts'
+import { type RecordFormatter, textAsBuffer } from './record-format.ts'
 
 interface Place {
   readonly topic: string
@@ -22,7 +22,7 @@ export class SentRecords {
   #slow: Promise<void> | undefined
   #count = 0
 
-  constructor(terminal: Terminal, { json, format }: { json: boolean; format: RecordFormat | undefined }) {
+  constructor(terminal: Terminal, { json, format }: { json: boolean; format: RecordFormatter | undefined }) {
     this.#terminal = terminal
     if (json) this.#line = jsonLine
     else if (format) this.#line = (record, place, count) => format({ ...record, ...place }, count)
@@ -37,7 +37,7 @@ export class SentRecords {
     for (const [index, record] of records.entries()) {
       this.#count++
       const place = { topic, partition, offset: baseOffset < 0 ? baseOffset : baseOffset + index }
-      if (this.#line) lines.push(bytesOf(this.#line(record, place, this.#count)))
+      if (this.#line) lines.push(textAsBuffer(this.#line(record, place, this.#count)))
     }
     const last = baseOffset < 0 ? baseOffset : baseOffset + records.length - 1
     const range = this.#offsets.get(partition)

@@ -14,22 +14,28 @@ import type { Random } from '../../base/random.ts'
 import { forEachConcurrently, type Semaphore } from '../../base/semaphore.ts'
 import { buildSkipBatch } from '../../cluster/partitions/offset-jump.ts'
 import { stampBatch } from '../../protocol/record-batch.ts'
-import type { Archive } from '../../tiering/format/archive.ts'
 import { newestManifest } from '../../tiering/format/catalog.ts'
-import { Draft, type Origin } from '../../tiering/format/draft.ts'
-import { formatPage, type Manifest, type Page, type Piece, spansOf } from '../../tiering/format/manifest.ts'
+import {
+  formatPage,
+  type ManifestPage,
+  type Piece,
+  type RemoteManifest,
+  spansOf,
+} from '../../tiering/format/manifest.ts'
+import { ManifestBuilder, type ManifestOrigin } from '../../tiering/format/manifest-builder.ts'
 import { indexName, newObjectId, pageName, pieceName, versionOfId } from '../../tiering/format/names.ts'
-import { checkedBlocks, PieceBuilder, parseIndex } from '../../tiering/format/piece.ts'
-import { type Undeleted, undelete } from '../../tiering/format/undelete.ts'
-import { isDamage } from './plan.ts'
+import { checkedBlocks, PieceBuilder, parsePieceIndex } from '../../tiering/format/piece.ts'
+import type { RemotePartition } from '../../tiering/format/remote-partition.ts'
+import { type UndeleteResult, undelete } from '../../tiering/format/undelete.ts'
+import { isObjectDamage } from './plan.ts'
 
 export const PIECES_AT_ONCE = 4
 
 export interface PartitionCopy {
-  readonly from: Archive
-  readonly to: Archive
+  readonly from: RemotePartition
+  readonly to: RemotePartition
   readonly manifestId: string
-  readonly origin: Origin
+  readonly origin: ManifestOrigin
   readonly skipsDamage: boolean
   readonly undeletes: boolean
   /** Whether a newer manifest may take the place of one whose objects are gone. */
@@ -40,15 +46,15 @@ export interface PartitionCopy {
   readonly onCopied: (bytes: number) => Promise<void>
 }
 
-export interface Damage {
-  readonly span: Piece | Page
+export interface DamagedObject {
+  readonly span: Piece | ManifestPage
   readonly error: Error
 }
 
 /** Returns the new manifest. It is undefined if there is damage, unless `skipsDamage`. */
 export async function copyPartition(
   copy: PartitionCopy,
-): Promise<{ manifest?: Manifest; damages: Damage[]; gaps?: Undeleted['gaps'] }> {
+): Promise<{ manifest?: RemoteManifest; damages: DamagedObject[]; gaps?: UndeleteResult['gaps'] }> {
   const { from, to, world } = copy
   const finished = await newestManifest(to)
   if (finished) {
@@ -59,10 +65,13 @@ export async function copyPartition(
     .manifest(copy.manifestId)
     .catch(
       async error =>
-        (isDamage(error) && copy.followsSource && (await newestManifest(from))) || Promise.reject(error),
+        (isObjectDamage(error) && copy.followsSource && (await newestManifest(from))) ||
+        Promise.reject(error),
     )
-  const draftOn = (manifest?: Manifest) =>
-    new Draft(to, manifest, newObjectId(versionOfId(base.id) + 1, world.random), () => world.clock.wall())
+  const draftOn = (manifest?: RemoteManifest) =>
+    new ManifestBuilder(to, manifest, newObjectId(versionOfId(base.id) + 1, world.random), () =>
+      world.clock.wall(),
+    )
   const undeleted = copy.undeletes
     ? await undelete(from, base, { draft: draftOn(), turns: new TurnBudget(world.clock) })
     : undefined
@@ -71,7 +80,9 @@ export async function copyPartition(
   let damages = await copySpans(copy, base, present)
   // A source that is still alive deletes the objects that its newer manifests no longer name.
   while (damages.length > 0 && copy.followsSource) {
-    const newest = await newestManifest(from).catch(error => (isDamage(error) ? base : Promise.reject(error)))
+    const newest = await newestManifest(from).catch(error =>
+      isObjectDamage(error) ? base : Promise.reject(error),
+    )
     if (!newest || newest.id === base.id) break
     const before = new Set(damages.map(({ error }) => error.message))
     base = newest
@@ -87,11 +98,15 @@ export async function copyPartition(
 }
 
 /** Copies the objects of a manifest whose names are not `present`, and adds their names. */
-async function copySpans(copy: PartitionCopy, manifest: Manifest, present: Set<string>): Promise<Damage[]> {
+async function copySpans(
+  copy: PartitionCopy,
+  manifest: RemoteManifest,
+  present: Set<string>,
+): Promise<DamagedObject[]> {
   const { from, to, slots } = copy
-  const damages: Damage[] = []
-  const noting = (span: Piece | Page) => (error: unknown) => {
-    if (!isDamage(error)) throw error
+  const damages: DamagedObject[] = []
+  const noting = (span: Piece | ManifestPage) => (error: unknown) => {
+    if (!isObjectDamage(error)) throw error
     damages.push({ span, error })
   }
   const copyPieces = (pieces: readonly Piece[]) =>
@@ -113,7 +128,7 @@ async function copySpans(copy: PartitionCopy, manifest: Manifest, present: Set<s
   return damages.sort((a, b) => a.span.startOffset - b.span.startOffset)
 }
 
-async function copyPiece(from: Archive, to: Archive, piece: Piece): Promise<void> {
+async function copyPiece(from: RemotePartition, to: RemotePartition, piece: Piece): Promise<void> {
   const [batches, index] = await Promise.all([
     from.piece(piece),
     from.store.get(from.prefix + indexName(piece)),
@@ -121,12 +136,15 @@ async function copyPiece(from: Archive, to: Archive, piece: Piece): Promise<void
   if (crc32c(index, 0, index.length) !== piece.indexCrc)
     throw new CorruptionError(from.urlOf(indexName(piece)), 0, 'its checksum does not match')
   const url = from.urlOf(pieceName(piece))
-  await to.put(pieceName(piece), [...checkedBlocks(batches, parseIndex(index, url), url)])
+  await to.put(pieceName(piece), [...checkedBlocks(batches, parsePieceIndex(index, url), url)])
   await to.put(indexName(piece), [index])
 }
 
 /** Returns a piece for the offsets of lost records. Its only batch leads consumers past them. */
-function gapOf({ startOffset, endOffset, retainedFromMs }: Piece | Page, { epochs }: Manifest): PieceBuilder {
+function gapOf(
+  { startOffset, endOffset, retainedFromMs }: Piece | ManifestPage,
+  { epochs }: RemoteManifest,
+): PieceBuilder {
   const batch = buildSkipBatch(1, retainedFromMs)
   stampBatch(batch, 0, endOffset - 1, epochs.findLast(one => one.startOffset < endOffset)?.epoch ?? 0)
   const gap = new PieceBuilder(startOffset)

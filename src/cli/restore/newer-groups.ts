@@ -12,23 +12,23 @@ import { partitionsOf } from '../../client/cluster-view.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { offsetsOfGroup } from '../../client/groups.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { type Bounds, readBounds } from '../../client/offsets.ts'
+import { type OffsetBounds, readBounds } from '../../client/offsets.ts'
 import { isTemporary } from '../../client/retry.ts'
-import { byTopic, keyOf } from '../../client/topic-partition.ts'
+import { byTopic, topicPartitionKey } from '../../client/topic-partition.ts'
 import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   type ClusterSnapshot,
-  listSnapshots,
-  readSnapshot,
+  listClusterSnapshots,
+  readClusterSnapshot,
   type SavedPosition,
   snapshotFolder,
 } from '../../tiering/format/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
-import type { Report } from './plan.ts'
-import { Positions } from './positions.ts'
-import { restoreGroups } from './restore-state.ts'
+import type { RestoreReport } from './plan.ts'
+import { RestoredPositions } from './positions.ts'
+import { restoreGroupPositions } from './restore-state.ts'
 
 /** Returns the newest snapshot that has topics of this cluster, with only these topics. */
 export async function findOriginal(
@@ -36,9 +36,12 @@ export async function findOriginal(
   store: ObjectStore,
 ): Promise<ClusterSnapshot | undefined> {
   const ownIds = new Set((await client.refresh(null)).map(({ topicId }) => topicId))
-  for (const { name, kind } of await listSnapshots(store, snapshotFolder(client.view.clusterId ?? ''))) {
+  for (const { name, kind } of await listClusterSnapshots(
+    store,
+    snapshotFolder(client.view.clusterId ?? ''),
+  )) {
     if (kind !== 'cluster') continue
-    const snapshot = await readSnapshot(store, name)
+    const snapshot = await readClusterSnapshot(store, name)
     const topics = snapshot.topics.filter(({ topicId }) => ownIds.has(topicId))
     if (topics.length > 0) return { ...snapshot, topics }
   }
@@ -55,15 +58,15 @@ export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSna
   const bounds = await readBounds(client, partitions, undefined, ({ topic, partition }, { message }) =>
     lines.push(`No group gets an offset in ${topic}-${partition}: ${message}`),
   )
-  const readable = new Set(bounds.map(keyOf))
+  const readable = new Set(bounds.map(topicPartitionKey))
   const ranges = byTopic(
     bounds.map(one => ({ ...one, startOffset: one.start, endOffset: originalEndOf(one) })),
   )
-  const positions = new Positions(
+  const positions = new RestoredPositions(
     snapshot,
     snapshot.topics.map(topic => ({ ...topic, uploaded: ranges.get(topic.name) ?? [] })),
   )
-  const report: Report = { restored: [], lost: [], notes: [], problems: [] }
+  const report: RestoreReport = { restored: [], lost: [], notes: [], problems: [] }
   const placed: string[] = []
   for (const [list, type] of [
     ['offsets', 'classic'],
@@ -74,10 +77,12 @@ export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSna
       one => one.group,
     ))
       try {
-        const present = new Set((await offsetsOfGroup(client, { group, type })).map(keyOf))
-        const lacking = saved.filter(one => readable.has(keyOf(one)) && !present.has(keyOf(one)))
+        const present = new Set((await offsetsOfGroup(client, { group, type })).map(topicPartitionKey))
+        const lacking = saved.filter(
+          one => readable.has(topicPartitionKey(one)) && !present.has(topicPartitionKey(one)),
+        )
         if (lacking.length === 0) continue
-        await restoreGroups(
+        await restoreGroupPositions(
           client,
           { ...snapshot, offsets: [], queues: [], [list]: lacking },
           positions,
@@ -102,6 +107,6 @@ export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSna
 }
 
 /** Returns an offset below which the copy has written nothing. Without a jump, only the start is certain. */
-function originalEndOf({ start, end, gaps, isHeld }: Bounds): number {
+function originalEndOf({ start, end, gaps, isHeld }: OffsetBounds): number {
   return isHeld ? end + JUMP_OFFSETS_MIN : (gaps?.at(-1)?.start ?? start)
 }

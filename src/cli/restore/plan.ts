@@ -5,26 +5,31 @@
  * name. Where it is not clear which is meant, the user must choose. Planning changes nothing.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
+import { isObjectMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { isTiered, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
-import { type Archive, ArchiveCache } from '../../tiering/format/archive.ts'
-import { listPartitions, listTopics, newestManifest, type StoredTopic } from '../../tiering/format/catalog.ts'
+import {
+  listStoredPartitions,
+  listStoredTopics,
+  newestManifest,
+  type StoredTopic,
+} from '../../tiering/format/catalog.ts'
 import {
   type ClusterSnapshot,
-  listSnapshots,
-  readSnapshot,
+  listClusterSnapshots,
+  readClusterSnapshot,
   type SavedTopic,
   type SnapshotObject,
 } from '../../tiering/format/cluster-snapshot.ts'
-import { joinSpans, type Manifest, spansOf } from '../../tiering/format/manifest.ts'
+import { joinSpans, type RemoteManifest, spansOf } from '../../tiering/format/manifest.ts'
 import { hasOnlyLateMarks, listMarks } from '../../tiering/format/marks.ts'
 import { topicPrefix, versionOfId } from '../../tiering/format/names.ts'
+import { RemoteMetadataCache, type RemotePartition } from '../../tiering/format/remote-partition.ts'
 import { valuesByName } from '../../tiering/format/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
-export interface PlanOptions {
+export interface RestorePlanOptions {
   readonly source: ObjectStore
   /** The names or ids of the topics. Without any, the whole cluster is restored. */
   readonly topics?: readonly string[]
@@ -41,11 +46,11 @@ export interface PlanOptions {
 }
 
 /** The outcome of a restore, as sentences. Another run may solve `problems`; what is `lost` stays so. */
-export type Report = Record<'restored' | 'lost' | 'notes' | 'problems', string[]>
+export type RestoreReport = Record<'restored' | 'lost' | 'notes' | 'problems', string[]>
 
 export interface PlannedPartition {
   readonly partition: number
-  readonly archive: Archive
+  readonly archive: RemotePartition
   readonly manifestId: string
   /** No restored record is below it. */
   readonly startOffset: number
@@ -62,32 +67,36 @@ export interface PlannedTopic extends SavedTopic {
   /** The time of the newest of them. */
   readonly writtenAtMs: number
   /** The retention and compaction that were in force at that time. */
-  readonly retention?: Manifest['retention']
+  readonly retention?: RemoteManifest['retention']
   /** Whether the topic was deleted, or its tiering switched off, so that its objects wait for their purge. */
   readonly isDeleted?: boolean
   /** Its name in the store, if it gets another one. */
   readonly oldName?: string
 }
 
-export type Snapshot = ClusterSnapshot & SnapshotObject
+export type RestoreSnapshot = ClusterSnapshot & SnapshotObject
 
 const REQUESTS_AT_ONCE = 8
 
 /** `ownIds` are the ids of the topics in the cluster that is being filled. */
-export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<string>, report: Report) {
+export async function planRestore(
+  options: RestorePlanOptions,
+  ownIds: ReadonlySet<string>,
+  report: RestoreReport,
+) {
   const { source, topics: words = [], newName } = options
   const isCopy = newName !== undefined
   const isNamed = ({ name, topicId }: Pick<StoredTopic, 'name' | 'topicId'>) =>
     words.some(word => word === topicId || topicPrefix(word, topicId) === topicPrefix(name, topicId))
   const isWanted = (topic: SavedTopic) => words.length === 0 || isNamed(topic)
-  const listed = isCopy ? [] : (await listSnapshots(source)).filter(({ kind }) => kind === 'cluster')
+  const listed = isCopy ? [] : (await listClusterSnapshots(source)).filter(({ kind }) => kind === 'cluster')
   const candidates = listed.filter(({ timeMs }) => timeMs < (options.beforeMs ?? Infinity))
   const clusters = isCopy ? [] : await findClusters(candidates, options, ownIds, report)
   const newest = chooseSnapshot(
     clusters.filter(one => words.length === 0 || one.topics.some(isNamed)),
     options,
   )
-  const all = await listTopics(source)
+  const all = await listStoredTopics(source)
   const deleted = all.filter(one => !isCopy && isNamed(one) && !ownIds.has(one.topicId))
   const snapshot = newest ?? (await findBeforeDeletion(deleted, candidates, options, report))
   if (snapshot) requireUnambiguousTime(snapshot, listed, options)
@@ -95,7 +104,7 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
   const foreignIds = new Set(clusters.flatMap(one => (one === snapshot ? [] : idsOf(one))))
   const found = new Map<string, PlannedTopic>()
   for (const topic of saved.values()) found.set(topic.topicId, { ...topic, uploaded: [], writtenAtMs: 0 })
-  const cache = new ArchiveCache()
+  const cache = new RemoteMetadataCache()
   await forEachConcurrently(REQUESTS_AT_ONCE, all, async stored => {
     const { topicId } = stored
     const isLeftOut =
@@ -136,26 +145,26 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
 /** Returns the newest snapshot of each other cluster, or for one of them the snapshot that the user names. */
 async function findClusters(
   candidates: readonly SnapshotObject[],
-  options: PlanOptions,
+  options: RestorePlanOptions,
   ownIds: ReadonlySet<string>,
-  report: Report,
+  report: RestoreReport,
 ) {
   const { source, snapshot: wanted } = options
   const named = candidates.find(({ name }) => name === wanted)
   if (wanted !== undefined && !named) throw new InputError(`${source.url} has no snapshot ${wanted}`)
-  const clusters: Snapshot[] = []
+  const clusters: RestoreSnapshot[] = []
   const seen = new Set(ownIds)
   for (const object of named ? [named, ...candidates] : candidates) {
     if (seen.has(object.clusterUuid)) continue
     try {
-      const snapshot = { ...(await readSnapshot(source, object.name)), ...object }
+      const snapshot = { ...(await readClusterSnapshot(source, object.name)), ...object }
       // Growing from one broker and a forced recovery give a cluster a new UUID, but keep its topic ids.
       // A snapshot without topics is most likely that of the new cluster, which has only its first users.
       const ids = idsOf(snapshot)
       if (object === named || (ids.length > 0 && !ids.some(id => seen.has(id)))) clusters.push(snapshot)
       for (const id of [object.clusterUuid, ...ids]) seen.add(id)
     } catch (error) {
-      if (!isDamage(error) || object === named) throw error
+      if (!isObjectDamage(error) || object === named) throw error
       report.notes.push(`a snapshot was passed over: ${error.message}`)
     }
   }
@@ -169,20 +178,20 @@ async function findClusters(
 async function findBeforeDeletion(
   deleted: readonly StoredTopic[],
   candidates: readonly SnapshotObject[],
-  options: PlanOptions,
-  report: Report,
+  options: RestorePlanOptions,
+  report: RestoreReport,
 ) {
   const ids = new Set(deleted.map(({ topicId }) => topicId))
-  let best: Snapshot | undefined
+  let best: RestoreSnapshot | undefined
   for (const object of ids.size > 0 ? candidates : []) {
     try {
-      const snapshot = await readSnapshot(options.source, object.name)
+      const snapshot = await readClusterSnapshot(options.source, object.name)
       const topics = snapshot.topics.filter(({ topicId }) => ids.has(topicId))
       if (topics.length > (best?.topics.length ?? 0))
         best = { ...snapshot, ...object, topics, schemas: [], subscriptions: [] }
       if (topics.length === ids.size) break
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isObjectDamage(error)) throw error
       report.notes.push(`a snapshot that may have newer offsets was passed over: ${error.message}`)
     }
   }
@@ -191,9 +200,9 @@ async function findBeforeDeletion(
 
 /** If an older snapshot has a later time, nothing tells which of the two clocks was wrong. */
 function requireUnambiguousTime(
-  chosen: Snapshot,
+  chosen: RestoreSnapshot,
   listed: readonly SnapshotObject[],
-  { beforeMs, snapshot }: PlanOptions,
+  { beforeMs, snapshot }: RestorePlanOptions,
 ) {
   if (beforeMs === undefined || snapshot !== undefined) return
   const own = listed.filter(({ clusterUuid }) => clusterUuid === chosen.clusterUuid)
@@ -209,9 +218,9 @@ function idsOf({ topics, internalTopics }: ClusterSnapshot): string[] {
 }
 
 function chooseSnapshot(
-  clusters: readonly Snapshot[],
-  { source, snapshot: wanted }: PlanOptions,
-): Snapshot | undefined {
+  clusters: readonly RestoreSnapshot[],
+  { source, snapshot: wanted }: RestorePlanOptions,
+): RestoreSnapshot | undefined {
   if (wanted !== undefined) return clusters.find(({ name }) => name === wanted)
   if (clusters.length <= 1) return clusters[0]
   const lines = clusters.map(
@@ -227,7 +236,7 @@ function isNewestDeleted(same: readonly PlannedTopic[]): boolean {
 }
 
 /** Leaves out the deleted topics whose name another one has taken. */
-function withoutReplaced(same: readonly PlannedTopic[], report: Report): readonly PlannedTopic[] {
+function withoutReplaced(same: readonly PlannedTopic[], report: RestoreReport): readonly PlannedTopic[] {
   const alive = same.filter(({ isDeleted }) => !isDeleted)
   for (const { name, topicId } of same.filter(({ isDeleted }) => isDeleted))
     report.notes.push(
@@ -238,7 +247,7 @@ function withoutReplaced(same: readonly PlannedTopic[], report: Report): readonl
   return alive.length > 0 ? alive : same
 }
 
-function chooseTopic(same: readonly PlannedTopic[], report: Report): PlannedTopic[] {
+function chooseTopic(same: readonly PlannedTopic[], report: RestoreReport): PlannedTopic[] {
   const uploaded = same.filter(one => one.uploaded.length > 0)
   const topic = uploaded[0] ?? same[0]!
   const origin = topic.configs[RESTORE_SOURCE]
@@ -256,19 +265,23 @@ function chooseTopic(same: readonly PlannedTopic[], report: Report): PlannedTopi
 /** Returns undefined if no partition has a manifest. The newest description of the topic counts. */
 async function readTopic(
   stored: StoredTopic,
-  options: PlanOptions & { cache: ArchiveCache; saved: SavedTopic | undefined; savedAtMs: number },
-  report: Report,
+  options: RestorePlanOptions & {
+    cache: RemoteMetadataCache
+    saved: SavedTopic | undefined
+    savedAtMs: number
+  },
+  report: RestoreReport,
 ): Promise<PlannedTopic | undefined> {
   const { source, cache, saved, savedAtMs, beforeMs } = options
   const uploaded: PlannedPartition[] = []
   const mayBePurged = savedAtMs > 0 && !isTiered(new Map(Object.entries(saved?.configs ?? {})))
-  let newest: Manifest | undefined
+  let newest: RemoteManifest | undefined
   await forEachConcurrently(
     REQUESTS_AT_ONCE,
-    await listPartitions(source, stored, cache),
+    await listStoredPartitions(source, stored, cache),
     async ({ partition, archive }) => {
       let manifest = await newestManifest(archive).catch(async error => {
-        if (!isDamage(error)) throw error
+        if (!isObjectDamage(error)) throw error
         if (mayBePurged && (await hasOnlyLateMarks(archive)))
           return void report.notes.push(
             `${stored.name}-${partition} has only the remains of a deleted history`,
@@ -288,7 +301,7 @@ async function readTopic(
       if (!manifest) return
       const { id: manifestId, writtenAtMs } = manifest
       const spans = spansOf(manifest)
-      const [endOffset, oldestMs] = [endOf(manifest), spans[0]?.retainedFromMs ?? Infinity]
+      const [endOffset, oldestMs] = [restoredEndOf(manifest), spans[0]?.retainedFromMs ?? Infinity]
       uploaded.push({
         partition,
         archive,
@@ -321,21 +334,24 @@ async function readTopic(
   }
 }
 
-async function newestIntact(archive: Archive, beforeMs = Infinity): Promise<Manifest | undefined> {
+async function newestIntact(
+  archive: RemotePartition,
+  beforeMs = Infinity,
+): Promise<RemoteManifest | undefined> {
   for (const id of (await listMarks(archive)).ids) {
     const manifest = await archive
       .manifest(id)
-      .catch(error => (isDamage(error) ? undefined : Promise.reject(error)))
+      .catch(error => (isObjectDamage(error) ? undefined : Promise.reject(error)))
     if (manifest && manifest.writtenAtMs < beforeMs) return manifest
   }
   return undefined
 }
 
 /** Returns the offset after the uploaded and the deleted records. */
-export function endOf({ startOffset, endOffset }: Manifest): number {
+export function restoredEndOf({ startOffset, endOffset }: RemoteManifest): number {
   return Math.max(startOffset, endOffset)
 }
 
-export function isDamage(error: unknown): error is Error {
-  return isMissing(error) || error instanceof CorruptionError
+export function isObjectDamage(error: unknown): error is Error {
+  return isObjectMissing(error) || error instanceof CorruptionError
 }

@@ -11,7 +11,7 @@ import { MOUNT_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import { planJump } from '../../cluster/replica/jump.ts'
 import type { SavedPosition, SavedQueue } from '../../tiering/format/cluster-snapshot.ts'
 import { namesText } from '../output/table.ts'
-import type { PlannedPartition, PlannedTopic, Snapshot } from './plan.ts'
+import type { PlannedPartition, PlannedTopic, RestoreSnapshot } from './plan.ts'
 
 type Range = Pick<PlannedPartition, 'startOffset' | 'endOffset'>
 type RestoredTopic = Pick<PlannedTopic, 'name' | 'topicId' | 'configs'> & {
@@ -21,14 +21,14 @@ type RestoredTopic = Pick<PlannedTopic, 'name' | 'topicId' | 'configs'> & {
 const EMPTY: Range = { startOffset: 0, endOffset: 0 }
 const ANY: Range = { startOffset: 0, endOffset: Infinity }
 
-export class Positions {
+export class RestoredPositions {
   readonly #topics = new Map<string, { uploaded: Map<number, Range>; others: Range; isReplaced: boolean }>()
   readonly #ahead = new Set<string>()
   readonly #behind = new Set<string>()
   readonly #incomplete = new Set<string>()
 
   /** Positions in other topics than these are left out. */
-  constructor(snapshot: Pick<Snapshot, 'topics'>, topics: readonly RestoredTopic[]) {
+  constructor(snapshot: Pick<RestoreSnapshot, 'topics'>, topics: readonly RestoredTopic[]) {
     const savedIds = new Set(snapshot.topics.map(({ topicId }) => topicId))
     for (const { name, topicId, configs, uploaded } of topics)
       this.#topics.set(name, {
@@ -70,13 +70,18 @@ export class Positions {
 
   /** A consumer group may read only some partitions, so it gets no offsets for the others. */
   fitOffsets<Position extends SavedPosition>(group: string, offsets: readonly Position[]): Position[] {
-    if (this.#missingIn(offsets).length > 0) this.#incomplete.add(group)
+    if (this.#missingOffsetsIn(offsets).length > 0) this.#incomplete.add(group)
     return this.fit(group, offsets)
   }
 
   /** A share group reads whole topics, so it begins at the start of each partition that it had not read. */
   fitQueues(group: string, queues: readonly SavedQueue[]): SavedQueue[] {
-    const unread = this.#missingIn(queues).map(place => ({ ...place, group, offset: -1, stateBatches: [] }))
+    const unread = this.#missingOffsetsIn(queues).map(place => ({
+      ...place,
+      group,
+      offset: -1,
+      stateBatches: [],
+    }))
     return this.fit(group, [...queues, ...unread]).map(queue => {
       const end = this.#topics.get(queue.topic)!.isReplaced ? 0 : this.#rangeOf(queue).endOffset
       const stateBatches = queue.stateBatches
@@ -96,7 +101,7 @@ export class Positions {
   }
 
   /** Returns the other partitions of the same topics that have records. */
-  #missingIn(positions: readonly SavedPosition[]) {
+  #missingOffsetsIn(positions: readonly SavedPosition[]) {
     return [...Map.groupBy(positions, one => one.topic)].flatMap(([topic, some]) => {
       const known = new Set(some.map(({ partition }) => partition))
       const all = [...(this.#topics.get(topic)?.uploaded.keys() ?? [])]
@@ -109,7 +114,11 @@ export class Positions {
  * Returns the offset of the first new record in each partition of a topic. A consumer that has outlived the
  * lost cluster may have read further than the store knows, and would miss new records with lower offsets.
  */
-export function nextOffsetOf(topic: PlannedTopic, snapshot: Snapshot | undefined, wallMs: number): number {
+export function nextOffsetOf(
+  topic: PlannedTopic,
+  snapshot: RestoreSnapshot | undefined,
+  wallMs: number,
+): number {
   const endOffset = topic.uploaded.reduce(
     (end, one) => Math.max(end, one.endOffset),
     topic.highestOffset ?? 0,

@@ -15,14 +15,14 @@ import { errorOf } from '../../client/error-response.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { readBounds } from '../../client/offsets.ts'
+import { PartitionFetcher } from '../../client/partition-fetcher.ts'
 import { Producer } from '../../client/producer.ts'
-import { Reader } from '../../client/reader.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
-import { keyOf } from '../../client/topic-partition.ts'
+import { topicPartitionKey } from '../../client/topic-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
-import { parseFields, records, values } from '../../services/registry/state/records.ts'
+import { parseFields, registryRecords, registryValues } from '../../services/registry/state/records.ts'
 import type {
   ClusterSnapshot,
   SavedPosition,
@@ -31,8 +31,8 @@ import type {
 } from '../../tiering/format/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
-import type { Report } from './plan.ts'
-import type { Positions } from './positions.ts'
+import type { RestoreReport } from './plan.ts'
+import type { RestoredPositions } from './positions.ts'
 
 const GROUPS_AT_ONCE = 8
 /** `source` is that of a value which was set for such a resource itself. */
@@ -41,23 +41,23 @@ const SETTINGS = {
   group: { title: 'groups', source: 'group' },
   'client-metrics': { title: 'client metrics', source: 'client metrics' },
 } as const
-const IDS_KEY = records.ids(new Map()).key
+const IDS_KEY = registryRecords.ids(new Map()).key
 
 /** Fills `_schemas`, which must exist. Leaves it alone if it has anything that the snapshot lacks. */
 export async function restoreSchemas(
   client: KafkaClient,
   snapshot: ClusterSnapshot,
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   const saved = new Map(snapshot.schemas.map(({ key, value }) => [key, value]))
   // Records may name schemas that were registered after the snapshot. No new schema may get their ids.
-  const ids = new Map(values.ids(parseFields(saved.get(IDS_KEY) ?? '{"ids":{}}')))
+  const ids = new Map(registryValues.ids(parseFields(saved.get(IDS_KEY) ?? '{"ids":{}}')))
   ids.set('*', jumpFrom(Math.max(0, ...ids.values()), client.clock.wall(), 1))
   saved.delete(IDS_KEY)
-  const missing = new Map([[IDS_KEY, records.ids(ids).value!], ...saved])
+  const missing = new Map([[IDS_KEY, registryRecords.ids(ids).value!], ...saved])
   const [bounds] = await readBounds(client, [{ topic: SCHEMAS_TOPIC, partition: 0 }])
   let hasOthers = false
-  for await (const batch of new Reader(client, [
+  for await (const batch of new PartitionFetcher(client, [
     { ...bounds!, offset: bounds!.start, endOffset: bounds!.end },
   ]).batches())
     for (const record of batch.records) {
@@ -82,7 +82,7 @@ export async function restoreSchemas(
 export async function restoreSettings(
   client: KafkaClient,
   all: readonly SavedSettings[],
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   await forEachConcurrently(GROUPS_AT_ONCE, all, async ({ configs, ...resource }) => {
     const { title, source } = SETTINGS[resource.type]
@@ -105,12 +105,12 @@ export async function restoreSettings(
  * Gives consumer groups and share groups their settings and positions. Their topics must have no new records
  * yet.
  */
-export async function restoreGroups(
+export async function restoreGroupPositions(
   client: KafkaClient,
   { offsets, queues, settings }: ClusterSnapshot,
-  positions: Positions,
+  positions: RestoredPositions,
   isWhole: boolean,
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   const readers = new Set([...offsets, ...queues].flatMap(one => (positions.has(one.topic) ? one.group : [])))
   const ofGroups = settings.filter(({ type, name }) => type === 'group' && (isWhole || readers.has(name)))
@@ -128,10 +128,10 @@ export async function restoreGroups(
       ([group, saved]) => ({ group, wanted: fit(group, saved) }),
     ).filter(({ wanted }) => wanted.length > 0)
     await forEachConcurrently(GROUPS_AT_ONCE, groups, async ({ group, wanted }) => {
-      const present = new Map((await fetch(client, group)).map(one => [keyOf(one), one.offset]))
+      const present = new Map((await fetch(client, group)).map(one => [topicPartitionKey(one), one.offset]))
       // An equal start offset does not tell whether the state above it is there.
       const lacking = wanted.filter(
-        one => (present.get(keyOf(one)) ?? -1) < one.offset + (one.stateBatches?.length ? 1 : 0),
+        one => (present.get(topicPartitionKey(one)) ?? -1) < one.offset + (one.stateBatches?.length ? 1 : 0),
       )
       if (lacking.length > 0) await store(client, group, lacking).catch(error => explain(group, error))
     })
@@ -157,8 +157,8 @@ function explain(group: string, error: unknown): never {
 export async function restoreSubscriptions(
   client: KafkaClient,
   all: readonly SavedSubscription[],
-  positions: Positions,
-  report: Report,
+  positions: RestoredPositions,
+  report: RestoreReport,
 ): Promise<void> {
   for (const saved of all) {
     const { name } = saved
@@ -179,7 +179,7 @@ export async function restoreSubscriptions(
 export async function restoreQuotas(
   client: KafkaClient,
   { quotas }: ClusterSnapshot,
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   if (quotas.length === 0) return
   const nameOf = (entity: readonly EntityPart[]) =>
@@ -201,7 +201,7 @@ export async function restoreQuotas(
 export async function restoreAccess(
   client: KafkaClient,
   { credentials, acls }: ClusterSnapshot,
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   const present = new Set(credentials.length > 0 ? (await listUsers(client)).map(({ name }) => name) : [])
   for (const [name, saved] of Map.groupBy(credentials, one => one.name)) {

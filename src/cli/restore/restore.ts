@@ -16,10 +16,10 @@
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
-import { alterConfigs, type ConfigChange, describeConfigs } from '../../client/admin/configs.ts'
+import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { findOffsets, Place } from '../../client/offsets.ts'
-import { createTopics, settle } from '../../client/topics.ts'
+import { findOffsets, OffsetSpec } from '../../client/offsets.ts'
+import { createTopics, waitForMetadata } from '../../client/topics.ts'
 import {
   isTiered,
   MOUNT_SOURCE,
@@ -29,32 +29,32 @@ import {
 import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { findBlobLog } from '../../services/catalogue.ts'
-import { Archive } from '../../tiering/format/archive.ts'
 import { joinSpans, spansOf } from '../../tiering/format/manifest.ts'
 import { topicPrefix } from '../../tiering/format/names.ts'
+import { RemotePartition } from '../../tiering/format/remote-partition.ts'
 import { changesToKeep, KEEP_ALL, valuesByName } from '../../tiering/format/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { bytesText, partitionsText, timeText } from '../output/table.ts'
 import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'
 import {
-  endOf,
   type PlannedTopic,
-  type PlanOptions,
   planRestore,
-  type Report,
-  type Snapshot,
+  type RestorePlanOptions,
+  type RestoreReport,
+  type RestoreSnapshot,
+  restoredEndOf,
 } from './plan.ts'
-import { nextOffsetOf, Positions } from './positions.ts'
+import { nextOffsetOf, RestoredPositions } from './positions.ts'
 import {
   restoreAccess,
-  restoreGroups,
+  restoreGroupPositions,
   restoreQuotas,
   restoreSchemas,
   restoreSettings,
   restoreSubscriptions,
 } from './restore-state.ts'
 
-export interface RestoreOptions extends PlanOptions {
+export interface ClusterRestoreOptions extends RestorePlanOptions {
   readonly client: KafkaClient
   /** The store of the cluster that is being filled. It may be the same as `source`. */
   readonly target: ObjectStore
@@ -76,7 +76,7 @@ interface Filled extends PlannedTopic {
 /**
  * What a snapshot lacks of each internal topic. Those of earlier versions have no queues or subscriptions.
  */
-const NOT_SAVED: Readonly<Record<string, (snapshot: Snapshot) => string | false>> = {
+const NOT_SAVED: Readonly<Record<string, (snapshot: RestoreSnapshot) => string | false>> = {
   __transaction_state: () =>
     'transactional ids. A transaction near the end may be there only in some partitions',
   __share_group_state: ({ queues }) => queues.length === 0 && 'any positions and settings of share groups',
@@ -95,10 +95,10 @@ const TAKE_OVER_MS = 90_000
 const TOPIC_CHECK_MS = 10_000
 
 export async function restoreCluster(
-  options: RestoreOptions,
-): Promise<Report & { snapshot: Snapshot | undefined }> {
+  options: ClusterRestoreOptions,
+): Promise<RestoreReport & { snapshot: RestoreSnapshot | undefined }> {
   const { client, source, topics: words = [] } = options
-  const report: Report = { restored: [], lost: [], notes: [], problems: [] }
+  const report: RestoreReport = { restored: [], lost: [], notes: [], problems: [] }
   const own = new Map((await client.refresh(null)).map(({ name, topicId }) => [name, topicId]))
   const { snapshot, topics } = await planRestore(options, new Set(own.values()), report)
   if (!snapshot && topics.length + report.problems.length === 0)
@@ -125,7 +125,8 @@ export async function restoreCluster(
     if (topics.some(({ name }) => name === SCHEMAS_TOPIC)) await restoreSchemas(client, snapshot, report)
     else report.notes.push(`records may need the schemas; to get these, add --topic ${SCHEMAS_TOPIC}`)
   }
-  if (snapshot) await restoreGroups(client, snapshot, new Positions(snapshot, filled), isWhole, report)
+  if (snapshot)
+    await restoreGroupPositions(client, snapshot, new RestoredPositions(snapshot, filled), isWhole, report)
   const open = (some: readonly Filled[]) =>
     forEachConcurrently(REQUESTS_AT_ONCE, some, topic => openTopic(topic, options))
   await open(filled.filter(({ uploaded }) => uploaded.length === 0))
@@ -142,10 +143,10 @@ export async function restoreCluster(
 /** Step 6. Rules and quotas come late, because they also apply to this client. */
 async function restoreClients(
   client: KafkaClient,
-  snapshot: Snapshot,
+  snapshot: RestoreSnapshot,
   topics: readonly PlannedTopic[],
   isWhole: boolean,
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   const names = new Set(topics.map(({ name }) => name))
   const subscriptions = snapshot.subscriptions.filter(
@@ -156,11 +157,11 @@ async function restoreClients(
   for (const topic of topics) if (read.has(topic.name) && (await hasRecords(client, topic))) ready.push(topic)
   if (isWhole) await restoreQuotas(client, snapshot, report)
   if (isWhole) await restoreAccess(client, snapshot, report)
-  await restoreSubscriptions(client, subscriptions, new Positions(snapshot, ready), report)
+  await restoreSubscriptions(client, subscriptions, new RestoredPositions(snapshot, ready), report)
 }
 
 /** Returns the id of a topic that exists, if an earlier run has left it unfinished. */
-async function resumeTopic(topic: PlannedTopic, { client }: RestoreOptions, report: Report) {
+async function resumeTopic(topic: PlannedTopic, { client }: ClusterRestoreOptions, report: RestoreReport) {
   const { name, topicId } = topic
   const pending = await settingOf(client, name, RESTORE_SOURCE)
   if (pending ? pending.endsWith(topicId) : await settingOf(client, name, RESTORE_NEXT_OFFSET))
@@ -181,7 +182,12 @@ async function resumeTopic(topic: PlannedTopic, { client }: RestoreOptions, repo
 }
 
 /** Returns the id of the new topic, or undefined if the cluster refuses it. */
-async function createTopic(topic: PlannedTopic, nextOffset: number, options: RestoreOptions, report: Report) {
+async function createTopic(
+  topic: PlannedTopic,
+  nextOffset: number,
+  options: ClusterRestoreOptions,
+  report: RestoreReport,
+) {
   const { client, source } = options
   const { name, topicId, partitions, uploaded } = topic
   // The settings that have deleted the records would delete them again.
@@ -210,12 +216,16 @@ async function createTopic(topic: PlannedTopic, nextOffset: number, options: Res
     report.notes.push(
       `${name} had ${topic.replicationFactor} replicas, and now has ${created!.replicationFactor}`,
     )
-  await settle(client, [name], ({ errorCode }) => errorCode === 0)
+  await waitForMetadata(client, [name], ({ errorCode }) => errorCode === 0)
   return (await client.requireTopic(name)).topicId
 }
 
 /** Sets what a topic has inherited in its old cluster, where the defaults of this one would delete more. */
-async function keepRetention({ name, retention = [] }: PlannedTopic, client: KafkaClient, report: Report) {
+async function keepRetention(
+  { name, retention = [] }: PlannedTopic,
+  client: KafkaClient,
+  report: RestoreReport,
+) {
   if (retention.length === 0) return
   const [resource, original] = [{ type: 'topic', name } as const, valuesByName(retention)]
   const present = await client.retry(() => describeConfigs(client, resource, Object.keys(original)))
@@ -231,7 +241,7 @@ async function keepRetention({ name, retention = [] }: PlannedTopic, client: Kaf
   report.notes.push(`${name} has got ${values}, because the defaults of this cluster would delete more`)
 }
 
-function alterTopic(client: KafkaClient, name: string, changes: readonly ConfigChange[]): Promise<void> {
+function alterTopic(client: KafkaClient, name: string, changes: readonly AdminConfigChange[]): Promise<void> {
   return client.retry(async () => {
     const error = await alterConfigs(client, { type: 'topic', name }, changes)
     if (error) throw error
@@ -255,7 +265,7 @@ async function hasReached(
 ): Promise<boolean> {
   const found = await findOffsets(
     client,
-    ends.map(({ partition }) => ({ topic, partition, timestamp: Place.END })),
+    ends.map(({ partition }) => ({ topic, partition, timestamp: OffsetSpec.END })),
   )
   return found.every((end, at) => typeof end === 'number' && end >= ends[at]!.endOffset)
 }
@@ -269,7 +279,11 @@ function hasRecords(client: KafkaClient, { name, uploaded }: PlannedTopic): Prom
   )
 }
 
-async function copyTopics(topics: readonly Filled[], options: RestoreOptions, report: Report): Promise<void> {
+async function copyTopics(
+  topics: readonly Filled[],
+  options: ClusterRestoreOptions,
+  report: RestoreReport,
+): Promise<void> {
   const { client, target, skipsDamage = false, undeletes = false, beforeMs } = options
   const all = topics.flatMap(topic => topic.uploaded.map(part => ({ topic, ...part })))
   const totalBytes = all.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -299,7 +313,7 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
       configs,
       retention: topic.retention ?? [],
     }
-    const to = new Archive(target, topicPrefix(name, topicId), partition, from.cache)
+    const to = new RemotePartition(target, topicPrefix(name, topicId), partition, from.cache)
     const {
       manifest,
       damages,
@@ -316,7 +330,7 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
       slots,
       onCopied,
     })
-    if (manifest) topic.ends.set(partition, endOf(manifest) + manifest.transactions.length)
+    if (manifest) topic.ends.set(partition, restoredEndOf(manifest) + manifest.transactions.length)
     if (manifest) topic.bytes += joinSpans(spansOf(manifest)).bytes
     for (const { startOffset, endOffset } of gaps)
       report.lost.push(
@@ -335,7 +349,7 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
 
 async function awaitLeaders(
   topics: readonly Pick<Filled, 'name' | 'ends'>[],
-  { client, target }: RestoreOptions,
+  { client, target }: ClusterRestoreOptions,
 ): Promise<void> {
   for (const { name, ends } of topics) {
     const wanted = Array.from(ends, ([partition, endOffset]) => ({ partition, endOffset }))
@@ -350,7 +364,7 @@ async function awaitLeaders(
 }
 
 /** Step 5. The second setting goes only when no leader needs it any more. */
-async function openTopic(topic: Filled, options: RestoreOptions): Promise<void> {
+async function openTopic(topic: Filled, options: ClusterRestoreOptions): Promise<void> {
   if (!isClosedAtFirst(topic)) return
   const { name, partitions } = topic
   const { client } = options
@@ -365,7 +379,7 @@ async function openTopic(topic: Filled, options: RestoreOptions): Promise<void> 
 }
 
 /** Reports what a topic has and lacks. */
-async function reportTopic(topic: Filled, client: KafkaClient, report: Report): Promise<void> {
+async function reportTopic(topic: Filled, client: KafkaClient, report: RestoreReport): Promise<void> {
   const { name, partitions, uploaded, configs } = topic
   if (name === SCHEMAS_TOPIC) return
   if (uploaded.length === 0) {
@@ -399,7 +413,7 @@ async function reportTopic(topic: Filled, client: KafkaClient, report: Report): 
   }
 }
 
-function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
+function lossesOf(snapshot: RestoreSnapshot | undefined, isWhole: boolean): string[] {
   if (!isWhole)
     return [
       snapshot

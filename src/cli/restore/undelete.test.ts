@@ -6,152 +6,153 @@
 import { describe, expect, test } from 'vitest'
 import { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
 import { backUpHost, restoreHost } from '../../../test/support/fixtures/simulated-restore.ts'
-import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
+import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { deleteTopics } from '../../client/topics.ts'
-import { type RestoreOptions, restoreCluster } from './restore.ts'
+import { type ClusterRestoreOptions, restoreCluster } from './restore.ts'
 
 const ALL = ['a1', 'a2', 'a3']
 const OFF = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true }
 const DAY_MS = 86_400_000
 const LONG_DELAY = { settings: { 'loggerhead.remote.delete.delay.ms': DAY_MS } }
 const MISTAKES = {
-  DeleteTopics: ({ cluster }: TierScene) => deleteTopics(cluster.client, ['t']),
-  DeleteRecords: (scene: TierScene) => scene.leader('t').deleteRecordsBefore(3),
-  retention: (scene: TierScene) => scene.alter('t', { 'retention.ms': 1 }),
-  compaction: (scene: TierScene) => scene.alter('t', { 'cleanup.policy': 'compact' }),
-  'switching tiering off': (scene: TierScene) => scene.alter('t', OFF),
+  DeleteTopics: ({ cluster }: TierFixture) => deleteTopics(cluster.client, ['t']),
+  DeleteRecords: (fixture: TierFixture) => fixture.leader('t').deleteRecordsBefore(3),
+  retention: (fixture: TierFixture) => fixture.alter('t', { 'retention.ms': 1 }),
+  compaction: (fixture: TierFixture) => fixture.alter('t', { 'cleanup.policy': 'compact' }),
+  'switching tiering off': (fixture: TierFixture) => fixture.alter('t', OFF),
 }
 
-function restore({ bucket, cluster }: TierScene, options: Partial<RestoreOptions>) {
+function restore({ bucket, cluster }: TierFixture, options: Partial<ClusterRestoreOptions>) {
   const store = bucket.open({ prefix: 'history' })
   return restoreCluster({ client: cluster.client, source: store, target: store, ...options })
 }
 
-const undelete = (scene: TierScene) => restore(scene, { topics: ['t'], newName: 'back', undeletes: true })
+const undelete = (fixture: TierFixture) =>
+  restore(fixture, { topics: ['t'], newName: 'back', undeletes: true })
 
 /** Returns a function that tells whether the first piece is still in the bucket. */
-async function begin(scene: TierScene, values = ALL): Promise<() => boolean> {
-  await scene.createTopic('t')
-  await scene.upload('t', ...values)
-  const piece = [...scene.bucket.objects.keys()].find(name => name.endsWith('.log'))!
-  return () => scene.bucket.objects.has(piece)
+async function begin(fixture: TierFixture, values = ALL): Promise<() => boolean> {
+  await fixture.createTopic('t')
+  await fixture.upload('t', ...values)
+  const piece = [...fixture.bucket.objects.keys()].find(name => name.endsWith('.log'))!
+  return () => fixture.bucket.objects.has(piece)
 }
 
 describe.each(Object.entries(MISTAKES))('%s', (_, mistake) => {
   test('is undone by a backup, and stays so if the original runs again', () =>
-    TierScene.play(async scene => {
-      const { cluster } = scene
-      await begin(scene, ['a1'])
+    TierFixture.play(async fixture => {
+      const { cluster } = fixture
+      await begin(fixture, ['a1'])
       const backup = await backUpHost(cluster.hosts.get(1)!, ['/data'])
-      await scene.upload('t', 'a2', 'a3')
-      await mistake(scene)
+      await fixture.upload('t', 'a2', 'a3')
+      await mistake(fixture)
       await cluster.pause(4_500)
-      const original = scene.cloneDisk()
+      const original = fixture.cloneDisk()
       await restoreHost(cluster.hosts.get(1)!, backup)
       await cluster.start(1)
       await cluster.pause(500)
-      expect(await scene.consume('t')).toEqual(['a1'])
-      expect(await scene.adopt()).toEqual(['the bucket ends at offset 3'])
+      expect(await fixture.consume('t')).toEqual(['a1'])
+      expect(await fixture.adopt()).toEqual(['the bucket ends at offset 3'])
       await cluster.pause(12_000)
-      const restored = await scene.swapDisk(original)
+      const restored = await fixture.swapDisk(original)
       await cluster.pause(7_000)
-      expect(scene.problemOf()).toContain('another cluster')
-      await scene.swapDisk(restored)
-      expect(await scene.consume('t')).toEqual(ALL)
+      expect(fixture.problemOf()).toContain('another cluster')
+      await fixture.swapDisk(restored)
+      expect(await fixture.consume('t')).toEqual(ALL)
     }))
 
   test('is undone without a backup', () =>
-    TierScene.play(async scene => {
-      const hasPiece = await begin(scene)
-      await mistake(scene)
-      await scene.cluster.pause(4_500)
-      expect(await undelete(scene)).toMatchObject({ problems: [] })
-      await scene.cluster.pause(12_000)
+    TierFixture.play(async fixture => {
+      const hasPiece = await begin(fixture)
+      await mistake(fixture)
+      await fixture.cluster.pause(4_500)
+      expect(await undelete(fixture)).toMatchObject({ problems: [] })
+      await fixture.cluster.pause(12_000)
       expect(hasPiece()).toBe(false)
-      expect(await scene.consume('back')).toEqual(ALL)
+      expect(await fixture.consume('back')).toEqual(ALL)
     }))
 })
 
 describe.each(['DeleteTopics', 'DeleteRecords'] as const)('the delay of %s', name => {
   test('is not shortened by a slow clock and a restart', () =>
-    TierScene.play(async scene => {
-      const { cluster } = scene
-      const hasPiece = await begin(scene)
+    TierFixture.play(async fixture => {
+      const { cluster } = fixture
+      const hasPiece = await begin(fixture)
       cluster.hosts.get(1)!.clock.leap(-50_000)
-      await MISTAKES[name](scene)
+      await MISTAKES[name](fixture)
       await cluster.pause(1_000)
-      await scene.swapDisk(scene.cloneDisk())
+      await fixture.swapDisk(fixture.cloneDisk())
       await cluster.pause(3_500)
       expect(hasPiece()).toBe(true)
       await cluster.until(() => !hasPiece(), 4_000)
     }))
 
   test('ends although no process lasts as long', () =>
-    TierScene.play(async scene => {
-      const { cluster } = scene
-      const hasPiece = await begin(scene)
-      await MISTAKES[name](scene)
+    TierFixture.play(async fixture => {
+      const { cluster } = fixture
+      const hasPiece = await begin(fixture)
+      await MISTAKES[name](fixture)
       for (const isKept of [true, true, false]) {
         await cluster.pause(2_000)
         cluster.simulation.schedule.skip(0.4 * DAY_MS)
         await cluster.pause(2_000)
         expect(hasPiece()).toBe(isKept)
-        await scene.swapDisk(scene.cloneDisk())
+        await fixture.swapDisk(fixture.cloneDisk())
       }
     }, LONG_DELAY))
 })
 
 test('a read-only store keeps a deleted topic beyond the delay, and it returns with its name', () =>
-  TierScene.play(async scene => {
-    const { cluster, bucket } = scene
-    await begin(scene)
-    const { leaderEpoch } = scene.leader('t')
-    await MISTAKES.DeleteTopics(scene)
+  TierFixture.play(async fixture => {
+    const { cluster, bucket } = fixture
+    await begin(fixture)
+    const { leaderEpoch } = fixture.leader('t')
+    await MISTAKES.DeleteTopics(fixture)
     const change = { operation: 'set', name: 'loggerhead.remote.read.only', value: 'true' } as const
     await alterConfigs(cluster.client, { type: 'broker', name: '' }, [change])
     await cluster.pause(12_000)
-    expect(await restore(scene, { topics: ['t'] })).toMatchObject({ problems: [] })
-    expect(await scene.consume('t')).toEqual(ALL)
+    expect(await restore(fixture, { topics: ['t'] })).toMatchObject({ problems: [] })
+    expect(await fixture.consume('t')).toEqual(ALL)
 
-    await scene.produce('t', ['tail'])
+    await fixture.produce('t', ['tail'])
     bucket.fault = 'down'
-    await scene.swapDisk(scene.cloneDisk())
-    expect(await scene.consume('t', 3)).toEqual(['tail'])
-    expect(scene.leader('t').endOffsetForEpoch(leaderEpoch)).toEqual({ epoch: leaderEpoch, endOffset: 3 })
+    await fixture.swapDisk(fixture.cloneDisk())
+    expect(await fixture.consume('t', 3)).toEqual(['tail'])
+    expect(fixture.leader('t').endOffsetForEpoch(leaderEpoch)).toEqual({ epoch: leaderEpoch, endOffset: 3 })
   }))
 
 test('a restore of the cluster takes the topic that has replaced a deleted one', () =>
-  TierScene.play(async scene => {
-    await begin(scene)
-    await MISTAKES.DeleteTopics(scene)
-    await begin(scene, ['new'])
-    scene.cluster.hosts.get(1)!.loseDisk()
-    await scene.cluster.start(1)
-    expect((await restore(scene, {})).notes).toEqual([expect.stringContaining('a deleted t was left out')])
-    expect(await scene.consume('t')).toEqual(['new'])
+  TierFixture.play(async fixture => {
+    await begin(fixture)
+    await MISTAKES.DeleteTopics(fixture)
+    await begin(fixture, ['new'])
+    fixture.cluster.hosts.get(1)!.loseDisk()
+    await fixture.cluster.start(1)
+    expect((await restore(fixture, {})).notes).toEqual([expect.stringContaining('a deleted t was left out')])
+    expect(await fixture.consume('t')).toEqual(['new'])
   }))
 
 test('the histories from before and after a pause of tiering are joined where they overlap', () =>
-  TierScene.play(async scene => {
-    await begin(scene)
-    await scene.alter('t', { 'local.retention.ms': -2 })
-    await scene.produce('t', ['in both'])
-    await scene.cluster.pause(2_000)
-    await scene.alter('t', OFF)
-    await scene.produce('t', ['later'])
-    await scene.alter('t', { 'remote.storage.enable': true })
-    await scene.cluster.pause(2_000)
-    await undelete(scene)
-    expect(await scene.consume('back')).toEqual([...ALL, 'in both', 'later'])
+  TierFixture.play(async fixture => {
+    await begin(fixture)
+    await fixture.alter('t', { 'local.retention.ms': -2 })
+    await fixture.produce('t', ['in both'])
+    await fixture.cluster.pause(2_000)
+    await fixture.alter('t', OFF)
+    await fixture.produce('t', ['later'])
+    await fixture.alter('t', { 'remote.storage.enable': true })
+    await fixture.cluster.pause(2_000)
+    await undelete(fixture)
+    expect(await fixture.consume('back')).toEqual([...ALL, 'in both', 'later'])
   }))
 
 test('records that were deleted before their upload are reported, and an abort among them hides no commit', () =>
-  TierScene.play(
-    async scene => {
-      const { cluster, bucket } = scene
+  TierFixture.play(
+    async fixture => {
+      const { cluster, bucket } = fixture
       const place = { topic: 't', partition: 0 }
-      await scene.createTopic('t')
+      await fixture.createTopic('t')
       await cluster.client.requireTopic('t')
       const timeouts = { transactionTimeoutMs: 60_000, requestTimeoutMs: 5_000 }
       const producer = new TransactionalClient(cluster.client, {
@@ -164,29 +165,29 @@ test('records that were deleted before their upload are reported, and an abort a
       bucket.fault = ({ name }) => (/\.2-.*log$/.test(name) ? 'down' : undefined)
       for (let count = 0; count < 10; count++) await producer.send(place, [Buffer.alloc(1_000)])
       await producer.end(false)
-      await cluster.until(() => scene.problemOf() !== undefined)
-      await scene.leader('t').deleteRecordsBefore(11)
+      await cluster.until(() => fixture.problemOf() !== undefined)
+      await fixture.leader('t').deleteRecordsBefore(11)
       bucket.fault = undefined
       await producer.send(place, [Buffer.from('committed')])
       await producer.end(true)
-      await scene.untilRemote('t')
-      expect((await undelete(scene)).lost[0]).toContain('from offset 8 to 10')
-      expect(await scene.consume('back')).toHaveLength(9)
-      expect(await scene.consume('back', 0, 0, { isolation: 'read-committed' })).toEqual(['committed'])
+      await fixture.untilRemote('t')
+      expect((await undelete(fixture)).lost[0]).toContain('from offset 8 to 10')
+      expect(await fixture.consume('back')).toHaveLength(9)
+      expect(await fixture.consume('back', 0, 0, { isolation: 'read-committed' })).toEqual(['committed'])
     },
     { settings: { 'loggerhead.remote.piece.bytes': 1_024, 'transaction.state.log.num.partitions': 1 } },
   ))
 
 test('records that an adoption has discarded wait for the delay, and can be restored', () =>
-  TierScene.play(async scene => {
-    const { cluster } = scene
-    await begin(scene)
-    const image = scene.cloneDisk()
-    await scene.upload('t', 'discarded')
-    await scene.swapDisk(image)
+  TierFixture.play(async fixture => {
+    const { cluster } = fixture
+    await begin(fixture)
+    const image = fixture.cloneDisk()
+    await fixture.upload('t', 'discarded')
+    await fixture.swapDisk(image)
     const beforeMs = Math.floor(cluster.client.clock.wall())
-    await scene.adopt({ discards: true })
+    await fixture.adopt({ discards: true })
     await cluster.pause(6_000)
-    await restore(scene, { topics: ['t'], newName: 'back', beforeMs })
-    expect([await scene.consume('t'), await scene.consume('back')]).toEqual([ALL, [...ALL, 'discarded']])
+    await restore(fixture, { topics: ['t'], newName: 'back', beforeMs })
+    expect([await fixture.consume('t'), await fixture.consume('back')]).toEqual([ALL, [...ALL, 'discarded']])
   }))

@@ -4,32 +4,37 @@
  * Any binary value may begin like one with a schema. So unless the user has asked for decoding, a value that
  * cannot be decoded is printed as it is, and nothing fails.
  */
-import { path } from '../../base/http/url-path.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
-import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
+import {
+  budgetFor,
+  type DecodedPayload,
+  parseStored,
+  SchemaRecordDecoder,
+} from '../../schemas/schema-record-decoder.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
-import { Code } from '../../services/registry/state/errors.ts'
+import { RegistryCode } from '../../services/registry/state/errors.ts'
 import { REGISTRY_URL } from '../connect/client-settings.ts'
-import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
+import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
 import { knowsServer, restSettingsFor } from '../connect/rest-client.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
-import { connectRegistry, type RegistryClient, type Version } from './registry-client.ts'
-import { UnfitRecordError } from './registry-options.ts'
+import { connectRegistry, type RegistryClient, type RegistryVersion } from './registry-client.ts'
+import { SchemaMismatchError } from './registry-options.ts'
 
 /** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */
 export type DecodePart = (
   record: TaggedRecord & { topic: string; partition: number; offset: number },
   part: RecordPart,
-) => Promise<Decoded<string> | undefined>
+) => Promise<DecodedPayload<string> | undefined>
 
 /** Number of unknown ids after which the keys or the values of a topic count as binary data. */
 const MISSES_MAX = 100
 
 /** `options.decode` says that the user has asked for it. Then whatever cannot be decoded is a failure. */
 export async function openDecoder(
-  options: ClusterOptions & { decode?: boolean },
+  options: ClusterFlags & { decode?: boolean },
   terminal: Terminal,
 ): Promise<DecodePart> {
   const { decode: isDemanded = false } = options
@@ -46,12 +51,12 @@ export async function openDecoder(
   const registry = await connectRegistry(isNamed ? options : { timeout: '2' }, quiet, settings)
   const misses = new Map<string, number>()
   let hasFailed = false
-  const decoder = new RecordDecoder(async (id, subject) => {
+  const decoder = new SchemaRecordDecoder(async (id, subject) => {
     const missed = misses.get(subject) ?? 0
     if (hasFailed || (missed >= MISSES_MAX && !isDemanded)) return undefined
     const place =
-      typeof id === 'string' ? path`/schemas/guids/${id}` : path`/schemas/ids/${id}?subject=${subject}`
-    const found = await registry.find<Version>('GET', place)
+      typeof id === 'string' ? urlPath`/schemas/guids/${id}` : urlPath`/schemas/ids/${id}?subject=${subject}`
+    const found = await registry.find<RegistryVersion>('GET', place)
     if (!found) misses.set(subject, missed + 1)
     return found && registry.sourceOf(found.subject ?? subject, found)
   })
@@ -69,7 +74,7 @@ export async function openDecoder(
     })
 }
 
-interface EncodeOptions extends ClusterOptions {
+interface EncodeOptions extends ClusterFlags {
   schema?: string
   keySchema?: string
   message?: string
@@ -77,7 +82,9 @@ interface EncodeOptions extends ClusterOptions {
 
 type Parts = Pick<TaggedRecord, RecordPart>
 
-/** Returns a function that encodes the next record. It throws an `UnfitRecordError` if that does not fit. */
+/**
+ * Returns a function that encodes the next record. It throws an `SchemaMismatchError` if that does not fit.
+ */
 export async function openEncoder(
   topic: string,
   options: EncodeOptions,
@@ -98,7 +105,7 @@ export async function openEncoder(
       if (!(error instanceof SchemaError)) throw error
       const isFirst = part === 'value' && encoders.value?.type === 'PROTOBUF' && options.message === undefined
       const advice = isFirst ? '; this is for its first message: name another one with --message' : ''
-      throw new UnfitRecordError(
+      throw new SchemaMismatchError(
         `the ${part} of record ${count} does not fit its schema: ${error.message}${advice}`,
       )
     }
@@ -113,11 +120,12 @@ export async function openEncoder(
 async function encoderOf(registry: RegistryClient, usual: string, wanted: string, message?: string) {
   const isId = /^\d+$/.test(wanted)
   const place = isId
-    ? path`/schemas/ids/${wanted}?subject=${usual}`
-    : path`/subjects/${wanted}/versions/latest`
-  const found = await registry.send<Version>('GET', place).catch(async error => {
+    ? urlPath`/schemas/ids/${wanted}?subject=${usual}`
+    : urlPath`/subjects/${wanted}/versions/latest`
+  const found = await registry.send<RegistryVersion>('GET', place).catch(async error => {
     const likely = wanted + usual.slice(usual.lastIndexOf('-'))
-    if (error.code !== Code.SUBJECT_NOT_FOUND || (await registry.versionsOf(likely)).length === 0) throw error
+    if (error.code !== RegistryCode.SUBJECT_NOT_FOUND || (await registry.versionsOf(likely)).length === 0)
+      throw error
     throw new InputError(`the subject ${wanted} does not exist: did you mean ${likely}?`)
   })
   const source = await registry.sourceOf(found.subject ?? usual, found)

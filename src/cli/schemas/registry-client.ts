@@ -1,29 +1,29 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
-import { path } from '../../base/http/url-path.ts'
-import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
-import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
+import { urlPath } from '../../base/http/url-path.ts'
+import type { SchemaDependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
+import { contextOf, qualifySubject } from '../../services/registry/state/subjects.ts'
 import type { ClientSettings } from '../connect/client-settings.ts'
-import type { ClusterOptions, ConnectTerminal } from '../connect/cluster-options.ts'
+import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from '../connect/rest-client.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError } from '../failure.ts'
 
-export interface Reference {
+export interface RegistryReference {
   readonly name: string
   readonly subject: string
   readonly version: number
 }
 
 /** A schema as it is registered. Old registries leave out the type of Avro. */
-export interface Definition {
+export interface RegistrySchema {
   readonly schemaType?: SchemaType | undefined
   readonly schema: string
-  readonly references?: readonly Reference[] | undefined
+  readonly references?: readonly RegistryReference[] | undefined
   readonly metadata?: unknown
   readonly ruleSet?: unknown
 }
 
-export interface Version extends Definition {
+export interface RegistryVersion extends RegistrySchema {
   readonly subject: string
   readonly version: number
   readonly id: number
@@ -32,7 +32,7 @@ export interface Version extends Definition {
 }
 
 /** The registry has refused a request. */
-export class RegistryRefusal extends InputError {
+export class RegistryResponseError extends InputError {
   /** Confluent's `error_code`. Its first three digits are the status. */
   readonly code: number
 
@@ -54,14 +54,14 @@ const PAGE_ENTRIES = 1_000
 
 /** Returns a client. It connects with its first request. */
 export async function connectRegistry(
-  options: ClusterOptions,
+  options: ClusterFlags,
   terminal: ConnectTerminal,
   known?: ClientSettings,
 ): Promise<RegistryClient> {
   return new RegistryClient(await restOptionsFor(REGISTRY, options, terminal, known))
 }
 
-/** Its methods reject with a `RegistryRefusal`, or with an `InputError` if no registry answers. */
+/** Its methods reject with a `RegistryResponseError`, or with an `InputError` if no registry answers. */
 export class RegistryClient {
   readonly hasLogin: boolean
   readonly #rest: RestClient
@@ -76,8 +76,9 @@ export class RegistryClient {
     const result = response.result as { error_code?: number; message?: string } | undefined
     if (status === 200 && result !== undefined) return result as Result
     if (typeof result?.error_code === 'number')
-      throw new RegistryRefusal(result.error_code, String(result.message))
-    if (status === 401 || status === 403) throw new RegistryRefusal(status, `${origin} refuses the request`)
+      throw new RegistryResponseError(result.error_code, String(result.message))
+    if (status === 401 || status === 403)
+      throw new RegistryResponseError(status, `${origin} refuses the request`)
     throw new InputError(
       `${origin} has answered with status ${status}, and not as a schema registry: check --schema-registry-url`,
     )
@@ -88,19 +89,19 @@ export class RegistryClient {
     try {
       return await this.send<Result>(method, path, request)
     } catch (error) {
-      if (error instanceof RegistryRefusal && Math.floor(error.code / 100) === 404) return undefined
+      if (error instanceof RegistryResponseError && Math.floor(error.code / 100) === 404) return undefined
       throw error
     }
   }
 
   /** Returns the numbers of a subject's versions, without the soft-deleted ones. */
   async versionsOf(subject: string): Promise<number[]> {
-    return (await this.find<number[]>('GET', path`/subjects/${subject}/versions`)) ?? []
+    return (await this.find<number[]>('GET', urlPath`/subjects/${subject}/versions`)) ?? []
   }
 
   /** Returns the versions that `/schemas` lists for a query, from all its pages. */
-  async list(query: Readonly<Record<string, string>>): Promise<Version[]> {
-    const found = new Map<string, Version>()
+  async list(query: Readonly<Record<string, string>>): Promise<RegistryVersion[]> {
+    const found = new Map<string, RegistryVersion>()
     for (let offset = 0, known = -1; found.size > known; ) {
       known = found.size
       const page = new URLSearchParams({
@@ -109,33 +110,33 @@ export class RegistryClient {
         offset: `${offset}`,
         limit: `${PAGE_ENTRIES}`,
       })
-      const versions = await this.send<Version[]>('GET', `/schemas?${page}`)
-      for (const version of versions) found.set(keyOf(version), version)
+      const versions = await this.send<RegistryVersion[]>('GET', `/schemas?${page}`)
+      for (const version of versions) found.set(subjectVersionKey(version), version)
       offset += versions.length
     }
     return [...found.values()]
   }
 
   /** Like `list`, with the soft-deleted versions. If a registry does not mark them, it compares two lists. */
-  async listWithDeleted(query: Readonly<Record<string, string>> = {}): Promise<Version[]> {
+  async listWithDeleted(query: Readonly<Record<string, string>> = {}): Promise<RegistryVersion[]> {
     const all = await this.list({ ...query, deleted: 'true' })
     if (all.every(({ deleted }) => deleted !== undefined)) return all
-    const live = new Set((await this.list(query)).map(keyOf))
-    return all.map(version => ({ ...version, deleted: !live.has(keyOf(version)) }))
+    const live = new Set((await this.list(query)).map(subjectVersionKey))
+    return all.map(version => ({ ...version, deleted: !live.has(subjectVersionKey(version)) }))
   }
 
   /** Returns a schema of a subject together with all that it refers to. */
-  async sourceOf(subject: string, definition: Definition): Promise<SchemaSource> {
-    const dependencies: Dependency[] = []
+  async sourceOf(subject: string, definition: RegistrySchema): Promise<SchemaSource> {
+    const dependencies: SchemaDependency[] = []
     const names = new Set<string>()
-    const visit = async (from: string, { references = [] }: Definition) => {
+    const visit = async (from: string, { references = [] }: RegistrySchema) => {
       for (const { name, version, ...target } of references) {
         if (names.has(name)) continue
         names.add(name)
-        const subject = qualify(target.subject, contextOf(from))
-        const needed = await this.send<Version>(
+        const subject = qualifySubject(target.subject, contextOf(from))
+        const needed = await this.send<RegistryVersion>(
           'GET',
-          path`/subjects/${subject}/versions/${version}?deleted=true`,
+          urlPath`/subjects/${subject}/versions/${version}?deleted=true`,
         )
         await visit(subject, needed)
         dependencies.push({ name, text: needed.schema })
@@ -146,6 +147,9 @@ export class RegistryClient {
   }
 }
 
-export function keyOf({ subject, version }: Pick<Version, 'subject' | 'version'>): string {
+export function subjectVersionKey({
+  subject,
+  version,
+}: Pick<RegistryVersion, 'subject' | 'version'>): string {
   return `version ${version} of ${subject}`
 }

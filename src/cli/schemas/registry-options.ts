@@ -8,7 +8,7 @@ import { InputError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 
 /** A record of the input does not fit its schema. */
-export class UnfitRecordError extends InputError {}
+export class SchemaMismatchError extends InputError {}
 
 export function withRegistryOption(command: Command): Command {
   return withUrlOption(command, REGISTRY)

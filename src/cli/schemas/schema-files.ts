@@ -4,40 +4,40 @@
  */
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
-import { path } from '../../base/http/url-path.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import { isJsonObject, JsonError, JsonParser } from '../../base/json/json-parser.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
+import { SchemaBudget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'
 import { loadFormat } from '../../schemas/formats.ts'
-import { type Config, demandOf } from '../../services/registry/state/config.ts'
-import { Code } from '../../services/registry/state/errors.ts'
-import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { compatibilityOf, type ScopeConfig } from '../../services/registry/state/config.ts'
+import { RegistryCode } from '../../services/registry/state/errors.ts'
+import { contextOf, qualifySubject } from '../../services/registry/state/subjects.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import {
-  type Definition,
-  type Reference,
   type RegistryClient,
-  RegistryRefusal,
-  type Version,
+  type RegistryReference,
+  RegistryResponseError,
+  type RegistrySchema,
+  type RegistryVersion,
 } from './registry-client.ts'
 
-export interface FileOptions extends ClusterOptions {
+export interface FileOptions extends ClusterFlags {
   type?: string
   reference: string[]
   protoPath: string[]
   normalize?: boolean
 }
 
-interface SchemaFile extends Definition {
+interface SchemaFile extends RegistrySchema {
   readonly path: string
   readonly subject: string
   readonly schemaType: SchemaType
   /** Those of the command line. */
-  readonly references: readonly Reference[]
+  readonly references: readonly RegistryReference[]
   readonly imports: ReadonlyMap<string, SchemaFile>
 }
 
@@ -65,17 +65,19 @@ export async function createSchema(
   const refused = files.length > 1 && (await judge(registry, files, options)).find(isRefusal)
   if (refused)
     throw new InputError(['nothing was registered', summaryOf(refused), ...refused.messages].join(': '))
-  const created = new Map<SchemaFile, Version>()
+  const created = new Map<SchemaFile, RegistryVersion>()
   for (const one of files) {
     const request = requestOf(one, created)
-    const query = path`?normalize=${options.normalize ?? false}`
+    const query = urlPath`?normalize=${options.normalize ?? false}`
     const answer = await registry
-      .send<Version>('POST', path`/subjects/${one.subject}/versions` + query, request)
+      .send<RegistryVersion>('POST', urlPath`/subjects/${one.subject}/versions` + query, request)
       .catch(naming(one))
     // Old registries answer only with the id.
     created.set(
       one,
-      answer.version ? answer : await registry.send('POST', path`/subjects/${one.subject}` + query, request),
+      answer.version
+        ? answer
+        : await registry.send('POST', urlPath`/subjects/${one.subject}` + query, request),
     )
   }
   const rows = [...created].map(([{ subject }, { version, id }]) => ({ subject, version, id }))
@@ -92,7 +94,7 @@ export async function checkSchema(
   options: FileOptions,
 ): Promise<void> {
   const verdicts = await judge(registry, await readFiles(terminal, subject, file, options), options)
-  await noteIfEmpty(registry, terminal, subject)
+  await warnIfEmpty(registry, terminal, subject)
   await printResult(terminal, options, verdicts, () =>
     verdicts.flatMap(one => [summaryOf(one), ...one.messages.map(message => `  ${message}`)]),
   )
@@ -100,7 +102,7 @@ export async function checkSchema(
 }
 
 /** A registry takes any name for a subject, so a misspelled one would go unnoticed. */
-export async function noteIfEmpty(
+export async function warnIfEmpty(
   registry: RegistryClient,
   terminal: Terminal,
   subject: string,
@@ -125,14 +127,18 @@ async function judge(
   files: readonly SchemaFile[],
   options: FileOptions,
 ): Promise<Verdict[]> {
-  const registered = new Map<SchemaFile, Version>()
-  const query = path`?normalize=${options.normalize ?? false}&verbose=true`
+  const registered = new Map<SchemaFile, RegistryVersion>()
+  const query = urlPath`?normalize=${options.normalize ?? false}&verbose=true`
   const verdicts: Verdict[] = []
   const ask = async (one: SchemaFile) => {
     const request = requestOf(one, registered)
-    const known = await registry.find<Version>('POST', path`/subjects/${one.subject}` + query, request)
+    const known = await registry.find<RegistryVersion>(
+      'POST',
+      urlPath`/subjects/${one.subject}` + query,
+      request,
+    )
     if (known) return void registered.set(one, known)
-    const place = path`/compatibility/subjects/${one.subject}/versions` + query
+    const place = urlPath`/compatibility/subjects/${one.subject}/versions` + query
     const verdict = await registry.find<{ is_compatible: boolean; messages?: string[] }>(
       'POST',
       place,
@@ -144,7 +150,7 @@ async function judge(
     const canAsk = [...one.imports.values()].every(imported => registered.has(imported))
     const messages = await (canAsk ? ask(one) : compareHere(registry, one)).catch(naming(one))
     const version = registered.get(one)?.version ?? null
-    const place = path`/mode/${one.subject}?defaultToGlobal=true`
+    const place = urlPath`/mode/${one.subject}?defaultToGlobal=true`
     const mode = version ? null : ((await registry.find<{ mode: string }>('GET', place))?.mode ?? null)
     verdicts.push({ subject: one.subject, compatible: !messages, version, mode, messages: messages ?? [] })
   }
@@ -157,22 +163,24 @@ async function judge(
  */
 async function compareHere(registry: RegistryClient, file: SchemaFile): Promise<string[] | undefined> {
   const { subject } = file
-  const demand = demandOf(await registry.send<Config>('GET', path`/config/${subject}?defaultToGlobal=true`))
+  const demand = compatibilityOf(
+    await registry.send<ScopeConfig>('GET', urlPath`/config/${subject}?defaultToGlobal=true`),
+  )
   const numbers = await registry.versionsOf(subject)
   const format = await loadFormat(file.schemaType)
-  const newer = format.parse(await sourceOf(registry, file), new Budget())
+  const newer = format.parse(await sourceOf(registry, file), new SchemaBudget())
   for (const number of demand.isBackward || demand.isForward
     ? numbers.slice(demand.isTransitive ? 0 : -1).reverse()
     : []) {
     const source = await registry.sourceOf(
       subject,
-      await registry.send('GET', path`/subjects/${subject}/versions/${number}`),
+      await registry.send('GET', urlPath`/subjects/${subject}/versions/${number}`),
     )
     if (source.type !== file.schemaType) return [`version ${number} has the type ${source.type}`]
-    const older = format.parse(source, new Budget(), 'stored')
+    const older = format.parse(source, new SchemaBudget(), 'stored')
     const differences = [
-      ...(demand.isBackward ? format.differences(newer, older, 'reader', new Budget()) : []),
-      ...(demand.isForward ? format.differences(older, newer, 'writer', new Budget()) : []),
+      ...(demand.isBackward ? format.differences(newer, older, 'reader', new SchemaBudget()) : []),
+      ...(demand.isForward ? format.differences(older, newer, 'writer', new SchemaBudget()) : []),
     ]
     if (differences.length > 0)
       return differences.map(
@@ -203,8 +211,8 @@ async function sourceOf(registry: RegistryClient, file: SchemaFile): Promise<Sch
 
 function requestOf(
   { schemaType, schema, references, imports }: SchemaFile,
-  versions: ReadonlyMap<SchemaFile, Version>,
-): Definition {
+  versions: ReadonlyMap<SchemaFile, RegistryVersion>,
+): RegistrySchema {
   const imported = Array.from(imports, ([name, file]) => ({
     name,
     subject: file.subject,
@@ -216,15 +224,15 @@ function requestOf(
 /** Returns a handler that adds the name of a file to an error about its schema. */
 function naming(file: Pick<SchemaFile, 'path' | 'schemaType' | 'schema'>): (error: unknown) => never {
   return error => {
-    if (!(error instanceof RegistryRefusal || error instanceof SchemaError)) throw error
-    const isInvalid = error instanceof RegistryRefusal && error.code === Code.INVALID_SCHEMA
+    if (!(error instanceof RegistryResponseError || error instanceof SchemaError)) throw error
+    const isInvalid = error instanceof RegistryResponseError && error.code === RegistryCode.INVALID_SCHEMA
     const { place = '', advice = '' } = isInvalid && file.schemaType !== 'PROTOBUF' ? diagnose(file) : {}
     throw new InputError(`${file.path}${place}: ${error.message}${advice}`)
   }
 }
 
 /** Returns the line and the column at which a text stops being JSON, or advice if it has the other format. */
-function diagnose({ schemaType, schema }: Definition): { place?: string; advice?: string } {
+function diagnose({ schemaType, schema }: RegistrySchema): { place?: string; advice?: string } {
   const parser = new JsonParser(schema, { allowsComments: schemaType === 'AVRO', allowsDuplicates: true })
   try {
     const json = parser.next()
@@ -281,7 +289,7 @@ async function readFiles(
       if (!files.has(name))
         files.set(
           name,
-          await read(await findImport(name, path, folders), qualify(name, contextOf(subject)), [
+          await read(await findImport(name, path, folders), qualifySubject(name, contextOf(subject)), [
             ...trail,
             name,
           ]),
@@ -309,7 +317,7 @@ function foldersAbove(path: string): string[] {
   return dirname(path) === path ? [] : [dirname(path), ...foldersAbove(dirname(path))]
 }
 
-function parseReference(text: string): Reference {
+function parseReference(text: string): RegistryReference {
   const [, name, subject, version] = /^([^=]+)=(.+?)(?::(\d+))?$/.exec(text) ?? []
   if (!name || !subject)
     throw new UsageError(`--reference ${text}: must be NAME=SUBJECT, or NAME=SUBJECT:VERSION`)

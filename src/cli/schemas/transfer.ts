@@ -7,22 +7,27 @@
  * - An import writes only what the registry lacks, so it can be run again after any step.
  * - It writes nothing if the registry has another schema under one of its ids or versions.
  */
-import { path } from '../../base/http/url-path.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import { contextOf, GLOBAL_SCOPE, joinSubject, qualify } from '../../services/registry/state/subjects.ts'
-import type { ClusterOptions } from '../connect/cluster-options.ts'
+import {
+  contextOf,
+  GLOBAL_SCOPE,
+  joinSubject,
+  qualifySubject,
+} from '../../services/registry/state/subjects.ts'
+import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { InputError } from '../failure.ts'
-import { Progress } from '../output/progress.ts'
+import { ProgressLine } from '../output/progress.ts'
 import { printResult } from '../output/results.ts'
 import { pairLines } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import {
-  type Definition,
-  keyOf,
   type RegistryClient,
-  RegistryRefusal,
-  type Version,
+  RegistryResponseError,
+  type RegistrySchema,
+  type RegistryVersion,
+  subjectVersionKey,
 } from './registry-client.ts'
 import { readText } from './schema-files.ts'
 
@@ -36,7 +41,7 @@ interface Settings {
 /** The contents of a file. */
 interface Export {
   readonly format: typeof FORMAT
-  readonly versions: readonly Version[]
+  readonly versions: readonly RegistryVersion[]
   readonly settings: readonly Settings[]
 }
 
@@ -77,26 +82,28 @@ export async function importSchemas(
   registry: RegistryClient,
   terminal: Terminal,
   [file]: [string],
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const { versions, settings } = parseExport(await readText(terminal, file), file)
-  const present = new Map((await registry.listWithDeleted()).map(one => [keyOf(one), one]))
+  const present = new Map((await registry.listWithDeleted()).map(one => [subjectVersionKey(one), one]))
   await requireNoConflict(registry, versions, present)
   const ordered = inOrderOfReferences(versions)
-  const missing = ordered.filter(one => !present.has(keyOf(one)))
-  const deletions = ordered.filter(one => one.deleted && !present.get(keyOf(one))?.deleted).reverse()
+  const missing = ordered.filter(one => !present.has(subjectVersionKey(one)))
+  const deletions = ordered
+    .filter(one => one.deleted && !present.get(subjectVersionKey(one))?.deleted)
+    .reverse()
   const scopes = scopesOf([...missing, ...deletions])
   await forEachConcurrently(REQUESTS_AT_ONCE, scopes, scope =>
-    registry.send('PUT', path`/mode/${scope}?force=true`, { mode: 'IMPORT' }),
+    registry.send('PUT', urlPath`/mode/${scope}?force=true`, { mode: 'IMPORT' }),
   )
-  const progress = new Progress(terminal, new NodeClock())
+  const progress = new ProgressLine(terminal, new NodeClock())
   for (const [done, one] of missing.entries()) {
     const request = { id: one.id, version: one.version, ...definitionOf(one) }
     const stored = await registry
-      .send<Version>('POST', path`/subjects/${one.subject}/versions`, request)
+      .send<RegistryVersion>('POST', urlPath`/subjects/${one.subject}/versions`, request)
       .catch(naming(one, '; until then, the mode IMPORT refuses new schemas, which could take its ids'))
     if (one.ruleSet && !stored.ruleSet)
-      terminal.note(`${keyOf(one)} has rules, and this registry has not kept them`)
+      terminal.note(`${subjectVersionKey(one)} has rules, and this registry has not kept them`)
     progress.show(() => ({
       name: 'importing',
       done,
@@ -105,7 +112,9 @@ export async function importSchemas(
     }))
   }
   for (const one of deletions)
-    await registry.send('DELETE', path`/subjects/${one.subject}/versions/${one.version}`).catch(naming(one))
+    await registry
+      .send('DELETE', urlPath`/subjects/${one.subject}/versions/${one.version}`)
+      .catch(naming(one))
   await writeSettings(registry, settings, versions)
   progress.end()
   const result = { imported: missing.length, present: versions.length - missing.length }
@@ -118,7 +127,7 @@ export async function importSchemas(
 }
 
 /** Returns the contexts and then the subjects of versions. Any subject of a context could take their ids. */
-function scopesOf(versions: readonly Version[]): Set<string> {
+function scopesOf(versions: readonly RegistryVersion[]): Set<string> {
   const subjects = versions.map(({ subject }) => subject)
   return new Set([...subjects.map(subject => joinSubject(contextOf(subject), '')), ...subjects])
 }
@@ -129,7 +138,7 @@ function definitionOf({
   metadata,
   ruleSet,
   schema,
-}: Definition): Definition {
+}: RegistrySchema): RegistrySchema {
   return { schemaType, references: references?.length ? references : undefined, metadata, ruleSet, schema }
 }
 
@@ -140,9 +149,9 @@ async function readSettings(
   const found = new Map<string, Settings>(scopes.map(scope => [scope, { scope }]))
   await forEachConcurrently(REQUESTS_AT_ONCE, found.keys(), async scope => {
     // The default context always answers. Its default must not hide what it inherits.
-    const query = path`?defaultToGlobal=${scope === ''}`
-    const config = await registry.find<Settings['config']>('GET', path`/config/${scope}` + query)
-    const { mode } = (await registry.find<Settings>('GET', path`/mode/${scope}` + query)) ?? {}
+    const query = urlPath`?defaultToGlobal=${scope === ''}`
+    const config = await registry.find<Settings['config']>('GET', urlPath`/config/${scope}` + query)
+    const { mode } = (await registry.find<Settings>('GET', urlPath`/mode/${scope}` + query)) ?? {}
     found.set(scope, { scope, config, mode })
   })
   return found
@@ -152,7 +161,7 @@ async function readSettings(
 async function writeSettings(
   registry: RegistryClient,
   settings: readonly Settings[],
-  versions: readonly Version[],
+  versions: readonly RegistryVersion[],
 ): Promise<void> {
   const wanted = new Map(settings.map(one => [one.scope, one]))
   const present = await readSettings(registry, [...wanted.keys(), ...scopesOf(versions)])
@@ -161,63 +170,63 @@ async function writeSettings(
       JSON.stringify(value) === JSON.stringify(present.get(scope)!.config?.[name])
     const { compatibilityLevel: compatibility, ...others } = config
     if (!Object.entries(config).every(has))
-      await registry.send('PUT', path`/config/${scope}`, { compatibility, ...others })
+      await registry.send('PUT', urlPath`/config/${scope}`, { compatibility, ...others })
   }
   // Subjects come before their contexts, whose mode may forbid any change.
   for (const { scope, mode: now } of [...present.values()].reverse()) {
     const mode = wanted.get(scope)?.mode
-    if (mode && mode !== now) await registry.send('PUT', path`/mode/${scope}?force=true`, { mode })
-    if (!mode && now === 'IMPORT') await registry.send('DELETE', path`/mode/${scope}`)
+    if (mode && mode !== now) await registry.send('PUT', urlPath`/mode/${scope}?force=true`, { mode })
+    if (!mode && now === 'IMPORT') await registry.send('DELETE', urlPath`/mode/${scope}`)
   }
 }
 
 /** Confluent's registry would overwrite a version, and records with its id could then no longer be read. */
 async function requireNoConflict(
   registry: RegistryClient,
-  versions: readonly Version[],
-  present: ReadonlyMap<string, Version>,
+  versions: readonly RegistryVersion[],
+  present: ReadonlyMap<string, RegistryVersion>,
 ): Promise<void> {
-  const idOf = ({ subject, id }: Version) => `${id} ${contextOf(subject)}`
+  const idOf = ({ subject, id }: RegistryVersion) => `${id} ${contextOf(subject)}`
   const byId = new Map(Array.from(present.values(), one => [idOf(one), one]))
   // Two registries may spell the same schema in different ways.
-  const isSame = async (one: Version, rival: Version) =>
+  const isSame = async (one: RegistryVersion, rival: RegistryVersion) =>
     one.id === rival.id &&
     (JSON.stringify([one.schema, definitionOf(one).references]) ===
       JSON.stringify([rival.schema, definitionOf(rival).references]) ||
       (
         await registry
-          .find<Version>('POST', path`/subjects/${rival.subject}?deleted=true`, definitionOf(one))
+          .find<RegistryVersion>('POST', urlPath`/subjects/${rival.subject}?deleted=true`, definitionOf(one))
           .catch(naming(one))
       )?.id === one.id)
   for (const one of versions) {
-    const rival = present.get(keyOf(one)) ?? byId.get(idOf(one))
+    const rival = present.get(subjectVersionKey(one)) ?? byId.get(idOf(one))
     if (!rival || (await isSame(one, rival))) continue
-    const problem = `${keyOf(one)} has the id ${one.id} in the file, but the registry has another schema as ${keyOf(rival)}, with the id ${rival.id}`
+    const problem = `${subjectVersionKey(one)} has the id ${one.id} in the file, but the registry has another schema as ${subjectVersionKey(rival)}, with the id ${rival.id}`
     throw new InputError(`nothing was imported: ${problem}; import into an empty registry`)
   }
 }
 
 /** Returns the versions so that each comes after those to which it refers. */
-function inOrderOfReferences(versions: readonly Version[]): Version[] {
-  const left = new Map(versions.map(one => [keyOf(one), one]))
-  const ordered: Version[] = []
+function inOrderOfReferences(versions: readonly RegistryVersion[]): RegistryVersion[] {
+  const left = new Map(versions.map(one => [subjectVersionKey(one), one]))
+  const ordered: RegistryVersion[] = []
   const visit = (key: string) => {
     const one = left.get(key)
     if (!one) return
     left.delete(key)
     for (const { subject, version } of one.references ?? [])
-      visit(keyOf({ subject: qualify(subject, contextOf(one.subject)), version }))
+      visit(subjectVersionKey({ subject: qualifySubject(subject, contextOf(one.subject)), version }))
     ordered.push(one)
   }
   for (const key of left.keys()) visit(key)
   return ordered
 }
 
-function naming(version: Version, more = ''): (error: unknown) => never {
+function naming(version: RegistryVersion, more = ''): (error: unknown) => never {
   return error => {
-    if (!(error instanceof RegistryRefusal)) throw error
+    if (!(error instanceof RegistryResponseError)) throw error
     throw new InputError(
-      `the import has stopped at ${keyOf(version)}: ${error.message}; correct that, and run it again${more}`,
+      `the import has stopped at ${subjectVersionKey(version)}: ${error.message}; correct that, and run it again${more}`,
     )
   }
 }

@@ -6,8 +6,8 @@ import type { BrokerConnection } from '../broker-connection.ts'
 import { partitionsOf } from '../cluster-view.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { askLeaders, type Outcome } from '../leader-requests.ts'
-import { keyOf, numbersByTopic, type TopicPartition } from '../topic-partition.ts'
+import { type LeaderOutcome, sendToLeaders } from '../leader-requests.ts'
+import { numbersByTopic, type TopicPartition, topicPartitionKey } from '../topic-partition.ts'
 import { alterConfigs, describeConfigs } from './configs.ts'
 
 /** Each partition costs its leader a few requests to the store, and all must fit into the timeout. */
@@ -15,9 +15,9 @@ const PARTITIONS_PER_REQUEST = 64
 const ALL_BROKERS = { type: 'broker', name: '' } as const
 const WRITABLE = [{ operation: 'delete', name: 'loggerhead.remote.read.only', value: null }] as const
 
-export interface Adopted extends TopicPartition {
+export interface AdoptionResult extends TopicPartition {
   /** The leader's sentence about the partition, or its refusal. */
-  readonly outcome: Outcome<string>
+  readonly outcome: LeaderOutcome<string>
 }
 
 /**
@@ -41,7 +41,7 @@ export async function requireAdoptionRights(client: KafkaClient): Promise<void> 
 export async function adoptBucket(
   client: KafkaClient,
   { isForced = false, discards = false, onProgress = (_done: number, _total: number) => {} } = {},
-): Promise<Adopted[]> {
+): Promise<AdoptionResult[]> {
   const refusal = await alterConfigs(client, ALL_BROKERS, WRITABLE, { validateOnly: true })
   if (refusal) throw refusal
   const topics = await client.refresh(null)
@@ -50,11 +50,13 @@ export async function adoptBucket(
   const { ADOPT, ADOPT_BY_FORCE, DISCARD, DISCARD_BY_FORCE } = ElectionType
   const [careful, forced] = discards ? [DISCARD, DISCARD_BY_FORCE] : [ADOPT, ADOPT_BY_FORCE]
   const electionType = isForced ? forced : careful
-  const adopted: Adopted[] = []
+  const adopted: AdoptionResult[] = []
   for (let done = 0; done < partitions.length; done += PARTITIONS_PER_REQUEST) {
     onProgress(done, partitions.length)
     const some = partitions.slice(done, done + PARTITIONS_PER_REQUEST)
-    const outcomes = await askLeaders(client, some, (connection, led) => ask(connection, electionType, led))
+    const outcomes = await sendToLeaders(client, some, (connection, led) =>
+      ask(connection, electionType, led),
+    )
     for (const [at, { topic, partition }] of some.entries()) {
       const outcome = outcomes[at]!
       const isLeftOut = isForced && !tiered.has(topic) && outcome instanceof KafkaError
@@ -81,9 +83,12 @@ async function ask(connection: BrokerConnection, electionType: number, led: read
   const topicPartitions = numbersByTopic(led).map(([topic, partitions]) => ({ topic, partitions }))
   const response = await connection.request(ElectLeaders, { electionType, topicPartitions })
   requireSuccess(response.errorCode)
-  const outcomes = new Map<string, Outcome<string>>()
+  const outcomes = new Map<string, LeaderOutcome<string>>()
   for (const { topic, partitionResult } of response.replicaElectionResults)
     for (const { partitionId: partition, errorCode, errorMessage } of partitionResult)
-      outcomes.set(keyOf({ topic, partition }), errorOf(errorCode, errorMessage) ?? errorMessage ?? '')
+      outcomes.set(
+        topicPartitionKey({ topic, partition }),
+        errorOf(errorCode, errorMessage) ?? errorMessage ?? '',
+      )
   return outcomes
 }

@@ -9,17 +9,17 @@ import type { BrokerConnection } from '../broker-connection.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
-export const ResourceType = {
+export const AdminResourceType = {
   topic: 2,
   broker: 4,
   'broker-logger': 8,
   'client-metrics': 16,
   group: 32,
 } as const
-export type ResourceName = keyof typeof ResourceType
+export type AdminResourceName = keyof typeof AdminResourceType
 
-export interface ConfigResource {
-  readonly type: ResourceName
+export interface AdminConfigResource {
+  readonly type: AdminResourceName
   /**
    * The name of the resource. For a broker, this is the broker's id, or an empty string for the default of
    * all brokers.
@@ -59,7 +59,7 @@ export interface ConfigValue {
 /** Returns all settings of a resource, or only the named ones. `nodeId` chooses the broker that answers. */
 export async function describeConfigs(
   client: KafkaClient,
-  resource: ConfigResource,
+  resource: AdminConfigResource,
   names: readonly string[] | null = null,
   nodeId?: number,
 ): Promise<ConfigValue[]> {
@@ -77,9 +77,11 @@ export async function readTopicSetting(
 ): Promise<Map<string, string>> {
   const values = new Map<string, string>()
   for (let at = 0; at < topics.length; at += TOPICS_PER_REQUEST) {
-    const resources = topics
-      .slice(at, at + TOPICS_PER_REQUEST)
-      .map(resourceName => ({ resourceType: ResourceType.topic, resourceName, configurationKeys: [name] }))
+    const resources = topics.slice(at, at + TOPICS_PER_REQUEST).map(resourceName => ({
+      resourceType: AdminResourceType.topic,
+      resourceName,
+      configurationKeys: [name],
+    }))
     const { results } = await (await client.toAny()).request(DescribeConfigs, { resources })
     for (const { resourceName, configs } of results)
       if (configs[0]?.value) values.set(resourceName, configs[0].value)
@@ -90,7 +92,7 @@ export async function readTopicSetting(
 /** Returns all settings of a resource with their documentation, as one broker knows them. */
 export async function documentConfigs(
   client: KafkaClient,
-  resource: ConfigResource,
+  resource: AdminConfigResource,
   nodeId: number,
 ): Promise<ConfigValue[]> {
   return readConfigs(await client.toBroker(nodeId), resource, null, true)
@@ -98,12 +100,12 @@ export async function documentConfigs(
 
 async function readConfigs(
   connection: BrokerConnection,
-  { type, name }: ConfigResource,
+  { type, name }: AdminConfigResource,
   names: readonly string[] | null,
   includeDocumentation: boolean,
 ): Promise<ConfigValue[]> {
   const answer = await connection.request(DescribeConfigs, {
-    resources: [{ resourceType: ResourceType[type], resourceName: name, configurationKeys: names }],
+    resources: [{ resourceType: AdminResourceType[type], resourceName: name, configurationKeys: names }],
     includeDocumentation,
   })
   const result = answer.results[0]
@@ -123,7 +125,7 @@ async function readConfigs(
 
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
-export interface ConfigChange {
+export interface AdminConfigChange {
   readonly operation: keyof typeof operations
   readonly name: string
   /** The value to set, append or subtract. Null if the operation is `delete`. */
@@ -135,15 +137,15 @@ export interface ConfigChange {
  */
 export async function alterConfigs(
   client: KafkaClient,
-  resource: ConfigResource,
-  changes: readonly ConfigChange[],
+  resource: AdminConfigResource,
+  changes: readonly AdminConfigChange[],
   { validateOnly = false }: { validateOnly?: boolean } = {},
 ): Promise<KafkaError | undefined> {
   const connection = await connectionFor(client, resource)
   const answer = await connection.request(IncrementalAlterConfigs, {
     resources: [
       {
-        resourceType: ResourceType[resource.type],
+        resourceType: AdminResourceType[resource.type],
         resourceName: resource.name,
         configs: changes.map(({ name, operation, value }) => ({
           name,
@@ -158,7 +160,7 @@ export async function alterConfigs(
   return errorOf(result?.errorCode ?? 0, result?.errorMessage)
 }
 
-function connectionFor(client: KafkaClient, { type, name }: ConfigResource): Promise<BrokerConnection> {
+function connectionFor(client: KafkaClient, { type, name }: AdminConfigResource): Promise<BrokerConnection> {
   const isOfOneBroker = (type === 'broker' || type === 'broker-logger') && /^\d+$/.test(name)
   return isOfOneBroker ? client.toBroker(Number(name)) : client.toController()
 }

@@ -7,7 +7,7 @@ import { requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
 /** A token. Its times are in milliseconds since 1970. */
-export interface DelegationToken {
+export interface DescribedToken {
   readonly tokenId: string
   /** The secret of the token. In base64, it is the password. */
   readonly hmac: Buffer
@@ -31,7 +31,7 @@ const USER = 'User'
 /** The period with which a request to create or renew a token asks for the broker's default. */
 const DEFAULT_PERIOD = -1
 
-export async function createToken(client: KafkaClient, wanted: NewToken): Promise<DelegationToken> {
+export async function createToken(client: KafkaClient, wanted: NewToken): Promise<DescribedToken> {
   const renewers = wanted.renewers.map(principalName => ({ principalType: USER, principalName }))
   const controller = await client.toController()
   const answer = await controller.request(CreateDelegationToken, {
@@ -51,7 +51,7 @@ export async function createToken(client: KafkaClient, wanted: NewToken): Promis
 }
 
 /** Returns the tokens that the user may see, the oldest first. */
-export async function listTokens(client: KafkaClient): Promise<DelegationToken[]> {
+export async function listTokens(client: KafkaClient): Promise<DescribedToken[]> {
   const { errorCode, tokens } = await client.ask(DescribeDelegationToken, { owners: null })
   requireSuccess(errorCode)
   return tokens
@@ -69,9 +69,9 @@ export async function listTokens(client: KafkaClient): Promise<DelegationToken[]
 /** Lets a token expire after `periodMs` from now, within the broker's limits. Returns the renewed token. */
 export async function renewToken(
   client: KafkaClient,
-  token: DelegationToken,
+  token: DescribedToken,
   periodMs = DEFAULT_PERIOD,
-): Promise<DelegationToken> {
+): Promise<DescribedToken> {
   const controller = await client.toController()
   const answer = await controller.request(RenewDelegationToken, { hmac: token.hmac, renewPeriodMs: periodMs })
   requireSuccess(answer.errorCode)
@@ -79,7 +79,7 @@ export async function renewToken(
 }
 
 /** Ends a token at once. */
-export async function expireToken(client: KafkaClient, { hmac }: DelegationToken): Promise<void> {
+export async function expireToken(client: KafkaClient, { hmac }: DescribedToken): Promise<void> {
   const controller = await client.toController()
   const answer = await controller.request(ExpireDelegationToken, { hmac, expiryTimePeriodMs: -1 })
   requireSuccess(answer.errorCode)

@@ -2,7 +2,12 @@
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { keyOf, numbersByTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
+import {
+  numbersByTopic,
+  type PartitionOutcome,
+  type TopicPartition,
+  topicPartitionKey,
+} from '../topic-partition.ts'
 
 /** Elects the leaders of some partitions, or of all (null). Returns the result for each partition. */
 export async function electLeaders(
@@ -36,10 +41,12 @@ async function awaitLateLeaders(
   results: PartitionOutcome[],
 ): Promise<PartitionOutcome[]> {
   const isLate = ({ error }: PartitionOutcome) => error?.error === 'REQUEST_TIMED_OUT'
-  const late = new Map(results.filter(isLate).map(one => [keyOf(one), one.topic]))
+  const late = new Map(results.filter(isLate).map(one => [topicPartitionKey(one), one.topic]))
   for (const pauses = client.pauses(); late.size > 0 && (await pauses.next()); )
     for (const { name: topic, partitions } of await client.refresh([...new Set(late.values())]))
       for (const { partition, leader } of partitions)
-        if (leader >= 0) late.delete(keyOf({ topic, partition }))
-  return results.map(one => (isLate(one) && !late.has(keyOf(one)) ? { ...one, error: undefined } : one))
+        if (leader >= 0) late.delete(topicPartitionKey({ topic, partition }))
+  return results.map(one =>
+    isLate(one) && !late.has(topicPartitionKey(one)) ? { ...one, error: undefined } : one,
+  )
 }

@@ -10,11 +10,11 @@ import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import {
-  inOrder,
-  keyOf,
   numbersByTopic,
   type PartitionOutcome,
+  sortPartitions,
   type TopicPartition,
+  topicPartitionKey,
 } from '../topic-partition.ts'
 
 /** An estimate of how many different record keys a topic has. */
@@ -26,8 +26,8 @@ export interface KeyEstimate {
 
 export interface TopicContents {
   /**
-   * The size in bytes of each partition on its leader. The keys of the map are the results of `keyOf`. A
-   * partition is missing if its leader does not support the request.
+   * The size in bytes of each partition on its leader. The keys of the map are the results of
+   * `topicPartitionKey`. A partition is missing if its leader does not support the request.
    */
   readonly sizes: ReadonlyMap<string, number>
   /** The size of each tiered partition in the bucket. Only Loggerhead's brokers report it. */
@@ -67,7 +67,8 @@ export async function topicContents(
 
 /**
  * Returns the size in bytes of each of these partitions on one broker. The keys of the map are the results of
- * `keyOf`. A partition is missing if the broker does not have it, or does not support the request.
+ * `topicPartitionKey`. A partition is missing if the broker does not have it, or does not support the
+ * request.
  */
 export async function sizesOn(
   client: KafkaClient,
@@ -124,7 +125,13 @@ export async function listLogDirs(client: KafkaClient): Promise<LogDir[]> {
         }),
       )
       const usable = usableBytes < 0 ? null : usableBytes
-      return { broker, path, usableBytes: usable, replicas: inOrder(replicas), error: errorOf(errorCode) }
+      return {
+        broker,
+        path,
+        usableBytes: usable,
+        replicas: sortPartitions(replicas),
+        error: errorOf(errorCode),
+      }
     })
   })
   return (await Promise.all(answers)).flat()
@@ -140,7 +147,7 @@ export async function moveToLogDir(
   const connection = await client.toBroker(nodeId)
   const topics = numbersByTopic(partitions).map(([name, partitions]) => ({ name, partitions }))
   const { results } = await connection.request(AlterReplicaLogDirs, { dirs: [{ path, topics }] })
-  return inOrder(
+  return sortPartitions(
     results.flatMap(({ topicName: topic, partitions }) =>
       partitions.map(one => ({ topic, partition: one.partitionIndex, error: errorOf(one.errorCode) })),
     ),
@@ -154,7 +161,8 @@ function sizesOf(
   const sizes = new Map<string, number>()
   for (const { name, partitions } of described)
     for (const { partitionIndex, [field]: bytes, isFutureKey } of partitions)
-      if (!isFutureKey && bytes >= 0) sizes.set(keyOf({ topic: name, partition: partitionIndex }), bytes)
+      if (!isFutureKey && bytes >= 0)
+        sizes.set(topicPartitionKey({ topic: name, partition: partitionIndex }), bytes)
   return sizes
 }
 

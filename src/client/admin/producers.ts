@@ -9,12 +9,12 @@ import { DescribeProducers } from '../../protocol/messages/describe-producers.ts
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { askLeaders, type Outcome } from '../leader-requests.ts'
-import { keyOf, numbersByTopic, type TopicPartition } from '../topic-partition.ts'
+import { type LeaderOutcome, sendToLeaders } from '../leader-requests.ts'
+import { numbersByTopic, type TopicPartition, topicPartitionKey } from '../topic-partition.ts'
 import { type DescribedTransaction, describeTransaction, listTransactions } from './transactions.ts'
 
 /** The state of an idempotent or transactional producer in one partition. */
-export interface ProducerState extends TopicPartition {
+export interface DescribedProducer extends TopicPartition {
   readonly producerId: number
   readonly producerEpoch: number
   readonly lastSequence: number | null
@@ -26,7 +26,7 @@ export interface ProducerState extends TopicPartition {
 }
 
 export interface FoundProducers {
-  readonly producers: readonly ProducerState[]
+  readonly producers: readonly DescribedProducer[]
   /** The partitions whose leaders have not answered. */
   readonly failures: readonly (TopicPartition & { readonly error: KafkaError })[]
 }
@@ -37,14 +37,14 @@ export async function describeProducers(
   partitions: readonly TopicPartition[],
 ): Promise<FoundProducers> {
   const known = (value: number) => (value < 0 ? null : value)
-  const outcomes = await askLeaders<TopicPartition, ProducerState[]>(
+  const outcomes = await sendToLeaders<TopicPartition, DescribedProducer[]>(
     client,
     partitions,
     async (leader, led) => {
       const answer = await leader.request(DescribeProducers, {
         topics: numbersByTopic(led).map(([name, partitionIndexes]) => ({ name, partitionIndexes })),
       })
-      const found = new Map<string, Outcome<ProducerState[]>>()
+      const found = new Map<string, LeaderOutcome<DescribedProducer[]>>()
       for (const { name: topic, partitions } of answer.topics)
         for (const { partitionIndex: partition, errorCode, errorMessage, activeProducers } of partitions) {
           const states = activeProducers.map(one => ({
@@ -58,7 +58,7 @@ export async function describeProducers(
             startOffset: known(one.currentTxnStartOffset),
           }))
           states.sort((a, b) => a.producerId - b.producerId)
-          found.set(keyOf({ topic, partition }), errorOf(errorCode, errorMessage) ?? states)
+          found.set(topicPartitionKey({ topic, partition }), errorOf(errorCode, errorMessage) ?? states)
         }
       return found
     },
@@ -78,7 +78,7 @@ export async function describeProducers(
  * It reads the partitions before and after it asks the coordinators. So a transaction that ends meanwhile is
  * not mistaken for a hanging one, and no transaction has to reach a certain age first.
  */
-export async function findHanging(
+export async function findHangingTransactions(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
 ): Promise<FoundProducers> {
@@ -87,10 +87,11 @@ export async function findHanging(
   const owners = await findOwners(client, open)
   const suspects = open.filter(one => !owners.has(one))
   const places = new Map(
-    suspects.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition }]),
+    suspects.map(({ topic, partition }) => [topicPartitionKey({ topic, partition }), { topic, partition }]),
   )
   const after = await describeProducers(client, [...places.values()])
-  const identityOf = (one: ProducerState) => `${keyOf(one)} ${one.producerId} ${one.startOffset}`
+  const identityOf = (one: DescribedProducer) =>
+    `${topicPartitionKey(one)} ${one.producerId} ${one.startOffset}`
   const suspected = new Set(suspects.map(identityOf))
   return {
     producers: after.producers.filter(one => suspected.has(identityOf(one))),
@@ -104,17 +105,17 @@ export async function findHanging(
  */
 export async function findOwners(
   client: KafkaClient,
-  open: readonly ProducerState[],
-): Promise<Map<ProducerState, DescribedTransaction>> {
-  const owners = new Map<ProducerState, DescribedTransaction>()
+  open: readonly DescribedProducer[],
+): Promise<Map<DescribedProducer, DescribedTransaction>> {
+  const owners = new Map<DescribedProducer, DescribedTransaction>()
   if (open.length === 0) return owners
   await client.retry(() => requireCoordinators(client))
   const byProducer = Map.groupBy(open, ({ producerId }) => producerId)
   for (const listed of await listTransactions(client, { producerIds: [...byProducer.keys()] })) {
     const transaction = await describeTransaction(client, listed.transactionalId)
-    const included = new Set(transaction.partitions.map(keyOf))
+    const included = new Set(transaction.partitions.map(topicPartitionKey))
     for (const one of byProducer.get(listed.producerId) ?? [])
-      if (included.has(keyOf(one))) owners.set(one, transaction)
+      if (included.has(topicPartitionKey(one))) owners.set(one, transaction)
   }
   return owners
 }
@@ -130,9 +131,9 @@ async function requireCoordinators(client: KafkaClient): Promise<void> {
 /** Aborts the open transaction of a producer in one partition, without its coordinator. */
 export async function abortTransaction(
   client: KafkaClient,
-  open: ProducerState,
+  open: DescribedProducer,
 ): Promise<KafkaError | undefined> {
-  const [outcome] = await askLeaders<ProducerState, 'aborted'>(client, [open], async leader => {
+  const [outcome] = await sendToLeaders<DescribedProducer, 'aborted'>(client, [open], async leader => {
     const { topic: name, partition, producerId, producerEpoch } = open
     const topics = [{ name, partitionIndexes: [partition], leaderEpochs: [] }]
     // The leader refuses an epoch below that of the latest marker.
@@ -141,7 +142,7 @@ export async function abortTransaction(
       markers: [{ producerId, producerEpoch, transactionResult: false, topics, coordinatorEpoch }],
     })
     const { errorCode } = markers[0]!.topics[0]!.partitions[0]!
-    return new Map([[keyOf(open), errorOf(errorCode) ?? ('aborted' as const)]])
+    return new Map([[topicPartitionKey(open), errorOf(errorCode) ?? ('aborted' as const)]])
   })
   return outcome instanceof KafkaError ? outcome : undefined
 }

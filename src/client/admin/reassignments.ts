@@ -2,10 +2,10 @@
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
-import { partitionsOf, type TopicView } from '../cluster-view.ts'
+import { type KnownTopic, partitionsOf } from '../cluster-view.ts'
 import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { keyOf, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
+import { type PartitionOutcome, type TopicPartition, topicPartitionKey } from '../topic-partition.ts'
 
 /** The brokers that shall have a partition, the preferred leader first. Null cancels a move. */
 export interface Reassignment extends TopicPartition {
@@ -47,7 +47,7 @@ export async function reassignPartitions(
 }
 
 /** Returns all partitions that are moving. */
-export async function findMoving(client: KafkaClient): Promise<MovingPartition[]> {
+export async function listReassignments(client: KafkaClient): Promise<MovingPartition[]> {
   const controller = await client.toController()
   const request = { topics: null, timeoutMs: client.timeoutMs }
   const answer = await controller.request(ListPartitionReassignments, request)
@@ -73,14 +73,16 @@ export function targetOf({ replicas, removing }: MovingPartition): number[] {
  * between two requests. A plan that kept all those replicas would raise the replication factor for good. So
  * a partition is at rest only if it has the same replicas before and after a list of moves that lacks it.
  */
-export async function readPlaces(
+export async function readPlacements(
   client: KafkaClient,
-  topics: readonly TopicView[],
+  topics: readonly KnownTopic[],
 ): Promise<(TopicPartition & { readonly replicas: readonly number[] })[]> {
   const partitions = partitionsOf(topics)
   const places = new Map<string, readonly number[]>()
   for (let unsettled = partitions; unsettled.length > 0; ) {
-    const moving = new Map((await findMoving(client)).map(one => [keyOf(one), targetOf(one)]))
+    const moving = new Map(
+      (await listReassignments(client)).map(one => [topicPartitionKey(one), targetOf(one)]),
+    )
     // Another broker may not have replayed the end of a move yet.
     const controller = await client.toController()
     const answer = await controller.request(Metadata, {
@@ -88,9 +90,9 @@ export async function readPlaces(
       allowAutoTopicCreation: false,
       includeServiceLogs: true,
     })
-    const after = new Map(partitionsOf(client.view.update(answer)).map(one => [keyOf(one), one]))
+    const after = new Map(partitionsOf(client.view.update(answer)).map(one => [topicPartitionKey(one), one]))
     unsettled = unsettled.flatMap(before => {
-      const key = keyOf(before)
+      const key = topicPartitionKey(before)
       const isSame = after.get(key)?.replicas.join() === before.replicas.join()
       const place = moving.get(key) ?? (isSame ? before.replicas : undefined)
       if (!place) return after.get(key) ?? []
@@ -99,7 +101,7 @@ export async function readPlaces(
     })
   }
   return partitions.flatMap(({ topic, partition }) => {
-    const replicas = places.get(keyOf({ topic, partition }))
+    const replicas = places.get(topicPartitionKey({ topic, partition }))
     return replicas ? { topic, partition, replicas } : []
   })
 }

@@ -4,10 +4,10 @@
  */
 import type { KafkaClient } from '../kafka-client.ts'
 import { byTopic, type TopicPartition } from '../topic-partition.ts'
-import { alterConfigs, type ConfigChange, type ConfigResource, describeConfigs } from './configs.ts'
+import { type AdminConfigChange, type AdminConfigResource, alterConfigs, describeConfigs } from './configs.ts'
 
 /** A partition that is copied from some brokers to others. */
-export interface Copy extends TopicPartition {
+export interface ThrottledMove extends TopicPartition {
   readonly senders: readonly number[]
   readonly receivers: readonly number[]
 }
@@ -21,17 +21,19 @@ const ALL_REPLICAS = '*'
 /** Sets the rate of all running brokers, and adds the replicas of these copies to the throttled ones. */
 export async function setThrottle(
   client: KafkaClient,
-  copies: readonly Copy[],
+  copies: readonly ThrottledMove[],
   bytesPerSecond: number,
 ): Promise<void> {
-  const rates = RATES.map((name): ConfigChange => ({ operation: 'set', name, value: `${bytesPerSecond}` }))
+  const rates = RATES.map(
+    (name): AdminConfigChange => ({ operation: 'set', name, value: `${bytesPerSecond}` }),
+  )
   for (const broker of brokersOf(client)) await change(client, broker, rates)
   for (const [name, some] of byTopic(copies)) {
     const topic = { type: 'topic', name } as const
     const lists = await describeConfigs(client, topic, [SENDERS, RECEIVERS])
     const changes = lists
       .filter(({ value }) => value !== ALL_REPLICAS)
-      .map(({ name, value }): ConfigChange => {
+      .map(({ name, value }): AdminConfigChange => {
         const added = some.flatMap(({ partition, senders, receivers }) =>
           (name === SENDERS ? senders : receivers).map(id => `${partition}:${id}`),
         )
@@ -49,7 +51,7 @@ export async function setThrottle(
  * Removes the rates of all running brokers, and the lists of all topics. Returns whether there was a rate.
  */
 export async function removeThrottle(client: KafkaClient): Promise<boolean> {
-  const throttled: ConfigResource[] = []
+  const throttled: AdminConfigResource[] = []
   for (const broker of brokersOf(client)) {
     const rates = await describeConfigs(client, broker, RATES)
     if (rates.some(({ source }) => source === 'broker')) throttled.push(broker)
@@ -70,15 +72,19 @@ export async function removeThrottle(client: KafkaClient): Promise<boolean> {
   return true
 }
 
-function brokersOf(client: KafkaClient): ConfigResource[] {
+function brokersOf(client: KafkaClient): AdminConfigResource[] {
   return Array.from(client.view.brokers.keys(), id => ({ type: 'broker', name: `${id}` }))
 }
 
-function deletionOf(name: string): ConfigChange {
+function deletionOf(name: string): AdminConfigChange {
   return { operation: 'delete', name, value: null }
 }
 
-async function change(client: KafkaClient, resource: ConfigResource, changes: readonly ConfigChange[]) {
+async function change(
+  client: KafkaClient,
+  resource: AdminConfigResource,
+  changes: readonly AdminConfigChange[],
+) {
   const error = changes.length > 0 ? await alterConfigs(client, resource, changes) : undefined
   if (error) throw error
 }

@@ -4,7 +4,7 @@ import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { inOrder, type TopicPartition } from '../topic-partition.ts'
+import { sortPartitions, type TopicPartition } from '../topic-partition.ts'
 
 export interface ListedTransaction {
   readonly transactionalId: string
@@ -75,7 +75,7 @@ export async function describeTransaction(
     producerEpoch: found.producerEpoch,
     timeoutMs: found.transactionTimeoutMs,
     startTimestamp: found.transactionStartTimeMs < 0 ? null : found.transactionStartTimeMs,
-    partitions: inOrder(
+    partitions: sortPartitions(
       found.topics.flatMap(({ topic, partitions }) => partitions.map(partition => ({ topic, partition }))),
     ),
   }

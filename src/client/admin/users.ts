@@ -11,7 +11,7 @@ import type { KafkaClient } from '../kafka-client.ts'
 type UserErrors = Map<string, KafkaError>
 
 /** A user, with the numbers of the mechanisms that the user can log in with. */
-export interface User {
+export interface DescribedUser {
   readonly name: string
   readonly mechanisms: readonly number[]
 }
@@ -20,7 +20,7 @@ export function mechanismName(mechanism: number): string {
   return mechanism === ScramMechanism.SHA_256 ? 'SCRAM-SHA-256' : 'SCRAM-SHA-512'
 }
 
-export async function listUsers(client: KafkaClient): Promise<User[]> {
+export async function listUsers(client: KafkaClient): Promise<DescribedUser[]> {
   const answer = await client.ask(DescribeUserScramCredentials, { users: null })
   requireSuccess(answer.errorCode, answer.errorMessage)
   return answer.results.map(({ user, credentialInfos }) => ({
@@ -54,7 +54,7 @@ export async function setCredential(
 }
 
 /** Deletes all passwords of a user, and thereby the user. Returns the error, if any. */
-export async function deleteUser(client: KafkaClient, user: User): Promise<KafkaError | undefined> {
+export async function deleteUser(client: KafkaClient, user: DescribedUser): Promise<KafkaError | undefined> {
   return (await deleteUsers(client, [user])).get(user.name)
 }
 
@@ -62,7 +62,7 @@ export async function deleteUser(client: KafkaClient, user: User): Promise<Kafka
  * Deletes users, and returns the errors by name. All lose their last password in the last request, because
  * the client's own user may be among them.
  */
-export async function deleteUsers(client: KafkaClient, users: readonly User[]): Promise<UserErrors> {
+export async function deleteUsers(client: KafkaClient, users: readonly DescribedUser[]): Promise<UserErrors> {
   const errors: UserErrors = new Map()
   for (let index = Object.keys(ScramMechanism).length - 1; index >= 0; index--) {
     const deletions = users

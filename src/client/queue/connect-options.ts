@@ -1,5 +1,11 @@
 /** The options with which a worker or a queue reaches its brokers, and the client that they describe. */
-import { isObject, list, refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import {
+  formatChoices,
+  isObject,
+  rejectArgument,
+  requireInteger,
+  requireOptions,
+} from '../../base/arguments.ts'
 import type { TlsClient } from '../../base/tls.ts'
 import { parseAddress } from '../address.ts'
 import type { ClientWorld } from '../broker-connection.ts'
@@ -56,10 +62,12 @@ const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER']
 export function clientFor(options: ConnectOptions, world: ClientWorld): KafkaClient {
   const { brokers, clientId, timeoutMs, tls, sasl } = options
   if (!Array.isArray(brokers) || brokers.length === 0)
-    refuse('brokers', brokers, "a list with at least one address, such as ['localhost:9092']")
-  if (timeoutMs !== undefined) requireWhole('timeoutMs', timeoutMs, 1, 0x7fffffff)
+    rejectArgument('brokers', brokers, "a list with at least one address, such as ['localhost:9092']")
+  if (timeoutMs !== undefined) requireInteger('timeoutMs', timeoutMs, 1, 0x7fffffff)
   return new KafkaClient({
-    bootstrap: brokers.map(text => parseAddress(String(text)) ?? refuse('a broker', text, 'host:port')),
+    bootstrap: brokers.map(
+      text => parseAddress(String(text)) ?? rejectArgument('a broker', text, 'host:port'),
+    ),
     world,
     ...(clientId !== undefined && { clientId }),
     ...(timeoutMs !== undefined && { timeoutMs }),
@@ -69,7 +77,7 @@ export function clientFor(options: ConnectOptions, world: ClientWorld): KafkaCli
 }
 
 function tlsOf(options: TlsOptions): TlsClient {
-  if (!isObject(options)) refuse('tls', options, 'true, false or an object')
+  if (!isObject(options)) rejectArgument('tls', options, 'true, false or an object')
   requireOptions(options, ['ca', 'cert', 'key', 'rejectUnauthorized'], 'tls')
   const { ca, cert, key, rejectUnauthorized } = options
   // Node's own options take a list of authorities too.
@@ -81,7 +89,8 @@ function tlsOf(options: TlsOptions): TlsClient {
 
 /** No message shows a password or a token. */
 function loginOf(sasl: SaslPassword | SaslToken): ClientLogin {
-  if (!MECHANISMS.includes(sasl.mechanism)) refuse('sasl.mechanism', sasl.mechanism, list(MECHANISMS))
+  if (!MECHANISMS.includes(sasl.mechanism))
+    rejectArgument('sasl.mechanism', sasl.mechanism, formatChoices(MECHANISMS))
   if (sasl.mechanism === 'OAUTHBEARER') {
     requireOptions(sasl, ['mechanism', 'token', 'extensions'], 'sasl')
     if (typeof sasl.token !== 'function') throw new TypeError('sasl.token must be a function')
@@ -89,7 +98,7 @@ function loginOf(sasl: SaslPassword | SaslToken): ClientLogin {
   }
   requireOptions(sasl, ['mechanism', 'username', 'password', 'isToken'], 'sasl')
   const { mechanism, username, password, isToken = false } = sasl
-  if (typeof username !== 'string') refuse('sasl.username', username, 'a string')
+  if (typeof username !== 'string') rejectArgument('sasl.username', username, 'a string')
   if (typeof password !== 'string') throw new TypeError('sasl.password must be a string')
   return { mechanism, user: username, password, isToken }
 }

@@ -5,7 +5,7 @@
  * queue for months. So the queue replaces its producer after an error, and every few minutes. The new one
  * begins when the old one has ended, so the jobs of a partition stay in order.
  */
-import { isObject, requireWhole } from '../../base/arguments.ts'
+import { isObject, requireInteger } from '../../base/arguments.ts'
 import { encodeRecord, listHeaders, type NewRecord } from '../../protocol/new-record.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type DeliveredBatch, type OutgoingRecord, Producer } from '../producer.ts'
@@ -88,7 +88,7 @@ class JobQueue implements Queue {
       )
     if (this.#isClosed) throw new Error(`the queue ${this.#topic} is closed`)
     const { key, value, headers, timestamp = this.#client.clock.wall(), partition } = encodeRecord(given)
-    if (partition !== undefined) requireWhole('partition', partition)
+    if (partition !== undefined) requireInteger('partition', partition)
     if (!this.#sender.isUsable) {
       const ready = this.#sender.settled().then(() => requireNamedTopic(this.#client, this.#topic, true))
       this.#sender = new Sender(this.#client, this.#topic, ready)

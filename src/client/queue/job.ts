@@ -1,6 +1,6 @@
 /** A job as the handler of a worker sees it: one delivery of one record. */
 import { headersByName } from '../../protocol/new-record.ts'
-import type { Delivery, Outcome } from '../share/held-records.ts'
+import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 
 /** One attempt to process a record. */
 export interface Job {
@@ -98,12 +98,12 @@ export class RunningJob implements Job {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly attempt: number
-  readonly #delivery: Delivery
+  readonly #delivery: ShareDelivery
   #headers: Job['headers'] | undefined
   #controller: AbortController | undefined
-  #chosen: Outcome | undefined
+  #chosen: AcknowledgeOutcome | undefined
 
-  constructor(delivery: Delivery) {
+  constructor(delivery: ShareDelivery) {
     const { source, record } = delivery
     this.topic = source.topic
     this.partition = source.partition
@@ -139,7 +139,7 @@ export class RunningJob implements Job {
   }
 
   /** Acknowledges the record with the outcome that the handler has chosen, or else with this one. */
-  finish(outcome: Outcome): void {
+  finish(outcome: AcknowledgeOutcome): void {
     this.#delivery.acknowledge(this.#chosen ?? outcome)
   }
 

@@ -78,7 +78,7 @@ class Scene {
 }
 
 /** Plays a story. `replicas` has the brokers of each partition. */
-function play(story: (scene: Scene, cluster: SimulatedCluster) => Promise<void>, replicas = [[1]]) {
+function play(story: (fixture: Scene, cluster: SimulatedCluster) => Promise<void>, replicas = [[1]]) {
   const brokers = Math.max(...replicas.flat())
   const settings = {
     'offsets.topic.num.partitions': 1,
@@ -99,17 +99,17 @@ const THREE_LEADERS = [
 ]
 
 test('returning accepts a job, throwing and release have it delivered again, and reject ends it', () =>
-  play(async scene => {
-    await scene.add(['good', 'throws', 'released', 'rejected'])
+  play(async fixture => {
+    await fixture.add(['good', 'throws', 'released', 'rejected'])
     const cause = new Error('no answer')
-    await using _worker = await scene.work(job => {
+    await using _worker = await fixture.work(job => {
       if (String(job.value) === 'rejected') job.reject()
       if (job.attempt > 1 || String(job.value) === 'good') return
       if (String(job.value) === 'released') return job.release()
       throw cause
     })
-    await scene.confirm(6)
-    expect(scene.confirmed.sort()).toEqual([
+    await fixture.confirm(6)
+    expect(fixture.confirmed.sort()).toEqual([
       'good accept',
       'rejected reject',
       'released accept',
@@ -117,89 +117,89 @@ test('returning accepts a job, throwing and release have it delivered again, and
       'throws accept',
       'throws release',
     ])
-    expect(scene.errors).toMatchObject([
+    expect(fixture.errors).toMatchObject([
       { code: 'failed', cause, message: 'job jobs-0@1, attempt 1: no answer' },
       { code: 'failed', job: { offset: 3 } },
     ])
-    expect(await scene.lag()).toBe(0)
+    expect(await fixture.lag()).toBe(0)
   }))
 
 test('an error whose message is no text fails its job, and not the worker', () =>
-  play(async scene => {
-    await scene.add(['odd'])
+  play(async fixture => {
+    await fixture.add(['odd'])
     const cause = Object.assign(new Error(), { message: Object.create(null) })
-    await using _worker = await scene.work(job => {
+    await using _worker = await fixture.work(job => {
       if (job.attempt === 1) throw cause
     })
-    await scene.confirm(2)
-    expect(scene.errors.map(({ message }) => message)).toEqual([
+    await fixture.confirm(2)
+    expect(fixture.errors.map(({ message }) => message)).toEqual([
       'job jobs-0@0, attempt 1: the handler has thrown',
     ])
   }))
 
 test('a worker locks no more jobs than it has places, so another worker gets the rest', () =>
-  play(async (scene, cluster) => {
-    await scene.add(numbers(10))
-    await scene.work(never, { concurrency: 3 }, 'stuck')
-    await cluster.until(() => scene.calls.length === 3)
-    await scene.work(() => {})
-    await scene.confirm(7, LOCK_MS / 2)
-    expect(scene.calls).toEqual(numbers(10).map(value => `${value}#1`))
+  play(async (fixture, cluster) => {
+    await fixture.add(numbers(10))
+    await fixture.work(never, { concurrency: 3 }, 'stuck')
+    await cluster.until(() => fixture.calls.length === 3)
+    await fixture.work(() => {})
+    await fixture.confirm(7, LOCK_MS / 2)
+    expect(fixture.calls).toEqual(numbers(10).map(value => `${value}#1`))
   }))
 
 test('a handler can destructure its job', () =>
-  play(async scene => {
-    await scene.add(['bad'])
-    await scene.work(({ reject }) => reject())
-    await scene.confirm(1)
-    expect([scene.confirmed, scene.codes]).toEqual([['bad reject'], []])
+  play(async fixture => {
+    await fixture.add(['bad'])
+    await fixture.work(({ reject }) => reject())
+    await fixture.confirm(1)
+    expect([fixture.confirmed, fixture.codes]).toEqual([['bad reject'], []])
   }))
 
 test('a queue refuses options for a job, such as a delay', () =>
-  play(async scene => {
-    await using queue = await startQueue(scene.connect('producer'), 'jobs')
+  play(async fixture => {
+    await using queue = await startQueue(fixture.connect('producer'), 'jobs')
     // @ts-expect-error: only a program without types can do this
     await expect(queue.add({ value: 'a' }, { delay: 5_000 })).rejects.toThrow('Jobs have no delay')
-    await expect(startQueue(scene.connect('other'), 'a:b')).rejects.toThrow(
+    await expect(startQueue(fixture.connect('other'), 'a:b')).rejects.toThrow(
       'the topic a:b may have only letters',
     )
   }))
 
 test('a job keeps its lock for as long as it runs', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['slow'])
-    await scene.work(() => cluster.pause(5 * LOCK_MS))
-    await scene.work(() => {}, {}, 'idle')
-    await scene.confirm(1)
-    expect([scene.calls, scene.codes]).toEqual([['slow#1'], []])
+  play(async (fixture, cluster) => {
+    await fixture.add(['slow'])
+    await fixture.work(() => cluster.pause(5 * LOCK_MS))
+    await fixture.work(() => {}, {}, 'idle')
+    await fixture.confirm(1)
+    expect([fixture.calls, fixture.codes]).toEqual([['slow#1'], []])
   }))
 
 test('a fetch that waits for more jobs hardly delays an acknowledgement', () =>
-  play(async (scene, cluster) => {
-    await scene.work(() => cluster.pause(40), { concurrency: 10 })
-    await scene.add(['a'])
-    await cluster.until(() => scene.calls.length === 1)
+  play(async (fixture, cluster) => {
+    await fixture.work(() => cluster.pause(40), { concurrency: 10 })
+    await fixture.add(['a'])
+    await cluster.until(() => fixture.calls.length === 1)
     await cluster.pause(150)
-    expect(await scene.lag()).toBe(0)
+    expect(await fixture.lag()).toBe(0)
   }))
 
 test('a job that hangs is aborted and released at its timeout, and its place is free again', () =>
-  play(async scene => {
-    await scene.add(['hangs'])
+  play(async fixture => {
+    await fixture.add(['hangs'])
     const jobs: Job[] = []
-    await scene.work(job => jobs.push(job) === 1 && never(), { jobTimeoutMs: 3_000 })
-    await scene.confirm(2)
-    expect(scene.confirmed).toEqual(['hangs release', 'hangs accept'])
-    expect(scene.codes).toEqual(['timed-out'])
-    expect(jobs.map(({ signal }) => signal.reason)).toEqual([scene.errors[0], undefined])
+    await fixture.work(job => jobs.push(job) === 1 && never(), { jobTimeoutMs: 3_000 })
+    await fixture.confirm(2)
+    expect(fixture.confirmed).toEqual(['hangs release', 'hangs accept'])
+    expect(fixture.codes).toEqual(['timed-out'])
+    expect(jobs.map(({ signal }) => signal.reason)).toEqual([fixture.errors[0], undefined])
   }))
 
 test('a worker that is cut off aborts its job before another worker gets it, and its late result is ignored', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['a'])
+  play(async (fixture, cluster) => {
+    await fixture.add(['a'])
     const late = Promise.withResolvers<void>()
     let signal: AbortSignal | undefined
-    await scene.work(
+    await fixture.work(
       job => {
         signal = job.signal
         return late.promise
@@ -210,79 +210,79 @@ test('a worker that is cut off aborts its job before another worker gets it, and
     await cluster.until(() => signal !== undefined)
     cluster.simulation.network.cut('far', 'broker-1')
     let wasAborted = false
-    await scene.work(async job => {
+    await fixture.work(async job => {
       wasAborted = signal!.aborted
       cluster.simulation.network.heal()
       late.resolve()
       await cluster.pause(LOCK_MS)
       job.reject()
     })
-    await scene.confirm(1)
-    expect([wasAborted, scene.confirmed, scene.codes]).toEqual([true, ['a reject'], ['lock-lost']])
+    await fixture.confirm(1)
+    expect([wasAborted, fixture.confirmed, fixture.codes]).toEqual([true, ['a reject'], ['lock-lost']])
   }))
 
 test('a restart of the broker aborts running jobs, which keep their places, and the worker goes on', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['a', 'b'])
+  play(async (fixture, cluster) => {
+    await fixture.add(['a', 'b'])
     const first = Promise.withResolvers<void>()
-    await scene.work(() => first.promise)
-    await cluster.until(() => scene.calls.length === 1)
+    await fixture.work(() => first.promise)
+    await cluster.until(() => fixture.calls.length === 1)
     cluster.hosts.get(1)!.kill()
-    await cluster.until(() => scene.errors.length === 2, 20_000)
-    expect(scene.codes).toEqual(['lock-lost', expect.stringContaining('broker-1:9092')])
+    await cluster.until(() => fixture.errors.length === 2, 20_000)
+    expect(fixture.codes).toEqual(['lock-lost', expect.stringContaining('broker-1:9092')])
     await cluster.start(1)
     await cluster.pause(3_000)
-    expect(scene.calls).toHaveLength(1)
+    expect(fixture.calls).toHaveLength(1)
     first.resolve()
-    await scene.confirm(2)
-    expect(scene.confirmed).toEqual(['a accept', 'b accept'])
+    await fixture.confirm(2)
+    expect(fixture.confirmed).toEqual(['a accept', 'b accept'])
   }))
 
 test('a result that does not reach the broker is reported, and close does not wait for ever', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['a'])
-    const worker = await scene.work(() => cluster.simulation.network.cut('worker', 'broker-1'), {
+  play(async (fixture, cluster) => {
+    await fixture.add(['a'])
+    const worker = await fixture.work(() => cluster.simulation.network.cut('worker', 'broker-1'), {
       closeTimeoutMs: 1_000,
     })
-    await cluster.until(() => scene.calls.length === 1)
-    const beganMs = scene.now
+    await cluster.until(() => fixture.calls.length === 1)
+    const beganMs = fixture.now
     await worker.close()
-    expect(scene.codes).toContain('unconfirmed')
-    expect(scene.now - beganMs).toBeLessThan(11_100)
+    expect(fixture.codes).toContain('unconfirmed')
+    expect(fixture.now - beganMs).toBeLessThan(11_100)
   }))
 
 test('close finishes the running jobs, takes no others, leaves the group and leaves no timer', () =>
-  play(async (scene, cluster) => {
-    await scene.add(numbers(5))
-    const worker = await scene.work(() => cluster.pause(2 * LOCK_MS), { concurrency: 2 })
-    await cluster.until(() => scene.calls.length === 2)
+  play(async (fixture, cluster) => {
+    await fixture.add(numbers(5))
+    const worker = await fixture.work(() => cluster.pause(2 * LOCK_MS), { concurrency: 2 })
+    await cluster.until(() => fixture.calls.length === 2)
     await Promise.all([worker.close(), worker.close()])
-    expect([scene.confirmed, scene.codes]).toEqual([['0 accept', '1 accept'], []])
+    expect([fixture.confirmed, fixture.codes]).toEqual([['0 accept', '1 accept'], []])
     expect(await describeGroup(cluster.client, 'g')).toMatchObject({ state: 'Empty' })
-    expect(scene.hosts.get('worker')!.clock.timers).toBe(0)
-    await scene.work(() => {})
-    await scene.confirm(5)
-    expect(scene.calls).toEqual(numbers(5).map(value => `${value}#1`))
+    expect(fixture.hosts.get('worker')!.clock.timers).toBe(0)
+    await fixture.work(() => {})
+    await fixture.confirm(5)
+    expect(fixture.calls).toEqual(numbers(5).map(value => `${value}#1`))
   }))
 
 test('close releases a job that does not end in time', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['hangs'])
-    const worker = await scene.work(never, { closeTimeoutMs: 1_000 })
-    await cluster.until(() => scene.calls.length === 1)
+  play(async (fixture, cluster) => {
+    await fixture.add(['hangs'])
+    const worker = await fixture.work(never, { closeTimeoutMs: 1_000 })
+    await cluster.until(() => fixture.calls.length === 1)
     await worker.close()
-    expect([scene.confirmed, scene.codes]).toEqual([['hangs release'], ['closed']])
-    expect((scene.errors[0] as JobError).job.signal.aborted).toBe(true)
+    expect([fixture.confirmed, fixture.codes]).toEqual([['hangs release'], ['closed']])
+    expect((fixture.errors[0] as JobError).job.signal.aborted).toBe(true)
   }))
 
 test('without from, a new group gets the jobs that are added after the worker has started', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['old'])
-    await (await scene.work(() => {}, { from: undefined })).close()
-    await scene.add(['new'])
-    await scene.work(() => {}, { from: undefined })
-    await scene.confirm(1)
-    expect(scene.calls).toEqual(['new#1'])
+  play(async (fixture, cluster) => {
+    await fixture.add(['old'])
+    await (await fixture.work(() => {}, { from: undefined })).close()
+    await fixture.add(['new'])
+    await fixture.work(() => {}, { from: undefined })
+    await fixture.confirm(1)
+    expect(fixture.calls).toEqual(['new#1'])
     const settings = await describeConfigs(cluster.client, { type: 'group', name: 'g' }, [
       'share.auto.offset.reset',
     ])
@@ -290,44 +290,44 @@ test('without from, a new group gets the jobs that are added after the worker ha
   }))
 
 test('a member whose session has expired joins again', () =>
-  play(async (scene, cluster) => {
-    await scene.work(() => {}, { config: { 'share.session.timeout.ms': 6_000 } })
+  play(async (fixture, cluster) => {
+    await fixture.work(() => {}, { config: { 'share.session.timeout.ms': 6_000 } })
     cluster.simulation.network.cut('worker', 'broker-1')
     await cluster.pause(8_000)
     expect((await describeGroup(cluster.client, 'g')).members).toHaveLength(0)
     cluster.simulation.network.heal()
     await cluster.pause(10_000)
     expect((await describeGroup(cluster.client, 'g')).members).toHaveLength(1)
-    await scene.add(['a'])
-    await scene.confirm(1)
+    await fixture.add(['a'])
+    await fixture.confirm(1)
   }))
 
 test('in a group that forbids renewals, a job is aborted when about half of its lock is over', () =>
-  play(async (scene, cluster) => {
-    await scene.add(['slow'])
-    await scene.work(never, { config: { 'share.renew.acknowledge.enable': false } })
+  play(async (fixture, cluster) => {
+    await fixture.add(['slow'])
+    await fixture.work(never, { config: { 'share.renew.acknowledge.enable': false } })
     await cluster.pause(LOCK_MS / 4)
-    expect(scene.codes).toEqual([])
+    expect(fixture.codes).toEqual([])
     await cluster.pause(LOCK_MS / 2)
-    expect(scene.codes).toEqual(['lock-lost'])
+    expect(fixture.codes).toEqual(['lock-lost'])
   }))
 
 test('a worker reports a deleted topic, and reads the next one with its name, and new partitions', () =>
-  play(async (scene, cluster) => {
-    await scene.work(() => {})
+  play(async (fixture, cluster) => {
+    await fixture.work(() => {})
     await cluster.client.ask(DeleteTopics, {
       topics: [{ name: 'jobs', topicId: ZERO_UUID }],
       timeoutMs: 5_000,
     })
-    await cluster.until(() => scene.errors.length > 0)
-    expect(scene.codes).toEqual(['topic jobs: UNKNOWN_TOPIC_OR_PARTITION'])
+    await cluster.until(() => fixture.errors.length > 0)
+    expect(fixture.codes).toEqual(['topic jobs: UNKNOWN_TOPIC_OR_PARTITION'])
     await cluster.createTopic('jobs', [[1]])
-    await scene.add(['a'])
-    await scene.confirm(1)
+    await fixture.add(['a'])
+    await fixture.confirm(1)
     const topics = [{ name: 'jobs', count: 2, assignments: null }]
     await cluster.client.ask(CreatePartitions, { topics, timeoutMs: 5_000, validateOnly: false })
-    await scene.add(['b'], 1)
-    await scene.confirm(2)
+    await fixture.add(['b'], 1)
+    await fixture.confirm(2)
   }))
 
 test(
@@ -335,17 +335,17 @@ test(
   { tags: ['system'] },
   () =>
     play(
-      async (scene, cluster) => {
-        await scene.add(['a'], 0)
+      async (fixture, cluster) => {
+        await fixture.add(['a'], 0)
         let calls = 0
-        await scene.work(
+        await fixture.work(
           ({ signal }) => ++calls === 1 && new Promise(end => signal.addEventListener('abort', end)),
         )
         await cluster.until(() => calls === 1)
         const topics = [{ name: 'jobs', partitions: [{ partitionIndex: 0, replicas: [2, 3] }] }]
         await cluster.client.ask(AlterPartitionReassignments, { topics, timeoutMs: 5_000 })
-        await scene.confirm(1)
-        expect([scene.confirmed, scene.codes, calls]).toEqual([['a accept'], ['lock-lost'], 2])
+        await fixture.confirm(1)
+        expect([fixture.confirmed, fixture.codes, calls]).toEqual([['a accept'], ['lock-lost'], 2])
       },
       [[1], [1], [3]],
     ),
@@ -355,10 +355,10 @@ test.each([1, 8])(
   'with concurrency %i, idle leaders do not hold up the backlog of another',
   { tags: ['system'] },
   concurrency =>
-    play(async (scene, cluster) => {
-      await scene.add(numbers(20 * concurrency), 1)
+    play(async (fixture, cluster) => {
+      await fixture.add(numbers(20 * concurrency), 1)
       let [running, most] = [0, 0]
-      await scene.work(
+      await fixture.work(
         async () => {
           most = Math.max(most, ++running)
           await cluster.pause(50)
@@ -366,10 +366,10 @@ test.each([1, 8])(
         },
         { concurrency },
       )
-      await scene.confirm(20 * concurrency, 3_000)
+      await fixture.confirm(20 * concurrency, 3_000)
       expect(most).toBe(concurrency)
-      await scene.add(['other'], 2)
-      await scene.confirm(20 * concurrency + 1, 1_000)
+      await fixture.add(['other'], 2)
+      await fixture.confirm(20 * concurrency + 1, 1_000)
     }, THREE_LEADERS),
 )
 
@@ -377,23 +377,23 @@ test.each([1, 2, 3])(
   'no job is lost when broker %i dies, whatever it leads or coordinates',
   { tags: ['system'] },
   nodeId =>
-    play(async (scene, cluster) => {
-      await scene.add(numbers(60))
+    play(async (fixture, cluster) => {
+      await fixture.add(numbers(60))
       const done = new Set<string>()
-      const worker = await scene.work(
+      const worker = await fixture.work(
         async ({ value }) => {
           await cluster.pause(50)
           done.add(String(value))
         },
         { concurrency: 6 },
       )
-      await scene.confirm(10)
+      await fixture.confirm(10)
       cluster.hosts.get(nodeId)!.kill()
       await cluster.until(() => done.size === 60)
       await cluster.pause(2 * LOCK_MS)
       await worker.close()
-      expect(await scene.lag()).toBe(0)
-      expect(scene.confirmed).toEqual([...new Set(scene.confirmed)])
+      expect(await fixture.lag()).toBe(0)
+      expect(fixture.confirmed).toEqual([...new Set(fixture.confirmed)])
       expect(await describeGroup(cluster.client, 'g')).toMatchObject({ state: 'Empty' })
     }, THREE_LEADERS),
 )
@@ -403,10 +403,10 @@ test.each([
   { fate: 'kills', replicas: THREE_LEADERS, workers: 2, limit: 2 },
   { fate: 'freezes', replicas: THREE_LEADERS, workers: 1, limit: 3 },
 ])('a job that $fate its worker is given up alone: $workers workers, $limit attempts', example =>
-  play(async (scene, cluster) => {
+  play(async (fixture, cluster) => {
     const { fate, replicas, workers, limit } = example
     for (const partition of replicas.keys())
-      await scene.add(
+      await fixture.add(
         numbers(60).filter(value => Number(value) % replicas.length === partition),
         partition,
       )
@@ -415,7 +415,7 @@ test.each([
     const start = () => {
       const name = `worker-${started++}`
       const handler = async ({ value }: Job) => {
-        const host = scene.hosts.get(name)!
+        const host = fixture.hosts.get(name)!
         const isPoison = String(value) === '3'
         await new Promise<void>(resolve => host.clock.after(isPoison ? 100 : 200, resolve, 'job'))
         if (!isPoison) return
@@ -424,11 +424,11 @@ test.each([
         start()
         await never()
       }
-      void scene.work(handler, options, name)
+      void fixture.work(handler, options, name)
     }
     while (started < workers) start()
-    await scene.confirm(59, 60_000)
-    expect(new Set(scene.confirmed).size).toBe(59)
+    await fixture.confirm(59, 60_000)
+    expect(new Set(fixture.confirmed).size).toBe(59)
     await cluster.until(() => started === workers + limit)
   }, example.replicas),
 )
@@ -436,15 +436,15 @@ test.each([
 test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
   'jobs pass a suspect, which runs alone although the worker is never idle: $replicas.length leaders',
   ({ replicas }) =>
-    play(async (scene, cluster) => {
+    play(async (fixture, cluster) => {
       const config = { 'share.delivery.count.limit': 2 }
       let isTaken = false
       const hang = () => {
         isTaken = true
         return never()
       }
-      await scene.add(['suspect'])
-      await scene.work(hang, { concurrency: 1, config }, 'dead')
+      await fixture.add(['suspect'])
+      await fixture.work(hang, { concurrency: 1, config }, 'dead')
       await cluster.until(() => isTaken)
       const running = new Set<string>()
       const besideSuspect = new Set<string>()
@@ -455,14 +455,14 @@ test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
         await cluster.pause(name === 'long' ? 12_000 : 500)
         running.delete(name)
       }
-      await scene.add(['long'], replicas.length - 1)
-      await scene.work(handler, { concurrency: 5, config })
+      await fixture.add(['long'], replicas.length - 1)
+      await fixture.work(handler, { concurrency: 5, config })
       await cluster.until(() => running.has('long'))
-      scene.hosts.get('dead')!.kill()
+      fixture.hosts.get('dead')!.kill()
       await cluster.pause(100)
-      await scene.add(numbers(400))
+      await fixture.add(numbers(400))
       await cluster.until(() => !running.has('long'), 20_000)
-      expect(scene.confirmed.length).toBeGreaterThan(50)
+      expect(fixture.confirmed.length).toBeGreaterThan(50)
       await cluster.until(() => besideSuspect.size > 0 && !running.has('suspect'), 10_000)
       expect([...besideSuspect]).toEqual(['suspect'])
     }, replicas),
@@ -471,41 +471,45 @@ test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
 test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
   'a suspect waits for a handler that has lost its lock but still runs: $replicas.length leaders',
   ({ replicas }) =>
-    play(async (scene, cluster) => {
+    play(async (fixture, cluster) => {
       const config = { 'share.delivery.count.limit': 2 }
       const ending = Promise.withResolvers<void>()
-      await scene.add(['suspect', 'slow'], 0)
-      await scene.work(never, { config }, 'dead')
-      await cluster.until(() => scene.calls.length === 1)
-      const isFirst = () => scene.calls.length === 2
-      await scene.work(() => isFirst() && ending.promise, { concurrency: 5, config })
+      await fixture.add(['suspect', 'slow'], 0)
+      await fixture.work(never, { config }, 'dead')
+      await cluster.until(() => fixture.calls.length === 1)
+      const isFirst = () => fixture.calls.length === 2
+      await fixture.work(() => isFirst() && ending.promise, { concurrency: 5, config })
       await cluster.until(isFirst)
-      scene.hosts.get('dead')!.kill()
+      fixture.hosts.get('dead')!.kill()
       await cluster.pause(200)
       const leader = cluster.leadersOf('jobs', 1)[0]!
       cluster.hosts.get(leader)!.kill()
       await cluster.start(leader)
-      await cluster.until(() => scene.confirmed.includes('slow accept'))
+      await cluster.until(() => fixture.confirmed.includes('slow accept'))
       await cluster.pause(1_000)
-      expect(scene.calls).not.toContain('suspect#2')
+      expect(fixture.calls).not.toContain('suspect#2')
       ending.resolve()
-      await cluster.until(() => scene.confirmed.includes('suspect accept'))
+      await cluster.until(() => fixture.confirmed.includes('suspect accept'))
     }, replicas),
 )
 
 test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
   'a job that has thrown does not lose its last attempt to the crash of another: $replicas.length leaders',
   ({ replicas }) =>
-    play(async (scene, cluster) => {
+    play(async (fixture, cluster) => {
       const options = { concurrency: 5, config: { 'share.delivery.count.limit': 2 } }
-      await scene.add(['good'], 0)
-      await scene.work(() => (scene.calls.length === 1 ? Promise.reject('busy') : never()), options, 'dead')
-      await cluster.until(() => scene.calls.includes('good#2'))
-      await scene.add(['poison'], replicas.length - 1)
-      await cluster.until(() => scene.calls.includes('poison#1'))
-      scene.hosts.get('dead')!.kill()
-      await scene.work(() => {}, options)
-      await cluster.until(() => scene.confirmed.includes('good accept'))
+      await fixture.add(['good'], 0)
+      await fixture.work(
+        () => (fixture.calls.length === 1 ? Promise.reject('busy') : never()),
+        options,
+        'dead',
+      )
+      await cluster.until(() => fixture.calls.includes('good#2'))
+      await fixture.add(['poison'], replicas.length - 1)
+      await cluster.until(() => fixture.calls.includes('poison#1'))
+      fixture.hosts.get('dead')!.kill()
+      await fixture.work(() => {}, options)
+      await cluster.until(() => fixture.confirmed.includes('good accept'))
     }, replicas),
 )
 
@@ -513,40 +517,40 @@ test.each([
   { fate: 'ends', withinMs: 1_000 },
   { fate: 'has hung for five minutes', withinMs: 300_000 },
 ])('a suspect waits until a handler that has timed out $fate', ({ fate, withinMs }) =>
-  play(async (scene, cluster) => {
+  play(async (fixture, cluster) => {
     const options = { concurrency: 2, jobTimeoutMs: 1_000, config: { 'share.delivery.count.limit': 2 } }
     const ending = Promise.withResolvers<void>()
-    await scene.add(['slow', 'good'])
-    await scene.work(never, options, 'dead')
-    await cluster.until(() => scene.calls.length === 2)
-    scene.hosts.get('dead')!.kill()
-    await scene.work(({ value }) => String(value) === 'slow' && ending.promise, options)
+    await fixture.add(['slow', 'good'])
+    await fixture.work(never, options, 'dead')
+    await cluster.until(() => fixture.calls.length === 2)
+    fixture.hosts.get('dead')!.kill()
+    await fixture.work(({ value }) => String(value) === 'slow' && ending.promise, options)
     await cluster.pause(10_000)
-    expect(scene.calls.slice(2)).toEqual(['slow#2'])
+    expect(fixture.calls.slice(2)).toEqual(['slow#2'])
     if (fate === 'ends') ending.resolve()
-    await cluster.until(() => scene.confirmed.includes('good accept'), withinMs)
+    await cluster.until(() => fixture.confirmed.includes('good accept'), withinMs)
   }),
 )
 
 test('a suspect stays alone when its worker gets a partition of a second leader', () =>
   play(
-    async (scene, cluster) => {
+    async (fixture, cluster) => {
       const options = { concurrency: 5, config: { 'share.delivery.count.limit': 2 } }
       const ending = Promise.withResolvers<void>()
-      await scene.add(['suspect'])
-      await scene.work(never, options, 'dead')
-      await cluster.until(() => scene.calls.length === 1)
-      await scene.work(() => ending.promise, options)
-      scene.hosts.get('dead')!.kill()
-      await cluster.until(() => scene.calls.length === 2)
+      await fixture.add(['suspect'])
+      await fixture.work(never, options, 'dead')
+      await cluster.until(() => fixture.calls.length === 1)
+      await fixture.work(() => ending.promise, options)
+      fixture.hosts.get('dead')!.kill()
+      await cluster.until(() => fixture.calls.length === 2)
       const topics = [{ name: 'jobs', count: 2, assignments: [{ brokerIds: [1] }] }]
       await cluster.client.ask(CreatePartitions, { topics, timeoutMs: 5_000, validateOnly: false })
       await cluster.pause(1_000)
-      await scene.add(['other'], 1)
+      await fixture.add(['other'], 1)
       await cluster.pause(10_000)
-      expect(scene.calls).toEqual(['suspect#1', 'suspect#2'])
+      expect(fixture.calls).toEqual(['suspect#1', 'suspect#2'])
       ending.resolve()
-      await scene.confirm(2)
+      await fixture.confirm(2)
     },
     [[3]],
   ))

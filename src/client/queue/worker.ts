@@ -9,11 +9,11 @@
  * - Once a job's signal is aborted, the result of its handler is ignored.
  * - Each job that goes wrong is reported.
  */
-import { isObject, refuse, requireWhole } from '../../base/arguments.ts'
+import { isObject, rejectArgument, requireInteger } from '../../base/arguments.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import type { Delivery, Outcome } from '../share/held-records.ts'
+import type { AcknowledgeOutcome, ShareDelivery } from '../share/held-records.ts'
 import { ShareConsumer } from '../share/share-consumer.ts'
 import { prepareShareGroup } from '../share/share-start.ts'
 import { type Job, JobError, RunningJob } from './job.ts'
@@ -89,20 +89,20 @@ export async function startWorker(client: KafkaClient, options: Settings, handle
 
 type Settings = WorkerOptions & {
   onError: (error: Error) => void
-  confirmed?: (delivery: Delivery, outcome: Outcome) => void
+  confirmed?: (delivery: ShareDelivery, outcome: AcknowledgeOutcome) => void
 }
 
 function check(options: WorkerOptions, handler: Handler): void {
   const { group, topics, concurrency = 1, from, config = {}, jobTimeoutMs = 1, closeTimeoutMs = 0 } = options
-  if (typeof group !== 'string' || group === '') refuse('group', group, 'the name of a share group')
+  if (typeof group !== 'string' || group === '') rejectArgument('group', group, 'the name of a share group')
   if (!Array.isArray(topics) || topics.length === 0 || topics.some(topic => typeof topic !== 'string'))
-    refuse('topics', topics, "a list with at least one name, such as ['mails']")
-  requireWhole('concurrency', concurrency, 1, 0x7fffffff)
-  if (from !== undefined && from !== 'start' && from !== 'end') refuse('from', from, 'start or end')
-  if (!isObject(config)) refuse('config', config, 'an object with settings of the group')
-  if (jobTimeoutMs !== Number.POSITIVE_INFINITY) requireWhole('jobTimeoutMs', jobTimeoutMs, 1)
-  if (closeTimeoutMs !== Number.POSITIVE_INFINITY) requireWhole('closeTimeoutMs', closeTimeoutMs)
-  if (typeof handler !== 'function') refuse('the handler', handler, 'a function')
+    rejectArgument('topics', topics, "a list with at least one name, such as ['mails']")
+  requireInteger('concurrency', concurrency, 1, 0x7fffffff)
+  if (from !== undefined && from !== 'start' && from !== 'end') rejectArgument('from', from, 'start or end')
+  if (!isObject(config)) rejectArgument('config', config, 'an object with settings of the group')
+  if (jobTimeoutMs !== Number.POSITIVE_INFINITY) requireInteger('jobTimeoutMs', jobTimeoutMs, 1)
+  if (closeTimeoutMs !== Number.POSITIVE_INFINITY) requireInteger('closeTimeoutMs', closeTimeoutMs)
+  if (typeof handler !== 'function') rejectArgument('the handler', handler, 'a function')
 }
 
 class JobRunner implements Worker {
@@ -113,9 +113,9 @@ class JobRunner implements Worker {
   readonly #consumer: ShareConsumer
   readonly #jobTimeoutMs: number
   /** The jobs that have a place, oldest first. So one timer serves all their timeouts. */
-  readonly #running = new Map<Delivery, { job: RunningJob; deadlineMs: number }>()
+  readonly #running = new Map<ShareDelivery, { job: RunningJob; deadlineMs: number }>()
   /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
-  readonly #overdue = new Map<Delivery, Timer>()
+  readonly #overdue = new Map<ShareDelivery, Timer>()
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -183,7 +183,7 @@ class JobRunner implements Worker {
     await this.#client.close()
   }
 
-  #run(delivery: Delivery): void {
+  #run(delivery: ShareDelivery): void {
     const job = new RunningJob(delivery)
     this.#running.set(delivery, { job, deadlineMs: this.#clock.mono() + this.#jobTimeoutMs })
     if (!this.#timeout) this.#watchTimeouts()
@@ -197,12 +197,12 @@ class JobRunner implements Worker {
     }
   }
 
-  #returned(delivery: Delivery, job: RunningJob): void {
+  #returned(delivery: ShareDelivery, job: RunningJob): void {
     job.finish('accept')
     this.#free(delivery)
   }
 
-  #threw(delivery: Delivery, job: RunningJob, cause: unknown): void {
+  #threw(delivery: ShareDelivery, job: RunningJob, cause: unknown): void {
     job.finish('release')
     this.#free(delivery)
     // A handler usually throws because of its signal, and that reason was reported already.
@@ -212,7 +212,7 @@ class JobRunner implements Worker {
     this.#options.onError(new JobError('failed', job, what, { cause }))
   }
 
-  #free(delivery: Delivery): void {
+  #free(delivery: ShareDelivery): void {
     this.#overdue.get(delivery)?.cancel()
     this.#overdue.delete(delivery)
     if (!this.#running.delete(delivery)) return
@@ -220,7 +220,7 @@ class JobRunner implements Worker {
     if (this.#running.size === 0) this.#onIdle()
   }
 
-  #lost(delivery: Delivery, cause: Error, outcome: Outcome | undefined): void {
+  #lost(delivery: ShareDelivery, cause: Error, outcome: AcknowledgeOutcome | undefined): void {
     const job = this.#running.get(delivery)?.job
     if (job) {
       this.#abort(job, new JobError('lock-lost', job, `its lock is lost: ${cause.message}`, { cause }))
@@ -231,7 +231,7 @@ class JobRunner implements Worker {
   }
 
   /** Stops waiting for a handler, and releases its record. */
-  #abandon(delivery: Delivery, error: JobError): void {
+  #abandon(delivery: ShareDelivery, error: JobError): void {
     const { job } = this.#running.get(delivery)!
     delivery.acknowledge('release')
     this.#free(delivery)

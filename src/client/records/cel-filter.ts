@@ -9,7 +9,13 @@
 import * as cel from '@bufbuild/cel'
 import { timestampFromMs } from '@bufbuild/protobuf/wkt'
 import { LRUCache } from 'lru-cache'
-import { isJsonArray, type Json, JsonError, JsonNumber, parseJson } from '../../base/json/json-parser.ts'
+import {
+  isJsonArray,
+  type Json,
+  JsonError,
+  JsonNumber,
+  parseLosslessJson,
+} from '../../base/json/json-parser.ts'
 import { LinearPattern } from '../../base/linear-pattern.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { RecordPart } from '../../schemas/wire-format.ts'
@@ -92,7 +98,7 @@ export class CelFilter {
     const contents = isDecoded ? decoded.json : plain(record[part])
     if (typeof contents !== 'string' || !(isDecoded || /^\s*[{[]/.test(contents))) return contents
     try {
-      return this.#convert(parseJson(contents, { valuesMax: 1_000_000, allowsDuplicates: true }))
+      return this.#convert(parseLosslessJson(contents, { valuesMax: 1_000_000, allowsDuplicates: true }))
     } catch (error) {
       if (!(error instanceof JsonError)) throw error
       this.#converted += contents.length / 8

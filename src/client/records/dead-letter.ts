@@ -31,7 +31,7 @@ const CONVENTIONS = [
 const CLOCK_SKEW_MS = 60_000
 
 /** Returns undefined if the record is no dead letter. A record that has failed twice names its last topic. */
-export function deadLetterOf({ key, value, headers, timestamp }: BatchRecord): DeadLetter | undefined {
+export function parseDeadLetter({ key, value, headers, timestamp }: BatchRecord): DeadLetter | undefined {
   const names = headers.map(header => String(header.key))
   const lastTopic = names.findLast(name => CONVENTIONS.some(({ place }) => name === `${place}topic`))
   const convention = CONVENTIONS.find(({ place }) => lastTopic === `${place}topic`)

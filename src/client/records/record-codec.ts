@@ -6,14 +6,14 @@
  */
 import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
 import {
-  DEFAULT_LIMITS,
+  DEFAULT_SCHEMA_LIMITS,
   type JsonStyle,
   type Schema,
   SchemaError,
   type SchemaType,
 } from '../../schemas/format.ts'
-import { budgetFor, decodeTagged } from '../../schemas/record-decoder.ts'
-import { parse, type SchemaLookup } from '../../schemas/tasks.ts'
+import { budgetFor, decodeTagged } from '../../schemas/schema-record-decoder.ts'
+import { parseCached, type SchemaLookup } from '../../schemas/tasks.ts'
 import { findSchemaTag, type RecordPart, readIndexes, type TaggedRecord } from '../../schemas/wire-format.ts'
 
 /** The id or the GUID of a schema, with the part of a record that names it. */
@@ -28,7 +28,10 @@ export interface DecodingJob {
 }
 
 /** The output of a task, or a sentence about a fault in its input. Both may be due to missing schemas. */
-export type Outcome<Output> = { readonly missing: SchemaName[] } & ({ output: Output } | { fault: string })
+export type RecordTaskOutcome<Output> = { readonly missing: SchemaName[] } & (
+  | { output: Output }
+  | { fault: string }
+)
 
 /** The user has asked for something that cannot be done. */
 export class RecordError extends Error {
@@ -53,7 +56,7 @@ export class RecordCodec {
   /** The work of the task so far, in steps as those of a `Budget`. */
   steps = 0
   /** All payloads share one reserve of steps and of bytes, or a small request could take it 10,000 times. */
-  readonly #reserve = { steps: DEFAULT_LIMITS.stepsMax, bytes: GROWTH_BYTES_MAX }
+  readonly #reserve = { steps: DEFAULT_SCHEMA_LIMITS.stepsMax, bytes: GROWTH_BYTES_MAX }
   readonly #topic: string
   readonly #schemas = new Map<string, Parsed>()
 
@@ -98,7 +101,7 @@ export class RecordCodec {
     try {
       if (!prefix) throw new SchemaError('the indexes of its message are malformed')
       const reserve = this.#reserve
-      const budget = budgetFor(json, { ...DEFAULT_LIMITS, stepsMax: reserve.steps + FREE_STEPS })
+      const budget = budgetFor(json, { ...DEFAULT_SCHEMA_LIMITS, stepsMax: reserve.steps + FREE_STEPS })
       const payload = found.schema.encode(json, prefix.indexes, budget)
       reserve.steps = Math.min(reserve.steps, budget.limits.stepsMax - budget.steps)
       reserve.bytes -= payload.length - json.length
@@ -134,7 +137,7 @@ export class RecordCodec {
 async function parsed(id: number | string, found: SchemaLookup): Promise<Parsed> {
   if ('fault' in found) return found
   try {
-    return { type: found.type, schema: await parse(found, { limits: DEFAULT_LIMITS }) }
+    return { type: found.type, schema: await parseCached(found, { limits: DEFAULT_SCHEMA_LIMITS }) }
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
     return { fault: `has the schema ${id}, which cannot be used: ${error.message}` }

@@ -6,13 +6,13 @@ import {
   JsonError,
   JsonNumber,
   type JsonObject,
-  parseJson,
+  parseLosslessJson,
   printJson,
 } from '../../base/json/json-parser.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import { type RecordPart, writePrefix } from '../../schemas/wire-format.ts'
 import { type RecordCodec, RecordError } from './record-codec.ts'
-import { type PlacedRecord, recordJson } from './record-json.ts'
+import { type ConsumedRecord, recordJson } from './record-json.ts'
 import { showPart } from './shown-record.ts'
 
 export interface ImportedRecord extends Pick<BatchRecord, 'key' | 'value' | 'headers'> {
@@ -21,7 +21,7 @@ export interface ImportedRecord extends Pick<BatchRecord, 'key' | 'value' | 'hea
 }
 
 /** Returns a line in which null is an empty cell, and an empty text has quotes. */
-export function csvLine(record: BatchRecord & PlacedRecord, codec: RecordCodec): string {
+export function csvLine(record: BatchRecord & ConsumedRecord, codec: RecordCodec): string {
   const [key, value] = (['key', 'value'] as const).map(part => {
     const shown = showPart(record, part, 'auto', codec, Infinity)
     return shown && (shown.format === 'hex' ? `0x${shown.text}` : shown.text)
@@ -72,7 +72,7 @@ export function parseRecordLine(line: string, codec: RecordCodec): ImportedRecor
 
 function parseLine(line: string): Json {
   try {
-    return parseJson(line, { allowsDuplicates: true })
+    return parseLosslessJson(line, { allowsDuplicates: true })
   } catch (error) {
     throw error instanceof JsonError ? new RecordError(`it is no JSON: ${error.message}`) : error
   }

@@ -3,10 +3,10 @@
  * name such as `valueBase64`. Nothing is lost, and programs can distinguish base64 from text.
  */
 import type { HeaderInput } from '../../protocol/record-writer.ts'
-import type { Decoded } from '../../schemas/record-decoder.ts'
+import type { DecodedPayload } from '../../schemas/schema-record-decoder.ts'
 import type { TopicPartition } from '../topic-partition.ts'
 
-export interface PlacedRecord extends TopicPartition {
+export interface ConsumedRecord extends TopicPartition {
   readonly offset: number
   readonly timestamp: number
   readonly key: Buffer | null
@@ -21,7 +21,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
  * Returns the JSON object for a record. If `metaOnly` is true, the object has the size of the value instead
  * of the value.
  */
-export function recordJson(record: PlacedRecord, { metaOnly = false } = {}): Record<string, unknown> {
+export function recordJson(record: ConsumedRecord, { metaOnly = false } = {}): Record<string, unknown> {
   const { topic, partition, offset, timestamp, key, value, headers, deliveryCount } = record
   return {
     topic,
@@ -36,7 +36,7 @@ export function recordJson(record: PlacedRecord, { metaOnly = false } = {}): Rec
 }
 
 /** The parts of a record that were decoded, as JSON. */
-export type DecodedParts = Partial<Record<string, Decoded<string> | undefined>>
+export type DecodedParts = Partial<Record<string, DecodedPayload<string> | undefined>>
 
 /**
  * Returns the text of a record's object, with the decoded parts as nested JSON and with the ids of their

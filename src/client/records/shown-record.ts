@@ -2,16 +2,16 @@
  * Describes a record for people. Its contents are texts, so that no reader rounds their numbers. Whatever the
  * record is, each of its key, its value and its headers is cut after 64 KiB.
  */
-import { isJsonObject, type Json, JsonError, parseJson } from '../../base/json/json-parser.ts'
+import { isJsonObject, type Json, JsonError, parseLosslessJson } from '../../base/json/json-parser.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { SchemaType } from '../../schemas/format.ts'
 import type { RecordPart } from '../../schemas/wire-format.ts'
-import { type DeadLetter, deadLetterOf } from './dead-letter.ts'
+import { type DeadLetter, parseDeadLetter } from './dead-letter.ts'
 import type { RecordCodec } from './record-codec.ts'
 import { utf8Of } from './record-json.ts'
 
 /** `schema` is like `auto`, but says why a key or a value was not decoded. */
-export type Format = 'auto' | 'text' | 'json' | 'hex' | 'schema'
+export type DisplayFormat = 'auto' | 'text' | 'json' | 'hex' | 'schema'
 
 export interface ShownBytes {
   readonly format: 'text' | 'json' | 'hex'
@@ -48,14 +48,14 @@ const BINARY = /[\0-\x08\x0e-\x1a\x1c-\x1f]/
 
 export function showRecord(
   record: BatchRecord & { partition: number; headerCount: number },
-  formats: Record<RecordPart, Format>,
+  formats: Record<RecordPart, DisplayFormat>,
   codec: RecordCodec,
 ): ShownRecord {
   const { partition, offset, timestamp, headerCount } = record
   const key = showPart(record, 'key', formats.key, codec)
   const value = showPart(record, 'value', formats.value, codec)
   const headers = showHeaders(record)
-  const letter = deadLetterOf(record)
+  const letter = parseDeadLetter(record)
   const shown = { partition, offset, timestamp, key, value, headers, headerCount }
   return {
     ...shown,
@@ -74,7 +74,7 @@ export function showRecord(
 export function showPart(
   record: BatchRecord,
   part: RecordPart,
-  format: Format,
+  format: DisplayFormat,
   codec: RecordCodec,
   lengthMax = LENGTH_MAX,
 ): ShownBytes | null {
@@ -134,7 +134,7 @@ function eventOf({ headers, value }: Pick<ShownRecord, 'headers' | 'value'>): Sh
 
 function jsonOf(text: string): Json | undefined {
   try {
-    return parseJson(text, { allowsDuplicates: true })
+    return parseLosslessJson(text, { allowsDuplicates: true })
   } catch (error) {
     if (error instanceof JsonError) return undefined
     throw error

@@ -1,11 +1,12 @@
 /**
  * The work on the contents of records, as tasks for a worker thread. Any producer chooses these contents, and
- * a small batch may take seconds to inflate and decode. So the event loop of a broker never looks into them.
+ * a small batch may take seconds to decompress and decode. So the event loop of a broker never looks into
+ * them.
  *
  * A task loads its code when it first runs, because the threads of the schema registry never need it.
  */
-import type { Task } from '../../base/thread.ts'
-import type { DecodingJob, Outcome, RecordCodec } from './record-codec.ts'
+import type { ThreadTask } from '../../base/thread.ts'
+import type { DecodingJob, RecordCodec, RecordTaskOutcome } from './record-codec.ts'
 
 let loading: Promise<typeof import('./work.ts')> | undefined
 
@@ -14,7 +15,7 @@ export function loadWork() {
   return loading
 }
 
-export type RecordTask<Job, Output> = Task<Job & DecodingJob, Outcome<Output>>
+export type RecordTask<Job, Output> = ThreadTask<Job & DecodingJob, RecordTaskOutcome<Output>>
 
 function task<Job, Output>(
   name: string,
@@ -38,7 +39,7 @@ export const matchTask = task('match-events', ({ matchEvents }) => matchEvents)
 export const decodeTask = task('decode-records', ({ decodeRecords }) => decodeRecords)
 export const encodeTask = task('encode-payloads', ({ encodePayloads }) => encodePayloads)
 
-export const RECORD_TASKS: readonly Task<never, unknown>[] = [
+export const RECORD_TASKS: readonly ThreadTask<never, unknown>[] = [
   findTask,
   showTask,
   copyTask,

@@ -13,7 +13,7 @@ import type { PartitionOffset } from '../group-offsets.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type OutgoingRecord, Producer, type ProducerOptions } from '../producer.ts'
 
-export interface TransactionOptions extends Pick<ProducerOptions, 'batchBytes' | 'bufferBytes'> {
+export interface TransactionalProducerOptions extends Pick<ProducerOptions, 'batchBytes' | 'bufferBytes'> {
   readonly transactionalId: string
   /** The time after which the coordinator aborts a transaction. */
   readonly timeoutMs: number
@@ -25,12 +25,15 @@ const errorIn = ({ errorCode }: { errorCode: number }) => errorOf(errorCode)
 
 export class TransactionalProducer {
   readonly #client: KafkaClient
-  readonly #options: TransactionOptions
+  readonly #options: TransactionalProducerOptions
   #identity: Identity
   /** Exists while a transaction is open. */
   #producer: Producer | undefined
 
-  static async open(client: KafkaClient, options: TransactionOptions): Promise<TransactionalProducer> {
+  static async open(
+    client: KafkaClient,
+    options: TransactionalProducerOptions,
+  ): Promise<TransactionalProducer> {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = options
     const request = { transactionalId, transactionTimeoutMs }
     const response = await client.askCoordinator({ transactionalId }, InitProducerId, request, errorIn)
@@ -38,7 +41,7 @@ export class TransactionalProducer {
     return new TransactionalProducer(client, options, { transactionalId, producerId, producerEpoch })
   }
 
-  private constructor(client: KafkaClient, options: TransactionOptions, identity: Identity) {
+  private constructor(client: KafkaClient, options: TransactionalProducerOptions, identity: Identity) {
     this.#client = client
     this.#options = options
     this.#identity = identity

@@ -1,20 +1,20 @@
 import { describe, expect, test } from 'vitest'
 import { buildBatch } from '../../protocol/record.ts'
 import type { RecordInput } from '../../protocol/record-writer.ts'
-import type { Outcome } from './record-codec.ts'
-import type { Selection } from './scan.ts'
+import type { RecordTaskOutcome } from './record-codec.ts'
+import type { ScanFilter } from './record-scan.ts'
 import { encodeTask, exportTask, findTask, importTask, showTask } from './tasks.ts'
 
 const NO_SCHEMAS = { topic: 't', schemas: [] }
 const chunkOf = (bytes: Buffer) => ({ ...NO_SCHEMAS, partition: 0, bytes, aborted: [], from: 0, to: 1e9 })
 
-async function outputOf<Output>(running: Promise<Outcome<Output>>): Promise<Output> {
+async function outputOf<Output>(running: Promise<RecordTaskOutcome<Output>>): Promise<Output> {
   const outcome = await running
   if ('fault' in outcome) throw new Error(outcome.fault)
   return outcome.output
 }
 
-async function find(records: RecordInput[] | Buffer, selection: Selection) {
+async function find(records: RecordInput[] | Buffer, selection: ScanFilter) {
   const bytes = Array.isArray(records) ? buildBatch(records) : records
   const found = await outputOf(findTask.run({ ...chunkOf(bytes), ...selection, limit: 50, keeps: 'first' }))
   return { ...found, offsets: found.hits.map(({ offset }) => offset) }

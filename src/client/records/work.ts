@@ -5,13 +5,26 @@
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { SchemaType } from '../../schemas/format.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
-import { type Decoding, type DecodingJob, type Outcome, RecordCodec, RecordError } from './record-codec.ts'
+import {
+  type Decoding,
+  type DecodingJob,
+  RecordCodec,
+  RecordError,
+  type RecordTaskOutcome,
+} from './record-codec.ts'
 import { csvLine, type ImportedRecord, parseRecordLine } from './record-files.ts'
 import { recordJson } from './record-json.ts'
-import { type Chunk, HEADERS_MAX, type Hit, loadCel, Scan, type Selection } from './scan.ts'
-import { type Format, type ShownRecord, showRecord } from './shown-record.ts'
+import {
+  loadCel,
+  RecordScan,
+  SCAN_HEADERS_MAX,
+  type ScanChunk,
+  type ScanFilter,
+  type ScanHit,
+} from './record-scan.ts'
+import { type DisplayFormat, type ShownRecord, showRecord } from './shown-record.ts'
 
-type Job = Chunk & Selection
+type Job = ScanChunk & ScanFilter
 
 /** The number of records and headers in one import. The event loop must copy and send each of them. */
 const IMPORTED_MAX = 5_000
@@ -27,7 +40,7 @@ const EVENT_VARIABLES = new Map([
 export async function withCodec<Output>(
   job: DecodingJob,
   work: (codec: RecordCodec) => Output | Promise<Output>,
-): Promise<Outcome<Output>> {
+): Promise<RecordTaskOutcome<Output>> {
   const codec = await RecordCodec.open(job)
   try {
     return { output: await work(codec), missing: [...codec.missing.values()] }
@@ -39,8 +52,8 @@ export async function withCodec<Output>(
 
 /** Returns the places of the first or the last `limit` records that a search selects. */
 export async function findRecords(job: Job & { limit: number; keeps: 'first' | 'last' }, codec: RecordCodec) {
-  const scan = await Scan.open(job, codec)
-  let hits: Hit[] = []
+  const scan = await RecordScan.open(job, codec)
+  let hits: ScanHit[] = []
   for (const hit of scan.hits()) {
     if (hits.push(hit) === job.limit && job.keeps === 'first') break
     if (hits.length > 2 * job.limit) hits = hits.slice(-job.limit)
@@ -49,8 +62,11 @@ export async function findRecords(job: Job & { limit: number; keeps: 'first' | '
   return { hits: hits.slice(-job.limit), nextOffset, firstTimestamp, lastTimestamp, failures }
 }
 
-export async function showRecords(job: Job & { formats: Record<RecordPart, Format> }, codec: RecordCodec) {
-  const scan = await Scan.open(job, codec)
+export async function showRecords(
+  job: Job & { formats: Record<RecordPart, DisplayFormat> },
+  codec: RecordCodec,
+) {
+  const scan = await RecordScan.open(job, codec)
   const records: ShownRecord[] = []
   for (const hit of scan.hits()) {
     const shown = showRecord({ ...scan.recordOf(hit), partition: job.partition }, job.formats, codec)
@@ -66,7 +82,7 @@ export async function copyRecords(
   job: Job & { edits?: Partial<Record<RecordPart, string | undefined>> },
   codec: RecordCodec,
 ) {
-  const scan = await Scan.open(job, codec)
+  const scan = await RecordScan.open(job, codec)
   const records: BatchRecord[] = []
   for (const hit of scan.hits()) {
     const record = requireHeaders(scan.recordOf(hit))
@@ -82,7 +98,7 @@ export async function copyRecords(
 }
 
 export async function exportRecords(job: Job & { topic: string; form: 'jsonl' | 'csv' }, codec: RecordCodec) {
-  const scan = await Scan.open(job, codec)
+  const scan = await RecordScan.open(job, codec)
   const lines: string[] = []
   for (const hit of scan.hits()) {
     const record = { ...requireHeaders(scan.recordOf(hit)), topic: job.topic, partition: job.partition }
@@ -175,9 +191,9 @@ export function encodePayloads(
 }
 
 function requireHeaders({ headerCount, ...record }: BatchRecord & { headerCount: number }): BatchRecord {
-  if (headerCount <= HEADERS_MAX) return record
+  if (headerCount <= SCAN_HEADERS_MAX) return record
   const remedy = 'read it with loggerhead consume'
   throw new RecordError(
-    `the record at offset ${record.offset} has more than ${HEADERS_MAX} headers: ${remedy}`,
+    `the record at offset ${record.offset} has more than ${SCAN_HEADERS_MAX} headers: ${remedy}`,
   )
 }

@@ -24,8 +24,8 @@ import {
   isControl,
   lastOffsetOf,
 } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
-import type { DecodeLimits } from '../fetched-records.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
+import type { FetchDecodeLimits } from '../fetched-records.ts'
 import { isHugeBatch, nextRecord } from '../fetched-records.ts'
 
 export interface AcquiredRange {
@@ -79,7 +79,7 @@ interface Place {
   readonly batch: OpenBatch
   readonly crc: number
   readonly isHuge: boolean
-  /** The memory that it keeps alive: the inflated records, or the response. */
+  /** The memory that it keeps alive: the decompressed records, or the response. */
   readonly bytes: number
   /** The number of records that the cursor has not reached yet. */
   left: number
@@ -89,10 +89,10 @@ interface Place {
 
 /** Reads the responses of one partition. */
 export class AcquiredReader {
-  readonly #limits: DecodeLimits
+  readonly #limits: FetchDecodeLimits
   #place: Place | undefined
 
-  constructor(limits: DecodeLimits = {}) {
+  constructor(limits: FetchDecodeLimits = {}) {
     this.#limits = limits
   }
 
@@ -184,7 +184,7 @@ export class AcquiredReader {
     }
   }
 
-  /** A batch that must be opened counts towards the inflater's bound while it is walked. */
+  /** A batch that must be opened counts towards the decompressor's bound while it is walked. */
   async #recordsIn(bytes: Buffer, at: number, range: AcquiredRange): Promise<BatchRecord[]> {
     const [known, crc] = [this.#place, crcOf(bytes, at)]
     if (
@@ -194,7 +194,7 @@ export class AcquiredReader {
     )
       return this.#walk(known, range)
     this.forget()
-    const damage = findDamage(bytes, at, bytes.length)
+    const damage = findCorruption(bytes, at, bytes.length)
     if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
     const walk = (batch: OpenBatch) => {
       const left = isControl(bytes, at) ? 0 : batch.count
@@ -204,7 +204,7 @@ export class AcquiredReader {
         range,
       )
     }
-    return this.#limits.inflater?.open(bytes, at, walk) ?? walk(openRecords(bytes, at))
+    return this.#limits.decompressor?.open(bytes, at, walk) ?? walk(openRecords(bytes, at))
   }
 
   async #walk(place: Place, { firstOffset, lastOffset }: AcquiredRange): Promise<BatchRecord[]> {
@@ -220,7 +220,7 @@ export class AcquiredReader {
     }
     this.#place = place.left > 0 ? place : undefined
     // Inside a broker, the caller makes the copies that it needs.
-    return place.isHuge && !this.#limits.inflater ? records.map(copyOfRecord) : records
+    return place.isHuge && !this.#limits.decompressor ? records.map(copyOfRecord) : records
   }
 }
 

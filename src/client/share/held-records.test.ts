@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
-import { type Delivery, HeldRecords } from './held-records.ts'
+import { HeldRecords, type ShareDelivery } from './held-records.ts'
 
 const TYPES = ['gap', 'accept', 'release', 'reject', 'renew']
 const refused = new KafkaError('INVALID_RECORD_STATE')
@@ -19,7 +19,7 @@ function lockFive() {
   )
   const batch = buildBatch(Array.from({ length: 5 }, () => ({ value: null })))
   const acquire = (firstOffset: number, lastOffset: number) => {
-    const deliveries: Delivery[] = []
+    const deliveries: ShareDelivery[] = []
     const records = readRecords(batch).slice(firstOffset, lastOffset + 1)
     held.acquire(
       records.map(record => ({ record, deliveryCount: 1 })),

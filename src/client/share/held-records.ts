@@ -9,49 +9,49 @@
  *   acknowledgement would then count for the new delivery.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import type { DecodeLimits } from '../fetched-records.ts'
+import type { FetchDecodeLimits } from '../fetched-records.ts'
 import { type Acquired, AcquiredReader, type AcquiredRecord } from './acquired-records.ts'
 
 /** The types of acknowledgements, with their numbers in the protocol. */
 const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
 
 /** The fate of a record: it is done, it is delivered again, or it cannot be processed. */
-export type Outcome = 'accept' | 'release' | 'reject'
+export type AcknowledgeOutcome = 'accept' | 'release' | 'reject'
 
-export interface SharePartition {
+export interface AssignedSharePartition {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
 }
 
 /** A record that is locked for this member. */
-export interface Delivery extends AcquiredRecord {
-  readonly source: SharePartition
+export interface ShareDelivery extends AcquiredRecord {
+  readonly source: AssignedSharePartition
   /** The number of this delivery. The first has 1. */
   readonly deliveryCount: number
   /** The earliest time at which the broker may end the lock, on the monotonic clock. */
   readonly untilMs: number
   /** Sends the outcome with the next request. Only the first call counts, and none after the lock is lost. */
-  acknowledge(outcome: Outcome): void
+  acknowledge(outcome: AcknowledgeOutcome): void
   /** Asks for a whole lock duration again with the next request, unless such a request is under way. */
   renew(): void
 }
 
 export interface DeliveryEvents {
   /** Called when the broker has stored the outcome of a delivery. */
-  confirmed?(delivery: Delivery, outcome: Outcome): void
+  confirmed?(delivery: ShareDelivery, outcome: AcknowledgeOutcome): void
   /** Called when the broker has renewed a lock. */
-  renewed?(delivery: Delivery): void
+  renewed?(delivery: ShareDelivery): void
   /**
    * Called when a lock has ended without a confirmed outcome, so that the record may be delivered again.
    * `outcome` is undefined if the delivery was not acknowledged yet.
    */
-  lost(delivery: Delivery, reason: Error, outcome: Outcome | undefined): void
+  lost(delivery: ShareDelivery, reason: Error, outcome: AcknowledgeOutcome | undefined): void
 }
 
-interface Lock extends Delivery {
+interface Lock extends ShareDelivery {
   untilMs: number
-  outcome: Outcome | undefined
+  outcome: AcknowledgeOutcome | undefined
   isRenewing: boolean
 }
 
@@ -65,7 +65,7 @@ interface Acknowledgement {
 export class HeldRecords {
   /** Decodes the records of a response for `acquire`. */
   readonly reader: AcquiredReader
-  readonly source: SharePartition
+  readonly source: AssignedSharePartition
   readonly #events: DeliveryEvents
   readonly #wake: () => void
   readonly #locks = new Map<number, Lock>()
@@ -76,7 +76,12 @@ export class HeldRecords {
   #hasRenewals = false
 
   /** `wake` is called when there is an acknowledgement to send. */
-  constructor(source: SharePartition, events: DeliveryEvents, wake: () => void, limits?: DecodeLimits) {
+  constructor(
+    source: AssignedSharePartition,
+    events: DeliveryEvents,
+    wake: () => void,
+    limits?: FetchDecodeLimits,
+  ) {
     this.reader = new AcquiredReader(limits)
     this.source = source
     this.#events = events
@@ -106,7 +111,7 @@ export class HeldRecords {
    * Adds the records of a response to `deliveries`. Releases those that cannot be read, and returns the error
    * about them.
    */
-  acquire(decoded: readonly Acquired[], untilMs: number, deliveries: Delivery[]) {
+  acquire(decoded: readonly Acquired[], untilMs: number, deliveries: ShareDelivery[]) {
     let failure: KafkaError | undefined
     for (const found of decoded) {
       if ('record' in found) {

@@ -14,7 +14,7 @@ const PAUSE_MS_MAX = 1_000
 const PATIENCE_MS = 5_000
 const REPORT_EVERY_MS = 30_000
 
-export function isRetriable(error: unknown): boolean {
+export function isRetriableShareError(error: unknown): boolean {
   if (error instanceof ConnectionError) return error.isTemporary || error.code === 'ETIMEDOUT'
   return error instanceof KafkaError && error.isRetriable
 }
@@ -41,7 +41,10 @@ export class RetryBackoff {
     if (nowMs - this.#lastMs > this.#calmMs) this.#firstMs = nowMs
     this.#lastMs = nowMs
     const lastedMs = nowMs - this.#firstMs
-    if ((lastedMs >= PATIENCE_MS || !isRetriable(error)) && nowMs - this.#reportedMs >= REPORT_EVERY_MS) {
+    if (
+      (lastedMs >= PATIENCE_MS || !isRetriableShareError(error)) &&
+      nowMs - this.#reportedMs >= REPORT_EVERY_MS
+    ) {
       this.#reportedMs = nowMs
       this.#report(error)
     }

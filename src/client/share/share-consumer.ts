@@ -13,16 +13,16 @@
  *
  * After `start`, the consumer never gives up. It follows leaders and coordinators, and opens new sessions.
  */
-import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
+import { type Clock, type Timer, withTimeout } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { topicErrorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import type { AcquiredReader } from './acquired-records.ts'
-import type { Delivery, DeliveryEvents, SharePartition } from './held-records.ts'
-import { isRetriable, RetryBackoff } from './retry-backoff.ts'
-import { type Assignment, ShareMember } from './share-member.ts'
-import { type FetchLimits, ShareSession } from './share-session.ts'
+import type { AssignedSharePartition, DeliveryEvents, ShareDelivery } from './held-records.ts'
+import { isRetriableShareError, RetryBackoff } from './retry-backoff.ts'
+import { type ShareAssignment, ShareMember } from './share-member.ts'
+import { type FetchLimits, ShareSessionHandler } from './share-session-handler.ts'
 
 /** The callbacks must not throw. */
 export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
@@ -33,7 +33,7 @@ export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
   /** The wait of a fetch if nothing else needs the session or the demand. It also delays `stopFetching`. */
   readonly waitMs?: number
   /** Called for each record. The caller must acknowledge it sooner or later. */
-  deliver(delivery: Delivery): void
+  deliver(delivery: ShareDelivery): void
   /** Called when a fetch has delivered all its records, if any. */
   fetched?(): void
   /** Returns whether the caller still processes any record, with or without a lock. */
@@ -54,12 +54,12 @@ export class ShareConsumer {
   readonly #member: ShareMember
   readonly #backoff: RetryBackoff
   /** The sessions by the id of their leader. */
-  readonly #sessions = new Map<number, ShareSession>()
+  readonly #sessions = new Map<number, ShareSessionHandler>()
   /** The sessions whose fetch has reserved demand. */
-  readonly #fetching = new Set<ShareSession>()
+  readonly #fetching = new Set<ShareSessionHandler>()
   /** The session that has asked for a suspect. No other one fetches until it is done with it. */
-  #isolated: ShareSession | undefined
-  #assignment: Assignment = []
+  #isolated: ShareSessionHandler | undefined
+  #assignment: ShareAssignment = []
   #demand = 0
   #isFetching = true
   #isPaused = false
@@ -79,7 +79,7 @@ export class ShareConsumer {
     this.#options = options
     this.#backoff = new RetryBackoff(client.clock, client.timeoutMs, options.failed)
     const failed = (error: Error) => void this.#backoff.failed(error)
-    const assigned = (assignment: Assignment) => {
+    const assigned = (assignment: ShareAssignment) => {
       this.#assignment = assignment
       void this.#route()
     }
@@ -98,7 +98,7 @@ export class ShareConsumer {
     try {
       await Promise.race([this.#member.join(), refusal.promise])
       const ready = Promise.race([this.#until(() => this.#isEstablished), refusal.promise])
-      await withinTime(this.#clock, this.#client.timeoutMs, ready, () => late, 'share-start')
+      await withTimeout(this.#clock, this.#client.timeoutMs, ready, () => late, 'share-start')
     } catch (error) {
       if (error !== late) throw error
       this.#options.failed(late)
@@ -153,7 +153,7 @@ export class ShareConsumer {
     const closed = this.#until(() => this.#sessions.size === 0)
     const leaving = closed.then(() => this.#member.leave())
     try {
-      await withinTime(this.#clock, timeoutMs, leaving, late, 'share-close')
+      await withTimeout(this.#clock, timeoutMs, leaving, late, 'share-close')
     } catch (error) {
       for (const session of this.#sessions.values()) session.end(error as Error)
       this.#options.failed(error as Error)
@@ -194,7 +194,7 @@ export class ShareConsumer {
   }
 
   /** Fetches a suspect when all other records are done. Until then, asks whether that is still wanted. */
-  #isolate(session: ShareSession): void {
+  #isolate(session: ShareSessionHandler): void {
     if (!session.isReady) return
     if (this.#isFree && this.#fetching.size === 0) this.#isolated = session
     if (this.#isolated || this.#clock.mono() - session.fetchedMs >= TURN_MS) void this.#fetch(session, 1, 0)
@@ -210,7 +210,7 @@ export class ShareConsumer {
    * with a backlog get all of it, and the others are only asked now and then. Without a backlog, each
    * leader waits for one record.
    */
-  #divideDemand(all: readonly ShareSession[]): void {
+  #divideDemand(all: readonly ShareSessionHandler[]): void {
     const ready = all.filter(session => session.isReady).sort((a, b) => a.fetchedMs - b.fetchedMs || 0)
     const busy = all.filter(session => session.hasBacklog).length
     const share = Math.ceil(this.#demand / busy)
@@ -234,7 +234,7 @@ export class ShareConsumer {
     this.#turnTimer ??= this.#clock.after(TURN_MS, wake, 'share-turn')
   }
 
-  async #fetch(session: ShareSession, count: number, waitMs: number): Promise<void> {
+  async #fetch(session: ShareSessionHandler, count: number, waitMs: number): Promise<void> {
     this.#demand -= count
     this.#fetching.add(session)
     const isAlone = session === this.#isolated || (this.#sessions.size === 1 && !this.#options.isWorking?.())
@@ -271,7 +271,7 @@ export class ShareConsumer {
   #assignSessions(): void {
     const { view } = this.#client
     const topics = this.#options.topics.flatMap(name => view.topics.get(name) ?? [])
-    const byLeader = new Map<number, SharePartition[]>([...this.#sessions.keys()].map(id => [id, []]))
+    const byLeader = new Map<number, AssignedSharePartition[]>([...this.#sessions.keys()].map(id => [id, []]))
     for (const { name, errorCode } of topics) {
       const error = topicErrorOf(name, errorCode)
       if (error) this.#failed(new KafkaError(error.error, `topic ${name}: ${error.message}`))
@@ -293,16 +293,16 @@ export class ShareConsumer {
     }
   }
 
-  #openSession(leader: number): ShareSession {
+  #openSession(leader: number): ShareSessionHandler {
     const options = { ...this.#options, memberId: this.memberId, wake: this.#wake, failed: this.#failed }
-    const session = new ShareSession(this.#client, this.#client.view.brokers.get(leader)!, options)
+    const session = new ShareSessionHandler(this.#client, this.#client.view.brokers.get(leader)!, options)
     this.#sessions.set(leader, session)
     return session
   }
 
   readonly #failed = (error: Error): void => {
     if (!this.#isFetching) return
-    if (this.#refuseStart && !isRetriable(error)) {
+    if (this.#refuseStart && !isRetriableShareError(error)) {
       this.#refuseStart(error)
       return
     }

@@ -12,14 +12,14 @@ import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbe
 import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
-export type Assignment = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
+export type ShareAssignment = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
 
 export interface ShareMemberOptions {
   readonly group: string
   readonly memberId: string
   readonly topics: readonly string[]
   /** Called with the first assignment, and with each one that differs from the last. */
-  assigned(assignment: Assignment): void
+  assigned(assignment: ShareAssignment): void
   /** Called when a heartbeat has failed. The member keeps sending them. */
   failed(error: Error): void
 }

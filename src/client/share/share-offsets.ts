@@ -12,7 +12,7 @@ import type { KafkaClient } from '../kafka-client.ts'
 import { byTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
 
 /** `offset` is −1 if no member has fetched from the partition yet. */
-export interface ShareOffset extends PartitionOffset {
+export interface ShareStartOffset extends PartitionOffset {
   /** The number of records that are not finished, or −1 if the broker does not know it. */
   readonly lag: number
 }
@@ -25,7 +25,7 @@ interface Answer {
 }
 
 /** Returns all partitions that the group has ever been assigned. An unknown group has none. */
-export async function fetchShareOffsets(client: KafkaClient, group: string): Promise<ShareOffset[]> {
+export async function fetchShareOffsets(client: KafkaClient, group: string): Promise<ShareStartOffset[]> {
   const request = { groups: [{ groupId: group, topics: null }] }
   const { groups } = await client.askCoordinator(group, DescribeShareGroupOffsets, request, answer =>
     firstError(answer.groups),

@@ -7,7 +7,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
-import { alterConfigs, type ConfigChange, describeConfigs } from '../admin/configs.ts'
+import { type AdminConfigChange, alterConfigs, describeConfigs } from '../admin/configs.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
 export const OFFSET_RESET = 'share.auto.offset.reset'
@@ -33,7 +33,7 @@ export async function prepareShareGroup(client: KafkaClient, start: ShareStart):
     )
   for (const topic of topics) await requireNamedTopic(client, topic, allowCreate)
   const wanted = Object.entries({ ...config, ...(from && { [OFFSET_RESET]: resets[from] }) }).map(
-    ([name, value]): ConfigChange => ({ operation: 'set', name, value: String(value) }),
+    ([name, value]): AdminConfigChange => ({ operation: 'set', name, value: String(value) }),
   )
   if (wanted.length === 0) return
   const changes = (await missingOf(client, group, wanted)) ?? wanted
@@ -63,7 +63,11 @@ export async function requireNamedTopic(client: KafkaClient, topic: string, allo
   }
 }
 
-async function alter(client: KafkaClient, group: string, changes: readonly ConfigChange[]): Promise<void> {
+async function alter(
+  client: KafkaClient,
+  group: string,
+  changes: readonly AdminConfigChange[],
+): Promise<void> {
   const error = await alterConfigs(client, { type: 'group', name: group }, changes)
   if (!error) return
   const remedy =
@@ -76,7 +80,12 @@ async function alter(client: KafkaClient, group: string, changes: readonly Confi
  * Returns the changes that a broker does not have. Returns undefined if it does not tell, because it is down
  * or the client lacks the right.
  */
-function missingOf(client: KafkaClient, group: string, changes: readonly ConfigChange[], nodeId?: number) {
+function missingOf(
+  client: KafkaClient,
+  group: string,
+  changes: readonly AdminConfigChange[],
+  nodeId?: number,
+) {
   const names = changes.map(({ name }) => name)
   return describeConfigs(client, { type: 'group', name: group }, names, nodeId).then(
     settings =>
@@ -85,6 +94,6 @@ function missingOf(client: KafkaClient, group: string, changes: readonly ConfigC
   )
 }
 
-function textOf(changes: readonly ConfigChange[]): string {
+function textOf(changes: readonly AdminConfigChange[]): string {
   return changes.map(({ name, value }) => `${name}=${value}`).join(', ')
 }

@@ -8,15 +8,15 @@ import { silentLogger } from '../../base/logger.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import { differenceOf, nextStep, reassign } from '../controller/reassignment.ts'
+import { nextReassignmentStep, reassign, replicaChangesOf } from '../controller/reassignment.ts'
 import {
-  ConfigResource,
+  ConfigResourceCode,
   DRAINED_BROKERS,
   drainedOf,
-  Metadata,
+  MetadataImage,
   nodesOf,
   type TopicImage,
-} from '../metadata/metadata.ts'
+} from '../metadata/metadata-image.ts'
 import {
   type MetadataChange,
   newPartition,
@@ -41,7 +41,7 @@ const around = (brokers: number, partitions: number) =>
   Array.from({ length: partitions }, (_, index) => [0, 1, 2].map(step => 1 + ((index + step) % brokers)))
 
 class World {
-  readonly metadata = new Metadata()
+  readonly metadata = new MetadataImage()
   readonly clock = new ManualClock()
   readonly dead = new Set<number>()
   readonly reachedByOthers = new Set<number>()
@@ -94,7 +94,7 @@ class World {
 
   drain(...ids: number[]): void {
     const value = new Map([[DRAINED_BROKERS, ids.join()]])
-    this.apply([{ type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }])
+    this.apply([{ type: 'config', resourceType: ConfigResourceCode.BROKER, resourceName: '', value }])
   }
 
   get moving(): [TopicImage, number][] {
@@ -119,7 +119,7 @@ class World {
         let image: PartitionImage | null = partitions[index]!
         const caughtUp = nodesOf(image).filter(id => !this.dead.has(id))
         const progress = { leaderId: -1, caughtUp, isLost: () => false, directoryOn }
-        for (; image; image = nextStep(image, progress)) this.set(topicId, index, image)
+        for (; image; image = nextReassignmentStep(image, progress)) this.set(topicId, index, image)
       }
     }
   }
@@ -145,7 +145,7 @@ test('at most two moves go to or from a broker at a time', async () => {
   const world = new World(6).create('t', around(3, 24))
   await world.clock.advance(10_000)
   const involved = world.moving.flatMap(([topic, index]) =>
-    Object.values(differenceOf(topic.partitions[index]!)).flat(),
+    Object.values(replicaChangesOf(topic.partitions[index]!)).flat(),
   )
   const counts = [1, 2, 3, 4, 5, 6].map(id => involved.filter(one => one === id).length)
   expect(Math.max(...counts)).toBe(2)

@@ -17,36 +17,42 @@
  * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
-import { Ring } from '../../base/collections/ring.ts'
+import { EventRing } from '../../base/collections/event-ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
 import { reservedNameOf } from '../controller/placement.ts'
-import { differenceOf, reassign } from '../controller/reassignment.ts'
-import { losesStore } from '../membership/cluster-store.ts'
-import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { reassign, replicaChangesOf } from '../controller/reassignment.ts'
+import { losesObjectStore } from '../membership/cluster-object-store.ts'
+import {
+  drainedOf,
+  isReassigning,
+  type MetadataImage,
+  type TopicImage,
+  targetNodesOf,
+} from '../metadata/metadata-image.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
 import {
   type BalanceSettings,
+  fallbackReplicasOf,
   goalFor,
-  placesOf,
+  placedPartitionsOf,
   replicasToKeep,
-  retreatOf,
   type SeenBroker,
 } from './goal.ts'
-import type { Steps } from './layout.ts'
 import {
+  type BalanceGoal,
   copiesOf,
   diskLevelOf,
-  type Goal,
   isCritical,
   isFull,
-  type Move,
+  type PartitionMove,
   type PlannedMove,
   plan,
 } from './plan.ts'
+import type { PlanSteps } from './replica-layout.ts'
 
 export interface BalancerOptions {
-  metadata: Metadata
+  metadata: MetadataImage
   clock: Clock
   logger: Logger
   settings: () => BalanceSettings
@@ -101,7 +107,7 @@ export class Balancer {
   readonly #resting = new Map<string, number>()
   /** Since when the brokers are unchanged, and nobody else has moved a partition. */
   #quietSince = 0
-  #planning: { readonly steps: Steps<PlannedMove[]>; readonly begunAt: number } | undefined
+  #planning: { readonly steps: PlanSteps<PlannedMove[]>; readonly begunAt: number } | undefined
   /** The moves that have not begun yet, the most important first. */
   #waiting = new Set<PlannedMove>()
   #plannedAt = -Infinity
@@ -113,11 +119,11 @@ export class Balancer {
   /** Totals since the start, for metrics. */
   readonly counters = { plans: 0, moves: 0 }
   /** The last moves that this broker has begun as the controller. */
-  readonly begun: Ring<PlannedMove>
+  readonly begun: EventRing<PlannedMove>
 
   constructor(options: BalancerOptions) {
     this.#options = options
-    this.begun = new Ring(REMEMBERED_MOVES, options.clock)
+    this.begun = new EventRing(REMEMBERED_MOVES, options.clock)
   }
 
   get mode(): BalanceSettings['mode'] {
@@ -222,13 +228,13 @@ export class Balancer {
     return traffic
   }
 
-  /** Lists the balancer's moves that should end on other brokers; see `retreatOf`. */
+  /** Lists the balancer's moves that should end on other brokers; see `fallbackReplicasOf`. */
   *#findRetreats(seen: Seen): Generator<[TopicImage, number, number[]]> {
     const { metadata, settings } = this.#options
     const { rebuildMs } = settings()
     for (const [topic, index] of movingIn(metadata)) {
       const image = topic.partitions[index]!
-      const to = image.placedBy === PlacedBy.BALANCER && retreatOf(image, seen, rebuildMs)
+      const to = image.placedBy === PlacedBy.BALANCER && fallbackReplicasOf(image, seen, rebuildMs)
       if (to) yield [topic, index, to]
     }
   }
@@ -238,13 +244,13 @@ export class Balancer {
     const { directoryOn } = this.#options.placement()
     return Array.from(this.#findRetreats(seen), ([{ name, topicId, partitions }, index, to]) => {
       const image = partitions[index]!
-      this.#note({ topic: name, partition: index, from: image.wanted, to, reason: 'retreat' }, seen)
+      this.#record({ topic: name, partition: index, from: image.wanted, to, reason: 'retreat' }, seen)
       return { type: 'partition', topicId, index, value: reassign(image, to, directoryOn) }
     })
   }
 
   /** Begins a plan if one is due. */
-  #considerPlan(goal: Goal, hasBrokersToEmpty: boolean): void {
+  #considerPlan(goal: BalanceGoal, hasBrokersToEmpty: boolean): void {
     const { metadata, clock, settings } = this.#options
     const { mode, delayMs } = settings()
     const now = clock.mono()
@@ -263,7 +269,7 @@ export class Balancer {
     this.#settled = state
     const isResting = (topic: string, index: number) =>
       this.#resting.size > 0 && this.#resting.has(`${topic}-${index}`)
-    const places = placesOf(this.#topics(), isQuiet && mode === 'all', short, isResting)
+    const places = placedPartitionsOf(this.#topics(), isQuiet && mode === 'all', short, isResting)
     const steps = plan(places, { ...goal, onlyRepairs: goal.onlyRepairs || !isQuiet })
     this.#planning = { steps, begunAt: now }
     this.counters.plans++
@@ -276,7 +282,10 @@ export class Balancer {
     const short: [string, number][] = []
     for (const { name, partitions } of factors.size > 0 ? metadata.topics : []) {
       const factor = factors.get(reservedNameOf(name, factors))
-      if (factor && partitions.some(one => one.placedBy !== PlacedBy.PERSON && goalOf(one).length < factor))
+      if (
+        factor &&
+        partitions.some(one => one.placedBy !== PlacedBy.PERSON && targetNodesOf(one).length < factor)
+      )
         short.push([name, factor])
     }
     return short
@@ -287,7 +296,7 @@ export class Balancer {
     for (const topic of metadata.topics) if (!isEverywhere(topic.name)) yield topic
   }
 
-  #continuePlan({ steps, begunAt }: { steps: Steps<PlannedMove[]>; begunAt: number }): number {
+  #continuePlan({ steps, begunAt }: { steps: PlanSteps<PlannedMove[]>; begunAt: number }): number {
     const { clock, settings, metadata } = this.#options
     const step = steps.next()
     if (!step.done) return PLANNING_MS
@@ -304,7 +313,7 @@ export class Balancer {
   }
 
   /** Returns the changes that begin the next moves. One that cannot begin is left to the next plan. */
-  #beginMoves(goal: Goal, traffic: Traffic, seen: Seen): MetadataChange[] {
+  #beginMoves(goal: BalanceGoal, traffic: Traffic, seen: Seen): MetadataChange[] {
     const { metadata, placement } = this.#options
     const { directoryOn } = placement()
     const kept = new Set(goal.brokers.map(({ id }) => id))
@@ -322,16 +331,16 @@ export class Balancer {
       const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
       count(traffic, value)
       changes.push({ type: 'partition', topicId: topic.topicId, index, value })
-      this.#note(this.#explained(move), seen)
+      this.#record(this.#explained(move), seen)
     }
     return changes
   }
 
   /** Returns whether a move is still right. `kept` has the brokers that may keep their replicas. */
-  #mayBegin({ partition, from, to }: Move, topic: TopicImage, kept: ReadonlySet<number>): boolean {
+  #mayBegin({ partition, from, to }: PartitionMove, topic: TopicImage, kept: ReadonlySet<number>): boolean {
     const { metadata, inSyncOf } = this.#options
     const image = topic.partitions[partition]
-    if (!image || goalOf(image).join() !== from.join()) return false
+    if (!image || targetNodesOf(image).join() !== from.join()) return false
     const drained = drainedOf(metadata).filter(id => from.includes(id)).length
     if (to.length < Math.max(from.length - drained, replicasToKeep(topic.name, from.length))) return false
     if (image.placedBy === PlacedBy.PERSON && drained === 0) return false
@@ -344,7 +353,7 @@ export class Balancer {
   /**
    * Returns whether the disks allow a move. If a rebuild filled them, their brokers would refuse producers.
    */
-  #hasSpace({ topic, partition, from, to }: Move, seen: Seen): boolean {
+  #hasSpace({ topic, partition, from, to }: PartitionMove, seen: Seen): boolean {
     const full = copiesOf({ from, to }).find(id => isCritical(seen.get(id) ?? {}))
     const sources = sourcesOf({ from, to }, seen)
     if (full === undefined || sources.some(one => one.isDrained || isCritical(one))) return true
@@ -358,10 +367,10 @@ export class Balancer {
   }
 
   /** Returns false if the history of a tiered partition can be read now, but not after a move. */
-  #keepsStore({ topic, partition, from, to }: Move, seen: Seen): boolean {
+  #keepsStore({ topic, partition, from, to }: PartitionMove, seen: Seen): boolean {
     const { metadata, logger } = this.#options
     const alive = from.filter(id => seen.get(id)?.isAlive)
-    if (!losesStore(metadata, topic, alive, to)) return true
+    if (!losesObjectStore(metadata, topic, alive, to)) return true
     const text = `the balancer does not move ${topic}-${partition} to broker ${to.join(', ')}, where its history could not be read: give all brokers the remote store of the cluster`
     logger.limited('balancer store', { event: 'balancer-no-store', topic, partition }, text)
     return false
@@ -376,7 +385,7 @@ export class Balancer {
   }
 
   /** Counts and reports a move that begins, and remembers a partition that flees from a full disk. */
-  #note(move: PlannedMove, seen: Seen): void {
+  #record(move: PlannedMove, seen: Seen): void {
     const { topic, partition, from, to } = move
     this.begun.add(move)
     this.counters.moves++
@@ -398,7 +407,7 @@ export class Balancer {
 }
 
 /** Returns the partitions whose replicas are being replaced. */
-export function* movingIn(metadata: Metadata): Generator<[TopicImage, number]> {
+export function* movingIn(metadata: MetadataImage): Generator<[TopicImage, number]> {
   for (const [topicId, indexes] of metadata.counts.moving) {
     const topic = metadata.findTopicById(topicId)
     if (topic) for (const index of indexes) yield [topic, index]
@@ -406,12 +415,12 @@ export function* movingIn(metadata: Metadata): Generator<[TopicImage, number]> {
 }
 
 /** Returns the brokers that lose their replicas in a move. */
-function sourcesOf({ from, to }: Pick<Move, 'from' | 'to'>, seen: Seen): SeenBroker[] {
+function sourcesOf({ from, to }: Pick<PartitionMove, 'from' | 'to'>, seen: Seen): SeenBroker[] {
   return from.flatMap(id => (to.includes(id) ? [] : (seen.get(id) ?? [])))
 }
 
 /** Adds a move to the traffic of the live brokers that get or lose a replica. */
 function count(traffic: Traffic, image: PartitionImage): void {
-  const { adding, removing } = differenceOf(image)
+  const { adding, removing } = replicaChangesOf(image)
   for (const id of [...adding, ...removing]) if (traffic.has(id)) traffic.set(id, traffic.get(id)! + 1)
 }

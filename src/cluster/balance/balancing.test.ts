@@ -11,7 +11,7 @@ import { unregisterNode } from '../../client/cluster-nodes.ts'
 import { createTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { UPGRADED_FEATURE } from '../metadata/feature-level.ts'
-import { DRAINED_BROKERS, isReassigning, nodesOf, REMOVED_BROKERS } from '../metadata/metadata.ts'
+import { DRAINED_BROKERS, isReassigning, nodesOf, REMOVED_BROKERS } from '../metadata/metadata-image.ts'
 
 const QUICK = { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.ms': 2_000 }
 

@@ -13,10 +13,10 @@
  */
 import { mayGrowWithVoters } from '../../protocol/internal/topic-names.ts'
 import type { PlaceableBroker } from '../controller/placement.ts'
-import { goalOf, isReassigning, type TopicImage } from '../metadata/metadata.ts'
+import { isReassigning, type TopicImage, targetNodesOf } from '../metadata/metadata-image.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
-import type { PlacedPartition } from './layout.ts'
-import { type Goal, isCritical } from './plan.ts'
+import { type BalanceGoal, isCritical } from './plan.ts'
+import type { PlacedPartition } from './replica-layout.ts'
 
 /** The settings `loggerhead.balance` and `loggerhead.balance.*`. */
 export interface BalanceSettings {
@@ -47,7 +47,7 @@ const AWAY_SHARE_MAX = 1 / 5
 export function goalFor(
   seen: readonly SeenBroker[],
   { mode, rebuildMs }: Pick<BalanceSettings, 'mode' | 'rebuildMs'>,
-): Goal {
+): BalanceGoal {
   const members = seen.filter(({ isDrained }) => !isDrained)
   const away = members.filter(({ isAlive }) => !isAlive).length
   const mayRebuild = mode === 'all' && (away < 2 || away <= members.length * AWAY_SHARE_MAX)
@@ -66,7 +66,7 @@ export function goalFor(
  * fewer replicas than most of its topic shall get as many. A forced recovery leaves such partitions.
  * `leastFactors` has the topics that shall grow to some number of replicas.
  */
-export function* placesOf(
+export function* placedPartitionsOf(
   topics: Iterable<TopicImage>,
   repairsFactor: boolean,
   leastFactors: ReadonlyMap<string, number>,
@@ -75,7 +75,7 @@ export function* placesOf(
   for (const { name: topic, partitions } of topics) {
     const usual = repairsFactor ? usualFactorOf(partitions) : 0
     for (const [partition, image] of partitions.entries()) {
-      const replicas = goalOf(image)
+      const replicas = targetNodesOf(image)
       const isByPerson = image.placedBy === PlacedBy.PERSON
       const isPinned = isByPerson || isResting(topic, partition)
       const least = isPinned ? 0 : (leastFactors.get(topic) ?? 0)
@@ -98,7 +98,7 @@ export function replicasToKeep(topic: string, replicas: number): number {
  * broker has been away for a long time, or is running out of space. An old replica then stays in its place.
  * Nor is a fourth or fifth replica worth a full disk.
  */
-export function retreatOf(
+export function fallbackReplicasOf(
   { voters, learners, wanted, previous }: PartitionImage,
   seen: ReadonlyMap<number, SeenBroker>,
   rebuildMs: number,

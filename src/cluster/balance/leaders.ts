@@ -6,19 +6,19 @@
  * a partition from 1, and 3 takes over one from 2. `findChain` finds such chains. When there is none, no
  * other choice of leaders is more even.
  */
-import { type Holder, isUneven, type Layout, type Steps } from './layout.ts'
+import { isUneven, type PlannedBroker, type PlanSteps, type ReplicaLayout } from './replica-layout.ts'
 
 /** For each leader, a partition that it could hand over to each other broker. */
-type Handovers = ReadonlyMap<Holder, Map<Holder, number>>
+type Handovers = ReadonlyMap<PlannedBroker, Map<PlannedBroker, number>>
 
 interface Handover {
   readonly index: number
-  readonly from: Holder
-  readonly to: Holder
+  readonly from: PlannedBroker
+  readonly to: PlannedBroker
 }
 
 /** Changes preferred leaders if their numbers differ by more than `tolerance`, a share of their average. */
-export function* evenLeaders(layout: Layout, tolerance: number): Steps {
+export function* balanceLeaders(layout: ReplicaLayout, tolerance: number): PlanSteps {
   const isDue = () =>
     isUneven(
       layout.brokers.map(({ led }) => led),
@@ -36,11 +36,15 @@ export function* evenLeaders(layout: Layout, tolerance: number): Steps {
 }
 
 /** Lets a replica take over whose broker leads at least two partitions less. Returns whether one does. */
-function improve(layout: Layout, index: number, { onlyWithinTopic }: { onlyWithinTopic: boolean }): boolean {
+function improve(
+  layout: ReplicaLayout,
+  index: number,
+  { onlyWithinTopic }: { onlyWithinTopic: boolean },
+): boolean {
   if (layout.partitions[index]!.isPinned) return false
   const replicas = layout.replicas[index]!
   const leader = replicas[0]!
-  const isOfUse = (one: Holder) =>
+  const isOfUse = (one: PlannedBroker) =>
     leader.led - one.led >= 2 &&
     (!onlyWithinTopic || layout.ledOfTopic(index, one) < layout.ledOfTopic(index, leader))
   const [next] = replicas.filter(isOfUse).sort((a, b) => a.led - b.led)
@@ -48,11 +52,11 @@ function improve(layout: Layout, index: number, { onlyWithinTopic }: { onlyWithi
   return next !== undefined
 }
 
-function lead(layout: Layout, index: number, leader: Holder): void {
+function lead(layout: ReplicaLayout, index: number, leader: PlannedBroker): void {
   layout.set(index, [leader, ...layout.replicas[index]!.filter(one => one !== leader)])
 }
 
-function* handoversOf(layout: Layout): Steps<Handovers> {
+function* handoversOf(layout: ReplicaLayout): PlanSteps<Handovers> {
   const handovers: Handovers = new Map(layout.brokers.map(one => [one, new Map()]))
   yield* layout.visit(index => {
     const replicas = layout.replicas[index]!
@@ -69,7 +73,7 @@ function* handoversOf(layout: Layout): Steps<Handovers> {
  */
 function findChain(handovers: Handovers): Handover[] {
   // A broker that a busier one has reached in vain cannot help the next one either.
-  const reachedBy = new Map<Holder, Handover | null>()
+  const reachedBy = new Map<PlannedBroker, Handover | null>()
   for (const first of [...handovers.keys()].sort((a, b) => b.led - a.led)) {
     if (reachedBy.has(first)) continue
     reachedBy.set(first, null)
@@ -86,7 +90,7 @@ function findChain(handovers: Handovers): Handover[] {
   return []
 }
 
-function chainTo(last: Holder, reachedBy: ReadonlyMap<Holder, Handover | null>): Handover[] {
+function chainTo(last: PlannedBroker, reachedBy: ReadonlyMap<PlannedBroker, Handover | null>): Handover[] {
   const chain: Handover[] = []
   for (let step = reachedBy.get(last); step; step = reachedBy.get(step.from)) chain.push(step)
   return chain

@@ -2,16 +2,16 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
 import { placeReplicas } from '../controller/placement.ts'
-import type { Broker, PlacedPartition } from './layout.ts'
-import { type Goal, plan, planAtOnce } from './plan.ts'
+import { type BalanceGoal, plan, planAtOnce } from './plan.ts'
+import type { LayoutBroker, PlacedPartition } from './replica-layout.ts'
 
-const withoutRacks = (count: number): Broker[] =>
+const withoutRacks = (count: number): LayoutBroker[] =>
   Array.from({ length: count }, (_, index) => ({ id: index + 1, host: '', rack: null }))
 
 /** Returns the planned brokers of each partition. */
 function planBalance(
   partitions: readonly PlacedPartition[],
-  { factor, ...goal }: Goal & { factor?: number },
+  { factor, ...goal }: BalanceGoal & { factor?: number },
 ) {
   const wanted = partitions.map(one => ({ ...one, factor }))
   const moves = new Map(planAtOnce(wanted, goal).map(one => [`${one.topic} ${one.partition}`, one.to]))
@@ -28,7 +28,7 @@ function topic(name: string, ...placed: number[][]): PlacedPartition[] {
 }
 
 /** Returns the greatest difference between the brokers, in how many of the ids are theirs. */
-function spreadOf(ids: readonly number[], brokers: readonly Broker[]): number {
+function spreadOf(ids: readonly number[], brokers: readonly LayoutBroker[]): number {
   const counts = brokers.map(({ id }) => ids.filter(one => one === id).length)
   return Math.max(...counts) - Math.min(...counts)
 }
@@ -165,14 +165,14 @@ test('a full disk loses a few replicas to one with room, and does not get them a
 })
 
 test('each move names the reason for which it was first planned', () => {
-  const reasonsOf = (partitions: PlacedPartition[], brokers: Broker[]) => {
+  const reasonsOf = (partitions: PlacedPartition[], brokers: LayoutBroker[]) => {
     const steps = plan(partitions, { brokers })
     for (;;) {
       const step = steps.next()
       if (step.done) return step.value.map(({ reason }) => reason)
     }
   }
-  const [a, b, c] = withoutRacks(3) as [Broker, Broker, Broker]
+  const [a, b, c] = withoutRacks(3) as [LayoutBroker, LayoutBroker, LayoutBroker]
   expect(reasonsOf(topic('t', [1], [1], [1], [9]), [a, b])).toEqual(['factor', 'replicas'])
   expect(reasonsOf(topic('t', [1, 2]), [{ ...a, host: 'x' }, { ...b, host: 'x' }, c])).toEqual(['spread'])
   expect(reasonsOf(topic('t', [1]), [{ ...a, diskShare: 0.85 }, b])).toEqual(['disk'])
@@ -208,7 +208,7 @@ test('the most important moves come first', () => {
 })
 
 /** Returns topics of 100 partitions as the controller places them. */
-function placedOn(brokers: readonly Broker[], topics: number): PlacedPartition[] {
+function placedOn(brokers: readonly LayoutBroker[], topics: number): PlacedPartition[] {
   const random = new SeededRandom(1)
   const alive = brokers.map(one => ({ ...one, nodeId: one.id, isAlive: true }))
   return Array.from({ length: topics }).flatMap((_, at) =>

@@ -14,19 +14,26 @@
  * A second plan after the first one has been carried out changes nothing, unless a disk is still full.
  */
 import { overlapOf, PARTNERS } from '../controller/placement.ts'
-import { type Broker, type Holder, isUneven, Layout, type PlacedPartition, type Steps } from './layout.ts'
-import { evenLeaders } from './leaders.ts'
+import { balanceLeaders } from './leaders.ts'
+import {
+  isUneven,
+  type LayoutBroker,
+  type PlacedPartition,
+  type PlannedBroker,
+  type PlanSteps,
+  ReplicaLayout,
+} from './replica-layout.ts'
 
-export interface Goal {
+export interface BalanceGoal {
   /** The brokers that may have replicas. Those on other brokers are replaced, as far as that is possible. */
-  readonly brokers: readonly Broker[]
+  readonly brokers: readonly LayoutBroker[]
   /** Whether the plan only sees to the number of replicas, and leaves all others where they are. */
   readonly onlyRepairs?: boolean
   /** The share of their average by which the numbers of brokers may differ. The default is 0. */
   readonly tolerance?: number
 }
 
-export interface Move {
+export interface PartitionMove {
   readonly topic: string
   readonly partition: number
   readonly from: readonly number[]
@@ -42,16 +49,24 @@ export interface Move {
  * - `spread`: its replicas share a host or a rack.
  * - `disk`: the disk of one of its brokers is full.
  * - `replicas`, `leaders`: the brokers have unequal numbers of these.
- * - `retreat`: an earlier move is given up; see `retreatOf`.
+ * - `retreat`: an earlier move is given up; see `fallbackReplicasOf`.
  */
-export type Reason = 'drained' | 'away' | 'factor' | 'spread' | 'disk' | 'replicas' | 'leaders' | 'retreat'
+export type MoveReason =
+  | 'drained'
+  | 'away'
+  | 'factor'
+  | 'spread'
+  | 'disk'
+  | 'replicas'
+  | 'leaders'
+  | 'retreat'
 
-export interface PlannedMove extends Move {
-  readonly reason: Reason
+export interface PlannedMove extends PartitionMove {
+  readonly reason: MoveReason
 }
 
-type Disks = Pick<Broker, 'diskShare'>
-type IsGood = (index: number, from: Holder, to: Holder) => boolean
+type Disks = Pick<LayoutBroker, 'diskShare'>
+type IsGood = (index: number, from: PlannedBroker, to: PlannedBroker) => boolean
 
 /** The client id of the commands that carry out a plan. The balancer may move their partitions again. */
 export const PLANNER_CLIENT_ID = 'loggerhead-balance'
@@ -68,16 +83,16 @@ const DISK_ALIKE = 0.02
  * Number of replicas that one plan takes from a full disk. Their sizes are unknown, so the next one looks.
  */
 const RELIEF_MOVES = 2
-/** The work of ranking a broker; see `Layout`. */
+/** The work of ranking a broker; see `ReplicaLayout`. */
 const WORK_OF_A_RANK = 12
 
 /** Returns the brokers to which a move copies the partition. */
-export function copiesOf({ from, to }: Pick<Move, 'from' | 'to'>): number[] {
+export function copiesOf({ from, to }: Pick<PartitionMove, 'from' | 'to'>): number[] {
   return to.filter(id => !from.includes(id))
 }
 
 /** Makes a plan without pauses. */
-export function planAtOnce(partitions: Iterable<PlacedPartition>, goal: Goal): Move[] {
+export function planAtOnce(partitions: Iterable<PlacedPartition>, goal: BalanceGoal): PartitionMove[] {
   const steps = plan(partitions, goal)
   for (;;) {
     const step = steps.next()
@@ -89,13 +104,13 @@ export function planAtOnce(partitions: Iterable<PlacedPartition>, goal: Goal): M
  * Returns one move for each partition that shall change, the most important first. A partition gets fewer
  * replicas if there are too few brokers.
  */
-export function* plan(partitions: Iterable<PlacedPartition>, goal: Goal): Steps<PlannedMove[]> {
+export function* plan(partitions: Iterable<PlacedPartition>, goal: BalanceGoal): PlanSteps<PlannedMove[]> {
   const { brokers, onlyRepairs = false, tolerance = 0 } = goal
-  const layout = new Layout(brokers)
+  const layout = new ReplicaLayout(brokers)
   yield* layout.load(partitions)
   // `changed` is in the order of the first change, so each stage's partitions end at a position in it.
-  const stages: { reason: Reason; end: number }[] = []
-  function* stage(reason: Reason, steps: Steps<unknown>): Steps {
+  const stages: { reason: MoveReason; end: number }[] = []
+  function* stage(reason: MoveReason, steps: PlanSteps<unknown>): PlanSteps {
     yield* steps
     stages.push({ reason, end: layout.changed.size })
   }
@@ -109,7 +124,7 @@ export function* plan(partitions: Iterable<PlacedPartition>, goal: Goal): Steps<
     yield* stage('spread', separateReplicas(layout, tolerance))
     yield* stage('disk', relieveDisks(layout, tolerance))
     yield* stage('replicas', evenReplicas(layout, tolerance))
-    yield* stage('leaders', evenLeaders(layout, tolerance))
+    yield* stage('leaders', balanceLeaders(layout, tolerance))
   }
   const moves: PlannedMove[] = []
   let position = 0
@@ -119,17 +134,17 @@ export function* plan(partitions: Iterable<PlacedPartition>, goal: Goal): Steps<
     const { topic, partition, replicas: from } = layout.partitions[index]!
     const to = layout.replicas[index]!.map(({ id }) => id)
     if (to.join() !== from.join()) moves.push({ topic, partition, from, to, reason })
-    if (layout.isTired(from.length + to.length)) yield
+    if (layout.shouldYield(from.length + to.length)) yield
   }
   return moves
 }
 
-function factorOf({ partitions }: Layout, index: number): number {
+function factorOf({ partitions }: ReplicaLayout, index: number): number {
   return partitions[index]!.factor ?? partitions[index]!.replicas.length
 }
 
 /** Adds or removes replicas of a partition until it has the wanted number. Returns whether it has changed. */
-function changeCount(layout: Layout, index: number, tolerance: number): boolean {
+function changeCount(layout: ReplicaLayout, index: number, tolerance: number): boolean {
   const wanted = factorOf(layout, index)
   let replicas = layout.replicas[index]!
   if (replicas.length === wanted && wanted === layout.partitions[index]!.replicas.length) return false
@@ -144,7 +159,7 @@ function changeCount(layout: Layout, index: number, tolerance: number): boolean 
 }
 
 /** Replaces replicas that share a host or a rack, as long as there are better brokers. */
-function* separateReplicas(layout: Layout, tolerance: number): Steps {
+function* separateReplicas(layout: ReplicaLayout, tolerance: number): PlanSteps {
   const least = new Map<number, number>()
   yield* layout.visit(index => {
     const { length } = layout.replicas[index]!
@@ -163,8 +178,8 @@ function* separateReplicas(layout: Layout, tolerance: number): Steps {
 }
 
 /** Returns the overlap that a partition with this number of replicas cannot avoid. */
-function leastOverlap(brokers: readonly Holder[], count: number): number {
-  const chosen: Holder[] = []
+function leastOverlap(brokers: readonly PlannedBroker[], count: number): number {
+  const chosen: PlannedBroker[] = []
   while (chosen.length < count) {
     const others = brokers.filter(one => !chosen.includes(one))
     chosen.push(best(others, one => [overlapWith(one, chosen)])!)
@@ -173,7 +188,7 @@ function leastOverlap(brokers: readonly Holder[], count: number): number {
 }
 
 /** Moves a few replicas from each broker with full disks to brokers that have room. */
-function* relieveDisks(layout: Layout, tolerance: number): Steps {
+function* relieveDisks(layout: ReplicaLayout, tolerance: number): PlanSteps {
   const full = layout.brokers.filter(isFull)
   if (full.length === 0 || !layout.open.some(hasRoom)) return
   const left = new Map(full.map(one => [one, RELIEF_MOVES]))
@@ -191,11 +206,11 @@ function* relieveDisks(layout: Layout, tolerance: number): Steps {
 
 /** Returns the broker that should join these replicas of a partition, or undefined if none can. */
 function bestNewBroker(
-  layout: Layout,
+  layout: ReplicaLayout,
   index: number,
-  replicas: readonly Holder[],
+  replicas: readonly PlannedBroker[],
   tolerance: number,
-): Holder | undefined {
+): PlannedBroker | undefined {
   const others = layout.open.filter(one => !replicas.includes(one))
   layout.spend(others.length * WORK_OF_A_RANK)
   // A partner may get a little more than its share, because that saves links between brokers.
@@ -212,7 +227,7 @@ function bestNewBroker(
 }
 
 /** Moves replicas until the brokers have equal numbers, if they differ by more than `tolerance`. */
-function* evenReplicas(layout: Layout, tolerance: number): Steps {
+function* evenReplicas(layout: ReplicaLayout, tolerance: number): PlanSteps {
   const counts = layout.brokers.map(({ held }) => held)
   if (!isUneven(counts, tolerance)) return
   // First, brokers above the average give to those below it, so that no replica is copied in vain. Of these
@@ -236,8 +251,8 @@ function* evenReplicas(layout: Layout, tolerance: number): Steps {
  * Looks at each replica once, and moves it if another broker has at least two replicas less. Returns whether
  * any was moved.
  */
-function moveWhere(layout: Layout, isGood: IsGood): Steps<boolean> {
-  const findTarget = (index: number, from: Holder) => {
+function moveWhere(layout: ReplicaLayout, isGood: IsGood): PlanSteps<boolean> {
+  const findTarget = (index: number, from: PlannedBroker) => {
     for (const to of layout.open) {
       if (from.held - to.held < 2) return undefined
       layout.spend(1)
@@ -257,7 +272,7 @@ function moveWhere(layout: Layout, isGood: IsGood): Steps<boolean> {
 }
 
 /** Returns whether a move keeps the replicas as far apart, and fills no disk that is fuller. */
-function canMove(replicas: readonly Holder[], from: Holder, to: Holder): boolean {
+function canMove(replicas: readonly PlannedBroker[], from: PlannedBroker, to: PlannedBroker): boolean {
   if (replicas.includes(to)) return false
   if (!hasRoom(to) && isFuller(to, from)) return false
   return overlapWith(to, replicas) - overlapOf(to, from) <= overlapWith(from, replicas)
@@ -280,17 +295,22 @@ export function isCritical({ diskShare = 0 }: Disks): boolean {
   return diskShare > DISK_CRITICAL
 }
 
-function isFuller(one: Holder, other: Holder): boolean {
+function isFuller(one: PlannedBroker, other: PlannedBroker): boolean {
   return (one.diskShare ?? 0) > (other.diskShare ?? 0) + DISK_ALIKE
 }
 
 /** Returns whether a broker can join some replicas without getting more partners than placement allows. */
-function keepsPartners({ partners }: Holder, replicas: readonly Holder[]): boolean {
+function keepsPartners({ partners }: PlannedBroker, replicas: readonly PlannedBroker[]): boolean {
   return partners.size < PARTNERS || replicas.every(one => partners.has(one))
 }
 
 /** Returns by how much a move changes the number of replicas that have to be copied. */
-function extraCopies({ partitions }: Layout, index: number, from: Holder, to: Holder): number {
+function extraCopies(
+  { partitions }: ReplicaLayout,
+  index: number,
+  from: PlannedBroker,
+  to: PlannedBroker,
+): number {
   const { replicas } = partitions[index]!
   return Number(replicas.includes(from.id)) - Number(replicas.includes(to.id))
 }
@@ -298,27 +318,30 @@ function extraCopies({ partitions }: Layout, index: number, from: Holder, to: Ho
 /**
  * Returns the replica that overlaps most with the others. Of equal ones, it is that of the fullest broker.
  */
-function mostCrowded(replicas: readonly Holder[]): Holder {
+function mostCrowded(replicas: readonly PlannedBroker[]): PlannedBroker {
   return best(replicas, one => [-overlapWith(one, replicas), -one.held])!
 }
 
-function overlapWith(broker: Holder, replicas: readonly Holder[]): number {
+function overlapWith(broker: PlannedBroker, replicas: readonly PlannedBroker[]): number {
   let sum = 0
   for (const other of replicas) if (other !== broker) sum += overlapOf(broker, other)
   return sum
 }
 
-function overlapAmong(replicas: readonly Holder[]): number {
+function overlapAmong(replicas: readonly PlannedBroker[]): number {
   return replicas.reduce((sum, one) => sum + overlapWith(one, replicas), 0)
 }
 
-function without(replicas: readonly Holder[], gone: Holder): Holder[] {
+function without(replicas: readonly PlannedBroker[], gone: PlannedBroker): PlannedBroker[] {
   return replicas.filter(one => one !== gone)
 }
 
 /** Returns the broker with the lowest rank. The first number counts most. */
-function best(brokers: readonly Holder[], rankOf: (one: Holder) => readonly number[]): Holder | undefined {
-  let found: { broker: Holder; rank: readonly number[] } | undefined
+function best(
+  brokers: readonly PlannedBroker[],
+  rankOf: (one: PlannedBroker) => readonly number[],
+): PlannedBroker | undefined {
+  let found: { broker: PlannedBroker; rank: readonly number[] } | undefined
   for (const broker of brokers) {
     const rank = rankOf(broker)
     if (!found || isLower(rank, found.rank)) found = { broker, rank }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { type Acl, AclOperation, AclPermission, PatternType, ResourceType } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'
 import { Acls } from '../../security/acls.ts'
-import { ACLS_MAX, createAcls, deleteAcls } from './acl-alteration.ts'
+import { ACLS_MAX, planAclCreation, planAclDeletion } from './acl-alteration.ts'
 
 function rule(differences: Partial<Acl> = {}): Acl {
   return {
@@ -11,8 +11,8 @@ function rule(differences: Partial<Acl> = {}): Acl {
     patternType: PatternType.LITERAL,
     principal: 'User:ann',
     host: '*',
-    operation: Operation.READ,
-    permission: Permission.ALLOW,
+    operation: AclOperation.READ,
+    permission: AclPermission.ALLOW,
     ...differences,
   }
 }
@@ -23,8 +23,8 @@ const everything: AclFilter = {
   patternType: PatternType.ANY,
   principal: null,
   host: null,
-  operation: Operation.ANY,
-  permission: Permission.ANY,
+  operation: AclOperation.ANY,
+  permission: AclPermission.ANY,
 }
 
 function aclsWith(...rules: readonly Acl[]): Acls {
@@ -35,7 +35,7 @@ function aclsWith(...rules: readonly Acl[]): Acls {
 
 test('adds new rules once, and refuses wrong ones alone', () => {
   const wanted = [rule(), rule({ host: '::1' }), rule({ host: '::1' }), rule({ principal: 'ann' })]
-  const { changes, result } = createAcls(aclsWith(rule()), wanted)
+  const { changes, result } = planAclCreation(aclsWith(rule()), wanted)
   expect(changes).toEqual([{ type: 'acl', acl: rule({ host: '::1' }), isRemoved: false }])
   expect(result.map(error => error?.error)).toEqual([undefined, undefined, undefined, 'INVALID_REQUEST'])
 })
@@ -46,12 +46,12 @@ test.each<[differences: Partial<Acl>, text: string]>([
   [{ resourceType: ResourceType.ANY }, 'Invalid resourceType ANY'],
   [{ patternType: PatternType.MATCH }, 'Invalid patternType MATCH'],
   [{ operation: 99 }, 'Invalid operation UNKNOWN'],
-  [{ permission: Permission.ANY }, 'Invalid permissionType ANY'],
+  [{ permission: AclPermission.ANY }, 'Invalid permissionType ANY'],
   [{ host: '' }, 'Host pattern cannot be null or empty'],
   [{ host: '10.0.0.0/33' }, "Invalid CIDR notation '10.0.0.0/33'"],
   [{ resourceName: 'x'.repeat(2_000) }, 'an access rule can have at most 2000 bytes'],
 ])('refuses a rule with %j', (differences, text) => {
-  expect(createAcls(aclsWith(), [rule(differences)])).toMatchObject({
+  expect(planAclCreation(aclsWith(), [rule(differences)])).toMatchObject({
     changes: [],
     result: [{ message: text }],
   })
@@ -61,7 +61,11 @@ test('refuses rules above the limit, but not those that exist', () => {
   const acls = aclsWith(
     ...Array.from({ length: ACLS_MAX - 1 }, (_, index) => rule({ resourceName: `t${index}` })),
   )
-  const { changes, result } = createAcls(acls, [rule(), rule({ host: '::1' }), rule({ resourceName: 't0' })])
+  const { changes, result } = planAclCreation(acls, [
+    rule(),
+    rule({ host: '::1' }),
+    rule({ resourceName: 't0' }),
+  ])
   expect(changes).toHaveLength(1)
   expect(result.map(error => error?.error)).toEqual([undefined, 'POLICY_VIOLATION', undefined])
 })
@@ -70,7 +74,7 @@ test('refuses rules that would make the batch of their removal too large', () =>
   const long = Array.from({ length: 1_100 }, (_, index) =>
     rule({ resourceName: `${index}`.padEnd(1_900, 'x') }),
   )
-  const { changes, result } = createAcls(aclsWith(...long.slice(0, 500)), long.slice(100))
+  const { changes, result } = planAclCreation(aclsWith(...long.slice(0, 500)), long.slice(100))
   expect(changes).toHaveLength(547)
   expect(result.at(-1)?.message).toBe('all access rules can have at most 2000000 bytes')
 })
@@ -78,22 +82,22 @@ test('refuses rules that would make the batch of their removal too large', () =>
 test('refuses a request whose rules can never fit, without looking at them one by one', () => {
   const text = 'a request can add at most 10000 access rules with 2000000 bytes'
   const long = Array.from({ length: 1_100 }, () => rule({ resourceName: 'x'.repeat(1_900) }))
-  expect(() => createAcls(aclsWith(), long)).toThrow(text)
-  expect(() => createAcls(aclsWith(), Array(ACLS_MAX + 1).fill(rule()))).toThrow(text)
+  expect(() => planAclCreation(aclsWith(), long)).toThrow(text)
+  expect(() => planAclCreation(aclsWith(), Array(ACLS_MAX + 1).fill(rule()))).toThrow(text)
 })
 
 test('removes the rules that filters select, and names them for each filter, as Kafka does', () => {
   const read = rule()
-  const write = rule({ operation: Operation.WRITE })
+  const write = rule({ operation: AclOperation.WRITE })
   const prefix = rule({ resourceName: 'ord', patternType: PatternType.PREFIXED })
   const all = rule({ resourceName: '*' })
   const filters: AclFilter[] = [
-    { ...everything, operation: Operation.WRITE },
+    { ...everything, operation: AclOperation.WRITE },
     { ...everything, resourceName: 'orders', patternType: PatternType.MATCH },
     everything,
     { ...everything, permission: 9 },
   ]
-  const { changes, result } = deleteAcls(
+  const { changes, result } = planAclDeletion(
     aclsWith(read, write, prefix, all, rule({ resourceName: 'x' })),
     filters,
   )
@@ -109,13 +113,13 @@ test('removes the rules that filters select, and names them for each filter, as 
 
 test('refuses a request with too many filters', () => {
   const filters = Array.from({ length: 1_001 }, () => everything)
-  expect(() => deleteAcls(aclsWith(), filters)).toThrow('a request can have at most 1000 filters')
+  expect(() => planAclDeletion(aclsWith(), filters)).toThrow('a request can have at most 1000 filters')
 })
 
 test('refuses a request that would compare filters with rules more than a million times', () => {
   const acls = aclsWith(...Array.from({ length: 2_000 }, (_, index) => rule({ resourceName: `t${index}` })))
   const named = Array.from({ length: 1_000 }, (_, index) => ({ ...everything, resourceName: `t${index}` }))
-  expect(deleteAcls(acls, named).changes).toHaveLength(1_000)
+  expect(planAclDeletion(acls, named).changes).toHaveLength(1_000)
   const nameless = named.map(filter => ({ ...filter, resourceName: null }))
-  expect(() => deleteAcls(acls, nameless)).toThrow('send fewer in one request')
+  expect(() => planAclDeletion(acls, nameless)).toThrow('send fewer in one request')
 })

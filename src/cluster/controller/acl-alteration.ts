@@ -7,11 +7,11 @@ import { ipPrefixOf } from '../../base/ip-address.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   type Acl,
+  AclOperation,
+  AclPermission,
+  aclCodeName,
   CLUSTER_NAME,
-  nameOf,
-  Operation,
   PatternType,
-  Permission,
   ResourceType,
 } from '../../security/acl.ts'
 import { type AclFilter, matchesAcl } from '../../security/acl-filter.ts'
@@ -39,7 +39,7 @@ const REPEATS_MAX = 1_000
  * Returns the metadata changes, and the error for each rule, if there is one. Throws if the request alone has
  * more rules than there can be. The other brokers would take the controller for lost while it compares them.
  */
-export function createAcls(
+export function planAclCreation(
   acls: Acls,
   wanted: readonly Acl[],
 ): { changes: AclChange[]; result: (KafkaError | undefined)[] } {
@@ -52,7 +52,7 @@ export function createAcls(
   const added = new Map<string, Acl>()
   let bytes = acls.bytes
   const result = wanted.map(acl => {
-    const error = findProblem(acl)
+    const error = validateAcl(acl)
     const key = aclKey(acl)
     if (error || acls.has(key) || added.has(key)) return error
     if (acls.count + added.size >= ACLS_MAX)
@@ -77,7 +77,7 @@ export interface DeletedAcls {
 }
 
 /** Returns the metadata changes, and for each filter the rules that it removes. */
-export function deleteAcls(
+export function planAclDeletion(
   acls: Acls,
   filters: readonly AclFilter[],
 ): { changes: AclChange[]; result: DeletedAcls[] } {
@@ -96,7 +96,7 @@ export function deleteAcls(
   let comparisons = 0
   let repeats = 0
   const result = filters.map(filter => {
-    const error = findFilterProblem(filter)
+    const error = validateAclFilter(filter)
     if (error) return { error, acls: [] }
     const candidates = candidatesFor(filter)
     comparisons += candidates.length
@@ -114,16 +114,16 @@ export function deleteAcls(
 }
 
 /** Returns the error for a rule that cannot be added. */
-function findProblem(acl: Acl): KafkaError | undefined {
+function validateAcl(acl: Acl): KafkaError | undefined {
   const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
   if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME)
     return refusal(`The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`)
   if (resourceName === '') return refusal('Invalid empty resource name')
   const codes = [
-    ['resourceType', nameOf(ResourceType, resourceType)],
-    ['patternType', nameOf(PatternType, patternType)],
-    ['operation', nameOf(Operation, operation)],
-    ['permissionType', nameOf(Permission, permission)],
+    ['resourceType', aclCodeName(ResourceType, resourceType)],
+    ['patternType', aclCodeName(PatternType, patternType)],
+    ['operation', aclCodeName(AclOperation, operation)],
+    ['permissionType', aclCodeName(AclPermission, permission)],
   ] as const
   const general = codes.find(([, name]) => ['UNKNOWN', 'ANY', 'MATCH'].includes(name))
   if (general) return refusal(`Invalid ${general.join(' ')}`)
@@ -138,11 +138,11 @@ function findProblem(acl: Acl): KafkaError | undefined {
 }
 
 /** Returns the error for a filter with codes that do not exist. */
-function findFilterProblem(filter: AclFilter): KafkaError | undefined {
+function validateAclFilter(filter: AclFilter): KafkaError | undefined {
   const { resourceType, patternType, operation, permission } = filter
-  const pattern = [nameOf(ResourceType, resourceType), nameOf(PatternType, patternType)]
+  const pattern = [aclCodeName(ResourceType, resourceType), aclCodeName(PatternType, patternType)]
   if (pattern.includes('UNKNOWN')) return refusal('Unknown patternFilter.')
-  const entry = [nameOf(Operation, operation), nameOf(Permission, permission)]
+  const entry = [aclCodeName(AclOperation, operation), aclCodeName(AclPermission, permission)]
   return entry.includes('UNKNOWN') ? refusal('Unknown entryFilter.') : undefined
 }
 

@@ -57,7 +57,7 @@ export interface AlteredQuota {
  * Returns the metadata changes, and one result for each entity. If an entity occurs twice, its first changes
  * are applied, but its result is the error for duplicates, as in Kafka.
  */
-export function alterClientQuotas(
+export function planQuotaAlteration(
   quotas: ClientQuotas,
   alterations: readonly QuotaAlteration[],
 ): { changes: MetadataChange[]; results: AlteredQuota[] } {

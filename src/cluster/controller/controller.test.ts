@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
-import { Metadata, nodesOf } from '../metadata/metadata.ts'
+import { MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
 import { newPartition } from '../metadata/metadata-records.ts'
 import { Controller, type Placement } from './controller.ts'
 import { reassign, replaceLost } from './reassignment.ts'
@@ -21,7 +21,7 @@ const place: Placement = {
 test('new partitions have as many replicas as the others, even while some replicas are replaced', () => {
   const first = newPartition([1, 2, 3].map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId) })))
   const { voters, ...rest } = replaceLost(first)
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   const controller = new Controller(metadata, settings, new SeededRandom(1))
   const factorOf = (partition: typeof first) => {
     const topic = { name: 't', topicId: 'id', partitions: [partition] }

@@ -6,16 +6,21 @@
  */
 
 import { jumpFrom } from '../../base/counter-jump.ts'
-import type { Owner } from '../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { METADATA_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { validateTopicName } from '../../storage/log/segment-names.ts'
 import { SCHEMAS_DELETED_FEATURE } from '../metadata/feature-level.ts'
-import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import {
+  ConfigResourceCode,
+  type MetadataImage,
+  type TopicImage,
+  targetNodesOf,
+} from '../metadata/metadata-image.ts'
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
-import type { Authorship } from '../metadata/resource-configs.ts'
+import type { ConfigAuthorship } from '../metadata/resource-configs.ts'
 import {
   requireRoomForConfigs,
   requireRoomForReplicas,
@@ -25,7 +30,7 @@ import {
   requireSmallTopic,
 } from './limits.ts'
 import { type PlaceableBroker, placeReplicas, placerOf, requireKnownNodes } from './placement.ts'
-import { followDeletion, followSettings } from './tier-changes.ts'
+import { tierChangesForDeletion, tierChangesForSettings } from './tier-changes.ts'
 
 /**
  * Number of producer ids that are reserved at a time. If the broker crashes, the unused ids of the last block
@@ -34,9 +39,9 @@ import { followDeletion, followSettings } from './tier-changes.ts'
 export const PRODUCER_ID_BLOCK = 1_000
 export const PRODUCER_IDS_PER_SECOND = 100_000
 
-export interface NewTopic {
+export interface NewTopicSpec {
   name: string
-  owner?: Owner
+  owner?: QuotaOwner
   /** Number of partitions. −1 means the broker's default. */
   partitions: number
   /** Number of replicas for each partition. −1 means the broker's default. */
@@ -51,7 +56,7 @@ export interface NewTopic {
 }
 
 /** The replica of a partition on one node. */
-export interface ReplicaPlace {
+export interface TopicPartitionReplica {
   readonly nodeId: number
   readonly topicId: string
   readonly partitionIndex: number
@@ -64,7 +69,7 @@ export interface ControllerSettings {
   topicsMax: number
   partitionsMax: number
   /** Returns whether a user gets only a share of these two limits. */
-  hasShare?: (user: Owner) => boolean
+  hasShare?: (user: QuotaOwner) => boolean
   reservedTopics?: ReadonlySet<string> | undefined
 }
 
@@ -81,7 +86,7 @@ export interface Placement {
  * Charges the client's quota for partitions that are about to be created or deleted. Throws if the client
  * exceeds its quota.
  */
-export type Charge = (partitions: number) => void
+export type ChargeMutations = (partitions: number) => void
 
 const RESERVED_NAMES = [METADATA_TOPIC]
 /** A client may create some of the brokers' topics too, and must not get around the limits with them. */
@@ -89,7 +94,7 @@ const EXEMPT_PARTITIONS_MAX = 100
 
 /** Checks requests against the metadata and the limits, and returns the resulting metadata changes. */
 export class Controller {
-  readonly #metadata: Metadata
+  readonly #metadata: MetadataImage
   readonly #settings: ControllerSettings
   readonly #random: Random
   readonly #ignoresCase: () => boolean
@@ -98,7 +103,7 @@ export class Controller {
    * `ignoresCase` returns whether a disk of this node treats names that differ only in case as the same name.
    */
   constructor(
-    metadata: Metadata,
+    metadata: MetadataImage,
     settings: ControllerSettings,
     random: Random,
     ignoresCase: () => boolean = () => false,
@@ -113,7 +118,7 @@ export class Controller {
    * Returns one change for the topic with its partitions, and another for its settings if it has any. Both
    * changes must be appended together.
    */
-  createTopic(topic: NewTopic, place: Placement): { topicId: string; changes: MetadataChange[] } {
+  createTopic(topic: NewTopicSpec, place: Placement): { topicId: string; changes: MetadataChange[] } {
     const { name, owner } = topic
     this.#requireFreeName(name)
     const configs = topic.configs()
@@ -135,7 +140,7 @@ export class Controller {
       ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, placedBy)),
     ]
     if (configs.size > 0) {
-      const resource = { resourceType: ConfigResource.TOPIC, resourceName: name }
+      const resource = { resourceType: ConfigResourceCode.TOPIC, resourceName: name }
       const change = { type: 'config', ...resource, value: configs, owner } as const
       if (!isExempt) requireRoomForConfigs(change, this.#metadata)
       changes.push(change)
@@ -149,9 +154,9 @@ export class Controller {
       { type: 'topic', topicId, value: null },
       // Without these, compaction would keep the records of the partitions forever.
       ...partitions.map((_, index) => ({ type: 'partition' as const, topicId, index, value: null })),
-      { type: 'config', resourceType: ConfigResource.TOPIC, resourceName: name, value: null },
+      { type: 'config', resourceType: ConfigResourceCode.TOPIC, resourceName: name, value: null },
       ...this.#metadata.gaps.deletionsOf(topicId),
-      ...followDeletion(this.#metadata, topic),
+      ...tierChangesForDeletion(this.#metadata, topic),
       ...(name === SCHEMAS_TOPIC
         ? [{ type: 'featureLevel', name: SCHEMAS_DELETED_FEATURE, level: 1 } as const]
         : []),
@@ -163,7 +168,7 @@ export class Controller {
     count: number,
     assignments: readonly (readonly number[])[] | null,
     place: Placement,
-    requester?: Owner,
+    requester?: QuotaOwner,
   ): MetadataChange[] {
     const present = topic.partitions.length
     if (count < present) {
@@ -183,7 +188,7 @@ export class Controller {
         `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
       )
     }
-    const factor = goalOf(topic.partitions[0]!).length
+    const factor = targetNodesOf(topic.partitions[0]!).length
     const nodes = assignments ?? this.#placeAutomatically(added, factor, place)
     for (const replicas of nodes) {
       requireKnownNodes(replicas, place)
@@ -203,7 +208,7 @@ export class Controller {
    * directory, if it is known.
    */
   moveReplica(
-    { nodeId, topicId, partitionIndex }: ReplicaPlace,
+    { nodeId, topicId, partitionIndex }: TopicPartitionReplica,
     to: string,
     from?: string,
   ): MetadataChange[] {
@@ -221,11 +226,12 @@ export class Controller {
     resourceType: number,
     resourceName: string,
     configs: ReadonlyMap<string, string>,
-    authorship: Authorship = {},
+    authorship: ConfigAuthorship = {},
   ): MetadataChange[] {
     const isNew = this.#metadata.configsOf(resourceType, resourceName).size === 0
-    const topic = resourceType === ConfigResource.TOPIC ? this.#metadata.findTopic(resourceName) : undefined
-    const tiers = topic ? followSettings(this.#metadata, topic, configs) : []
+    const topic =
+      resourceType === ConfigResourceCode.TOPIC ? this.#metadata.findTopic(resourceName) : undefined
+    const tiers = topic ? tierChangesForSettings(this.#metadata, topic, configs) : []
     if (configs.size === 0) {
       return isNew ? [] : [{ type: 'config', resourceType, resourceName, value: null }, ...tiers]
     }
@@ -264,7 +270,7 @@ export class Controller {
   }
 
   #requireFreeName(name: string): void {
-    const fault = findTopicNameFault(name)
+    const fault = validateTopicName(name)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
     if (RESERVED_NAMES.includes(name)) {
       throw new KafkaError('INVALID_TOPIC_EXCEPTION', `${name} is the broker's own log`)
@@ -295,7 +301,7 @@ export class Controller {
     }
   }
 
-  #assign(topic: NewTopic, place: Placement): (readonly number[])[] {
+  #assign(topic: NewTopicSpec, place: Placement): (readonly number[])[] {
     const { defaultPartitions, defaultReplicationFactor } = this.#settings
     const count = topic.partitions === -1 ? defaultPartitions : topic.partitions
     if (count < 1)
@@ -327,7 +333,7 @@ export class Controller {
   }
 
   #checkAssignments(
-    { partitions, replicationFactor }: NewTopic,
+    { partitions, replicationFactor }: NewTopicSpec,
     assignments: readonly (readonly [number, readonly number[]])[],
     place: Placement,
   ): (readonly number[])[] {

@@ -3,9 +3,9 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
-import { findLevelFault, type PeerLevels } from '../links/peer-levels.ts'
+import { type PeerLevels, validatePeerLevels } from '../links/peer-levels.ts'
 import { LEVEL_FEATURE, type LevelRange, levelsOf } from '../metadata/feature-level.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 
 /**
@@ -14,7 +14,7 @@ import type { MetadataChange } from '../metadata/metadata-records.ts'
  * Throws the error for the client if a registered broker does not support the level. This includes brokers
  * that are down, because they could not start any more.
  */
-export function raiseLevel(metadata: Metadata, level: number): MetadataChange[] {
+export function raiseLevel(metadata: MetadataImage, level: number): MetadataChange[] {
   const { featureLevel } = metadata
   if (level === featureLevel) return []
   if (level < featureLevel) throw refusal(`The cluster has level ${featureLevel}, which is never lowered.`)
@@ -34,7 +34,7 @@ function refusal(text: string): KafkaError {
  * Returns what a broker tells others about its levels and that of its cluster. A broker that replays the
  * metadata from its start passes levels that the cluster has left long ago. These count as unknown.
  */
-export function peerLevelsOf({ oldest, newest }: LevelRange, { featureLevel }: Metadata): PeerLevels {
+export function peerLevelsOf({ oldest, newest }: LevelRange, { featureLevel }: MetadataImage): PeerLevels {
   return { oldestLevel: oldest, newestLevel: newest, clusterLevel: featureLevel < oldest ? 0 : featureLevel }
 }
 
@@ -42,8 +42,12 @@ export function peerLevelsOf({ oldest, newest }: LevelRange, { featureLevel }: M
  * Throws if this build does not support the cluster's level. The broker must then stop and write nothing.
  * Only metadata that `isComplete` shows that the level is too low, because a later record may raise it.
  */
-export function requireFit(levels: LevelRange, metadata: Metadata, { isComplete = false } = {}): void {
+export function requireSupportedLevel(
+  levels: LevelRange,
+  metadata: MetadataImage,
+  { isComplete = false } = {},
+): void {
   const own = peerLevelsOf(levels, metadata)
-  const fault = findLevelFault(own, isComplete ? { ...own, clusterLevel: metadata.featureLevel } : own)
+  const fault = validatePeerLevels(own, isComplete ? { ...own, clusterLevel: metadata.featureLevel } : own)
   if (fault !== null) throw new DataFolderError(`this broker cannot start: ${fault}`)
 }

@@ -5,21 +5,21 @@
  * refusing it could cost data.
  */
 
-import { isFairShare, type Owner } from '../../base/owner-quota.ts'
+import { isFairShare, type QuotaOwner } from '../../base/owner-quota.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
-import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
-import { type ConfigChange, configBytesOf, type StoredConfigs } from '../metadata/resource-configs.ts'
+import { ConfigResourceCode, type MetadataImage } from '../metadata/metadata-image.ts'
+import { configBytesOf, type ResourceConfigChange, type StoredConfigs } from '../metadata/resource-configs.ts'
 
 /** The usual number of replicas. A cluster of this size has all topics on each broker. */
 const BROKERS_PER_SHARE = 3
 
 /** Returns how many topics a cluster may have, if `loggerhead.topics.max` has this value. */
-export function topicsMaxOf(setting: number, { brokers }: Metadata): number {
+export function topicsMaxOf(setting: number, { brokers }: MetadataImage): number {
   return Math.floor(setting * Math.max(1, brokers.size / BROKERS_PER_SHARE))
 }
 
 /** Returns the number of partitions that count towards `loggerhead.partitions.max` of a broker. */
-export function partitionsOn(nodeId: number, { counts, brokers }: Metadata): number {
+export function partitionsOn(nodeId: number, { counts, brokers }: MetadataImage): number {
   // If `node.id` has changed, the replicas still have the old one. Their directory shows where they are.
   const directories = brokers.get(nodeId)?.presentDirectories ?? []
   let count = counts.byBroker.get(nodeId) ?? 0
@@ -29,7 +29,7 @@ export function partitionsOn(nodeId: number, { counts, brokers }: Metadata): num
 }
 
 /** Throws if the cluster may not have another topic. */
-export function requireRoomForTopic(setting: number, metadata: Metadata): void {
+export function requireRoomForTopic(setting: number, metadata: MetadataImage): void {
   const max = topicsMaxOf(setting, metadata)
   if (metadata.topicCount < max) return
   const rule = max === setting ? '' : ` is ${setting} for every three brokers`
@@ -48,7 +48,7 @@ export function requireSmallTopic(count: number, max: number): void {
 export function requireRoomForReplicas(
   assignments: readonly (readonly number[])[],
   max: number,
-  metadata: Metadata,
+  metadata: MetadataImage,
 ): void {
   for (const [nodeId, { length }] of Map.groupBy(assignments.flat(), nodeId => nodeId)) {
     const present = partitionsOn(nodeId, metadata)
@@ -61,7 +61,7 @@ export function requireRoomForReplicas(
 const SHARE_REMEDY = 'delete unused topics, or ask a super user'
 
 /** Throws if another topic would exceed a user's share of the topics. */
-export function requireShareOfTopics(owner: Owner, setting: number, metadata: Metadata): void {
+export function requireShareOfTopics(owner: QuotaOwner, setting: number, metadata: MetadataImage): void {
   const held = metadata.topicOwners.topicsOf(owner)
   if (isFairShare(held + 1, topicsMaxOf(setting, metadata) - metadata.topicCount - 1)) return
   const text = `${owner} has ${held} topics, which is one user's share of loggerhead.topics.max=${setting}: ${SHARE_REMEDY}`
@@ -73,10 +73,10 @@ export function requireShareOfTopics(owner: Owner, setting: number, metadata: Me
  * share.
  */
 export function requireShareOfReplicas(
-  owner: Owner,
+  owner: QuotaOwner,
   assignments: readonly (readonly number[])[],
   max: number,
-  metadata: Metadata,
+  metadata: MetadataImage,
 ): void {
   for (const [nodeId, { length }] of Map.groupBy(assignments.flat(), nodeId => nodeId)) {
     const held = metadata.topicOwners.replicasOf(owner, nodeId) + length
@@ -99,21 +99,21 @@ const ORDINARY_CONFIG_BYTES = 2 << 10
 
 /** Throws if the settings of a resource would grow beyond a limit, or beyond their owner's share of it. */
 export function requireRoomForConfigs(
-  change: ConfigChange & StoredConfigs,
-  { configs, topicCount }: Metadata,
+  change: ResourceConfigChange & StoredConfigs,
+  { configs, topicCount }: MetadataImage,
 ): void {
   const { resourceType, resourceName, value, owner } = change
   const before = configs.of(resourceType, resourceName)
   const bytes = configBytesOf(resourceName, value)
   const growth = bytes - configBytesOf(resourceName, before.value)
-  const isTopic = resourceType === ConfigResource.TOPIC
+  const isTopic = resourceType === ConfigResourceCode.TOPIC
   if (growth <= 0 || (isTopic && bytes <= ORDINARY_CONFIG_BYTES)) return
   let length = 0
   for (const [name, text] of value) length += name.length + text.length
   if (length > CONFIGS_LENGTH_MAX)
     refuse(`the settings of one resource may have ${CONFIGS_LENGTH_MAX} characters in all`)
   // There are few brokers, and their settings may be the remedy for a full cluster.
-  if (resourceType === ConfigResource.BROKER && /^(|0|[1-9]\d*)$/.test(resourceName)) return
+  if (resourceType === ConfigResourceCode.BROKER && /^(|0|[1-9]\d*)$/.test(resourceName)) return
   if (!configs.quota.allows(owner, growth, CONFIGS_BYTES + ORDINARY_CONFIG_BYTES * topicCount))
     refuse(
       `the settings of all resources take ${configs.quota.used} bytes, and this user has no room for more: delete unused ones`,

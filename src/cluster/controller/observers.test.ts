@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { goalOf } from '../metadata/metadata.ts'
+import { targetNodesOf } from '../metadata/metadata-image.ts'
 import { newPartition, type PartitionImage } from '../metadata/metadata-records.ts'
-import { type Candidate, chooseVoters, followMembers, followVoters } from './observers.ts'
-import { nextStep, replaceLost } from './reassignment.ts'
+import { chooseVoters, followMembers, followVoters, type VoterCandidate } from './observers.ts'
+import { nextReassignmentStep, replaceLost } from './reassignment.ts'
 
 const directoryOn = (nodeId: number) => `disk-${nodeId}`
 const imageOf = (ids: readonly number[]) =>
@@ -10,7 +10,7 @@ const imageOf = (ids: readonly number[]) =>
 const upTo = (count: number) => Array.from({ length: count }, (_, at) => at + 1)
 
 /** Returns live nodes on hosts of their own, except for what `others` says. */
-function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): Candidate[] {
+function nodes(count: number, others: Record<number, Partial<VoterCandidate>> = {}): VoterCandidate[] {
   return upTo(count).map(nodeId => ({
     nodeId,
     host: '',
@@ -27,7 +27,7 @@ function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): 
 
 const choose = (
   present: readonly number[],
-  candidates: readonly Candidate[],
+  candidates: readonly VoterCandidate[],
   leaderId = 1,
   chosen: number[] = [],
 ) => chooseVoters(imageOf(present), { candidates, leaderId, chosen })
@@ -103,7 +103,12 @@ test('a voter and an observer change places one step at a time, and both keep th
   const before = followMembers(imageOf([1, 2, 3]), { ...members, voters: [1, 2, 3] })
   const progress = { leaderId: 1, caughtUp: upTo(4), isLost: () => false, keepsObservers: true, directoryOn }
   const steps: PartitionImage[] = [followMembers(before, { ...members, voters: [1, 2, 4] })]
-  for (let next = nextStep(steps[0]!, progress); next; next = nextStep(next, progress)) steps.push(next)
+  for (
+    let next = nextReassignmentStep(steps[0]!, progress);
+    next;
+    next = nextReassignmentStep(next, progress)
+  )
+    steps.push(next)
   expect(steps.map(({ voters }) => voters.map(({ nodeId }) => nodeId).join(''))).toEqual([
     '123',
     '1234',
@@ -112,7 +117,7 @@ test('a voter and an observer change places one step at a time, and both keep th
   ])
   const after = steps.at(-1)!
   expect([after.voters[2], ...after.observers]).toEqual([before.observers[0], before.voters[2]])
-  expect(followMembers(after, { ...members, voters: goalOf(after) })).toBe(after)
+  expect(followMembers(after, { ...members, voters: targetNodesOf(after) })).toBe(after)
 })
 
 test('an observer that has lost its copy gets one with another name, and that of a removed node goes', () => {
@@ -131,7 +136,7 @@ test('an observer that dies before it gets its vote stays an observer', () => {
 })
 
 test('a log that follows other voters keeps its own until all of those can be reached', () => {
-  const follow = (candidates: Candidate[]) =>
+  const follow = (candidates: VoterCandidate[]) =>
     followVoters(imageOf([1, 2, 3]), { candidates, leaderId: 2, chosen: [2, 3, 4] })
   expect(follow(nodes(4, { 4: { state: 'away' } }))).toEqual([1, 2, 3])
   expect(follow(nodes(4, { 3: { state: 'away' } }))).toEqual([2, 3, 4])
@@ -147,7 +152,7 @@ test('a dead voter stays if its successor goes away before it has voted', () => 
 
 test('a voter that is away while its lost copy is replaced stays in the goal', () => {
   const progress = { leaderId: 1, caughtUp: [1, 2], keepsObservers: true, directoryOn }
-  const image = nextStep(replaceLost(imageOf([1, 2, 3])), {
+  const image = nextReassignmentStep(replaceLost(imageOf([1, 2, 3])), {
     ...progress,
     isLost: ({ nodeId }) => nodeId === 3,
   })!

@@ -12,12 +12,12 @@
  * - A node gets a vote only while it can be reached, and a dead voter goes only if there is a successor.
  * - A majority of the chosen voters can be reached. Otherwise the voters stay as they are.
  */
-import { goalOf, replicasOf } from '../metadata/metadata.ts'
+import { replicasOf, targetNodesOf } from '../metadata/metadata-image.ts'
 import type { PartitionImage, ReplicaImage } from '../metadata/metadata-records.ts'
-import { type Progress, reassign } from './reassignment.ts'
+import { type ReassignmentProgress, reassign } from './reassignment.ts'
 
 /** A node that may vote. */
-export interface Candidate {
+export interface VoterCandidate {
   readonly nodeId: number
   /** Empty if the node has not said it. It then counts as a host of its own. */
   readonly host: string
@@ -30,8 +30,8 @@ export interface Candidate {
 }
 
 /** The facts on which the choice of voters depends. */
-export interface Election {
-  readonly candidates: readonly Candidate[]
+export interface VoterSelection {
+  readonly candidates: readonly VoterCandidate[]
   /** The leader stays if that is as good as any other choice. */
   readonly leaderId: number
   /** The voters that an operator has chosen. Empty if the choice is automatic. */
@@ -45,9 +45,9 @@ const HOSTS_FOR_FIVE = 7
 /** Returns the ids of the nodes that shall vote. Those that vote already come first, in their order. */
 export function chooseVoters(
   image: PartitionImage,
-  { candidates, leaderId, chosen, listed = 0 }: Election,
+  { candidates, leaderId, chosen, listed = 0 }: VoterSelection,
 ): readonly number[] {
-  const goal = goalOf(image)
+  const goal = targetNodesOf(image)
   const present = presentVoters(image, aliveAmong(candidates))
   const pool = candidates.filter(({ nodeId, state }) => state === 'alive' || present.includes(nodeId))
   const named = pool.filter(({ nodeId }) => chosen.includes(nodeId))
@@ -68,7 +68,7 @@ export function chooseVoters(
  * Returns the voters of a log that follows the `chosen` voters of another log. While one of those can get no
  * vote, the present voters stay. Otherwise a voter would go without a successor.
  */
-export function followVoters(image: PartitionImage, election: Election): readonly number[] {
+export function followVoters(image: PartitionImage, election: VoterSelection): readonly number[] {
   const alive = aliveAmong(election.candidates)
   const present = presentVoters(image, alive)
   const canFollow = election.chosen.every(id => present.includes(id) || alive.includes(id))
@@ -81,27 +81,27 @@ export function followVoters(image: PartitionImage, election: Election): readonl
  * are about to go count only if a successor has failed, because an operator may have removed them.
  */
 function presentVoters(image: PartitionImage, alive: readonly number[]): number[] {
-  const goal = goalOf(image)
+  const goal = targetNodesOf(image)
   const voters = image.voters.map(({ nodeId }) => nodeId)
   const staying = goal.filter(id => voters.includes(id) || image.previous.includes(id))
   const hasFailedSuccessor = goal.some(id => !staying.includes(id) && !alive.includes(id))
   return hasFailedSuccessor ? [...new Set([...voters, ...staying])] : staying
 }
 
-function aliveAmong(candidates: readonly Candidate[]): number[] {
+function aliveAmong(candidates: readonly VoterCandidate[]): number[] {
   return candidates.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)
 }
 
 /** Takes the best candidate, again and again. */
 function spread(
-  pool: readonly Candidate[],
+  pool: readonly VoterCandidate[],
   count: number,
   goal: readonly number[],
   leaderId: number,
-): Candidate[] {
-  const voters: Candidate[] = []
+): VoterCandidate[] {
+  const voters: VoterCandidate[] = []
   // What speaks against a candidate, the gravest first.
-  const penalties: readonly ((one: Candidate) => number)[] = [
+  const penalties: readonly ((one: VoterCandidate) => number)[] = [
     ({ state }) => Number(state === 'dead'),
     ({ isDrained }) => Number(isDrained),
     ({ isDedicated }) => Number(!isDedicated),
@@ -123,12 +123,12 @@ function spread(
   return voters
 }
 
-function hostOf({ host, nodeId }: Candidate): string | number {
+function hostOf({ host, nodeId }: VoterCandidate): string | number {
   return host || nodeId
 }
 
 /** The replicas that a log shall have. */
-export interface Members extends Pick<Progress, 'directoryOn'> {
+export interface ReplicaMembership extends Pick<ReassignmentProgress, 'directoryOn'> {
   readonly voters: readonly number[]
   /** Ids of all nodes that need a copy. */
   readonly nodes: readonly number[]
@@ -140,13 +140,13 @@ export interface Members extends Pick<Progress, 'directoryOn'> {
 
 /**
  * Begins to change the voters, and adds an observer on all other nodes. Returns the same object if nothing
- * has to change. `nextStep` of `reassignment` goes on from there.
+ * has to change. `nextReassignmentStep` of `reassignment` goes on from there.
  */
-export function followMembers(image: PartitionImage, members: Members): PartitionImage {
+export function followMembers(image: PartitionImage, members: ReplicaMembership): PartitionImage {
   const { voters, nodes, canJoin, isHurt, directoryOn } = members
   // A learner that is no longer chosen keeps its copy. Otherwise its node would believe that it was removed.
   const observers = [...image.observers, ...image.learners.filter(({ nodeId }) => !voters.includes(nodeId))]
-  const isSameGoal = voters.join() === goalOf(image).join()
+  const isSameGoal = voters.join() === targetNodesOf(image).join()
   const next = isSameGoal ? image : reassign({ ...image, observers }, voters, directoryOn)
   const needed = new Set(nodes)
   const kept = next.observers.filter(one => needed.has(one.nodeId) && !isHurt(one))

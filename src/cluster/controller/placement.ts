@@ -14,17 +14,17 @@
  */
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import { PlacedBy } from '../metadata/metadata-records.ts'
 
 /** The place of a broker. An empty host, or no rack, is shared with no other broker. */
-export interface Location {
+export interface BrokerLocation {
   readonly host: string
   readonly rack: string | null
 }
 
 /** A broker that can get new replicas. */
-export interface PlaceableBroker extends Location {
+export interface PlaceableBroker extends BrokerLocation {
   readonly nodeId: number
   /** Whether the broker can be reached. */
   readonly isAlive: boolean
@@ -42,7 +42,7 @@ const SHIFTS = 840
 const Penalty = { SAME_HOST: 2 ** 32, ABSENT: 2 ** 16, SAME_RACK: 1 } as const
 
 /** Returns how likely two brokers are to fail together. The result is 0 if they share nothing. */
-export function overlapOf(a: Location, b: Location): number {
+export function overlapOf(a: BrokerLocation, b: BrokerLocation): number {
   const ofHost = a.host !== '' && a.host === b.host ? Penalty.SAME_HOST : 0
   return ofHost + (a.rack !== null && a.rack === b.rack ? Penalty.SAME_RACK : 0)
 }
@@ -124,7 +124,7 @@ function interleave<T>(lists: readonly (readonly T[])[]): T[] {
  * Returns a function that chooses a log directory on another broker: the one with the fewest replicas,
  * including those that the function has placed before.
  */
-export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
+export function directoriesOf(metadata: MetadataImage): (nodeId: number) => string {
   const placed = new Map<string, number>()
   return nodeId => {
     const present = metadata.counts.byDirectoryOf(nodeId)

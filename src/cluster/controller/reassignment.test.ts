@@ -1,10 +1,10 @@
 /** Replaces the replicas of partitions at random, and checks the rules for each step. */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
-import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata.ts'
+import { isReassigning, nodesOf, replicasOf } from '../metadata/metadata-image.ts'
 import { newPartition, type PartitionImage, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { replicaIdOf } from '../replica/replica-id.ts'
-import { mustTransferLeadership, nextStep, reassign, replaceLost } from './reassignment.ts'
+import { mustTransferLeadership, nextReassignmentStep, reassign, replaceLost } from './reassignment.ts'
 
 const BROKERS = [1, 2, 3, 4, 5]
 const RUNS = 100
@@ -60,7 +60,12 @@ test('replicas are replaced one by one, and none too early', () => {
       const leaderId = (healthy.find(({ nodeId }) => wanted.includes(nodeId)) ?? healthy[0]!).nodeId
       expect(mustTransferLeadership(image, leaderId)).toBe(false)
       const caughtUp = BROKERS.filter(() => random.below(2) === 0)
-      const next = nextStep(image, { leaderId, caughtUp, isLost: directories.isLost, directoryOn })
+      const next = nextReassignmentStep(image, {
+        leaderId,
+        caughtUp,
+        isLost: directories.isLost,
+        directoryOn,
+      })
       if (!next) continue
       checkStep(image, next, directories)
       image = next
@@ -79,7 +84,7 @@ test('damaged replicas are replaced one after another, and only while the others
   const first = newPartition([1, 2, 3].map(nodeId => ({ nodeId, directoryId: directoryOn(nodeId) })))
   const isDamaged = ({ nodeId, joinedVersion }: ReplicaImage) => nodeId !== 3 && joinedVersion === 0
   const step = (image: PartitionImage, leaderId: number, caughtUp: number[]) =>
-    nextStep(image, { leaderId, caughtUp, isLost: () => false, isDamaged, directoryOn })
+    nextReassignmentStep(image, { leaderId, caughtUp, isLost: () => false, isDamaged, directoryOn })
   const begun = replaceLost(first)
   expect(step(begun, 1, [1, 2])).toBeNull()
   const withoutTwo = step(begun, 1, [1, 2, 3])!

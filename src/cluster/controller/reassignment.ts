@@ -21,10 +21,10 @@
  *   brokers need, it stays as an observer.
  * - An observer that is wanted becomes a learner with the copy that it has.
  */
-import { isReassigning, nodesOf } from '../metadata/metadata.ts'
+import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 import {
   NO_IDS,
-  NOBODY,
+  NO_REPLICAS,
   type PartitionImage,
   PlacedBy,
   type ReplicaImage,
@@ -32,7 +32,7 @@ import {
 import { FORCED_STEP } from '../raft/voters.ts'
 
 /** The facts on which the next step depends. */
-export interface Progress {
+export interface ReassignmentProgress {
   /** Id of the broker that leads the partition. */
   readonly leaderId: number
   /** Ids of the brokers whose replicas have caught up, learners and voters. */
@@ -50,7 +50,10 @@ export interface Progress {
 }
 
 /** Returns the brokers that a reassignment adds, and those that it removes. */
-export function differenceOf({ wanted, previous }: PartitionImage): { adding: number[]; removing: number[] } {
+export function replicaChangesOf({ wanted, previous }: PartitionImage): {
+  adding: number[]
+  removing: number[]
+} {
   return {
     adding: wanted.filter(id => !previous.includes(id)),
     removing: previous.filter(id => !wanted.includes(id)),
@@ -61,7 +64,7 @@ export function differenceOf({ wanted, previous }: PartitionImage): { adding: nu
 export function reassign(
   image: PartitionImage,
   wanted: readonly number[],
-  directoryOn: Progress['directoryOn'],
+  directoryOn: ReassignmentProgress['directoryOn'],
 ): PartitionImage {
   const previous = isReassigning(image) ? image.previous : nodesOf(image)
   const learners = image.learners.filter(({ nodeId }) => wanted.includes(nodeId))
@@ -80,7 +83,10 @@ export function replaceLost(image: PartitionImage): PartitionImage {
  * Returns the partition after the next step. Returns null if there is none at the moment, because learners
  * have to catch up, or because only the leader has to leave. It must then hand over first.
  */
-export function nextStep(image: PartitionImage, progress: Progress): PartitionImage | null {
+export function nextReassignmentStep(
+  image: PartitionImage,
+  progress: ReassignmentProgress,
+): PartitionImage | null {
   const { voters, learners, leaving } = image
   if (!isReassigning(image)) return null
   const healthy = learners.filter(one => !progress.isLost(one) && !progress.isDamaged?.(one))
@@ -111,7 +117,11 @@ export function nextStep(image: PartitionImage, progress: Progress): PartitionIm
 }
 
 /** Returns whether the other voters can go on without one, and can fill a new replica. */
-function isSpare({ voters }: PartitionImage, one: ReplicaImage, { leaderId, caughtUp }: Progress): boolean {
+function isSpare(
+  { voters }: PartitionImage,
+  one: ReplicaImage,
+  { leaderId, caughtUp }: ReassignmentProgress,
+): boolean {
   const others = voters.filter(other => other !== one)
   return (
     one.nodeId !== leaderId &&
@@ -135,7 +145,7 @@ export function abandonLost(
   const alone = {
     ...end({ ...image, voters: [survivor], wanted: [survivor.nodeId] }),
     votersVersion,
-    observers: NOBODY,
+    observers: NO_REPLICAS,
   }
   const wanted = refilled.includes(survivor.nodeId) ? refilled : [survivor.nodeId, ...refilled]
   return wanted.length === 1 ? alone : { ...alone, wanted, previous: [survivor.nodeId] }
@@ -161,8 +171,8 @@ function end(image: PartitionImage): PartitionImage {
     ...image,
     votersVersion,
     voters,
-    learners: NOBODY,
-    leaving: NOBODY,
+    learners: NO_REPLICAS,
+    leaving: NO_REPLICAS,
     wanted: NO_IDS,
     previous: NO_IDS,
     placedBy: image.placedBy === PlacedBy.BALANCER ? PlacedBy.CLUSTER : image.placedBy,
@@ -183,7 +193,10 @@ function withoutVoter(
 }
 
 /** Adds a learner for each wanted broker that has no replica. Returns the same object if there is none. */
-function addLearners(image: PartitionImage, directoryOn: Progress['directoryOn']): PartitionImage {
+function addLearners(
+  image: PartitionImage,
+  directoryOn: ReassignmentProgress['directoryOn'],
+): PartitionImage {
   const { voters, learners, leaving, observers, wanted } = image
   const present = new Set([...voters, ...learners].map(({ nodeId }) => nodeId))
   const missing = wanted.filter(id => !present.has(id))

@@ -8,9 +8,9 @@
  * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
  */
 
-import { type Gap, withGap, withoutOffsets } from '../../protocol/offset-gaps.ts'
+import { type OffsetGap, withGap, withoutOffsets } from '../../protocol/offset-gaps.ts'
 import type { GapsChange } from '../metadata/gap-table.ts'
-import { ConfigResource, type Metadata, type TopicImage } from '../metadata/metadata.ts'
+import { ConfigResourceCode, type MetadataImage, type TopicImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 import {
   isTiered,
@@ -35,13 +35,16 @@ export interface TierProposal {
   /**
    * Gaps that a leader has found under `baseVersion`. They are all that a partition without tiering proposes.
    */
-  readonly gaps?: readonly Gap[]
+  readonly gaps?: readonly OffsetGap[]
   /** Whether the brokers of all replicas know that the partition is tiered. */
   readonly confirmsReplicas?: boolean
 }
 
 /** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
-export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): MetadataChange[] {
+export function acceptProposals(
+  metadata: MetadataImage,
+  proposals: readonly TierProposal[],
+): MetadataChange[] {
   const changes = new Map<string, TierChange & { type: 'tier' }>()
   let producerId = metadata.nextProducerId
   for (const proposal of proposals) {
@@ -49,7 +52,7 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
     const topic = metadata.findTopicById(topicId)
     if (!topic?.partitions[index] || !hasTiering(metadata, topic)) continue
     // Once the restore was ended, the partition may have records that this one would hide.
-    if (nextProducerId >= 0 && !metadata.configsOf(ConfigResource.TOPIC, topic.name).has(RESTORE_SOURCE))
+    if (nextProducerId >= 0 && !metadata.configsOf(ConfigResourceCode.TOPIC, topic.name).has(RESTORE_SOURCE))
       continue
     producerId = Math.max(producerId, nextProducerId)
     const key = `${topicId} ${index}`
@@ -72,7 +75,7 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
 
 /** Returns the changes of gaps. Adoptions come last, so that no gap of the same call covers their records. */
 export function acceptGaps(
-  metadata: Metadata,
+  metadata: MetadataImage,
   proposals: readonly TierProposal[],
   wallMs: number,
 ): GapsChange[] {
@@ -93,8 +96,8 @@ export function acceptGaps(
 }
 
 /** Returns the changes that go with new settings of a topic. Switching tiering off gives up its history. */
-export function followSettings(
-  metadata: Metadata,
+export function tierChangesForSettings(
+  metadata: MetadataImage,
   topic: TopicImage,
   configs: ReadonlyMap<string, string>,
 ): TierChange[] {
@@ -114,7 +117,7 @@ export function followSettings(
 }
 
 /** Returns the changes that go with the deletion of a topic. */
-export function followDeletion(metadata: Metadata, topic: TopicImage): TierChange[] {
+export function tierChangesForDeletion(metadata: MetadataImage, topic: TopicImage): TierChange[] {
   const { topicId } = topic
   const indexes = metadata.tiers.indexesOf(topicId)
   if (indexes.length === 0 && !hasTiering(metadata, topic)) return []
@@ -125,17 +128,17 @@ export function followDeletion(metadata: Metadata, topic: TopicImage): TierChang
 }
 
 /** It replaces an earlier purge of the topic, whose objects then wait anew. */
-function purgeOf(metadata: Metadata, topic: TopicImage, versions: number[] | null): TierChange {
+function purgeOf(metadata: MetadataImage, topic: TopicImage, versions: number[] | null): TierChange {
   const { topicId, name, partitions } = topic
   const { tiers } = metadata
   // A restore marks its manifests before the controller hears of them.
   const isUnknown =
-    metadata.configsOf(ConfigResource.TOPIC, name).has(RESTORE_SOURCE) ||
+    metadata.configsOf(ConfigResourceCode.TOPIC, name).has(RESTORE_SOURCE) ||
     tiers.purges.get(topicId)?.manifests === null
   const manifests = isUnknown ? null : partitions.map((_, index) => tiers.lastManifest(topicId, index))
   return { type: 'purge', topicId, value: { name, versions, manifests, waitedMs: 0 } }
 }
 
-function hasTiering(metadata: Metadata, { name }: TopicImage): boolean {
-  return isTiered(metadata.configsOf(ConfigResource.TOPIC, name))
+function hasTiering(metadata: MetadataImage, { name }: TopicImage): boolean {
+  return isTiered(metadata.configsOf(ConfigResourceCode.TOPIC, name))
 }

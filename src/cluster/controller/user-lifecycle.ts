@@ -9,13 +9,13 @@
 import type { Random } from '../../base/random.ts'
 import { accountName } from '../../security/login-records.ts'
 import type { AccessChange } from '../metadata/access-records.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 
 const ID_BYTES = 12
 
 export function completeUserChanges(
   changes: readonly AccessChange[],
-  metadata: Metadata,
+  metadata: MetadataImage,
   random: Random,
 ): AccessChange[] {
   const newId = () => random.bytes(ID_BYTES).toString('base64url')
@@ -39,7 +39,7 @@ export function completeUserChanges(
 }
 
 /** Returns the users who lose their last password, and those of the store who are deleted without one. */
-function deletedUsers(changes: readonly AccessChange[], { credentials }: Metadata): Set<string> {
+function deletedUsers(changes: readonly AccessChange[], { credentials }: MetadataImage): Set<string> {
   const remaining = new Map<string, Set<number>>()
   const mechanismsOf = (user: string) => {
     if (!remaining.has(user)) remaining.set(user, new Set(credentials.credentialsOf(user)?.keys()))
@@ -54,7 +54,7 @@ function deletedUsers(changes: readonly AccessChange[], { credentials }: Metadat
   return new Set([...remaining.keys()].filter(user => mechanismsOf(user).size === 0))
 }
 
-function* removalsFor(users: ReadonlySet<string>, metadata: Metadata): Generator<AccessChange> {
+function* removalsFor(users: ReadonlySet<string>, metadata: MetadataImage): Generator<AccessChange> {
   if (users.size === 0) return
   for (const [accessKeyId, { user }] of metadata.accessKeys)
     if (users.has(user)) yield { type: 'accessKey', accessKeyId, value: null }

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { UnregisterBroker } from '../../protocol/messages/unregister-broker.ts'
 import { encodeGossip } from './gossip-messages.ts'
-import { NOBODY } from './message.ts'
+import { NO_NODE } from './swim-message.ts'
 
 const nodeOf = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster
 const gossipOf = (cluster: SimulatedCluster, id: number) => nodeOf(cluster, id).quorum!.gossip
@@ -104,7 +104,7 @@ test('gossip that calls a running broker dead does not let the controller remove
     const reports = [
       { nodeId: victim, incarnation: 2 ** 48, status: 'left', accuser: liar, load: null },
     ] as const
-    const probe = { prober: NOBODY, target: NOBODY, sequence: 0 }
+    const probe = { prober: NO_NODE, target: NO_NODE, sequence: 0 }
     gossipOf(cluster, controller).receive(liar, frameOf(encodeGossip({ type: 'gossip', probe, reports })))
     spoilGossip(nodeOf(cluster, controller), 'dropped', cluster.simulation.random)
     await cluster.pause(3_000)

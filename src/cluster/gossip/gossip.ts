@@ -11,18 +11,18 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import type { Leaders } from '../links/leaders.ts'
-import { type Frame, FrameKind } from '../links/peer-frame.ts'
+import type { LeaderTable } from '../links/leader-table.ts'
+import { FrameKind, type PeerFrame } from '../links/peer-frame.ts'
 import { decodeGossip, encodeGossip } from './gossip-messages.ts'
 import { type HintLinks, LeaderHints } from './leader-hints.ts'
-import type { Load, Status } from './message.ts'
-import { type Output, Swim } from './swim.ts'
+import { Swim, type SwimOutput } from './swim.ts'
+import type { BrokerLoad, SwimStatus } from './swim-message.ts'
 
 export interface GossipOptions {
   nodeId: number
   links: HintLinks & { readonly alive: readonly number[] }
   /** The claims that this broker has heard from the leaders themselves. */
-  leaders: Leaders
+  leaders: LeaderTable
   clock: Clock
   random: Random
   /** A partner that is silent for this time counts as lost. It is also the period of SWIM. */
@@ -34,7 +34,7 @@ export interface GossipOptions {
 export class Gossip {
   readonly hints: LeaderHints
   /** Returns the load of this broker. Undefined until its parts are open. */
-  measure: (() => Load) | undefined
+  measure: (() => BrokerLoad) | undefined
   readonly #options: GossipOptions
   readonly #swim: Swim
   #state: 'off' | 'on' | 'closed' = 'off'
@@ -65,12 +65,12 @@ export class Gossip {
   }
 
   /** Returns the status of a broker according to gossip, or undefined if gossip has not named it. */
-  statusOf(nodeId: number): Status | undefined {
+  statusOf(nodeId: number): SwimStatus | undefined {
     return this.#swim.find(nodeId)?.status
   }
 
   /** Returns the last known load of a broker that is up. It may be some seconds old. */
-  loadOf(nodeId: number): Load | undefined {
+  loadOf(nodeId: number): BrokerLoad | undefined {
     return (this.isUp(nodeId) && this.#swim.find(nodeId)?.load) || undefined
   }
 
@@ -89,7 +89,7 @@ export class Gossip {
   }
 
   /** Takes in a frame if it belongs to gossip, and returns whether it does. */
-  receive(nodeId: number, frame: Frame): boolean {
+  receive(nodeId: number, frame: PeerFrame): boolean {
     if (frame.kind !== FrameKind.GOSSIP) return this.hints.receive(nodeId, frame)
     // The first frame may arrive before the link in the other direction is open.
     if (this.#state === 'off') this.#start()
@@ -117,7 +117,7 @@ export class Gossip {
     for (const nodeId of this.#options.links.alive) this.#step(now => this.#swim.linked(nodeId, now))
   }
 
-  #step(input: (now: number) => Output): void {
+  #step(input: (now: number) => SwimOutput): void {
     const { clock, links } = this.#options
     const now = clock.mono()
     const { messages, changed, silent } = input(now)

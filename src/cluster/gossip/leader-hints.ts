@@ -20,8 +20,8 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { type ClaimsVersion, claimFields, type Leader, Leaders } from '../links/leaders.ts'
-import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import { type ClaimsVersion, claimFields, type KnownLeader, LeaderTable } from '../links/leader-table.ts'
+import { encodePeerMessage, FrameKind, type PeerFrame } from '../links/peer-frame.ts'
 import { ClaimsDigest, RelayedClaims } from './gossip-messages.ts'
 
 /** The part of `PeerLinks` that hints use. */
@@ -34,7 +34,7 @@ export interface HintLinks {
 export interface LeaderHintsOptions {
   links: HintLinks
   /** The claims that this broker has heard from the leaders themselves. */
-  leaders: Leaders
+  leaders: LeaderTable
   clock: Clock
   timeoutMs: number
   /** Returns a random broker that can be reached. */
@@ -49,9 +49,9 @@ const NO_VERSION: ClaimsVersion = { run: 0, number: -1 }
 
 export class LeaderHints {
   /** Called when `of` has another result for a partition. */
-  readonly onChange: Leaders['onChange'] = new Subscribers()
+  readonly onChange: LeaderTable['onChange'] = new Subscribers()
   readonly #options: LeaderHintsOptions
-  readonly #hints = new Leaders()
+  readonly #hints = new LeaderTable()
   /** The versions of the claims in `leaders`, and of those in `#hints`, by the id of their broker. */
   readonly #heard = new Map<number, ClaimsVersion>()
   readonly #hinted = new Map<number, ClaimsVersion>()
@@ -63,8 +63,8 @@ export class LeaderHints {
     this.#options = options
     const { leaders } = options
     const follow = (
-      table: Leaders,
-      newestWith: (one: Leader | undefined, topicId: string, index: number) => Leader | undefined,
+      table: LeaderTable,
+      newestWith: (one: KnownLeader | undefined, topicId: string, index: number) => KnownLeader | undefined,
     ) =>
       table.onChange.subscribe((topicId, index, before, after) => {
         const [was, is] = [newestWith(before, topicId, index), newestWith(after, topicId, index)]
@@ -77,7 +77,7 @@ export class LeaderHints {
   /**
    * Returns the leader of a partition. A hint counts only if it has a newer term than this broker has heard.
    */
-  of(topicId: string, partition: number): Leader | undefined {
+  of(topicId: string, partition: number): KnownLeader | undefined {
     return newest(this.#options.leaders.of(topicId, partition), this.#hints.of(topicId, partition))
   }
 
@@ -116,7 +116,7 @@ export class LeaderHints {
   }
 
   /** Takes in a frame if it belongs to hints, and returns whether it does. */
-  receive(nodeId: number, { kind, reader }: Frame): boolean {
+  receive(nodeId: number, { kind, reader }: PeerFrame): boolean {
     if (kind === FrameKind.CLAIMS_DIGEST) this.#compare(nodeId, decodeFrom(reader, ClaimsDigest, 0))
     else if (kind === FrameKind.RELAYED_CLAIMS) this.#adopt(decodeFrom(reader, RelayedClaims, 0))
     else return false
@@ -143,7 +143,7 @@ export class LeaderHints {
     const brokers = Array.from(this.#heard, ([nodeId, version]) => ({ nodeId, ...version, isWanted: false }))
     for (const nodeId of this.#relayed)
       brokers.push({ nodeId, ...(this.#hinted.get(nodeId) ?? NO_VERSION), isWanted: true })
-    links.send(receiver, encodeMessage(FrameKind.CLAIMS_DIGEST, ClaimsDigest, { brokers }))
+    links.send(receiver, encodePeerMessage(FrameKind.CLAIMS_DIGEST, ClaimsDigest, { brokers }))
   }
 
   #compare(sender: number, { brokers }: DecodedOf<typeof ClaimsDigest>): void {
@@ -156,7 +156,7 @@ export class LeaderHints {
       if (!isWanted && isNewer(theirs, ours)) links.check(nodeId)
       if (!isWanted || !isNewer(ours, theirs) || ++lists > LISTS_MAX) continue
       const list = { nodeId, ...ours, groups: leaders.ledBy(nodeId).map(claimFields) }
-      links.send(sender, encodeMessage(FrameKind.RELAYED_CLAIMS, RelayedClaims, list))
+      links.send(sender, encodePeerMessage(FrameKind.RELAYED_CLAIMS, RelayedClaims, list))
     }
   }
 
@@ -173,7 +173,7 @@ export class LeaderHints {
   }
 }
 
-function newest(heard: Leader | undefined, hint: Leader | undefined): Leader | undefined {
+function newest(heard: KnownLeader | undefined, hint: KnownLeader | undefined): KnownLeader | undefined {
   if (!heard || !hint) return heard ?? hint
   return (hint.incarnation - heard.incarnation || hint.term - heard.term) > 0 ? hint : heard
 }

@@ -13,8 +13,8 @@
  */
 import type { Random } from '../../base/random.ts'
 import { BroadcastQueue } from './broadcast-queue.ts'
-import { isPresent, type Load, NOBODY, type Report } from './message.ts'
 import { Suspicion } from './suspicion.ts'
+import { type BrokerLoad, isPresent, NO_NODE, type SwimReport } from './swim-message.ts'
 
 export interface MemberListOptions {
   nodeId: number
@@ -32,8 +32,8 @@ const REPAIRS = 16
 
 export class MemberList {
   readonly #options: MemberListOptions
-  #own: Report
-  readonly #others = new Map<number, Report>()
+  #own: SwimReport
+  readonly #others = new Map<number, SwimReport>()
   /** The ids of the others in random order, and the places of the next probe and the next repair in it. */
   readonly #order: number[] = []
   #probeIndex = 0
@@ -45,7 +45,7 @@ export class MemberList {
   constructor(options: MemberListOptions) {
     this.#options = options
     const { nodeId, incarnation } = options
-    this.#own = { nodeId, incarnation, status: 'alive', accuser: NOBODY, load: null }
+    this.#own = { nodeId, incarnation, status: 'alive', accuser: NO_NODE, load: null }
   }
 
   /** Number of other members, in any status. */
@@ -64,7 +64,7 @@ export class MemberList {
     return dueAt
   }
 
-  find(nodeId: number): Report | undefined {
+  find(nodeId: number): SwimReport | undefined {
     return nodeId === this.#own.nodeId ? this.#own : this.#others.get(nodeId)
   }
 
@@ -84,7 +84,7 @@ export class MemberList {
   }
 
   /** Returns the next member to probe. Each has one turn in each round, and each round has a new order. */
-  next(): Report {
+  next(): SwimReport {
     if (this.#probeIndex >= this.size) {
       for (let index = 1; index < this.size; index++) this.#swapBack(index)
       this.#probeIndex = 0
@@ -104,7 +104,7 @@ export class MemberList {
   }
 
   /** Returns the reports for one message, and counts their news as passed on. */
-  reportsFor(receiver: number, withRepairs: boolean): Report[] {
+  reportsFor(receiver: number, withRepairs: boolean): SwimReport[] {
     const ids = new Set([this.#own.nodeId])
     // An accused member hears of it with each message, so that it can refute (Lifeguard's buddy system).
     if ((this.#others.get(receiver)?.status ?? 'alive') !== 'alive') ids.add(receiver)
@@ -114,7 +114,7 @@ export class MemberList {
     return Array.from(ids, nodeId => this.find(nodeId)!)
   }
 
-  setLoad(load: Load): void {
+  setLoad(load: BrokerLoad): void {
     this.#own = { ...this.#own, load: { ...load, sample: (this.#own.load?.sample ?? 0) + 1 } }
   }
 
@@ -123,7 +123,7 @@ export class MemberList {
   }
 
   /** Takes in a report about this member. Returns whether it had to refute it. */
-  refute({ incarnation, status }: Report): boolean {
+  refute({ incarnation, status }: SwimReport): boolean {
     const own = this.#own
     const isWrong = incarnation > own.incarnation || (incarnation === own.incarnation && status !== 'alive')
     if (!isWrong || own.status === 'left') return false
@@ -133,7 +133,7 @@ export class MemberList {
   }
 
   /** Takes in a report about another member. */
-  merge(report: Report, sender: number, now: number): void {
+  merge(report: SwimReport, sender: number, now: number): void {
     const { nodeId, incarnation, status, load } = report
     const known = this.#others.get(nodeId)
     if (!known) {
@@ -179,7 +179,7 @@ export class MemberList {
   }
 
   /** Takes in a report that has the known incarnation, and does not say "alive". */
-  #worsen(known: Report, report: Report, now: number): void {
+  #worsen(known: SwimReport, report: SwimReport, now: number): void {
     const { nodeId, status, accuser } = report
     const suspicion = this.#suspicions.get(nodeId)
     if (status === 'left') {
@@ -193,12 +193,12 @@ export class MemberList {
   }
 
   /** Begins a suspicion because of a report that says "suspect" or "dead". */
-  #doubt(report: Report, now: number): void {
+  #doubt(report: SwimReport, now: number): void {
     this.#set({ ...report, status: 'suspect' }, now)
     if (report.status === 'dead') this.#suspicions.get(report.nodeId)!.hurry()
   }
 
-  #set(report: Report, now: number, isNews = true): void {
+  #set(report: SwimReport, now: number, isNews = true): void {
     const { nodeId, status, accuser } = report
     if (this.#others.get(nodeId)?.status !== status || this.#suspicions.get(nodeId)?.isOwn)
       this.#changed.add(nodeId)

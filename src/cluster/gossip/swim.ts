@@ -16,15 +16,22 @@
  * Invariant: while nothing changes, a member sends about two messages in a period, in a cluster of any size.
  */
 import { MemberList, type MemberListOptions } from './member-list.ts'
-import { isPresent, type Load, type Message, NOBODY, type ProbeId, type Report } from './message.ts'
+import {
+  type BrokerLoad,
+  isPresent,
+  NO_NODE,
+  type ProbeId,
+  type SwimMessage,
+  type SwimReport,
+} from './swim-message.ts'
 
 export interface SwimOptions extends MemberListOptions {
   /** Returns whether the link to a member seems to work. */
   isLinked: (nodeId: number) => boolean
 }
 
-export interface Output {
-  readonly messages: readonly { readonly to: number; readonly message: Message }[]
+export interface SwimOutput {
+  readonly messages: readonly { readonly to: number; readonly message: SwimMessage }[]
   /** The members that have another status now, or for which `answers` has another result. */
   readonly changed: readonly number[]
   /** The members that have not answered a ping in time, although their links seem to work. */
@@ -39,7 +46,7 @@ const NACK_TIME = 0.4
 const NEWS_TIME = 0.2
 const LATE_TIME = 0.2
 const STRETCH_MAX = 8
-const NO_PROBE: ProbeId = { prober: NOBODY, target: NOBODY, sequence: 0 }
+const NO_PROBE: ProbeId = { prober: NO_NODE, target: NO_NODE, sequence: 0 }
 
 interface Probe {
   readonly id: ProbeId
@@ -62,7 +69,7 @@ export class Swim {
   #stretch = 1
   #probeAt: number
   #spreadAt = 0
-  #messages: Output['messages'][number][] = []
+  #messages: SwimOutput['messages'][number][] = []
   #silent: number[] = []
 
   constructor(options: SwimOptions, now: number) {
@@ -87,7 +94,7 @@ export class Swim {
   }
 
   /** Returns the state of a member, which may be this one. */
-  find(nodeId: number): Report | undefined {
+  find(nodeId: number): SwimReport | undefined {
     return this.#members.find(nodeId)
   }
 
@@ -102,12 +109,12 @@ export class Swim {
   }
 
   /** Sets the load that the next messages tell. It is no news, so it causes no message. */
-  setLoad(load: Load): void {
+  setLoad(load: BrokerLoad): void {
     this.#members.setLoad(load)
   }
 
   /** Does what is due. `lateMs` is the time by which the caller's timer was late. */
-  tick(now: number, lateMs = 0): Output {
+  tick(now: number, lateMs = 0): SwimOutput {
     if (lateMs > LATE_TIME * this.#options.periodMs) this.#postpone(lateMs)
     else this.#judge(now)
     this.#nack(({ nackAt }) => nackAt <= now)
@@ -116,7 +123,7 @@ export class Swim {
     return this.#output(now)
   }
 
-  receive(from: number, { type, probe: id, reports }: Message, now: number): Output {
+  receive(from: number, { type, probe: id, reports }: SwimMessage, now: number): SwimOutput {
     const { nodeId: own } = this.#options
     for (const report of reports) {
       if (report.nodeId !== own) this.#members.merge(report, from, now)
@@ -130,7 +137,7 @@ export class Swim {
   }
 
   /** Greets a member whose link has begun to work. This is also how a member joins. */
-  linked(nodeId: number, now: number): Output {
+  linked(nodeId: number, now: number): SwimOutput {
     this.#send(nodeId, 'gossip', NO_PROBE, true)
     return this.#output(now)
   }
@@ -139,7 +146,7 @@ export class Swim {
    * Asks others about a member whose link is lost. If its machine has refused a connection (`isGone`), no
    * process listens there, and the member is dead at once.
    */
-  unlinked(nodeId: number, isGone: boolean, now: number): Output {
+  unlinked(nodeId: number, isGone: boolean, now: number): SwimOutput {
     this.#nack(({ id }) => id.target === nodeId)
     this.#probes.delete(nodeId)
     for (const probe of this.#probes.values()) this.#dismiss(probe, nodeId, now)
@@ -150,7 +157,7 @@ export class Swim {
   }
 
   /** Tells some members that this one stops on purpose. It still answers pings. */
-  leave(receivers: Iterable<number>, now: number): Output {
+  leave(receivers: Iterable<number>, now: number): SwimOutput {
     this.#members.leave()
     for (const nodeId of receivers) this.#send(nodeId, 'gossip', NO_PROBE)
     return this.#output(now)
@@ -283,12 +290,17 @@ export class Swim {
       if (this.#members.hasNews) this.#send(nodeId, 'gossip', NO_PROBE)
   }
 
-  #send(to: number, type: Message['type'], probe: ProbeId, withRepairs = type === 'ping' || type === 'ack') {
+  #send(
+    to: number,
+    type: SwimMessage['type'],
+    probe: ProbeId,
+    withRepairs = type === 'ping' || type === 'ack',
+  ) {
     if (!this.#options.isLinked(to)) return
     this.#messages.push({ to, message: { type, probe, reports: this.#members.reportsFor(to, withRepairs) } })
   }
 
-  #output(now: number): Output {
+  #output(now: number): SwimOutput {
     const changed = this.#members.takeChanged()
     // Without a link, only a probe can tell this member what has become of a suspect.
     for (const nodeId of changed)

@@ -4,13 +4,13 @@
  * Invariant: everything that `findLeadership` reads is in the stamp of `leadershipStamps`. Metadata responses
  * are reused while that stamp is the same.
  */
-import type { Leaders } from '../links/leaders.ts'
+import type { LeaderTable } from '../links/leader-table.ts'
 import type { Quorum } from '../membership/quorum.ts'
-import { type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'
-import { identityOf, type Partitions } from '../partitions/partitions.ts'
+import { type MetadataImage, nodesOf, type TopicImage } from '../metadata/metadata-image.ts'
+import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
 
 /** The leader of a partition, and the state of its replicas. */
-export interface Leadership {
+export interface PartitionLeadership {
   /** Id of the node that leads; −1 if there is none at the moment. */
   readonly leaderId: number
   readonly leaderEpoch: number
@@ -21,7 +21,7 @@ export interface Leadership {
 
 /** The parts of a node that know the leaders. */
 interface Knowing {
-  readonly metadata: Metadata
+  readonly metadata: MetadataImage
   readonly nodeId: number
   readonly partitions: Partitions
   readonly quorum: Quorum | undefined
@@ -32,8 +32,8 @@ export function findLeadership(
   { metadata, partitions, quorum, nodeId }: Knowing,
   topic: TopicImage,
   index: number,
-  leaders: Pick<Leaders, 'of'> | undefined,
-): Leadership {
+  leaders: Pick<LeaderTable, 'of'> | undefined,
+): PartitionLeadership {
   const image = topic.partitions[index]!
   const replicas = nodesOf(image)
   const own = partitions.findById(topic.topicId, index)
@@ -44,7 +44,9 @@ export function findLeadership(
     const offline = own.log.damage || isDamaged ? replicas : []
     return { leaderId: nodeId, leaderEpoch: own.leaderEpoch, inSync, offline }
   }
-  const damaged = quorum.patchPeers.knowsDamage ? quorum.patchPeers.damagedIn(identityOf(topic, index)) : []
+  const damaged = quorum.patchPeers.knowsDamage
+    ? quorum.patchPeers.damagedIn(logIdentityOf(topic, index))
+    : []
   const leader = leaders?.of(topic.topicId, index)
   const claim = leader?.incarnation === image.incarnation ? leader : undefined
   const isOffline = (id: number) => {

@@ -4,16 +4,21 @@ import { seedsOf } from '../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../base/random.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { reassign } from '../controller/reassignment.ts'
-import { Leaders } from '../links/leaders.ts'
-import { isReassigning, Metadata, nodesOf, replicasOf } from '../metadata/metadata.ts'
+import { LeaderTable } from '../links/leader-table.ts'
+import { isReassigning, MetadataImage, nodesOf, replicasOf } from '../metadata/metadata-image.ts'
 import { type MetadataChange, newPartition } from '../metadata/metadata-records.ts'
-import { identityOf } from '../partitions/partitions.ts'
+import { logIdentityOf } from '../partitions/partitions.ts'
 import { LeaderCounts } from './leader-counts.ts'
 
 const NODES = [1, 2, 3, 4]
 const PARTITIONS_MAX = 4
 
-function changeAtRandom(metadata: Metadata, leaders: Leaders, topicId: string, random: Random): void {
+function changeAtRandom(
+  metadata: MetadataImage,
+  leaders: LeaderTable,
+  topicId: string,
+  random: Random,
+): void {
   const someNodes = () => NODES.filter((_, at) => at === 3 || random.below(2) === 0)
   const directoryId = `directory ${random.below(2)}`
   const count = metadata.findTopicById(topicId)?.partitions.length ?? 0
@@ -40,10 +45,10 @@ function changeAtRandom(metadata: Metadata, leaders: Leaders, topicId: string, r
   steps[random.below(steps.length)]!()
 }
 
-function countAll(metadata: Metadata, leaders: Leaders) {
+function countAll(metadata: MetadataImage, leaders: LeaderTable) {
   const all = [...metadata.topics].flatMap(topic =>
     topic.partitions.map((image, index) => {
-      return { image, name: `${topic.topicId} ${index}`, leader: leaders.find(identityOf(topic, index)) }
+      return { image, name: `${topic.topicId} ${index}`, leader: leaders.find(logIdentityOf(topic, index)) }
     }),
   )
   const tally = <T>(keys: T[]) =>
@@ -68,7 +73,7 @@ function countAll(metadata: Metadata, leaders: Leaders) {
 
 test.each(seedsOf(3))('the kept counts are always those of all partitions (seed %i)', seed => {
   const random = new SeededRandom(seed)
-  const [metadata, leaders] = [new Metadata(), new Leaders()]
+  const [metadata, leaders] = [new MetadataImage(), new LeaderTable()]
   const { counts } = metadata
   const leaderCounts = new LeaderCounts(metadata, leaders)
   const topicIds = [newUuid(random), newUuid(random), newUuid(random)]

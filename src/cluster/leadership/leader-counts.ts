@@ -5,8 +5,8 @@
  * The counts follow each change of a partition and of a claim, so reading them costs nothing. Claims and
  * metadata arrive in any order. A claim counts only while the metadata lists its partition.
  */
-import type { Leader, Leaders } from '../links/leaders.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { KnownLeader, LeaderTable } from '../links/leader-table.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { PartitionImage } from '../metadata/metadata-records.ts'
 
 export class LeaderCounts {
@@ -16,7 +16,7 @@ export class LeaderCounts {
   displaced = 0
 
   /** Must be called before the metadata has partitions. */
-  constructor(metadata: Metadata, leaders: Pick<Leaders, 'of' | 'onChange'>) {
+  constructor(metadata: MetadataImage, leaders: Pick<LeaderTable, 'of' | 'onChange'>) {
     metadata.onPartitionChange.subscribe((topicId, index, before, after) => {
       const leader = leaders.of(topicId, index)
       this.#count(before, leader, -1)
@@ -29,7 +29,7 @@ export class LeaderCounts {
     })
   }
 
-  #count(image: PartitionImage | undefined, leader: Leader | undefined, step: number): void {
+  #count(image: PartitionImage | undefined, leader: KnownLeader | undefined, step: number): void {
     if (!image) return
     if (leader?.incarnation !== image.incarnation) this.leaderless += step
     else if (leader.nodeId !== image.voters[0]?.nodeId) this.displaced += step

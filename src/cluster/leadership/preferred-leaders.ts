@@ -6,17 +6,17 @@
  * sync for some time. A broker that keeps failing thus gets none. Nor does one whose disk is full or slow.
  */
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
-import type { Claim } from '../links/leaders.ts'
+import type { LeaderClaim } from '../links/leader-table.ts'
 import { groupKey } from '../links/peer-frame.ts'
-import { type Metadata, nodesOf } from '../metadata/metadata.ts'
+import { type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
 import type { Replicas } from '../replica/replicas.ts'
-import type { DiskWatch } from './disk-watch.ts'
+import type { DiskHealthMonitor } from './disk-health-monitor.ts'
 
 export interface PreferredLeadersOptions {
   nodeId: number
-  metadata: Metadata
+  metadata: MetadataImage
   replicas: Replicas
-  disks: Pick<DiskWatch, 'mayTakeOver'>
+  disks: Pick<DiskHealthMonitor, 'mayTakeOver'>
   clock: Clock
   /** Returns how long a preferred leader must be in sync, or null if only clients ask for returns. */
   returnMs: () => number | null
@@ -62,7 +62,7 @@ export class PreferredLeaders {
    * Lets the preferred leaders of some partitions take over, as far as they are in sync. Resolves when all of
    * them lead, or after some time.
    */
-  async restore(claims: readonly Claim[]): Promise<void> {
+  async restore(claims: readonly LeaderClaim[]): Promise<void> {
     const due = this.#findDisplaced(claims)
     for (let at = 0; at < due.length && !this.#isClosed; at += BATCH) {
       const batch = due.slice(at, at + BATCH)
@@ -75,7 +75,7 @@ export class PreferredLeaders {
   }
 
   /** Returns the partitions of this broker whose preferred leaders have been in sync for long enough. */
-  #findDue(): Claim[] {
+  #findDue(): LeaderClaim[] {
     const { clock, replicas, nodeId } = this.#options
     const [now, returnMs] = [clock.mono(), this.#options.returnMs()]
     const before = this.#inSyncSince
@@ -90,7 +90,7 @@ export class PreferredLeaders {
   }
 
   /** Returns the partitions whose preferred leader is in sync and could lead, but does not. */
-  #findDisplaced(claims: readonly Claim[]): { claim: Claim; preferred: number }[] {
+  #findDisplaced(claims: readonly LeaderClaim[]): { claim: LeaderClaim; preferred: number }[] {
     return claims
       .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
       .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
@@ -98,7 +98,7 @@ export class PreferredLeaders {
       .filter(({ claim, preferred }) => this.#options.replicas.canServe(claim.group, preferred))
   }
 
-  async #whenLed(batch: readonly { claim: Claim; preferred: number }[]): Promise<void> {
+  async #whenLed(batch: readonly { claim: LeaderClaim; preferred: number }[]): Promise<void> {
     const { clock, replicas } = this.#options
     const deadline = clock.mono() + BATCH_MS + 4 * replicas.roundTripMs
     const isLed = ({ claim, preferred }: (typeof batch)[number]) =>
@@ -111,7 +111,7 @@ export class PreferredLeaders {
    * Returns the id of the broker that is preferred. Returns −1 for the metadata log, for deleted topics, and
    * if the replica of that broker waits to be replaced.
    */
-  #preferredOf({ group }: Claim): number {
+  #preferredOf({ group }: LeaderClaim): number {
     const { metadata } = this.#options
     const topicId = group.topicId.toString('base64url')
     const image = metadata.findTopicById(topicId)?.partitions[group.partition]

@@ -6,14 +6,14 @@
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { readPlaces } from '../../client/admin/reassignments.ts'
+import { readPlacements } from '../../client/admin/reassignments.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { ConfigResource, isReassigning, nodesOf } from '../metadata/metadata.ts'
+import { ConfigResourceCode, isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
 const on = (cluster: SimulatedCluster, id: number) =>
   cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
@@ -124,11 +124,11 @@ test('a client finds the target of a partition, even if its move ends between tw
     const topics = await client.refresh(['t'])
     expect(topics[0]!.partitions[0]!.replicas).toEqual([3, 2, 1])
     const target = [{ topic: 't', partition: 0, replicas: [3, 2] }]
-    expect(await readPlaces(client, topics)).toEqual(target)
+    expect(await readPlacements(client, topics)).toEqual(target)
 
     cluster.simulation.network.heal()
     await cluster.until(() => nodes(cluster).join() === '3,2')
-    expect(await readPlaces(client, topics)).toEqual(target)
+    expect(await readPlacements(client, topics)).toEqual(target)
   }))
 
 test('replicas on lost brokers leave first, so that the others keep their majority', () =>
@@ -172,8 +172,8 @@ test('a throttle slows down the copy until it is removed, and slows down no clie
       const { responses } = await cluster.ask(1, IncrementalAlterConfigs, request)
       expect(responses).toMatchObject([{ errorCode: 0 }])
     }
-    await alter(ConfigResource.TOPIC, 't', 'follower.replication.throttled.replicas', '0:3')
-    await alter(ConfigResource.BROKER, '3', 'follower.replication.throttled.rate', '100000')
+    await alter(ConfigResourceCode.TOPIC, 't', 'follower.replication.throttled.replicas', '0:3')
+    await alter(ConfigResourceCode.BROKER, '3', 'follower.replication.throttled.rate', '100000')
     await move(cluster, [1, 2, 3])
     await cluster.pause(5_000)
     const { clock } = cluster.client
@@ -182,7 +182,7 @@ test('a throttle slows down the copy until it is removed, and slows down no clie
     expect(clock.mono() - begin).toBeLessThan(1_000)
     expect(await list(cluster)).toHaveLength(1)
 
-    await alter(ConfigResource.BROKER, '3', 'follower.replication.throttled.rate', null)
+    await alter(ConfigResourceCode.BROKER, '3', 'follower.replication.throttled.rate', null)
     const image = () => cluster.brokers.get(1)!.context.cluster.metadata.findTopic('t')!.partitions[0]!
     await cluster.until(() => !isReassigning(image()), 5_000)
   }))
@@ -240,7 +240,7 @@ test('a new replica has the settings that the topic got while its log was being 
   SimulatedCluster.play(async cluster => {
     const change = (resourceName: string) => {
       const config = { name: 'max.message.bytes', configOperation: 0, value: '5000' }
-      const resources = [{ resourceType: ConfigResource.TOPIC, resourceName, configs: [config] }]
+      const resources = [{ resourceType: ConfigResourceCode.TOPIC, resourceName, configs: [config] }]
       return cluster.ask(1, IncrementalAlterConfigs, { resources, validateOnly: false })
     }
     const { partitions } = cluster.brokers.get(3)!.context.cluster

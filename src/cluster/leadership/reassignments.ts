@@ -11,18 +11,18 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { mustTransferLeadership } from '../controller/reassignment.ts'
-import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import { encodePeerMessage, FrameKind, type PeerFrame } from '../links/peer-frame.ts'
 import { VotersReady } from '../links/peer-messages.ts'
 import type { Quorum } from '../membership/quorum.ts'
-import type { Metadata, TopicImage } from '../metadata/metadata.ts'
-import { identityOf, type Partitions } from '../partitions/partitions.ts'
+import type { MetadataImage, TopicImage } from '../metadata/metadata-image.ts'
+import { logIdentityOf, type Partitions } from '../partitions/partitions.ts'
 
 /** A partition whose voters may change, according to its leader. */
 export type ReadyPartition = DecodedOf<typeof VotersReady>['partitions'][number]
 
 export interface ReassignmentsOptions {
   nodeId: number
-  metadata: Metadata
+  metadata: MetadataImage
   partitions: Partitions
   quorum: Quorum
   clock: Clock
@@ -59,7 +59,7 @@ export class Reassignments {
   }
 
   /** Takes in what another broker says of the partitions that it leads. */
-  receive(nodeId: number, { reader }: Frame): void {
+  receive(nodeId: number, { reader }: PeerFrame): void {
     void this.#advance(nodeId, decodeFrom(reader, VotersReady, 0).partitions)
   }
 
@@ -79,7 +79,10 @@ export class Reassignments {
     if (ready.length > 0) {
       if (controllerId === nodeId) void this.#advance(nodeId, ready)
       else
-        quorum.send(controllerId, encodeMessage(FrameKind.VOTERS_READY, VotersReady, { partitions: ready }))
+        quorum.send(
+          controllerId,
+          encodePeerMessage(FrameKind.VOTERS_READY, VotersReady, { partitions: ready }),
+        )
     }
     this.watch()
   }
@@ -94,7 +97,7 @@ export class Reassignments {
       const successor = image.wanted.find(
         id => replica.inSync.includes(id) && quorum.replicas.canServe(replica.identity, id),
       )
-      const claim = quorum.replicas.leaders.find(identityOf(topic, index))
+      const claim = quorum.replicas.leaders.find(logIdentityOf(topic, index))
       if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
       return undefined
     }

@@ -7,31 +7,31 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
 import { placerOf, requireKnownNodes } from '../controller/placement.ts'
-import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
-import { losesStore } from '../membership/cluster-store.ts'
+import { abandonLost, nextReassignmentStep, reassign, replaceLost } from '../controller/reassignment.ts'
+import { losesObjectStore } from '../membership/cluster-object-store.ts'
 import {
   drainedOf,
-  goalOf,
   isReassigning,
   listOnlyIn,
-  type Metadata,
+  type MetadataImage,
   nodesOf,
   REMOVED_BROKERS,
   type TopicImage,
-} from '../metadata/metadata.ts'
+  targetNodesOf,
+} from '../metadata/metadata-image.ts'
 import { type MetadataChange, PlacedBy, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { FORCED_STEP } from '../raft/voters.ts'
 import type { ReadyPartition } from './reassignments.ts'
 
 /** A request to move a partition to other brokers, or to cancel that if `nodes` is null. */
-export interface Move {
+export interface ReassignmentRequest {
   readonly topic: string
   readonly partitionIndex: number
   readonly nodes: readonly number[] | null
 }
 
 /** The rules of a request to move partitions. */
-export interface MoveRules {
+export interface ReassignmentRules {
   readonly allowsOtherFactor: boolean
   /** Whether a person has chosen the brokers. Otherwise, the balancer may move the partitions again. */
   readonly isByPerson: boolean
@@ -48,11 +48,11 @@ interface Recovery {
 }
 
 export class ReplicaController {
-  readonly #metadata: Metadata
+  readonly #metadata: MetadataImage
   readonly #everywhere: readonly string[]
 
   /** `everywhere` names the topics whose partitions all brokers have. */
-  constructor(metadata: Metadata, everywhere: readonly string[]) {
+  constructor(metadata: MetadataImage, everywhere: readonly string[]) {
     this.#metadata = metadata
     this.#everywhere = everywhere
   }
@@ -62,8 +62,8 @@ export class ReplicaController {
    * brokers that had it before. `leastFactor` is the number of replicas to which the balancer lets it grow.
    */
   reassign(
-    { topic: name, partitionIndex, nodes }: Move,
-    { allowsOtherFactor, isByPerson, ...place }: Placement & MoveRules,
+    { topic: name, partitionIndex, nodes }: ReassignmentRequest,
+    { allowsOtherFactor, isByPerson, ...place }: Placement & ReassignmentRules,
     leastFactor = 0,
   ): MetadataChange[] {
     const topic = this.#metadata.findTopic(name)
@@ -77,7 +77,7 @@ export class ReplicaController {
     if (nodes === null && !isReassigning(image)) throw new KafkaError('NO_REASSIGNMENT_IN_PROGRESS')
     const wanted = nodes ?? image.previous
     requireKnownNodes(wanted, place) // a broker that had the partition before may have been removed
-    const goal = goalOf(image)
+    const goal = targetNodesOf(image)
     if (
       this.#everywhere.includes(name) &&
       (wanted.length !== goal.length || wanted.some(id => !goal.includes(id)))
@@ -93,7 +93,7 @@ export class ReplicaController {
         `The replication factor is changed from ${factor} to ${wanted.length}`,
       )
     const alive = goal.filter(id => place.brokers.some(one => one.nodeId === id && one.isAlive))
-    if (nodes && losesStore(this.#metadata, name, alive, nodes))
+    if (nodes && losesObjectStore(this.#metadata, name, alive, nodes))
       throw new KafkaError(
         'INVALID_REPLICA_ASSIGNMENT',
         `The history of ${name} could not be read on broker ${nodes.join(', ')}. First give all brokers the remote store of the cluster; see loggerhead cluster health.`,
@@ -115,7 +115,7 @@ export class ReplicaController {
       const image = topic?.partitions[index]
       // The report is repeated until its leader has heard of the next version.
       if (image?.votersVersion !== votersVersion) return []
-      const value = nextStep(image, {
+      const value = nextReassignmentStep(image, {
         leaderId,
         caughtUp,
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
@@ -170,7 +170,7 @@ export class ReplicaController {
         'ELIGIBLE_LEADERS_NOT_AVAILABLE',
         `No broker that can be reached has a replica of ${name}-${index}`,
       )
-    const refilled = goalOf(image).filter(isAlive)
+    const refilled = targetNodesOf(image).filter(isAlive)
     const emptyReplica = () => {
       const alive = place.brokers.filter(one => one.isAlive)
       const nodeId = refilled[0] ?? alive[index % alive.length]!.nodeId

@@ -9,7 +9,14 @@
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Writer } from '../../protocol/writer.ts'
-import { encodeFrame, type Frame, FrameKind, frameBytes, openFrame, SIZE_BYTES } from './peer-frame.ts'
+import {
+  encodeFrame,
+  FrameKind,
+  openFrame,
+  type PeerFrame,
+  peerFrameBytes,
+  SIZE_BYTES,
+} from './peer-frame.ts'
 
 /** A frame that is sent whole or in fragments. It does not copy or change the parts. */
 export class Fragmenter {
@@ -25,12 +32,12 @@ export class Fragmenter {
   constructor(id: number, parts: readonly Buffer[]) {
     this.#id = id
     this.#parts = parts
-    this.leftBytes = frameBytes(parts)
+    this.leftBytes = peerFrameBytes(parts)
   }
 
   /** Returns a fragment with the next `bytes` bytes, or the frame itself if these are all of it. */
   take(bytes: number): readonly Buffer[] {
-    const size = frameBytes(this.#parts)
+    const size = peerFrameBytes(this.#parts)
     this.leftBytes -= bytes
     if (bytes === size) return this.#parts
     const slices: Buffer[] = []
@@ -75,7 +82,7 @@ export class Reassembly {
    * Takes in a fragment. If it is the last one, calls `deliver` with the whole frame. Its reference ends
    * after the call, unless it is retained. Throws CorruptionError if the fragment does not fit.
    */
-  add({ reader, records }: Frame, deliver: (frame: Frame, ref: BufferRef) => void): void {
+  add({ reader, records }: PeerFrame, deliver: (frame: PeerFrame, ref: BufferRef) => void): void {
     const id = reader.uint32('id')
     const size = reader.uint32('size')
     const frame = this.#unfinished.get(id) ?? this.#begin(id, size)

@@ -5,7 +5,7 @@ import { BufferPool } from '../../base/buffer-pool.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Fragmenter, Reassembly } from './fragments.ts'
 import { Outbox, SMALL_FRAME_BYTES, WAITING_BYTES_MAX } from './outbox.ts'
-import { encodeFrame, type Frame, FrameKind, openFrame, SIZE_BYTES } from './peer-frame.ts'
+import { encodeFrame, FrameKind, openFrame, type PeerFrame, SIZE_BYTES } from './peer-frame.ts'
 import { WINDOW_BYTES_MAX, WINDOW_BYTES_MIN } from './send-window.ts'
 
 const frameOf = (name: string, records: Buffer[] = [], kind: FrameKind = FrameKind.GROUPS) =>
@@ -41,7 +41,8 @@ class Link {
   roundTrip(ms: number): void {
     const bytes = Buffer.concat(this.inFlight.splice(0))
     this.clock.freeze(ms)
-    const note = ({ reader, records }: Frame) => this.arrived.set(reader.string('name'), Buffer.from(records))
+    const note = ({ reader, records }: PeerFrame) =>
+      this.arrived.set(reader.string('name'), Buffer.from(records))
     for (let at = 0; at < bytes.length; at += SIZE_BYTES + bytes.readUInt32BE(at)) {
       const frame = openFrame(bytes.subarray(at + SIZE_BYTES, at + SIZE_BYTES + bytes.readUInt32BE(at)))
       this.kinds.add(frame.kind)
@@ -141,7 +142,7 @@ test('fragments are refused if they go beyond their frame, or need too much memo
   const fragmentOf = (id: number, size: number, bytes: number) =>
     open(new Fragmenter(id, frameOf('x', [Buffer.alloc(size)])).take(bytes))
   const reassembly = new Reassembly(new BufferPool(), 1_000)
-  const add = (fragment: Frame) => reassembly.add(fragment, () => expect.unreachable())
+  const add = (fragment: PeerFrame) => reassembly.add(fragment, () => expect.unreachable())
   add(fragmentOf(1, 600, 500))
   expect(() => add(fragmentOf(1, 600, 500))).toThrow('a fragment goes beyond its frame')
   expect(() => add(fragmentOf(2, 600, 500))).toThrow('unfinished frames have more than 1000 bytes')

@@ -15,10 +15,10 @@
  * - Full streams never cause the loss of a frame without a stream.
  */
 import type { Clock } from '../../base/clock.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 import type { Connection } from '../../base/network.ts'
-import { Queue } from '../../base/queue.ts'
 import { Fragmenter } from './fragments.ts'
-import { encodeFrame, FrameKind, frameBytes, kindOf } from './peer-frame.ts'
+import { encodeFrame, FrameKind, frameKindOf, peerFrameBytes } from './peer-frame.ts'
 import { SendWindow } from './send-window.ts'
 
 /** Frames are refused while this many bytes wait, in the streams or in the connection. */
@@ -55,7 +55,7 @@ export interface OutboxOptions {
 
 interface Stream {
   readonly key: string
-  readonly frames: Queue<{ readonly rest: Fragmenter; readonly onSent: (() => void) | undefined }>
+  readonly frames: FifoQueue<{ readonly rest: Fragmenter; readonly onSent: (() => void) | undefined }>
   /** Whether it has appends. These give way to the requests for which clients wait. */
   readonly hasRecords: boolean
   bytes: number
@@ -68,8 +68,8 @@ export class Outbox implements LinkLoad {
   readonly #window: SendWindow
   /** The streams with waiting frames. Each is in one of the two queues. */
   readonly #streams = new Map<string, Stream>()
-  readonly #preferred = new Queue<Stream>()
-  readonly #others = new Queue<Stream>()
+  readonly #preferred = new FifoQueue<Stream>()
+  readonly #others = new FifoQueue<Stream>()
   /** Number of bytes that preferred streams have sent since another stream had a turn. */
   #preferredBytes = 0
   #lastId = 0
@@ -98,7 +98,7 @@ export class Outbox implements LinkLoad {
 
   /** Sends a frame, or lets it wait in its stream. Returns false if too much waits, and drops it. */
   send(parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean {
-    const bytes = frameBytes(parts)
+    const bytes = peerFrameBytes(parts)
     if (this.#isFull(bytes, stream)) {
       onSent?.()
       return false
@@ -144,7 +144,7 @@ export class Outbox implements LinkLoad {
     const rest = new Fragmenter(this.#lastId, parts)
     let stream = this.#streams.get(key)
     if (!stream) {
-      stream = { key, frames: new Queue(), hasRecords: kindOf(parts) === FrameKind.GROUPS, bytes: 0 }
+      stream = { key, frames: new FifoQueue(), hasRecords: frameKindOf(parts) === FrameKind.GROUPS, bytes: 0 }
       this.#streams.set(key, stream)
     }
     stream.frames.push({ rest, onSent })

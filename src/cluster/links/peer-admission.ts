@@ -12,7 +12,7 @@
  * starts, and only if a majority of all brokers has proved to belong to one other cluster. Even then it
  * goes on if its own voters are a majority without those brokers, as after the removal of its founders.
  */
-import { type ClusterIdentity, describeCluster } from '../../base/cluster-identity.ts'
+import { type ClusterIdentity, formatClusterIdentity } from '../../base/cluster-identity.ts'
 import type { ClusterId } from './cluster-id.ts'
 
 /** The folders of a broker, as it describes them to others. */
@@ -32,7 +32,7 @@ export interface PeerClaim {
 }
 
 /** A node of another cluster that has the same cluster id. */
-export interface Twin {
+export interface ConflictingNode {
   readonly nodeId: number
   readonly clusterUuid: string | null
 }
@@ -46,7 +46,7 @@ export interface PeerAdmissionOptions {
   /** Returns whether the cluster of this broker's folders can go on without some nodes. */
   canDoWithout?: (nodeIds: readonly number[]) => boolean
   /** Called whenever a twin has proved the secret. */
-  onTwin?: (twin: Twin) => void
+  onTwin?: (twin: ConflictingNode) => void
   /** Called with the text for the operator if a majority belongs to another cluster. */
   onOutvoted: (text: string) => void
 }
@@ -83,7 +83,7 @@ export class PeerAdmission {
   endNew(): number[] {
     this.#isNew = false
     const claims = [...this.#claims.values()]
-    for (const claim of claims) this.note(claim)
+    for (const claim of claims) this.record(claim)
     return claims.filter(claim => this.isForeign(claim)).map(({ nodeId }) => nodeId)
   }
 
@@ -109,13 +109,13 @@ export class PeerAdmission {
   refusalOf(claim: PeerClaim): string | null {
     const { clusterId, isProvisional = false } = claim
     if (this.isForeign(claim))
-      return `it belongs to ${describeCluster(identityOf(claim))}, not to ${this.#ownCluster}`
+      return `it belongs to ${formatClusterIdentity(identityOf(claim))}, not to ${this.#ownCluster}`
     if (this.#options.clusterId.agreeWith({ clusterId, isProvisional }) !== undefined) return null
     return `it belongs to cluster ${clusterId}, or its controller.quorum.voters are different`
   }
 
   /** Takes in the claim of a broker that has proved the secret. Returns the same as `refusalOf`. */
-  note(claim: PeerClaim): string | null {
+  record(claim: PeerClaim): string | null {
     const { nodeId } = claim
     const refusal = this.refusalOf(claim)
     this.#claims.set(nodeId, claim)
@@ -123,7 +123,7 @@ export class PeerAdmission {
     if (refusal === null && !this.#isNew && !claim.folder.isNew) this.#members.add(nodeId)
     else this.#members.delete(nodeId)
     if (!this.isForeign(claim)) return refusal
-    this.noteForeign(claim)
+    this.recordForeign(claim)
     this.checkOutvoted()
     return `${refusal}, as ${this.#roots} does. The broker with the wrong folder must start with an empty one. Keep the old folder, which may have the only copy of some records`
   }
@@ -136,14 +136,14 @@ export class PeerAdmission {
   }
 
   /** Like `note`, for the answer at a seed. It may come from another machine than the member with its id. */
-  noteSeed(claim: PeerClaim): string | null {
-    if (!this.isMember(claim.nodeId)) return this.note(claim)
-    if (this.isForeign(claim)) this.noteForeign(claim)
+  recordSeed(claim: PeerClaim): string | null {
+    if (!this.isMember(claim.nodeId)) return this.record(claim)
+    if (this.isForeign(claim)) this.recordForeign(claim)
     return this.refusalOf(claim)
   }
 
   /** Reports a broker of another cluster that has proved the secret, if it is a twin. Decides nothing. */
-  noteForeign({ nodeId, clusterId, folder }: PeerClaim): void {
+  recordForeign({ nodeId, clusterId, folder }: PeerClaim): void {
     if (clusterId === this.#options.clusterId.value)
       this.#options.onTwin?.({ nodeId, clusterUuid: folder.clusterUuid })
   }
@@ -166,19 +166,19 @@ export class PeerAdmission {
     const counted = [...this.#claims.values()].filter(
       claim => !this.#silent.has(claim.nodeId) && !claim.folder.isNew && passes(claim),
     )
-    const clusters = Map.groupBy(counted, claim => describeCluster(identityOf(claim)))
+    const clusters = Map.groupBy(counted, claim => formatClusterIdentity(identityOf(claim)))
     return [...clusters.values()].find(({ length }) => length * 2 > Math.max(2, this.#options.brokers()))
   }
 
   #describeOutvoted(majority: readonly PeerClaim[]): string {
     const nodes = majority.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
-    const theirs = describeCluster(identityOf(majority[0]!))
+    const theirs = formatClusterIdentity(identityOf(majority[0]!))
     return `${this.#roots} belongs to ${this.#ownCluster}, but nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)} belong to ${theirs}. To join them, put the folder aside, and start this node with its own folder or with an empty one (log.dirs). If this folder is the right one, stop those nodes, put their folders aside, and start them with empty ones.`
   }
 
   get #ownCluster(): string {
     const { value: clusterId, uuid: clusterUuid } = this.#options.clusterId
-    return describeCluster({ clusterId, clusterUuid })
+    return formatClusterIdentity({ clusterId, clusterUuid })
   }
 
   get #roots(): string {

@@ -18,7 +18,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { Encodable, Fields, Message as SchemaMessage } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import type { Message, TermStart } from '../raft/message.ts'
+import type { RaftMessage, TermStart } from '../raft/raft-message.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
 
 export const FrameKind = {
@@ -60,29 +60,29 @@ export const FrameKind = {
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 
 /** Bytes that belong to a message: record batches, or the state at the beginning of a log. */
-export interface Attachment {
+export interface FrameAttachment {
   readonly parts: readonly Buffer[]
   /** References to the memory of `parts`, which are released when the bytes have been sent. */
   readonly refs: readonly BufferRef[]
 }
 
 /** A message of one group on its way to another broker. */
-export interface OutgoingMessage {
+export interface OutgoingRaftMessage {
   readonly group: LogIdentity
-  readonly message: Message
-  readonly attachment: Attachment | null
+  readonly message: RaftMessage
+  readonly attachment: FrameAttachment | null
 }
 
 /** A message of one group as it arrives. */
-export interface IncomingMessage {
+export interface IncomingRaftMessage {
   /** Identifies the group, as `groupKey` returns it. */
   readonly key: string
-  readonly message: Message
+  readonly message: RaftMessage
   /** The attached bytes: a view of the received frame. */
   readonly bytes: Buffer
 }
 
-export interface Frame {
+export interface PeerFrame {
   readonly kind: FrameKind
   /** Positioned at the header of the message. */
   readonly reader: Reader
@@ -117,7 +117,7 @@ export function encodeFrame(
 }
 
 /** Encodes a message that has a schema as a frame. */
-export function encodeMessage<F extends Fields>(
+export function encodePeerMessage<F extends Fields>(
   kind: FrameKind,
   schema: SchemaMessage<F>,
   value: Encodable<F>,
@@ -126,17 +126,17 @@ export function encodeMessage<F extends Fields>(
 }
 
 /** Returns the size of an encoded frame, which its first part contains. */
-export function frameBytes([first]: readonly Buffer[]): number {
+export function peerFrameBytes([first]: readonly Buffer[]): number {
   return SIZE_BYTES + first!.readUInt32BE(0)
 }
 
 /** Returns the kind of an encoded frame. */
-export function kindOf([first]: readonly Buffer[]): FrameKind {
+export function frameKindOf([first]: readonly Buffer[]): FrameKind {
   return first![PREFIX_BYTES - 1] as FrameKind
 }
 
 /** Opens a received frame, without its size. Throws CorruptionError if the checksum is wrong. */
-export function openFrame(frame: Buffer): Frame {
+export function openFrame(frame: Buffer): PeerFrame {
   const headerEnd = frame.length < PREFIX_BYTES - SIZE_BYTES ? -1 : frame.readUInt32BE(4)
   const isWhole = headerEnd >= PREFIX_BYTES - SIZE_BYTES && headerEnd <= frame.length
   if (!isWhole || crc32c(frame, 4, headerEnd) !== frame.readUInt32BE(0))
@@ -158,7 +158,7 @@ export function groupKey({ topicId, partition, incarnation }: LogIdentity): stri
 }
 
 /** Encodes the messages of many groups as one frame. */
-export function encodeGroups(messages: readonly OutgoingMessage[]): Buffer[] {
+export function encodeGroups(messages: readonly OutgoingRaftMessage[]): Buffer[] {
   const records: Buffer[] = []
   const write = (writer: Writer) => {
     for (const { group, message, attachment } of messages) {
@@ -178,8 +178,8 @@ export function encodeGroups(messages: readonly OutgoingMessage[]): Buffer[] {
 }
 
 /** Returns the messages of a frame that `encodeGroups` has encoded. */
-export function decodeGroups({ reader, records }: Frame): IncomingMessage[] {
-  const messages: IncomingMessage[] = []
+export function decodeGroups({ reader, records }: PeerFrame): IncomingRaftMessage[] {
+  const messages: IncomingRaftMessage[] = []
   for (let at = 0; reader.remaining > 0; ) {
     if (reader.remaining < GROUP_BYTES) reader.fail('group', 'the frame ends in its key', 0)
     const key = internedKey(reader.buffer, reader.position, GROUP_BYTES)
@@ -192,7 +192,7 @@ export function decodeGroups({ reader, records }: Frame): IncomingMessage[] {
   return messages
 }
 
-function writeMessage(writer: Writer, message: Message): void {
+function writeMessage(writer: Writer, message: RaftMessage): void {
   writer.int8(types.indexOf(message.type))
   writer.string(message.from)
   writer.string(message.to)
@@ -234,7 +234,7 @@ function writeMessage(writer: Writer, message: Message): void {
 }
 
 /** Hot path: here and below, spread syntax and `Array.from` would take longer than all the rest. */
-function readMessage(reader: Reader): Message {
+function readMessage(reader: Reader): RaftMessage {
   const type = types[reader.int8('type')]
   const from = reader.string('from')
   const to = reader.string('to')

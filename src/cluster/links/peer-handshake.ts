@@ -10,38 +10,38 @@ import type { Random } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
-import { encodeMessage, type Frame, FrameKind, openFrame } from './peer-frame.ts'
-import { findLevelFault } from './peer-levels.ts'
+import { answerMisdirectedClient, MISDIRECTED_CLIENT_TEXT } from './misdirected-client.ts'
+import { encodePeerMessage, FrameKind, openFrame, type PeerFrame } from './peer-frame.ts'
+import { validatePeerLevels } from './peer-levels.ts'
 import { type OwnIdentity, PROTOCOL_VERSION } from './peer-link.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
 import { bindingFor, needsProof, UNBOUND_PROOF } from './peer-tls.ts'
-import { answerStrayClient, STRAY_CLIENT_TEXT } from './stray-client.ts'
 
 /** Number of requests of a Kafka client that are answered on one connection. */
 const STRAY_REQUESTS_MAX = 4
 
 type DecodedHello = DecodedOf<typeof Hello>
 
-export interface HandshakeOptions {
+export interface PeerHandshakeOptions {
   own: OwnIdentity
   random: Random
   logger: Logger
 }
 
 /** The handshake on one connection. */
-export class Handshake {
-  readonly #options: HandshakeOptions
+export class PeerHandshake {
+  readonly #options: PeerHandshakeOptions
   readonly #connection: Connection
   /** Returns the id of the process that has answered at the address of a broker. */
   readonly #processAt: (nodeId: number) => string | undefined
   #expected: { claim: DecodedHello; proof: Buffer } | undefined
   /** Whether the other broker is refused already. Its proof only shows that it is worth a report. */
   #isForeign = false
-  #strayRequests = 0
+  #misdirectedRequests = 0
 
   constructor(
-    options: HandshakeOptions,
+    options: PeerHandshakeOptions,
     connection: Connection,
     processAt: (nodeId: number) => string | undefined,
   ) {
@@ -52,7 +52,7 @@ export class Handshake {
 
   /** Takes in the next frame. Returns the greeting of the other broker when it has proved the secret. */
   take(bytes: Buffer): DecodedHello | undefined {
-    const answer = this.#expected ? undefined : answerStrayClient(bytes)
+    const answer = this.#expected ? undefined : answerMisdirectedClient(bytes)
     if (answer) return void this.#turnAway(answer)
     const frame = openFrame(bytes)
     if (!this.#expected) {
@@ -66,11 +66,11 @@ export class Handshake {
       throw new Error('the proof of the secret is wrong')
     const { claim } = this.#expected
     if (this.#isForeign) {
-      this.#options.own.admission.noteForeign(claim)
+      this.#options.own.admission.recordForeign(claim)
       return void this.#connection.destroy()
     }
     // This broker may have joined a cluster since the greeting.
-    const refusal = this.#options.own.admission.note(claim)
+    const refusal = this.#options.own.admission.record(claim)
     if (refusal !== null) throw new Error(refusal)
     // Only now, or a stranger could choose the address that this broker tells the others.
     this.#options.own.address.host ||= this.#connection.local.host
@@ -78,9 +78,9 @@ export class Handshake {
   }
 
   #turnAway(answer: Buffer[]): void {
-    if (++this.#strayRequests > STRAY_REQUESTS_MAX) throw new Error(STRAY_CLIENT_TEXT)
+    if (++this.#misdirectedRequests > STRAY_REQUESTS_MAX) throw new Error(MISDIRECTED_CLIENT_TEXT)
     const { host } = this.#connection.remote
-    const text = `a client of Kafka at ${host} is refused: ${STRAY_CLIENT_TEXT}`
+    const text = `a client of Kafka at ${host} is refused: ${MISDIRECTED_CLIENT_TEXT}`
     this.#options.logger.limited(`peer from ${host}`, { event: 'peer-refused', host }, text)
     this.#connection.send(answer)
   }
@@ -95,7 +95,7 @@ export class Handshake {
     return needsProof(this.#options.own, this.#isTrusted)
   }
 
-  #greet(frame: Frame): void {
+  #greet(frame: PeerFrame): void {
     const { own, random, logger } = this.#options
     requireOwnProtocol(frame)
     const hello = decodeFrom(frame.reader, Hello, 0)
@@ -123,7 +123,9 @@ export class Handshake {
       nonce,
       proof,
     }
-    this.#connection.send(encodeMessage(FrameKind.WELCOME, Welcome, { ...welcome, bindsProof: !!binding }))
+    this.#connection.send(
+      encodePeerMessage(FrameKind.WELCOME, Welcome, { ...welcome, bindsProof: !!binding }),
+    )
     const expected = proofOf(own.secret, { ...text, role: 'dialer' })
     if (refusal !== null) {
       this.#isForeign = folders.findsForeign && !isUnbound && this.#distrustOf(hello) === null
@@ -140,7 +142,7 @@ export class Handshake {
   #refusalOf(hello: DecodedHello): string | null {
     const { own } = this.#options
     if (hello.processId === own.processId) return 'a broker needs no connection to itself'
-    const misfit = own.admission.refusalOf(hello) ?? findLevelFault(hello, own.levels())
+    const misfit = own.admission.refusalOf(hello) ?? validatePeerLevels(hello, own.levels())
     if (misfit !== null) return misfit
     const known = this.#processAt(hello.nodeId) ?? hello.processId
     if (hello.nodeId === own.nodeId || known !== hello.processId)
@@ -164,7 +166,7 @@ export class Handshake {
 }
 
 /** Throws unless a greeting has this build's version, without which its other fields cannot be decoded. */
-function requireOwnProtocol({ reader }: Frame): void {
+function requireOwnProtocol({ reader }: PeerFrame): void {
   const version = reader.buffer.readInt16BE(reader.position)
   if (version === PROTOCOL_VERSION) return
   const age = version < PROTOCOL_VERSION ? 'old' : 'new'

@@ -18,7 +18,7 @@ export interface PeerLevels {
  * Returns why a broker cannot work with its cluster, as far as `other` knows the cluster. Returns null if it
  * can.
  */
-export function findLevelFault(broker: PeerLevels, other: PeerLevels): string | null {
+export function validatePeerLevels(broker: PeerLevels, other: PeerLevels): string | null {
   const level = Math.max(broker.clusterLevel, other.clusterLevel)
   const { oldestLevel: oldest, newestLevel: newest } = broker
   if (level > newest || other.oldestLevel > newest) {

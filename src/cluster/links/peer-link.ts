@@ -25,8 +25,8 @@ import { newUuid } from '../../protocol/uuid.ts'
 import type { ClusterId } from './cluster-id.ts'
 import { type LinkLoad, Outbox, PING } from './outbox.ts'
 import type { PeerAdmission } from './peer-admission.ts'
-import { encodeFrame, encodeMessage, FrameKind, frameBytes, openFrame } from './peer-frame.ts'
-import { findLevelFault, type PeerLevels } from './peer-levels.ts'
+import { encodeFrame, encodePeerMessage, FrameKind, openFrame, peerFrameBytes } from './peer-frame.ts'
+import { type PeerLevels, validatePeerLevels } from './peer-levels.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
 import { bindingFor, explainFailure, needsProof, type PeerTls, UNBOUND_PROOF } from './peer-tls.ts'
@@ -206,7 +206,7 @@ export class PeerLink {
 
   #count(parts: readonly Buffer[]): void {
     this.sentFrames++
-    this.sentBytes += frameBytes(parts)
+    this.sentBytes += peerFrameBytes(parts)
   }
 
   /** Notes an address of the other broker. An open connection stays. */
@@ -309,7 +309,7 @@ export class PeerLink {
       ...identity,
       nonce,
     }
-    connection.send(encodeMessage(FrameKind.HELLO, Hello, hello))
+    connection.send(encodePeerMessage(FrameKind.HELLO, Hello, hello))
     return {
       data: bytes => {
         try {
@@ -336,22 +336,19 @@ export class PeerLink {
     if (frame.kind !== FrameKind.WELCOME) return undefined
     const welcome = decodeFrom(frame.reader, Welcome, 0)
     // Anybody can repeat the id of this process from the greeting, so this broker too must prove the secret.
-    if (
-      this.nodeId === null &&
-      welcome.processId === own.processId &&
-      !findProofFault(own, greeting, welcome)
-    )
+    if (this.nodeId === null && welcome.processId === own.processId && !validateProof(own, greeting, welcome))
       return void this.#options.onReady(this, welcome)
     const levels = own.levels()
-    const misfit = findLevelFault(levels, welcome)
+    const misfit = validatePeerLevels(levels, welcome)
     const unproven = this.#problemWith(welcome, greeting)
-    const note = () => (this.nodeId === null ? own.admission.noteSeed(welcome) : own.admission.note(welcome))
+    const note = () =>
+      this.nodeId === null ? own.admission.recordSeed(welcome) : own.admission.record(welcome)
     const foreign = unproven === null ? note() : null
     if (misfit !== null && (unproven ?? foreign) === null) this.#options.onMisfit(misfit)
-    const problem = foreign ?? welcome.refusal ?? unproven ?? findLevelFault(welcome, levels)
+    const problem = foreign ?? welcome.refusal ?? unproven ?? validatePeerLevels(welcome, levels)
     const prove = () => {
       const proof = proofOf(own.secret, { ...textOf(own, greeting, welcome), role: 'dialer' })
-      connection.send(encodeMessage(FrameKind.PROOF, Proof, { proof }))
+      connection.send(encodePeerMessage(FrameKind.PROOF, Proof, { proof }))
     }
     if (problem !== null) {
       // The other cluster may know no address of this one. It reports the conflict, and ends the connection.
@@ -378,7 +375,7 @@ export class PeerLink {
     // The name of another broker may lead here for a while, if this one has taken over its IP address.
     if (welcome.processId === own.processId) return 'this is the same broker'
     if (nodeId !== null && welcome.nodeId !== nodeId) return `node ${welcome.nodeId} answers there`
-    return findProofFault(own, greeting, welcome)
+    return validateProof(own, greeting, welcome)
   }
 
   #closed(connection: Connection, reason: string, isRefusal: boolean): void {
@@ -416,7 +413,7 @@ function textOf(own: OwnIdentity, { nonce, binding }: Greeting, acceptor: Welcom
   return { clusterId: acceptor.clusterId, dialer, acceptor, binding: bindingFor(own.tls, binding) }
 }
 
-function findProofFault(own: OwnIdentity, greeting: Greeting, welcome: Welcomed): string | null {
+function validateProof(own: OwnIdentity, greeting: Greeting, welcome: Welcomed): string | null {
   if (!needsProof(own, greeting.binding !== undefined)) return null
   const text = textOf(own, greeting, welcome)
   if (isSameProof(welcome.proof, proofOf(own.secret, { ...text, role: 'acceptor' }))) return null

@@ -8,7 +8,7 @@ import type { Network } from '../../base/network.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { ClusterId } from './cluster-id.ts'
 import { PeerAdmission } from './peer-admission.ts'
-import { encodeFrame, FrameKind, kindOf } from './peer-frame.ts'
+import { encodeFrame, FrameKind, frameKindOf } from './peer-frame.ts'
 import { PeerLinks } from './peer-links.ts'
 
 const frameOf = (text: string, bytes = 0) =>
@@ -206,7 +206,7 @@ test('a connection whose handshake ends late does not replace a newer one', () =
             isFirst = false
             const send = connection.send.bind(connection)
             connection.send = parts => {
-              if (kindOf(parts as Buffer[]) !== FrameKind.PROOF) return
+              if (frameKindOf(parts as Buffer[]) !== FrameKind.PROOF) return
               one.clock.after(10, () => events.close(), 'close')
               one.clock.after(1_000, () => send([...parts, ...frameOf('old')]), 'late')
             }

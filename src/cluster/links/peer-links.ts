@@ -33,8 +33,8 @@ import { FrameAssembler } from '../../protocol/frame.ts'
 import { Reassembly } from './fragments.ts'
 import type { LinkLoad } from './outbox.ts'
 import { PeerEventLog } from './peer-event-log.ts'
-import { encodeFrame, type Frame, FrameKind, openFrame } from './peer-frame.ts'
-import { Handshake } from './peer-handshake.ts'
+import { encodeFrame, FrameKind, openFrame, type PeerFrame } from './peer-frame.ts'
+import { PeerHandshake } from './peer-handshake.ts'
 import {
   type AddressSource,
   HANDSHAKE_BYTES_MAX,
@@ -42,8 +42,8 @@ import {
   type OwnIdentity,
   PeerLink,
 } from './peer-link.ts'
+import { PreAuthLimiter } from './pre-auth-limiter.ts'
 import { nodeAt, type Seed, Seeds } from './seeds.ts'
-import { Strangers } from './strangers.ts'
 
 /**
  * Largest frame that another broker may send, whole or in fragments. It must have room for the largest record
@@ -96,7 +96,7 @@ export interface PeerEvents {
   /**
    * Takes in a frame. `ref` is the reference to its memory, which ends after the call unless it is retained.
    */
-  received(nodeId: number, frame: Frame, ref: BufferRef | null): void
+  received(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void
 }
 
 /** Another broker, as far as this one knows it. */
@@ -149,7 +149,7 @@ export class PeerLinks {
   #asked: Promise<void> | undefined
   readonly #peers = new Map<number, Peer>()
   readonly #listeners: Listener[] = []
-  readonly #strangers = new Strangers()
+  readonly #strangers = new PreAuthLimiter()
   readonly #eventLog: PeerEventLog
   #acceptedCount = 0
   #timer: Timer | undefined
@@ -358,7 +358,7 @@ export class PeerLinks {
         if (!isLate) this.#findSilentUntil(clock.mono() + intervalMs)
         for (const link of this.#links.values()) {
           this.#beat(link)
-          if (link.failures > STRANGER_FAILURES) this.#forgetStranger(link)
+          if (link.failures > STRANGER_FAILURES) this.#forgetUnregistered(link)
         }
         if (!this.#isClosed) this.#watch(isLate)
       },
@@ -397,7 +397,7 @@ export class PeerLinks {
     peer.hasPinged = false
   }
 
-  #forgetStranger(link: PeerLink): void {
+  #forgetUnregistered(link: PeerLink): void {
     const nodeId = link.nodeId!
     if (link.addresses.settings || this.#options.isRegistered(nodeId)) return
     link.close()
@@ -476,7 +476,7 @@ export class PeerLinks {
     const number = ++this.#acceptedCount
     const timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => connection.destroy(), 'peer-handshake')
     const processAt = (nodeId: number) => this.#links.get(nodeId)?.processId
-    const handshake = new Handshake(this.#options, connection, processAt)
+    const handshake = new PeerHandshake(this.#options, connection, processAt)
     this.#strangers.add(connection)
     let peer: Peer | undefined
     const assembler = new FrameAssembler({
@@ -551,7 +551,7 @@ export class PeerLinks {
     peer: Peer,
     connection: Connection,
     fragments: Reassembly,
-    frame: Frame,
+    frame: PeerFrame,
     ref: BufferRef | null,
   ): void {
     if (peer.incoming !== connection || this.#isClosed) return

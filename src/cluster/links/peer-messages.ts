@@ -38,7 +38,7 @@ import {
 } from '../../protocol/schema.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 
-export function define<F extends Fields>(name: string, fields: F): Message<F> {
+export function definePeerMessage<F extends Fields>(name: string, fields: F): Message<F> {
   return message(name, { versions: [0, 0], flexibleSince: 0, fields })
 }
 
@@ -80,7 +80,7 @@ const greeting = {
   bindsProof: bool,
 }
 
-export const Hello = define('Hello', {
+export const Hello = definePeerMessage('Hello', {
   /** Version of the handshake. It must remain the first field. */
   protocolVersion: int16,
   clusterId: string,
@@ -91,7 +91,7 @@ export const Hello = define('Hello', {
   isProvisional: bool,
 })
 
-export const Welcome = define('Welcome', {
+export const Welcome = definePeerMessage('Welcome', {
   /** The reason why the connection is refused, or null. */
   refusal: string.nullable(),
   /** The cluster id on which both brokers agree. If there is none, that of the sender. */
@@ -102,7 +102,7 @@ export const Welcome = define('Welcome', {
   proof: bytes,
 })
 
-export const Proof = define('Proof', { proof: bytes })
+export const Proof = definePeerMessage('Proof', { proof: bytes })
 
 const positions = {
   /** Random id of the process that has reported the positions. */
@@ -110,14 +110,18 @@ const positions = {
   directories: arrayOf({ directoryId: uuid, generation: int64, sequence: int64 }),
 }
 
-export const Positions = define('Positions', positions)
+export const PositionsMessage = definePeerMessage('Positions', positions)
 
-export const CopyRequest = define('CopyRequest', { topicId: uuid, partition: int32, joinedVersion: int32 })
+export const CopyRequest = definePeerMessage('CopyRequest', {
+  topicId: uuid,
+  partition: int32,
+  joinedVersion: int32,
+})
 
 /** `endOffset` is −1 if the broker has no copy that can be read. */
-export const CopyResponse = define('CopyResponse', { term: int32, endOffset: int64 })
+export const CopyResponse = definePeerMessage('CopyResponse', { term: int32, endOffset: int64 })
 
-export const Introduction = define('Introduction', {
+export const Introduction = definePeerMessage('Introduction', {
   /** The name under which the broker votes on the metadata. */
   metadataReplica: string,
   /** The voters on the metadata, as far as the broker knows them; null if the cluster is not founded. */
@@ -126,7 +130,7 @@ export const Introduction = define('Introduction', {
   /** Repeats the greeting. A new broker introduces itself again when it has joined a cluster. */
   clusterId: string,
   folder,
-  /** The last `Positions` that the sender has heard from the receiver. */
+  /** The last `PositionsMessage` that the sender has heard from the receiver. */
   witnessed: arrayOf(positions),
   /** The other nodes that the sender can reach. So a new broker finds the controller through any seed. */
   members: arrayOf({ nodeId: int32, ...address }),
@@ -134,7 +138,7 @@ export const Introduction = define('Introduction', {
   wallMs: int64,
 })
 
-export const Leaders = define('Leaders', {
+export const LeaderClaims = definePeerMessage('Leaders', {
   /** True if the list is complete. Otherwise it has only what has changed. */
   isComplete: bool,
   /** `inSync` is empty if the sender no longer leads the group. */
@@ -144,30 +148,30 @@ export const Leaders = define('Leaders', {
   number: int64,
 })
 
-export const Disks = define('Disks', {
+export const DiskStates = definePeerMessage('Disks', {
   /** All log directories of the sender whose disks are not healthy; see `DiskState`. */
   disks: arrayOf({ directoryId: uuid, hasMetadata: bool, isFull: bool, syncMs: int64 }),
 })
 
-export const Confirm = define('Confirm', {
+export const ConfirmLeadership = definePeerMessage('Confirm', {
   round: int64,
   /** `wantsLease` asks the receiver to promise that it replaces the leader only after some time. */
   groups: arrayOf({ ...group, wantsLease: bool }),
 })
 
-export const Confirmed = define('Confirmed', {
+export const LeadershipConfirmed = definePeerMessage('Confirmed', {
   round: int64,
   /** Indexes of the groups for which the sender knows a newer term. */
   refused: arrayOf(int32),
 })
 
-export const TransferLeadership = define('HandOver', {
+export const TransferLeadership = definePeerMessage('HandOver', {
   /** Id of the broker that shall lead the groups. */
   successor: int32,
   groups: arrayOf(group),
 })
 
-export const VotersReady = define('VotersReady', {
+export const VotersReady = definePeerMessage('VotersReady', {
   partitions: arrayOf({
     topicId: uuid,
     partition: int32,
@@ -178,36 +182,38 @@ export const VotersReady = define('VotersReady', {
   }),
 })
 
-export const Readers = define('Readers', { groups: arrayOf(group) })
+export const FollowerReaders = definePeerMessage('Readers', { groups: arrayOf(group) })
 
-export const Committed = define('Committed', { groups: arrayOf({ ...group, committedEnd: int64 }) })
+export const CommittedEnds = definePeerMessage('Committed', {
+  groups: arrayOf({ ...group, committedEnd: int64 }),
+})
 
 /** Asks the coordinators of some partitions of `__transaction_state`. The body of FIND_TRANSACTIONS. */
-export const FindTransactions = define('FindTransactions', {
+export const FindTransactions = definePeerMessage('FindTransactions', {
   coordinators: arrayOf(int32),
   transactions: arrayOf({ producerId: int64, topic: string, partition: int32 }),
 })
 
-export const FoundTransactions = define('FoundTransactions', {
+export const FoundTransactions = definePeerMessage('FoundTransactions', {
   /** Indexes of the transactions that one of the coordinators will end. */
   known: arrayOf(int32),
 })
 
 /** The list is always complete. In this message and the next, the term has no meaning. */
-export const Damaged = define('Damaged', { groups: arrayOf(group) })
+export const DamagedReplicas = definePeerMessage('Damaged', { groups: arrayOf(group) })
 
 /** The body of FETCH_PATCH. The response has whole batches. */
-export const PatchRequest = define('PatchRequest', { ...group, offset: int64 })
+export const PatchRequest = definePeerMessage('PatchRequest', { ...group, offset: int64 })
 
 /** The body of CHANGE_MEMBER. The response is the text of a `MemberOutcome`. */
-export const ChangeMember = define('ChangeMember', {
+export const ChangeMember = definePeerMessage('ChangeMember', {
   type: string,
   nodeId: int32,
   address: struct(address).nullable().default(null),
 })
 
 /** The body of SERVE_CLIENT. The response is one byte, a `Receipt` of `broker/service-clients/tunnel-end`. */
-export const TunnelMessage = define('TunnelMessage', {
+export const TunnelMessage = definePeerMessage('TunnelMessage', {
   /** The id of the tunnel, which the client's broker has chosen. */
   id: string,
   isFromClient: bool,
@@ -217,7 +223,7 @@ export const TunnelMessage = define('TunnelMessage', {
   chunk: bytes,
 })
 
-export const ForwardedRequest = define('ForwardedRequest', {
+export const ForwardedRequest = definePeerMessage('ForwardedRequest', {
   id: int32,
   user: string,
   clientHost: string,
@@ -236,7 +242,7 @@ export const ForwardedRequest = define('ForwardedRequest', {
   userId: string.nullable().default(null).tagged(3),
 })
 
-export const ForwardedResponse = define('ForwardedResponse', {
+export const ForwardedResponse = definePeerMessage('ForwardedResponse', {
   id: int32,
   /** The reason why the receiver has not served the request; 0 if it has. */
   errorCode: int16,

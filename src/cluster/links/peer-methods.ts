@@ -54,7 +54,7 @@ export const PeerMethod = {
   VERIFY_QUEUE: numbered(6),
   /** A request for the leader of a topic that a service shares with other writers; see `shared-log`. */
   CALL_SHARED_LOG: numbered(7),
-  /** Asks a broker for one of the views that the console shows; see `insight`. */
+  /** Asks a broker for one of the views that the console shows; see `introspection`. */
   ASK_VIEW: numbered(8),
   /** A request of a service to the same service on another broker; see `ServiceHost.callBroker`. */
   CALL_SERVICE: numbered(9),

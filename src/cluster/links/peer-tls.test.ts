@@ -14,7 +14,7 @@ import { NodeRandom } from '../../base/node/node-random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { ClusterId } from './cluster-id.ts'
 import { PeerAdmission } from './peer-admission.ts'
-import { encodeFrame, encodeMessage, FrameKind, openFrame } from './peer-frame.ts'
+import { encodeFrame, encodePeerMessage, FrameKind, openFrame } from './peer-frame.ts'
 import { type OwnIdentity, PeerLink, type PeerLinkOptions } from './peer-link.ts'
 import { PeerLinks } from './peer-links.ts'
 import { Hello, Welcome } from './peer-messages.ts'
@@ -257,7 +257,10 @@ const relay = (strips: boolean) => (port: number) =>
     const pass = (from: Duplex, to: Duplex, schema: typeof Hello) =>
       from.once('data', (bytes: Buffer) => {
         const { kind, reader } = openFrame(bytes.subarray(4))
-        const stripped = encodeMessage(kind, schema, { ...decodeFrom(reader, schema, 0), bindsProof: false })
+        const stripped = encodePeerMessage(kind, schema, {
+          ...decodeFrom(reader, schema, 0),
+          bindsProof: false,
+        })
         to.write(strips ? Buffer.concat(stripped) : bytes)
         from.pipe(to)
       })
@@ -314,7 +317,7 @@ test('a seed cannot pass for the asking broker by repeating its greeting', async
     socket.once('data', (bytes: Buffer) => {
       const hello = decodeFrom(openFrame(bytes.subarray(4)).reader, Hello, 0)
       const welcome = { ...hello, findsForeign: false, refusal: null, proof: Buffer.alloc(32) }
-      socket.write(Buffer.concat(encodeMessage(FrameKind.WELCOME, Welcome, welcome)))
+      socket.write(Buffer.concat(encodePeerMessage(FrameKind.WELCOME, Welcome, welcome)))
     }),
   )
   const result = await new Promise(resolve => {

@@ -11,17 +11,17 @@
 import { assert } from '../../base/assert.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import {
-  type ForwardedRequest,
-  type ForwardedResponse,
-  Forwarding,
-  type ForwardingOptions,
-} from './forwarding.ts'
-import type { Frame, FrameKind } from './peer-frame.ts'
+import type { FrameKind, PeerFrame } from './peer-frame.ts'
 import { CHANNELS, type Channel, findMethod, nameOf, PeerMethod } from './peer-methods.ts'
+import {
+  type PeerRpcRequest,
+  type PeerRpcResponse,
+  RpcTransport,
+  type RpcTransportOptions,
+} from './rpc-transport.ts'
 
 /** The client on whose behalf a broker calls. The calling broker has authenticated it. */
-export type PeerClient = Pick<ForwardedRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'> & {
+export type PeerClient = Pick<PeerRpcRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'> & {
   readonly userId?: string | null
 }
 
@@ -55,7 +55,7 @@ export interface PeerMetadata {
 }
 
 /** The links to the other brokers. */
-export type PeerTransport = Omit<ForwardingOptions, 'kinds' | 'serve'>
+export type PeerTransport = Omit<RpcTransportOptions, 'kinds' | 'serve'>
 
 export class Peers {
   /** Called with the id of a broker when calls from and to it may have been lost. */
@@ -64,7 +64,7 @@ export class Peers {
   readonly #metadata: PeerMetadata
   readonly #handlers = new Map<PeerMethod, PeerHandler<boolean>>()
   /** The carrier of each channel, under the kinds of both its frames. Empty if this broker is alone. */
-  readonly #byKind = new Map<FrameKind, Forwarding>()
+  readonly #byKind = new Map<FrameKind, RpcTransport>()
 
   /** `transport` is undefined if this broker is alone. */
   constructor(nodeId: number, metadata: PeerMetadata, transport?: PeerTransport) {
@@ -72,8 +72,9 @@ export class Peers {
     this.#metadata = metadata
     if (!transport) return
     for (const kinds of CHANNELS) {
-      const serve: ForwardingOptions['serve'] = (caller, request) => this.#serveOther(kinds, caller, request)
-      const forwarding = new Forwarding({ ...transport, kinds, serve })
+      const serve: RpcTransportOptions['serve'] = (caller, request) =>
+        this.#serveOther(kinds, caller, request)
+      const forwarding = new RpcTransport({ ...transport, kinds, serve })
       this.#byKind.set(kinds.request, forwarding).set(kinds.response, forwarding)
     }
   }
@@ -136,7 +137,7 @@ export class Peers {
   }
 
   /** Takes in a frame of another broker if it is a request or a response, and returns whether it is. */
-  receive(nodeId: number, frame: Frame): boolean {
+  receive(nodeId: number, frame: PeerFrame): boolean {
     const forwarding = this.#byKind.get(frame.kind)
     forwarding?.receive(nodeId, frame)
     return forwarding !== undefined
@@ -154,7 +155,7 @@ export class Peers {
     body: Buffer,
     timeoutMs: number,
     client = NO_CLIENT,
-  ): Promise<ForwardedResponse> {
+  ): Promise<PeerRpcResponse> {
     const forwarding = this.#byKind.get(method.channel.request)
     if (nodeId === this.#nodeId) return this.#serve(method, nodeId, body, client)
     if (!forwarding) throw new KafkaError('REQUEST_TIMED_OUT', `node ${nodeId} cannot be reached`)
@@ -166,7 +167,7 @@ export class Peers {
     )
   }
 
-  #serveOther(channel: Channel, nodeId: number, request: ForwardedRequest): Promise<ForwardedResponse> {
+  #serveOther(channel: Channel, nodeId: number, request: PeerRpcRequest): Promise<PeerRpcResponse> {
     const { frame } = request
     const method = findMethod(channel, request.method, frame)
     if (!method) return Promise.reject(new KafkaError('UNSUPPORTED_VERSION'))
@@ -178,7 +179,7 @@ export class Peers {
     nodeId: number,
     body: Buffer,
     client: PeerClient,
-  ): Promise<ForwardedResponse> {
+  ): Promise<PeerRpcResponse> {
     const handler = this.#handlers.get(method)
     if (!handler) throw new KafkaError('NOT_CONTROLLER')
     const frame = await handler({ nodeId, body, client: method.forClient ? clientOf(client) : undefined })

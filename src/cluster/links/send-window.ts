@@ -9,7 +9,7 @@
  *
  * Invariant: whenever the window is full, a PING is on its way or is due, so the window opens again.
  */
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 
 /** The first window. It is also added to each later one, so that connections share a link evenly. */
 export const WINDOW_BYTES_MIN = 32 << 10
@@ -33,8 +33,8 @@ export class SendWindow {
   roundTripMs: number
   readonly #horizonMs: number
   /** The PINGs without an answer, and the PONGs within the horizon. */
-  readonly #pings = new Queue<Mark & { readonly inFlightBytes: number }>()
-  readonly #pongs = new Queue<Mark>()
+  readonly #pings = new FifoQueue<Mark & { readonly inFlightBytes: number }>()
+  readonly #pongs = new FifoQueue<Mark>()
   #sent = 0
   #pinged = 0
   #delivered = 0

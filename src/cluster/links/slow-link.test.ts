@@ -8,7 +8,7 @@ import { TransactionalClient } from '../../../test/support/clients/transactional
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { SLOW_LINK, slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
-import { GroupMember } from '../../client/group-member.ts'
+import { GroupMembership } from '../../client/group-membership.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -58,7 +58,7 @@ async function useEverything(cluster: SimulatedCluster, topic: string): Promise<
   expect((await cluster.createTopic(topic, [[3, 1, 2]], 3, 15_000)).errorCode).toBe(ErrorCode.NONE)
   expect(cluster.leadersOf(topic, 3)).toEqual([3])
   const place = { topic, partition: 0 }
-  const member = new GroupMember(cluster.client, { group: topic, topics: [topic] })
+  const member = new GroupMembership(cluster.client, { group: topic, topics: [topic] })
   expect(await member.join()).toEqual([place])
   await member.commit([{ ...place, offset: 0 }])
   await member.leave()

@@ -4,10 +4,10 @@ import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import type { Voters } from '../raft/voters.ts'
-import { decideBootstrap, firstLevelOf, type Member } from './bootstrap.ts'
+import { type BootstrapMember, decideBootstrap, firstLevelOf } from './bootstrap.ts'
 
 const derived = { clusterId: 'derived' }
-const fresh = (nodeId: number, newestLevel = 21): [number, Member] => [
+const fresh = (nodeId: number, newestLevel = 21): [number, BootstrapMember] => [
   nodeId,
   { replica: `${nodeId}.disk`, voters: null, newestLevel, cluster: derived },
 ]
@@ -45,7 +45,7 @@ test('a new cluster begins with the newest feature level that all nodes support'
 
 test('one node that knows the cluster prevents a second founding', () => {
   const voters = { version: 0, members: ['1.lost', '2.lost', '3.disk'], learners: [] }
-  const others = new Map<number, Member>([fresh(2), [3, { ...fresh(3)[1], voters }]])
+  const others = new Map<number, BootstrapMember>([fresh(2), [3, { ...fresh(3)[1], voters }]])
   expect(decideBootstrap(own, others, [])).toMatchObject({ type: 'wait' })
 })
 

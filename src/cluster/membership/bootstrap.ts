@@ -28,7 +28,7 @@ import { IMPLICIT_LEVEL } from '../metadata/feature-level.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
 
 /** How a broker takes part in the metadata quorum. */
-export interface Member {
+export interface BootstrapMember {
   /** The name under which it votes. */
   readonly replica: ReplicaId
   /**
@@ -41,12 +41,12 @@ export interface Member {
   readonly cluster: ClusterIdentity
 }
 
-export type Decision =
+export type BootstrapDecision =
   /** Store the identity of the cluster, and then use these voters. */
   { type: 'join'; cluster: ClusterIdentity; voters: Voters } | { type: 'wait'; reason: string }
 
 /** A broker without metadata. */
-export interface Newcomer {
+export interface JoiningNode {
   readonly nodeId: number
   readonly replica: ReplicaId
   readonly newestLevel: number
@@ -63,10 +63,10 @@ export interface Newcomer {
  * `missing` names those that have not answered yet.
  */
 export function decideBootstrap(
-  own: Newcomer,
-  others: ReadonlyMap<number, Member>,
+  own: JoiningNode,
+  others: ReadonlyMap<number, BootstrapMember>,
   missing: readonly string[],
-): Decision {
+): BootstrapDecision {
   for (const { voters, cluster } of others.values()) {
     const isNamed = voters && [...voters.members, ...voters.learners].includes(own.replica)
     if (isNamed) return { type: 'join', cluster, voters }
@@ -93,7 +93,7 @@ export function decideBootstrap(
  * only if each of them leads to one node. A single seed may be a name of a whole cluster, of which only
  * this node is running, so all its addresses must have answered.
  */
-export function foundersOf(servers: PeerLinksOptions['servers'], seeds: readonly Seed[]): number[] {
+export function initialVoterIdsOf(servers: PeerLinksOptions['servers'], seeds: readonly Seed[]): number[] {
   const isCertain = (seed: Seed) => servers.length > 1 || seed.isComplete
   const ids = servers.map(
     ({ nodeId }, at) => nodeId ?? (isCertain(seeds[at]!) ? nodeAt(seeds[at]!) : undefined),

@@ -12,11 +12,11 @@ import { newUuid } from '../../protocol/uuid.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 
 export interface ClusterUuidOptions {
   clusterId: ClusterId
-  metadata: Metadata
+  metadata: MetadataImage
   directories: readonly LogDirectory[]
   random: Random
   controller: { readonly nodeId: number }

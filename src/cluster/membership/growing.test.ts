@@ -11,7 +11,7 @@ import { AlterPartitionReassignments } from '../../protocol/messages/alter-parti
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
-import { isReassigning, nodesOf } from '../metadata/metadata.ts'
+import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 import { recoverQuorum } from './recover-quorum.ts'
 
 test('two brokers join a single one with its data, and get replicas', async () => {

@@ -15,7 +15,7 @@ import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
-import { DRAINED_BROKERS, isReassigning } from '../metadata/metadata.ts'
+import { DRAINED_BROKERS, isReassigning } from '../metadata/metadata-image.ts'
 import type { PartitionImage } from '../metadata/metadata-records.ts'
 import { recoverQuorum } from './recover-quorum.ts'
 

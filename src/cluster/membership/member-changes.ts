@@ -13,7 +13,7 @@ import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts
 import { ChangeMember } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 import type { MetadataVoters } from './metadata-voters.ts'
 import type { VoterChanges } from './voter-changes.ts'
@@ -35,7 +35,7 @@ export type MemberOutcome =
 
 export interface MemberChangesOptions {
   nodeId: number
-  metadata: Metadata
+  metadata: MetadataImage
   peers: Peers
   voters: () => MetadataVoters
   voterChanges: VoterChanges

@@ -11,17 +11,17 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Placement } from '../controller/controller.ts'
-import { type Candidate, chooseVoters, followMembers, followVoters } from '../controller/observers.ts'
-import { mustTransferLeadership, nextStep, replaceLost } from '../controller/reassignment.ts'
+import { chooseVoters, followMembers, followVoters, type VoterCandidate } from '../controller/observers.ts'
+import { mustTransferLeadership, nextReassignmentStep, replaceLost } from '../controller/reassignment.ts'
 import {
   drainedOf,
-  goalOf,
   isReassigning,
   isRemoved,
-  type Metadata,
+  type MetadataImage,
   nodesOf,
   type TopicImage,
-} from '../metadata/metadata.ts'
+  targetNodesOf,
+} from '../metadata/metadata-image.ts'
 import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import {
   type BrokerImage,
@@ -39,7 +39,7 @@ import { directoryOf, metadataReplicaId, type Quorum } from './quorum.ts'
 
 export interface MetadataVotersOptions {
   nodeId: number
-  metadata: Metadata
+  metadata: MetadataImage
   /** This broker's replica of the metadata log. */
   replica: Replica
   quorum: Quorum
@@ -88,19 +88,19 @@ export class MetadataVoters {
   get chosen(): readonly number[] {
     const { metadata, chosenVoters } = this.#options
     const chosen = chosenVoters()
-    const ids = [...new Set([...goalOf(this.image), ...metadata.registrations.keys()])]
+    const ids = [...new Set([...targetNodesOf(this.image), ...metadata.registrations.keys()])]
     return chosen.includes('all') ? ids : ids.filter(id => chosen.includes(String(id)))
   }
 
   /** The ids of the nodes that vote, or will when they run and have caught up. */
   get wanted(): readonly number[] {
     const { chosen } = this
-    return chosen.length > 0 ? chosen : goalOf(this.image)
+    return chosen.length > 0 ? chosen : targetNodesOf(this.image)
   }
 
   /** The ids of the nodes that the next check will choose. A new cluster may have more founders than that. */
   get planned(): readonly number[] {
-    return goalOf(this.#plan(this.image))
+    return targetNodesOf(this.#plan(this.image))
   }
 
   /** Takes over the voters from the metadata. */
@@ -184,7 +184,7 @@ export class MetadataVoters {
     if (planned !== present) return planned
     const isLost = (voter: ReplicaImage) => this.#isLost(voter)
     if (!isReassigning(present) && !present.voters.some(isLost)) return null
-    return nextStep(replaceLost(present), {
+    return nextReassignmentStep(replaceLost(present), {
       leaderId: nodeId,
       caughtUp: replica.followers?.caughtUp(clock.mono()) ?? [],
       isLost,
@@ -198,7 +198,7 @@ export class MetadataVoters {
     const { nodeId, metadata, quorum } = this.#options
     const { registrations } = metadata
     // A founder votes before it has registered.
-    const ids = new Set([...registrations.keys(), ...goalOf(image)])
+    const ids = new Set([...registrations.keys(), ...targetNodesOf(image)])
     const candidates = [...ids].flatMap(id => {
       const registration = registrations.get(id)
       return registration && !hasRole(registration, NodeRole.CONTROLLER)
@@ -231,7 +231,7 @@ export class MetadataVoters {
     const brokers = [...metadata.brokers].filter(([id]) => canJoin(id) || hasCopy(id))
     const candidates = brokers.map(([id, registration]) => this.#candidateOf(id, registration))
     // The clients of etcd see one list of members, so the same nodes vote on both logs if they can.
-    const voters = goalOf(this.image)
+    const voters = targetNodesOf(this.image)
     const chosen = voters.every(id => metadata.brokers.has(id)) ? voters : []
     const value = followMembers(image, {
       voters: followVoters(image, { candidates, leaderId, chosen, listed: voters.length }),
@@ -245,7 +245,7 @@ export class MetadataVoters {
     return value === image ? [] : [{ type: 'partition', topicId, index, value }]
   }
 
-  #candidateOf(nodeId: number, registration: BrokerImage | undefined): Candidate {
+  #candidateOf(nodeId: number, registration: BrokerImage | undefined): VoterCandidate {
     const now = this.#options.clock.mono()
     const isAlive = this.nameOf(nodeId) !== undefined
     if (isAlive) this.#awaySince.delete(nodeId)
@@ -274,7 +274,10 @@ export function quorumChange(value: PartitionImage): MetadataChange {
 }
 
 /** Returns whether a replica of the metadata log votes, or is meant only to observe. */
-export function hasItsPlace({ id, voters }: Pick<Replica, 'id' | 'voters'>, { quorum }: Metadata): boolean {
+export function hasIntendedRole(
+  { id, voters }: Pick<Replica, 'id' | 'voters'>,
+  { quorum }: MetadataImage,
+): boolean {
   return voters.members.includes(id) || (quorum?.observers.some(one => nameOf(one) === id) ?? false)
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import { Leaders } from '../links/leaders.ts'
+import { LeaderTable } from '../links/leader-table.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
 import { QuorumEventLog } from './quorum-event-log.ts'
 
@@ -18,7 +18,7 @@ const claim = (group: LogIdentity, nodeId: number, term = 1) => ({
 function start() {
   const clock = new ManualClock()
   const { lines, logger } = loggedLines()
-  const leaders = new Leaders()
+  const leaders = new LeaderTable()
   leaders.claim(claim(METADATA_LOG, 1))
   for (const group of partitions) leaders.claim(claim(group, 2))
   const state = { hasJoined: false, reached: 1 }

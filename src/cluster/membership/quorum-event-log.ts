@@ -8,7 +8,7 @@
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import type { Leaders } from '../links/leaders.ts'
+import type { LeaderTable } from '../links/leader-table.ts'
 import { START_PATIENCE_MS } from '../links/peer-event-log.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
@@ -22,7 +22,7 @@ const LOOKS = 5
 
 export interface QuorumEventLogOptions {
   nodeId: number
-  leaders: Leaders
+  leaders: LeaderTable
   clock: Clock
   logger: Logger
   /** Returns how many voters on the metadata can be reached, and how many there are. This node may be one. */

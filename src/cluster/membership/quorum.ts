@@ -21,7 +21,7 @@ import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import { Gossip } from '../gossip/gossip.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
-import { decodeGroups, encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
+import { decodeGroups, encodePeerMessage, FrameKind, type PeerFrame } from '../links/peer-frame.ts'
 import type { PeerLevels } from '../links/peer-levels.ts'
 import { REDIAL_MS_MAX } from '../links/peer-link.ts'
 import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/peer-links.ts'
@@ -38,11 +38,11 @@ import type { CopyLimits } from '../replica/recent-records.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 import { Replicas } from '../replica/replicas.ts'
-import { decideBootstrap, firstLevelOf, foundersOf, type Member } from './bootstrap.ts'
+import { type BootstrapMember, decideBootstrap, firstLevelOf, initialVoterIdsOf } from './bootstrap.ts'
+import { ClusterIdConflicts } from './cluster-id-conflicts.ts'
 import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
 import { QuorumEventLog } from './quorum-event-log.ts'
-import { Rollbacks } from './rollbacks.ts'
-import { Twins } from './twins.ts'
+import { RollbackDetector } from './rollback-detector.ts'
 
 export interface QuorumOptions
   extends Pick<PeerLinksOptions, 'servers' | 'seeds' | 'listener' | 'timeoutMs' | 'onMisfit'> {
@@ -98,7 +98,7 @@ export interface MetadataReplica {
 }
 
 /** A broker, as it has introduced itself. */
-export interface Introduced extends Member {
+export interface IntroducedPeer extends BootstrapMember {
   readonly registration: BrokerImage
 }
 
@@ -107,13 +107,13 @@ export class Quorum {
   readonly gossip: Gossip
   readonly patchPeers: PatchPeers
   readonly events: QuorumEventLog
-  readonly rollbacks: Rollbacks
+  readonly rollbacks: RollbackDetector
   readonly admission: PeerAdmission
-  readonly twins: Twins
+  readonly twins: ClusterIdConflicts
   readonly peers: Peers
   readonly #options: QuorumOptions
   readonly #links: PeerLinks
-  readonly #introduced = new Map<number, Introduced>()
+  readonly #introduced = new Map<number, IntroducedPeer>()
   /** Other nodes than founders that had metadata. They prevent a founding even while they are stopped. */
   readonly #survivors = new Set<number>()
   #metadata: Replica | undefined
@@ -139,15 +139,15 @@ export class Quorum {
   /** Called when a broker has said how it registers itself. */
   readonly onIntroduced = new Subscribers<[nodeId: number, registration: BrokerImage]>()
   /** Called when another broker says that the voters of its partitions may change. */
-  readonly onVotersReady = new Subscribers<[nodeId: number, frame: Frame]>()
+  readonly onVotersReady = new Subscribers<[nodeId: number, frame: PeerFrame]>()
   /** Called when another broker reports the state of its disks. */
-  readonly onDisks = new Subscribers<[nodeId: number, frame: Frame]>()
+  readonly onDisks = new Subscribers<[nodeId: number, frame: PeerFrame]>()
 
   constructor(options: QuorumOptions) {
     this.#options = options
     const { nodeId, clusterId, secret, tls, levels, random, clock } = options
     this.#drawnUuid = newClusterUuid(random)
-    this.twins = new Twins(clock, options.logger)
+    this.twins = new ClusterIdConflicts(clock, options.logger)
     this.admission = new PeerAdmission({
       clusterId,
       roots: options.directories.map(({ root }) => root),
@@ -201,7 +201,7 @@ export class Quorum {
         : options.isLost(group, voter)
     this.replicas = new Replicas({ ...options, links: this.#links, isLost })
     this.gossip = this.#createGossip()
-    this.rollbacks = new Rollbacks({
+    this.rollbacks = new RollbackDetector({
       ...options,
       processId: own.processId,
       receivers: () => this.#introduced.keys(),
@@ -388,7 +388,7 @@ export class Quorum {
   }
 
   /** The brokers that have introduced themselves and can be reached, with their registration. */
-  get introduced(): ReadonlyMap<number, Introduced> {
+  get introduced(): ReadonlyMap<number, IntroducedPeer> {
     return this.#introduced
   }
 
@@ -428,7 +428,7 @@ export class Quorum {
     this.events.lost(nodeId, led)
   }
 
-  #received(nodeId: number, frame: Frame, ref: BufferRef | null): void {
+  #received(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void {
     if (this.peers.receive(nodeId, frame) || this.gossip.receive(nodeId, frame)) return
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
@@ -441,7 +441,7 @@ export class Quorum {
   }
 
   /** Looks whether a cluster has added this new broker. The messages themselves are dropped. */
-  #findInvitation(nodeId: number, frame: Frame): void {
+  #findInvitation(nodeId: number, frame: PeerFrame): void {
     const sender = this.#introduced.get(nodeId)
     if (!sender || !this.admission.isNew) return
     for (const { message } of decodeGroups(frame))
@@ -482,10 +482,10 @@ export class Quorum {
       clusterId: this.#options.clusterId.value,
       folder: this.admission.claim,
     }
-    this.#links.send(nodeId, encodeMessage(FrameKind.INTRODUCTION, Introduction, introduction))
+    this.#links.send(nodeId, encodePeerMessage(FrameKind.INTRODUCTION, Introduction, introduction))
   }
 
-  #meet(nodeId: number, { reader }: Frame): void {
+  #meet(nodeId: number, { reader }: PeerFrame): void {
     const introduction = decodeFrom(reader, Introduction, 0)
     const registration = decode(BrokerMetadataValue, 0, introduction.registration)
     const { metadataReplica: replica, metadataVoters: voters, clusterId, folder } = introduction
@@ -510,7 +510,7 @@ export class Quorum {
   #admit(claim: PeerClaim): boolean {
     const { nodeId } = claim
     if (this.admission.isMember(nodeId)) return true
-    if (this.admission.note(claim) !== null) {
+    if (this.admission.record(claim) !== null) {
       this.#links.disconnect(nodeId)
       return false
     }
@@ -524,7 +524,7 @@ export class Quorum {
     const metadata = this.#metadata!
     if (metadata.voters.members.length > 0 || metadata.isSuspended || this.#isWaiting) return
     const { nodeId, servers, clusterId, mayFound } = this.#options
-    const founders = mayFound ? foundersOf(servers, this.#links.seeds) : []
+    const founders = mayFound ? initialVoterIdsOf(servers, this.#links.seeds) : []
     for (const [other, { voters }] of this.#introduced)
       if (voters && founders.length > 0 && !founders.includes(other)) this.#survivors.add(other)
     const { newestLevel } = this.#options.levels()

@@ -8,7 +8,7 @@
  * A second history begins here, so the folder gets a new cluster UUID. The folders of all other brokers are
  * foreign from now on, and keep their data. Another survivor can follow with its folder (`followRecovery`).
  */
-import { describeCluster } from '../../base/cluster-identity.ts'
+import { formatClusterIdentity } from '../../base/cluster-identity.ts'
 import { withOverlay } from '../../base/overlay-disk.ts'
 import type { Random } from '../../base/random.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
@@ -39,7 +39,7 @@ export interface RecoveryPoint extends Pick<QuorumState, 'newestTerm' | 'endOffs
 }
 
 /** The metadata of a folder before a command. It has a `point` if the command has changed the folder. */
-export interface Recovered extends QuorumState {
+export interface RecoveredQuorum extends QuorumState {
   readonly point?: RecoveryPoint
 }
 
@@ -53,7 +53,7 @@ export function recoverQuorum(
   folder: OfflineDirectory,
   decide: Decide,
   random: Random,
-): Promise<Recovered | undefined> {
+): Promise<RecoveredQuorum | undefined> {
   const { clusterUuid: formerUuid } = folder.identity
   return changeQuorum(folder, async (state, { version }, own) => {
     if (!(await decide(state))) return undefined
@@ -73,14 +73,14 @@ export function followRecovery(
   folder: OfflineDirectory,
   point: RecoveryPoint,
   decide: Decide,
-): Promise<Recovered | undefined> {
+): Promise<RecoveredQuorum | undefined> {
   const { root, identity } = folder
   const refusal = (text: string) =>
     new DataFolderError(`${root} ${text}. Put it aside, and start its broker with an empty folder.`)
   return changeQuorum(folder, async (state, voters) => {
     if (identity.clusterUuid === point.clusterUuid) return undefined
     if (identity.clusterUuid !== point.formerUuid)
-      throw refusal(`belongs to ${describeCluster(identity)}, which is not the one that was recovered`)
+      throw refusal(`belongs to ${formatClusterIdentity(identity)}, which is not the one that was recovered`)
     if ((state.newestTerm - point.newestTerm || state.endOffset - point.endOffset) > 0)
       throw refusal('has newer metadata than the recovered broker had')
     if (!(await decide(state))) return undefined
@@ -126,7 +126,7 @@ async function changeQuorum(
     voters: Voters,
     own: ReplicaId,
   ) => Promise<{ point: RecoveryPoint; voters: Voters } | undefined>,
-): Promise<Recovered | undefined> {
+): Promise<RecoveredQuorum | undefined> {
   const found = await readQuorum(folder)
   if (!found) return undefined
   const { state, hardState, own } = found

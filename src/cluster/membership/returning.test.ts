@@ -11,7 +11,7 @@ import {
   restoreSnapshot,
   takeSnapshot,
 } from '../../../test/support/harness/simulation/operator.ts'
-import { ConfigResource } from '../metadata/metadata.ts'
+import { ConfigResourceCode } from '../metadata/metadata-image.ts'
 
 const nodeOf = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster
 const controllerOf = (cluster: SimulatedCluster) => nodeOf(cluster, nodeOf(cluster, 1).controllerId)
@@ -56,7 +56,7 @@ async function deleteAndForget(cluster: SimulatedCluster): Promise<void> {
   await admin.deleteTopic(metadata.findTopic('t')!)
   for (let round = 1; round <= 5; round++) {
     const settings = new Map([['log.retention.bytes', String(round)]])
-    await admin.alterConfigs(ConfigResource.BROKER, '1', () => settings, false)
+    await admin.alterConfigs(ConfigResourceCode.BROKER, '1', () => settings, false)
     await cluster.pause(1_000)
   }
 }
@@ -66,7 +66,7 @@ async function remove(cluster: SimulatedCluster): Promise<() => void> {
   await stop(cluster, 4)
   await cluster.pause(1_000)
   await controllerOf(cluster).assignments.unregister(4)
-  await controllerOf(cluster).admin.alterConfigs(ConfigResource.BROKER, '', () => new Map(), false)
+  await controllerOf(cluster).admin.alterConfigs(ConfigResourceCode.BROKER, '', () => new Map(), false)
   return () => {}
 }
 

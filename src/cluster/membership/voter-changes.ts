@@ -10,14 +10,14 @@
 import { type Clock, pause } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { reassign } from '../controller/reassignment.ts'
-import { ConfigResource, goalOf, type Metadata } from '../metadata/metadata.ts'
+import { ConfigResourceCode, type MetadataImage, targetNodesOf } from '../metadata/metadata-image.ts'
 import { hasRole, type MetadataChange, NodeRole, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { type MetadataVoters, quorumChange } from './metadata-voters.ts'
 
 const VOTERS_SETTING = 'loggerhead.metadata.voters'
 
 export interface VoterChangesOptions {
-  metadata: Metadata
+  metadata: MetadataImage
   /** Returns the part that keeps the voters up to date. */
   voters: () => MetadataVoters
   clock: Clock
@@ -87,7 +87,7 @@ export class VoterChanges {
   withdraw(nodeId: number): MetadataChange[] {
     const voters = this.#options.voters()
     const { image } = voters
-    const goal = goalOf(image)
+    const goal = targetNodesOf(image)
     if (!goal.includes(nodeId)) return []
     const rest = goal.filter(id => id !== nodeId)
     if (rest.filter(id => voters.nameOf(id) !== undefined).length * 2 <= rest.length)
@@ -99,9 +99,9 @@ export class VoterChanges {
 
   /** Returns the change after which these nodes shall vote. */
   choose(ids: readonly number[]): MetadataChange {
-    const value = new Map(this.#options.metadata.configsOf(ConfigResource.BROKER, ''))
+    const value = new Map(this.#options.metadata.configsOf(ConfigResourceCode.BROKER, ''))
     value.set(VOTERS_SETTING, [...new Set(ids)].join())
-    return { type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }
+    return { type: 'config', resourceType: ConfigResourceCode.BROKER, resourceName: '', value }
   }
 
   /** Returns whether a node votes now. */

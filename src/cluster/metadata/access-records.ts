@@ -9,6 +9,12 @@ import {
   CertificateMetadataValue,
   DelegationTokenMetadataKey,
   DelegationTokenMetadataValue,
+  KvLoginMetadataKey,
+  KvLoginMetadataValue,
+  KvRoleMetadataKey,
+  KvRoleMetadataValue,
+  KvUserMetadataKey,
+  KvUserMetadataValue,
   LoginKeysMetadataKey,
   LoginKeysMetadataValue,
   LogoutsMetadataKey,
@@ -18,20 +24,14 @@ import {
   RevocationsMetadataValue,
   ScramCredentialMetadataKey,
   ScramCredentialMetadataValue,
-  StoreLoginMetadataKey,
-  StoreLoginMetadataValue,
-  StoreRoleMetadataKey,
-  StoreRoleMetadataValue,
-  StoreUserMetadataKey,
-  StoreUserMetadataValue,
 } from '../../protocol/internal/cluster-metadata.ts'
 import type { AccessKey } from '../../security/access-keys.ts'
 import type { Acl } from '../../security/acl.ts'
 import type { ScramCredential } from '../../security/credentials.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
+import type { KvPermission } from '../../security/kv-auth-state.ts'
 import type { Logouts } from '../../security/login-records.ts'
-import type { StorePermission } from '../../security/store-access.ts'
-import { type KeyedBytes, tagged } from './record-bytes.ts'
+import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
 
 /** A change of who may do what. A null value removes the object. */
 export type AccessChange =
@@ -43,7 +43,7 @@ export type AccessChange =
   | { type: 'logouts'; account: string; value: Logouts | null }
   | { type: 'revocations'; user: string; value: number | null }
   | { type: 'certificate'; name: string; value: object | null }
-  | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
+  | { type: 'storeRole'; name: string; value: readonly KvPermission[] | null }
   | { type: 'storeUser'; name: string; value: readonly string[] | null }
   | { type: 'storeLogin'; isEnabled: boolean }
 
@@ -55,76 +55,93 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
     case 'scramCredential': {
       const { user, mechanism, value } = change
       return {
-        key: tagged(
+        key: withNumberPrefix(
           MetadataRecordType.SCRAM_CREDENTIAL,
           encode(ScramCredentialMetadataKey, VERSION, { user, mechanism }),
         ),
-        value: value && tagged(VERSION, encode(ScramCredentialMetadataValue, VERSION, value)),
+        value: value && withNumberPrefix(VERSION, encode(ScramCredentialMetadataValue, VERSION, value)),
       }
     }
     case 'acl':
       return {
-        key: tagged(MetadataRecordType.ACL, encode(AclMetadataKey, VERSION, change.acl)),
-        value: change.isRemoved ? null : tagged(VERSION, encode(AclMetadataValue, VERSION, NOTHING)),
+        key: withNumberPrefix(MetadataRecordType.ACL, encode(AclMetadataKey, VERSION, change.acl)),
+        value: change.isRemoved
+          ? null
+          : withNumberPrefix(VERSION, encode(AclMetadataValue, VERSION, NOTHING)),
       }
     case 'delegationToken': {
       const { tokenId, value } = change
       return {
-        key: tagged(
+        key: withNumberPrefix(
           MetadataRecordType.DELEGATION_TOKEN,
           encode(DelegationTokenMetadataKey, VERSION, { tokenId }),
         ),
-        value: value && tagged(VERSION, encode(DelegationTokenMetadataValue, VERSION, value)),
+        value: value && withNumberPrefix(VERSION, encode(DelegationTokenMetadataValue, VERSION, value)),
       }
     }
     case 'accessKey':
       return {
-        key: tagged(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
-        value: change.value && tagged(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
+        key: withNumberPrefix(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
+        value:
+          change.value && withNumberPrefix(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
       }
     case 'loginKeys':
       return {
-        key: tagged(MetadataRecordType.LOGIN_KEYS, encode(LoginKeysMetadataKey, VERSION, change)),
+        key: withNumberPrefix(MetadataRecordType.LOGIN_KEYS, encode(LoginKeysMetadataKey, VERSION, change)),
         value:
-          change.value && tagged(VERSION, encode(LoginKeysMetadataValue, VERSION, { keys: change.value })),
+          change.value &&
+          withNumberPrefix(VERSION, encode(LoginKeysMetadataValue, VERSION, { keys: change.value })),
       }
     case 'logouts':
       return {
-        key: tagged(MetadataRecordType.LOGOUTS, encode(LogoutsMetadataKey, VERSION, change)),
-        value: change.value && tagged(VERSION, encode(LogoutsMetadataValue, VERSION, change.value)),
+        key: withNumberPrefix(MetadataRecordType.LOGOUTS, encode(LogoutsMetadataKey, VERSION, change)),
+        value: change.value && withNumberPrefix(VERSION, encode(LogoutsMetadataValue, VERSION, change.value)),
       }
     case 'revocations': {
       const { value: count } = change
       return {
-        key: tagged(MetadataRecordType.REVOCATIONS, encode(RevocationsMetadataKey, VERSION, change)),
-        value: count === null ? null : tagged(VERSION, encode(RevocationsMetadataValue, VERSION, { count })),
+        key: withNumberPrefix(
+          MetadataRecordType.REVOCATIONS,
+          encode(RevocationsMetadataKey, VERSION, change),
+        ),
+        value:
+          count === null
+            ? null
+            : withNumberPrefix(VERSION, encode(RevocationsMetadataValue, VERSION, { count })),
       }
     }
     case 'certificate': {
       const json = change.value && Buffer.from(JSON.stringify(change.value))
       return {
-        key: tagged(MetadataRecordType.CERTIFICATE, encode(CertificateMetadataKey, VERSION, change)),
-        value: json && tagged(VERSION, encode(CertificateMetadataValue, VERSION, { json })),
+        key: withNumberPrefix(
+          MetadataRecordType.CERTIFICATE,
+          encode(CertificateMetadataKey, VERSION, change),
+        ),
+        value: json && withNumberPrefix(VERSION, encode(CertificateMetadataValue, VERSION, { json })),
       }
     }
     case 'storeRole': {
       const { name, value: permissions } = change
       return {
-        key: tagged(MetadataRecordType.STORE_ROLE, encode(StoreRoleMetadataKey, VERSION, { name })),
-        value: permissions && tagged(VERSION, encode(StoreRoleMetadataValue, VERSION, { permissions })),
+        key: withNumberPrefix(MetadataRecordType.STORE_ROLE, encode(KvRoleMetadataKey, VERSION, { name })),
+        value:
+          permissions && withNumberPrefix(VERSION, encode(KvRoleMetadataValue, VERSION, { permissions })),
       }
     }
     case 'storeUser': {
       const { name, value: roles } = change
       return {
-        key: tagged(MetadataRecordType.STORE_USER, encode(StoreUserMetadataKey, VERSION, { name })),
-        value: roles && tagged(VERSION, encode(StoreUserMetadataValue, VERSION, { roles })),
+        key: withNumberPrefix(MetadataRecordType.STORE_USER, encode(KvUserMetadataKey, VERSION, { name })),
+        value: roles && withNumberPrefix(VERSION, encode(KvUserMetadataValue, VERSION, { roles })),
       }
     }
     case 'storeLogin':
       return {
-        key: tagged(MetadataRecordType.STORE_LOGIN, encode(StoreLoginMetadataKey, VERSION, NOTHING)),
-        value: tagged(VERSION, encode(StoreLoginMetadataValue, VERSION, { isEnabled: change.isEnabled })),
+        key: withNumberPrefix(MetadataRecordType.STORE_LOGIN, encode(KvLoginMetadataKey, VERSION, NOTHING)),
+        value: withNumberPrefix(
+          VERSION,
+          encode(KvLoginMetadataValue, VERSION, { isEnabled: change.isEnabled }),
+        ),
       }
   }
 }
@@ -171,15 +188,15 @@ export function decodeAccessChange(
       return { type: 'certificate', ...decode(CertificateMetadataKey, VERSION, key), value: state }
     }
     case MetadataRecordType.STORE_ROLE: {
-      const permissions = value ? decode(StoreRoleMetadataValue, VERSION, value).permissions : null
-      return { type: 'storeRole', ...decode(StoreRoleMetadataKey, VERSION, key), value: permissions }
+      const permissions = value ? decode(KvRoleMetadataValue, VERSION, value).permissions : null
+      return { type: 'storeRole', ...decode(KvRoleMetadataKey, VERSION, key), value: permissions }
     }
     case MetadataRecordType.STORE_USER: {
-      const roles = value ? decode(StoreUserMetadataValue, VERSION, value).roles : null
-      return { type: 'storeUser', ...decode(StoreUserMetadataKey, VERSION, key), value: roles }
+      const roles = value ? decode(KvUserMetadataValue, VERSION, value).roles : null
+      return { type: 'storeUser', ...decode(KvUserMetadataKey, VERSION, key), value: roles }
     }
     case MetadataRecordType.STORE_LOGIN: {
-      const { isEnabled } = decode(StoreLoginMetadataValue, VERSION, value ?? Buffer.alloc(0))
+      const { isEnabled } = decode(KvLoginMetadataValue, VERSION, value ?? Buffer.alloc(0))
       return { type: 'storeLogin', isEnabled }
     }
     default:

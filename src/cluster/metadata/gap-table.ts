@@ -8,11 +8,11 @@ import {
   MetadataRecordType,
   PartitionMetadataKey,
 } from '../../protocol/internal/cluster-metadata.ts'
-import { type Gap, NO_GAPS } from '../../protocol/offset-gaps.ts'
-import { type KeyedBytes, tagged } from './record-bytes.ts'
+import { NO_GAPS, type OffsetGap } from '../../protocol/offset-gaps.ts'
+import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
 
 interface RecordedGaps {
-  readonly gaps: readonly Gap[]
+  readonly gaps: readonly OffsetGap[]
   /** The controller's wall clock at their last change. */
   readonly changedAtMs: number
 }
@@ -22,7 +22,7 @@ export type GapsChange = { type: 'gaps'; topicId: string; index: number; value: 
 export class GapTable {
   readonly #byTopic = new Map<string, Map<number, RecordedGaps>>()
 
-  of(topicId: string, index: number): readonly Gap[] {
+  of(topicId: string, index: number): readonly OffsetGap[] {
     return this.#byTopic.get(topicId)?.get(index)?.gaps ?? NO_GAPS
   }
 
@@ -51,8 +51,11 @@ export class GapTable {
 }
 
 export function encodeGaps({ topicId, index: partitionIndex, value }: GapsChange): KeyedBytes {
-  const key = tagged(MetadataRecordType.GAPS, encode(PartitionMetadataKey, 0, { topicId, partitionIndex }))
-  return { key, value: value && tagged(0, encode(GapsMetadataValue, 0, value)) }
+  const key = withNumberPrefix(
+    MetadataRecordType.GAPS,
+    encode(PartitionMetadataKey, 0, { topicId, partitionIndex }),
+  )
+  return { key, value: value && withNumberPrefix(0, encode(GapsMetadataValue, 0, value)) }
 }
 
 export function decodeGaps(key: Buffer, value: Buffer | undefined): GapsChange {

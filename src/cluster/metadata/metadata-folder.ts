@@ -41,7 +41,7 @@ export function checkHistory(
  * metadata log is new, its directory is the first. Otherwise, it is the last: its new term begins only after
  * the other directories have stored that term.
  */
-export async function startAll(
+export async function startLogDirectories(
   holder: LogDirectory,
   directories: readonly LogDirectory[],
   isNew: boolean,

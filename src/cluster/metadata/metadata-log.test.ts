@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { openOneFollower } from '../../../test/support/fixtures/one-follower.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { MetadataLog } from './metadata-log.ts'
-import { encodeChange, type MetadataChange } from './metadata-records.ts'
+import { encodeMetadataChange, type MetadataChange } from './metadata-records.ts'
 
 test('a start replays everything that this broker has followed, whether or not it knows the commit', async () => {
   const { log, replica, clock } = await openOneFollower()
@@ -12,7 +12,7 @@ test('a start replays everything that this broker has followed, whether or not i
     value: { name },
   }))
   for (const change of changes)
-    await log.append(buildBatch([{ ...encodeChange(change), timestamp: 0 }]), log.term).flight.landed
+    await log.append(buildBatch([{ ...encodeMetadataChange(change), timestamp: 0 }]), log.term).flight.landed
   const replayed: MetadataChange[] = []
   const replay = (batch: readonly MetadataChange[]) => void replayed.push(...batch)
   const metadata = new MetadataLog(replica, replay, clock)

@@ -19,7 +19,7 @@ import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Replica } from '../replica/replica.ts'
-import { decodeChange, encodeChange, type MetadataChange } from './metadata-records.ts'
+import { decodeMetadataChange, encodeMetadataChange, type MetadataChange } from './metadata-records.ts'
 
 /** Topic id that Kafka reserves for the metadata log. */
 export const METADATA_TOPIC_ID = Buffer.from('00000000000000000000000000000001', 'hex')
@@ -31,7 +31,10 @@ const DECIDING_MS_MAX = 4
  * Applies the changes of one batch, of which `place` is the last record. The returned promise resolves when
  * this broker has carried out what follows from the changes, such as opening the partitions of a topic.
  */
-export type Replay = (changes: readonly MetadataChange[], place: OffsetAndEpoch) => Promise<void> | undefined
+export type ApplyMetadata = (
+  changes: readonly MetadataChange[],
+  place: OffsetAndEpoch,
+) => Promise<void> | undefined
 
 /** A change that this broker has appended, and that it will replay when it is committed. */
 interface OwnChange {
@@ -44,7 +47,7 @@ interface OwnChange {
 /** Appends changes to the metadata log, and replays what is committed. */
 export class MetadataLog {
   #replica: Replica
-  readonly #replay: Replay
+  readonly #replay: ApplyMetadata
   readonly #clock: Clock
   #last: Promise<unknown> = Promise.resolve()
   /** The first offset that is not replayed yet. */
@@ -64,7 +67,7 @@ export class MetadataLog {
    */
   readonly counters = { records: 0, commits: 0, commitMs: 0, commitMsMax: 0 }
 
-  constructor(replica: Replica, replay: Replay, clock: Clock) {
+  constructor(replica: Replica, replay: ApplyMetadata, clock: Clock) {
     this.#replica = replica
     this.#replay = replay
     this.#clock = clock
@@ -179,7 +182,7 @@ export class MetadataLog {
   async #append(decided: readonly MetadataChange[]): Promise<{ done: Promise<void> | undefined }> {
     const changes = this.preamble().concat(decided)
     const timestamp = this.#clock.wall()
-    const records = changes.map(change => ({ ...encodeChange(change), timestamp }))
+    const records = changes.map(change => ({ ...encodeMetadataChange(change), timestamp }))
     const { baseOffset, flight } = this.#replica.append(buildBatch(records))
     const own: OwnChange = { baseOffset, term: this.#replica.term, changes, applied: undefined }
     this.#own = own
@@ -247,7 +250,7 @@ export class MetadataLog {
 /** Reads all batches of a metadata log that no replica uses, committed or not. Throws if it is damaged. */
 export async function readChanges(
   log: PartitionLog,
-  visit: (...batch: Parameters<Replay>) => void,
+  visit: (...batch: Parameters<ApplyMetadata>) => void,
 ): Promise<void> {
   if (log.damage) throw log.damage
   for (let offset = log.startOffset; offset < log.durableEnd; ) {
@@ -264,7 +267,7 @@ export async function readChanges(
 function changesOf(part: Buffer, at: number): MetadataChange[] {
   return readRecords(part, at)
     .filter(({ key }) => key !== null)
-    .map(({ key, value }) => decodeChange(key!, value))
+    .map(({ key, value }) => decodeMetadataChange(key!, value))
 }
 
 function placeOf(part: Buffer, at: number): OffsetAndEpoch {

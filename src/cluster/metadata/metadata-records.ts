@@ -29,8 +29,8 @@ import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
 import { decodeGaps, encodeGaps, type GapsChange } from './gap-table.ts'
-import { type KeyedBytes, tagged } from './record-bytes.ts'
-import type { ConfigChange } from './resource-configs.ts'
+import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
+import type { ResourceConfigChange } from './resource-configs.ts'
 import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
 
 /** One change of the metadata. A null value removes the object. */
@@ -44,7 +44,7 @@ export type MetadataChange =
   | { type: 'broker'; nodeId: number; value: BrokerImage | null }
   | { type: 'featureLevel'; name: string; level: number }
   | { type: 'clusterUuid'; uuid: string }
-  | ConfigChange
+  | ResourceConfigChange
   | { type: 'producerIds'; nextProducerId: number }
   | { type: 'clientQuota'; entity: QuotaEntity; value: QuotaValues | null }
   | AccessChange
@@ -86,9 +86,15 @@ export const PlacedBy = {
 } as const
 
 /** Shared by all partitions, because there can be very many of them. */
-export const NOBODY: readonly ReplicaImage[] = []
+export const NO_REPLICAS: readonly ReplicaImage[] = []
 export const NO_IDS: readonly number[] = []
-const STABLE = { learners: NOBODY, leaving: NOBODY, wanted: NO_IDS, previous: NO_IDS, observers: NOBODY }
+const STABLE = {
+  learners: NO_REPLICAS,
+  leaving: NO_REPLICAS,
+  wanted: NO_IDS,
+  previous: NO_IDS,
+  observers: NO_REPLICAS,
+}
 
 /** Returns a partition whose replicas have all joined in the first version of its voters. */
 export function newPartition(
@@ -123,61 +129,84 @@ const versions: Readonly<Partial<Record<number, number>>> = {
   [MetadataRecordType.PARTITION]: OBSERVED_VERSION,
 }
 
-export function encodeChange(change: MetadataChange): KeyedBytes {
+export function encodeMetadataChange(change: MetadataChange): KeyedBytes {
   switch (change.type) {
     case 'topic': {
-      const key = tagged(
+      const key = withNumberPrefix(
         MetadataRecordType.TOPIC,
         encode(TopicMetadataKey, VERSION, { topicId: change.topicId }),
       )
       const value = change.value && { name: change.value.name, owner: change.value.owner ?? null }
-      return { key, value: value && tagged(TOPIC_VERSION, encode(TopicMetadataValue, TOPIC_VERSION, value)) }
+      return {
+        key,
+        value: value && withNumberPrefix(TOPIC_VERSION, encode(TopicMetadataValue, TOPIC_VERSION, value)),
+      }
     }
     case 'partition': {
       const { topicId, index: partitionIndex, value } = change
       const key = encode(PartitionMetadataKey, VERSION, { topicId, partitionIndex })
       const version = value ? versionOf(value) : VERSION
       return {
-        key: tagged(MetadataRecordType.PARTITION, key),
-        value: value && tagged(version, encode(PartitionMetadataValue, version, value)),
+        key: withNumberPrefix(MetadataRecordType.PARTITION, key),
+        value: value && withNumberPrefix(version, encode(PartitionMetadataValue, version, value)),
       }
     }
     case 'broker': {
       const { nodeId, value } = change
-      const key = tagged(MetadataRecordType.BROKER, encode(BrokerMetadataKey, VERSION, { nodeId }))
-      return { key, value: value && tagged(VERSION, encode(BrokerMetadataValue, VERSION, value)) }
+      const key = withNumberPrefix(MetadataRecordType.BROKER, encode(BrokerMetadataKey, VERSION, { nodeId }))
+      return { key, value: value && withNumberPrefix(VERSION, encode(BrokerMetadataValue, VERSION, value)) }
     }
     case 'featureLevel': {
       const { name, level } = change
-      const key = tagged(MetadataRecordType.FEATURE_LEVEL, encode(FeatureLevelMetadataKey, VERSION, { name }))
-      return { key, value: tagged(VERSION, encode(FeatureLevelMetadataValue, VERSION, { level })) }
+      const key = withNumberPrefix(
+        MetadataRecordType.FEATURE_LEVEL,
+        encode(FeatureLevelMetadataKey, VERSION, { name }),
+      )
+      return { key, value: withNumberPrefix(VERSION, encode(FeatureLevelMetadataValue, VERSION, { level })) }
     }
     case 'clusterUuid': {
-      const key = tagged(MetadataRecordType.CLUSTER_UUID, encode(ClusterUuidMetadataKey, VERSION, {}))
-      return { key, value: tagged(VERSION, encode(ClusterUuidMetadataValue, VERSION, change)) }
+      const key = withNumberPrefix(
+        MetadataRecordType.CLUSTER_UUID,
+        encode(ClusterUuidMetadataKey, VERSION, {}),
+      )
+      return { key, value: withNumberPrefix(VERSION, encode(ClusterUuidMetadataValue, VERSION, change)) }
     }
     case 'config': {
       const { resourceType, resourceName, value, owner = null, runAs = null } = change
-      const key = tagged(
+      const key = withNumberPrefix(
         MetadataRecordType.CONFIG,
         encode(ConfigMetadataKey, VERSION, { resourceType, resourceName }),
       )
       const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
       return {
         key,
-        value: configs && tagged(VERSION, encode(ConfigMetadataValue, VERSION, { configs, owner, runAs })),
+        value:
+          configs &&
+          withNumberPrefix(VERSION, encode(ConfigMetadataValue, VERSION, { configs, owner, runAs })),
       }
     }
     case 'producerIds': {
-      const key = tagged(MetadataRecordType.PRODUCER_IDS, encode(ProducerIdsMetadataKey, VERSION, {}))
+      const key = withNumberPrefix(
+        MetadataRecordType.PRODUCER_IDS,
+        encode(ProducerIdsMetadataKey, VERSION, {}),
+      )
       const { nextProducerId } = change
-      return { key, value: tagged(VERSION, encode(ProducerIdsMetadataValue, VERSION, { nextProducerId })) }
+      return {
+        key,
+        value: withNumberPrefix(VERSION, encode(ProducerIdsMetadataValue, VERSION, { nextProducerId })),
+      }
     }
     case 'clientQuota': {
       const entity = Array.from(change.entity, ([entityType, entityName]) => ({ entityType, entityName }))
-      const key = tagged(MetadataRecordType.CLIENT_QUOTA, encode(ClientQuotaMetadataKey, VERSION, { entity }))
+      const key = withNumberPrefix(
+        MetadataRecordType.CLIENT_QUOTA,
+        encode(ClientQuotaMetadataKey, VERSION, { entity }),
+      )
       const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
-      return { key, value: values && tagged(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })) }
+      return {
+        key,
+        value: values && withNumberPrefix(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })),
+      }
     }
     case 'gaps':
       return encodeGaps(change)
@@ -199,7 +228,7 @@ function versionOf({ wanted, observers }: PartitionImage): number {
  * Decodes a record. Throws if its type or version is unknown, because skipping the record would lose a
  * change.
  */
-export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange {
+export function decodeMetadataChange(key: Buffer, value: Buffer | null): MetadataChange {
   const type = key.readInt16BE(0)
   const body = key.subarray(2)
   const version = value?.readInt16BE(0) ?? VERSION

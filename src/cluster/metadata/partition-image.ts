@@ -23,7 +23,7 @@ export function nodesOf(image: PartitionImage): number[] {
 }
 
 /** Returns the ids of the brokers that have the partition when no move is in progress any more. */
-export function goalOf(image: PartitionImage): readonly number[] {
+export function targetNodesOf(image: PartitionImage): readonly number[] {
   return isReassigning(image) ? image.wanted : nodesOf(image)
 }
 

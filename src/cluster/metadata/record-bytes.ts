@@ -6,7 +6,7 @@ export interface KeyedBytes {
 }
 
 /** Returns a key or value with the number that it begins with. */
-export function tagged(number: number, body: Buffer): Buffer {
+export function withNumberPrefix(number: number, body: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(2 + body.length)
   bytes.writeInt16BE(number, 0)
   body.copy(bytes, 2)

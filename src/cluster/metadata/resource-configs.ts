@@ -1,24 +1,24 @@
 /** The settings of all topics, groups and other resources, with the users who are responsible for them. */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { Principal } from '../../security/authorizer.ts'
 
 type Configs = ReadonlyMap<string, string>
 
 /** The users behind the settings of a resource. Imports and earlier builds have recorded none. */
-export interface Authorship {
+export interface ConfigAuthorship {
   /** The user who has changed the settings last. They count towards that user's share of the memory. */
-  readonly owner?: Owner
+  readonly owner?: QuotaOwner
   /** The user with whose rights the broker writes a group's dead letters. */
   readonly runAs?: Principal | undefined
 }
 
-export interface StoredConfigs extends Authorship {
+export interface StoredConfigs extends ConfigAuthorship {
   readonly value: Configs
 }
 
-export interface ConfigChange extends Authorship {
+export interface ResourceConfigChange extends ConfigAuthorship {
   readonly type: 'config'
   readonly resourceType: number
   readonly resourceName: string
@@ -47,7 +47,7 @@ export class ResourceConfigs {
     return this.#counts.get(resourceType)!
   }
 
-  replay({ resourceType, resourceName, value, owner, runAs }: ConfigChange): void {
+  replay({ resourceType, resourceName, value, owner, runAs }: ResourceConfigChange): void {
     const before = this.of(resourceType, resourceName)
     this.quota.add(before.owner, -configBytesOf(resourceName, before.value))
     if (before !== NONE) this.countsOf(resourceType).add(before.owner, -1)

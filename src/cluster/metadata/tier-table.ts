@@ -17,7 +17,7 @@ import {
   TopicMetadataKey,
 } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { type KeyedBytes, tagged } from './record-bytes.ts'
+import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
 
 export type TierRecord = Readonly<DecodedOf<typeof TierMetadataValue>>
 export type Purge = Readonly<DecodedOf<typeof PurgeMetadataValue>>
@@ -106,12 +106,12 @@ export class TierTable {
 export function encodeTierChange(change: TierChange): KeyedBytes {
   const { topicId } = change
   if (change.type === 'purge') {
-    const key = tagged(MetadataRecordType.PURGE, encode(TopicMetadataKey, 0, { topicId }))
-    return { key, value: change.value && tagged(0, encode(PurgeMetadataValue, 0, change.value)) }
+    const key = withNumberPrefix(MetadataRecordType.PURGE, encode(TopicMetadataKey, 0, { topicId }))
+    return { key, value: change.value && withNumberPrefix(0, encode(PurgeMetadataValue, 0, change.value)) }
   }
   const key = encode(PartitionMetadataKey, 0, { topicId, partitionIndex: change.index })
-  const value = change.value && tagged(0, encode(TierMetadataValue, 0, change.value))
-  return { key: tagged(MetadataRecordType.TIER, key), value }
+  const value = change.value && withNumberPrefix(0, encode(TierMetadataValue, 0, change.value))
+  return { key: withNumberPrefix(MetadataRecordType.TIER, key), value }
 }
 
 /** Returns undefined if the type is not one of these. */

@@ -1,5 +1,5 @@
 /** Counts the topics that each user has created, and their replicas on each broker. */
-import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { PartitionImage } from './metadata-records.ts'
 import { nodesOf } from './partition-image.ts'
 
@@ -8,22 +8,22 @@ export class TopicOwners {
   readonly #topics = new OwnerQuota()
   readonly #replicas = new Map<number, OwnerQuota>()
 
-  ownerOf(topicId: string): Owner {
+  ownerOf(topicId: string): QuotaOwner {
     return this.#byTopicId.get(topicId)
   }
 
-  topicsOf(owner: Owner): number {
+  topicsOf(owner: QuotaOwner): number {
     return this.#topics.heldBy(owner)
   }
 
   /** Without an owner, returns the number of replicas that have none. */
-  replicasOf(owner: Owner, nodeId: number): number {
+  replicasOf(owner: QuotaOwner, nodeId: number): number {
     const replicas = this.#replicasOn(nodeId)
     return owner === undefined ? replicas.used - replicas.owned : replicas.heldBy(owner)
   }
 
   /** Call this only while none of the topic's partitions is counted. */
-  assign(topicId: string, owner: Owner): void {
+  assign(topicId: string, owner: QuotaOwner): void {
     this.#topics.add(this.ownerOf(topicId), -1)
     this.#topics.add(owner, 1)
     if (owner === undefined) this.#byTopicId.delete(topicId)

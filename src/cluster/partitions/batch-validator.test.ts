@@ -3,10 +3,15 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
 import { batchOfHeaders, countWalkedItems } from '../../../test/support/fixtures/dense-batches.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { Compression, type CompressionName, compress, INFLATE_LIMITS } from '../../protocol/compression.ts'
+import {
+  Compression,
+  type CompressionName,
+  compress,
+  DECOMPRESSION_LIMITS,
+} from '../../protocol/compression.ts'
 import { buildBatch, readRecords, withRecords } from '../../protocol/record.ts'
 import { codecOf, maxTimestampOf, RECORD_COUNT_AT, stampCrc } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
 import type { RecordInput } from '../../protocol/record-writer.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
 import { ProduceBudget } from './produce-budget.ts'
@@ -15,8 +20,8 @@ const NOW = 1_700_000_000_000
 const compressions = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
 
 /**
- * The records of two test batches. A compressed `small` batch is inflated on the event loop, and a compressed
- * `large` one by another thread.
+ * The records of two test batches. A compressed `small` batch is decompressed on the event loop, and a
+ * compressed `large` one by another thread.
  */
 const sizes = { small: records(3, 10), large: records(400, 1_000) }
 
@@ -26,14 +31,19 @@ function records(count: number, bytes: number): RecordInput[] {
 }
 
 const validate = (batch: Buffer, rules: Partial<StorageRules> = {}) =>
-  new BatchValidator(new ManualClock()).validate(batch, { ...PLAIN_RULES, ...rules }, INFLATE_LIMITS, NOW)
+  new BatchValidator(new ManualClock()).validate(
+    batch,
+    { ...PLAIN_RULES, ...rules },
+    DECOMPRESSION_LIMITS,
+    NOW,
+  )
 
 describe.each(compressions)('%s:', compression => {
   test.each(Object.entries(sizes))('corrects a wrong largest timestamp in a %s batch', async (_, given) => {
     for (const wrong of [-1, 5, NOW * 2]) {
       const batch = await validate(buildBatch(given, { compression, maxTimestamp: wrong }))
       expect(maxTimestampOf(batch, 0)).toBe(NOW + given.length - 1)
-      expect(findDamage(batch, 0, batch.length)).toBeUndefined()
+      expect(findCorruption(batch, 0, batch.length)).toBeUndefined()
       expect(readRecords(batch)).toHaveLength(given.length)
     }
   })
@@ -61,8 +71,8 @@ describe.each(compressions)('%s:', compression => {
   test('limits the size of each record, and not that of all together', async () => {
     // A record has 7 bytes besides its value.
     const batch = buildBatch([...records(5, 10), ...records(1, 100)], { compression })
-    expect(await validate(batch, { inflatedRecordBytesMax: 107 })).toBe(batch)
-    const outcome = await settle(() => validate(batch, { inflatedRecordBytesMax: 106 }))
+    expect(await validate(batch, { decompressedRecordBytesMax: 107 })).toBe(batch)
+    const outcome = await settle(() => validate(batch, { decompressedRecordBytesMax: 106 }))
     expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
   })
 
@@ -96,7 +106,7 @@ test('validates small batches at once, and large ones in another thread', () => 
   expect(validate(zeros)).toBeInstanceOf(Promise)
 })
 
-test('batches that still wait when their client disconnects are not inflated', async () => {
+test('batches that still wait when their client disconnects are not decompressed', async () => {
   const validator = new BatchValidator(new ManualClock())
   const batch = batchOfHeaders(400_000)
   const client = { isClosed: false }
@@ -105,7 +115,7 @@ test('batches that still wait when their client disconnects are not inflated', a
       validator.validate(
         batch,
         PLAIN_RULES,
-        INFLATE_LIMITS,
+        DECOMPRESSION_LIMITS,
         Date.now(),
         new ProduceBudget(batch.length, client),
       ),
@@ -117,9 +127,9 @@ test('batches that still wait when their client disconnects are not inflated', a
   expect(items).toBeLessThan(5 * 400_000)
 })
 
-test('an error for a batch that inflates beyond the limit names the limit', async () => {
+test('an error for a batch that decompresses beyond the limit names the limit', async () => {
   const bomb = buildBatch([{ value: Buffer.alloc(3 << 20) }], { compression: 'zstd' })
-  const limits = { ...INFLATE_LIMITS, outputBytesMax: 1 << 20 }
+  const limits = { ...DECOMPRESSION_LIMITS, outputBytesMax: 1 << 20 }
   const outcome = await settle(() =>
     new BatchValidator(new ManualClock()).validate(bomb, PLAIN_RULES, limits, NOW),
   )

@@ -18,15 +18,15 @@ import { Semaphore } from '../../base/semaphore.ts'
 import {
   Compression,
   compress,
-  compressAside,
+  compressAsync,
+  type DecompressionLimits,
   decompressIfSmall,
-  type InflateLimits,
   outputBytesMaxOf,
   SMALL_INPUT_BYTES,
   SMALL_OUTPUT_BYTES,
 } from '../../protocol/compression.ts'
+import { Decompressor, TRIVIAL_BATCH_BYTES } from '../../protocol/decompressor.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
-import { Inflater, TRIVIAL_BATCH_BYTES } from '../../protocol/inflater.ts'
 import { withRecords } from '../../protocol/record.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -35,7 +35,7 @@ import {
   recordCountOf,
   setMaxTimestamp,
 } from '../../protocol/record-batch.ts'
-import { type BatchRules, RecordWalk } from '../../protocol/record-batch-check.ts'
+import { type BatchRules, RecordValidator } from '../../protocol/record-batch-check.ts'
 import { STEP_HEADERS } from '../../protocol/record-cursor.ts'
 import { type ProduceBudget, workOf } from './produce-budget.ts'
 
@@ -69,19 +69,19 @@ const PROCESSED_MAX = 2
 
 export class BatchValidator {
   readonly #clock: Clock
-  readonly #inflater: Inflater
+  readonly #decompressor: Decompressor
   /** For topics that check or convert records. They may wait long, and must not hold up other topics. */
-  readonly #processingInflater: Inflater
+  readonly #processingDecompressor: Decompressor
   readonly #processing = new Semaphore(PROCESSED_MAX)
   readonly #held = new Semaphore(HELD_BYTES_MAX)
-  readonly #walk = new RecordWalk()
+  readonly #walk = new RecordValidator()
   #turnWork = 0
   #deferredBytes = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
-    this.#inflater = new Inflater(clock)
-    this.#processingInflater = new Inflater(clock)
+    this.#decompressor = new Decompressor(clock)
+    this.#processingDecompressor = new Decompressor(clock)
   }
 
   /**
@@ -96,7 +96,7 @@ export class BatchValidator {
   validate(
     batch: Buffer,
     rules: StorageRules,
-    limits: InflateLimits,
+    limits: DecompressionLimits,
     nowMs: number,
     budget?: ProduceBudget,
   ): Buffer | Promise<Buffer> {
@@ -114,14 +114,14 @@ export class BatchValidator {
 
   /** Resolves when a request with many batches may hand in the next ones. */
   pause(budget: ProduceBudget): Promise<void> {
-    return budget.defer(() => this.#inflater.pause())
+    return budget.defer(() => this.#decompressor.pause())
   }
 
   /** Returns undefined if the batch is too much work for this turn. */
   #validateAtOnce(
     batch: Buffer,
     rules: StorageRules,
-    limits: InflateLimits,
+    limits: DecompressionLimits,
     nowMs: number,
     budget: ProduceBudget | undefined,
   ): Buffer | Promise<Buffer> | undefined {
@@ -133,21 +133,21 @@ export class BatchValidator {
       (budget?.requestBytes ?? batch.length) <= TRIVIAL_BATCH_BYTES
     if (!isTrivial && Math.max(this.#turnWork, budget?.spent ?? 0) >= TURN_WORK_MAX) return undefined
     if (isProcessed && !this.#held.tryAcquire(0)) return undefined
-    let inflated: Buffer | undefined
+    let decompressed: Buffer | undefined
     if (codec !== Compression.none) {
       if (batch.length > SMALL_INPUT_BYTES) return undefined
       try {
-        inflated = decompressIfSmall(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
+        decompressed = decompressIfSmall(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
       } finally {
-        this.#spend(codecWorkOf(batch) + (inflated?.length ?? SMALL_OUTPUT_BYTES), budget)
+        this.#spend(codecWorkOf(batch) + (decompressed?.length ?? SMALL_OUTPUT_BYTES), budget)
       }
-      if (!inflated) return undefined
+      if (!decompressed) return undefined
     }
     if (mustConvert(batch, rules)) {
-      if (!compressesQuickly(inflated ?? batch, rules)) return undefined
-      this.#spend(codecWorkOf(inflated ?? batch), budget)
+      if (!compressesQuickly(decompressed ?? batch, rules)) return undefined
+      this.#spend(codecWorkOf(decompressed ?? batch), budget)
     }
-    const walk = this.#walk.open(batch, 0, inflated)
+    const walk = this.#walk.open(batch, 0, decompressed)
     let isValid = false
     try {
       isValid = walk.step(rules, nowMs)
@@ -157,10 +157,10 @@ export class BatchValidator {
       this.#spend(workOf(0, walk.items + (isValid ? 0 : STEP_HEADERS)), budget)
     }
     if (!isValid) return undefined
-    noteMaxTimestamp(batch, walk.largestTimestamp)
+    updateMaxTimestamp(batch, walk.largestTimestamp)
     if (!isProcessed) return batch
-    const accepted = accept(batch, inflated ?? batch.subarray(BATCH_HEADER_BYTES), rules)
-    if (inflated && isPromise(accepted)) this.hold(inflated.length, accepted)
+    const accepted = accept(batch, decompressed ?? batch.subarray(BATCH_HEADER_BYTES), rules)
+    if (decompressed && isPromise(accepted)) this.hold(decompressed.length, accepted)
     return accepted
   }
 
@@ -179,7 +179,7 @@ export class BatchValidator {
   async #defer(
     batch: Buffer,
     rules: StorageRules,
-    limits: InflateLimits,
+    limits: DecompressionLimits,
     nowMs: number,
     budget: ProduceBudget | undefined,
   ): Promise<Buffer> {
@@ -188,10 +188,10 @@ export class BatchValidator {
     const run = () => {
       budget?.requireLeft(limits)
       if (!needsProcessing(batch, rules))
-        return validateInSteps(this.#inflater, batch, rules, limits, nowMs, budget)
+        return validateInSteps(this.#decompressor, batch, rules, limits, nowMs, budget)
       return this.#processing.run(async () => {
         await this.#held.acquire(0)
-        return validateInSteps(this.#processingInflater, batch, rules, limits, nowMs, budget)
+        return validateInSteps(this.#processingDecompressor, batch, rules, limits, nowMs, budget)
       })
     }
     const bytes = batch.length + DEFERRED_OVERHEAD_BYTES
@@ -205,30 +205,30 @@ export class BatchValidator {
 }
 
 async function validateInSteps(
-  inflater: Inflater,
+  decompressor: Decompressor,
   batch: Buffer,
   rules: StorageRules,
-  limits: InflateLimits,
+  limits: DecompressionLimits,
   nowMs: number,
   budget: ProduceBudget | undefined,
 ): Promise<Buffer> {
   const sent = batch.subarray(BATCH_HEADER_BYTES)
-  const walk = new RecordWalk()
+  const walk = new RecordValidator()
   // A codec that fails does not tell how far it got.
-  let inflatedBytes = outputBytesMaxOf(sent, limits)
+  let decompressedBytes = outputBytesMaxOf(sent, limits)
   const check = async (records: Buffer) => {
-    inflatedBytes = records.length
+    decompressedBytes = records.length
     walk.open(batch, 0, records)
-    while (!walk.step(rules, nowMs)) await inflater.pause()
-    noteMaxTimestamp(batch, walk.largestTimestamp)
+    while (!walk.step(rules, nowMs)) await decompressor.pause()
+    updateMaxTimestamp(batch, walk.largestTimestamp)
     return accept(batch, records, rules)
   }
   try {
-    return await inflater.inflate(codecOf(batch, 0), sent, check, limits, budget)
+    return await decompressor.decompress(codecOf(batch, 0), sent, check, limits, budget)
   } finally {
     // The stack of an error refers to the walk, and may be kept until the response is sent.
     walk.close()
-    if (budget) budget.spent += workOf(inflatedBytes, walk.items)
+    if (budget) budget.spent += workOf(decompressedBytes, walk.items)
   }
 }
 
@@ -244,7 +244,7 @@ function convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | 
   const finish = (compressed: Buffer) => requireFits(withRecords(batch, codec, compressed), rules)
   return compressesQuickly(records, rules)
     ? finish(compress(codec, records, level))
-    : compressAside(codec, records, level).then(finish)
+    : compressAsync(codec, records, level).then(finish)
 }
 
 /** The levels above 6 of gzip and zstd can take a hundred times as long for a byte. */
@@ -273,7 +273,7 @@ function mustConvert(batch: Buffer, { codec }: StorageRules): boolean {
  * Corrects the largest timestamp in the header. Some clients write a wrong timestamp there, or none, if the
  * batch is compressed.
  */
-function noteMaxTimestamp(batch: Buffer, largest: number): void {
+function updateMaxTimestamp(batch: Buffer, largest: number): void {
   if (largest !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, largest)
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { ConfigResource } from '../metadata/metadata.ts'
+import { ConfigResourceCode } from '../metadata/metadata-image.ts'
 
 test('no broker of a cluster gets new replicas in a directory that is cordoned or offline', () =>
   SimulatedCluster.play(
@@ -13,7 +13,12 @@ test('no broker of a cluster gets new replicas in a directory that is cordoned o
 
       const controller = contextOf(1).cluster.controllerId
       const change = new Map([['cordoned.log.dirs', '']])
-      await contextOf(controller).cluster.admin.alterConfigs(ConfigResource.BROKER, '', () => change, false)
+      await contextOf(controller).cluster.admin.alterConfigs(
+        ConfigResourceCode.BROKER,
+        '',
+        () => change,
+        false,
+      )
       for (const id of [1, 2, 3]) {
         const failed = contextOf(id).directories.find(({ root }) => root === '/data/b')!
         if (id !== controller) failed.journal.fail(new Error('the disk is gone'))

@@ -13,10 +13,10 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
+import { type OffsetGap, pastGap } from '../../protocol/offset-gaps.ts'
 import { isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import { findJumps, JUMP_OFFSETS_MIN } from './offset-jump.ts'
 import { IsolationLevel, type Partition } from './partition.ts'
 import type { TierRecords } from './tier-records.ts'
@@ -28,7 +28,7 @@ const PARTITIONS_AT_ONCE = 64
 const MARKERS_MAX = 100
 
 export class GapRecorder {
-  readonly #metadata: Metadata
+  readonly #metadata: MetadataImage
   readonly #records: TierRecords
   readonly #clock: Clock
   readonly #logger: Logger
@@ -37,7 +37,7 @@ export class GapRecorder {
   #timer: Timer | undefined
   #isOpen = false
 
-  constructor(metadata: Metadata, records: TierRecords, clock: Clock, logger: Logger) {
+  constructor(metadata: MetadataImage, records: TierRecords, clock: Clock, logger: Logger) {
     this.#metadata = metadata
     this.#records = records
     this.#clock = clock
@@ -56,7 +56,7 @@ export class GapRecorder {
   }
 
   /** Records the gaps of a partition soon, if it has new ones. */
-  note(partition: Partition): void {
+  track(partition: Partition): void {
     if (this.#jumpsOf(partition).length === 0) return
     this.#due.add(partition)
     this.#schedule(0)
@@ -111,7 +111,7 @@ export class GapRecorder {
 /**
  * Returns the offsets around `origin` that have only control batches, if they are as many as a jump skips.
  */
-async function measureGap(partition: Partition, origin: number): Promise<Gap | undefined> {
+async function measureGap(partition: Partition, origin: number): Promise<OffsetGap | undefined> {
   const { log } = partition
   let [start, end] = [origin, origin]
   for (let next: number | undefined = origin; next !== undefined; ) {

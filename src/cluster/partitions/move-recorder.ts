@@ -7,21 +7,21 @@
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { Controller, ReplicaPlace } from '../controller/controller.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { Controller, TopicPartitionReplica } from '../controller/controller.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partition } from './partition.ts'
 import { UnknownOutcomeError } from './replica-moves.ts'
 
 export interface MoveRecorderOptions {
   nodeId: number
-  metadata: Metadata
+  metadata: MetadataImage
   controller: Controller
   log: () => MetadataLog
   /** Returns the log directory that has the metadata log. */
   metadataDirectory: () => LogDirectory
   /** Tells the controller, if that is another broker; see `ClusterOptions`. */
-  reportAssignment: ((replica: ReplicaPlace, directoryId: string) => Promise<void>) | undefined
+  reportAssignment: ((replica: TopicPartitionReplica, directoryId: string) => Promise<void>) | undefined
 }
 
 export class MoveRecorder {
@@ -42,7 +42,7 @@ export class MoveRecorder {
     to.catalogue.confirmMove(partition.log.identity, metadata.place!).catch(() => {})
   }
 
-  async #report(replica: ReplicaPlace, to: LogDirectory): Promise<void> {
+  async #report(replica: TopicPartitionReplica, to: LogDirectory): Promise<void> {
     try {
       await this.#options.reportAssignment!(replica, to.directoryId)
     } catch (error) {
@@ -51,7 +51,7 @@ export class MoveRecorder {
     }
   }
 
-  async #change(replica: ReplicaPlace, from: LogDirectory, to: LogDirectory): Promise<void> {
+  async #change(replica: TopicPartitionReplica, from: LogDirectory, to: LogDirectory): Promise<void> {
     const { controller, log, metadataDirectory } = this.#options
     let isDecided = false
     const decide = () => {

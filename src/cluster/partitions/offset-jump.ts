@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
+import { type OffsetGap, pastGap } from '../../protocol/offset-gaps.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { ControlType } from '../../protocol/record-control.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
@@ -22,7 +22,7 @@ export const JUMP_OFFSETS_MIN = 500_000_000
  */
 export function findJumps(
   { epochs, endOffset }: PartitionLog,
-  known: readonly Gap[],
+  known: readonly OffsetGap[],
   from: number,
 ): number[] {
   if (endOffset - from < JUMP_OFFSETS_MIN) return []

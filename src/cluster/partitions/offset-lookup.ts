@@ -21,7 +21,7 @@ interface SearchedPartition {
 }
 
 /** Timestamps with a special meaning in ListOffsets. */
-export const LATEST = -1
+export const LATEST_TIMESTAMP = -1
 const EARLIEST = -2
 const LARGEST_TIMESTAMP = -3
 const EARLIEST_LOCAL = -4
@@ -39,7 +39,7 @@ export async function lookUpOffset(
 ): Promise<TimestampedOffset> {
   const { log, tier } = partition
   switch (timestamp) {
-    case LATEST:
+    case LATEST_TIMESTAMP:
       return { offset: limit, timestamp: -1, leaderEpoch: partition.leaderEpoch }
     case EARLIEST:
       // A consumer can begin without the epoch, and must be able to while the store is down.
@@ -58,7 +58,7 @@ export async function lookUpOffset(
   // If a start moves meanwhile, records may have left the disk unseen, or the result may be deleted.
   for (;;) {
     const { startOffset, localStart } = tier
-    const records = { startOffset, inflater: log.inflater, read }
+    const records = { startOffset, decompressor: log.decompressor, read }
     const isCurrent = () => tier.startOffset === startOffset && tier.localStart === localStart
     const found = await searchTiers(tier, timestamp, limit, records).catch(error => {
       if (tier.startOffset === startOffset) throw error

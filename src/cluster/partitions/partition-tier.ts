@@ -13,7 +13,7 @@
  */
 
 import { isPromise } from '../../base/built-ins.ts'
-import { type Clock, withinTime } from '../../base/clock.ts'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import { type EpochEnd, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
@@ -23,7 +23,7 @@ import { findJumps, JUMP_OFFSETS_MIN, skipOffsets } from './offset-jump.ts'
 import {
   emptySlice,
   type PartitionSlice,
-  type Pending,
+  type PendingRemoteRead,
   type ReadBounds,
   type RemoteReader,
   type TieredReplica,
@@ -236,16 +236,16 @@ export class PartitionTier {
   }
 
   /** Waits a moment for the manifest. Rejects with an error on which clients ask again. */
-  async awaitEpochs({ retry, error }: Pending): Promise<void> {
+  async awaitEpochs({ retry, error }: PendingRemoteRead): Promise<void> {
     if (error) throw error
     const late = () => new KafkaError('OFFSET_NOT_AVAILABLE', 'the object store has not responded yet')
-    await withinTime(this.#clock, EPOCHS_WAIT_MS, retry, late, 'remote-epochs')
+    await withTimeout(this.#clock, EPOCHS_WAIT_MS, retry, late, 'remote-epochs')
   }
 
   /**
    * Returns the greatest epoch that is not above `epoch`, and its end. The log has forgotten the old ones.
    */
-  endOffsetForEpoch(epoch: number): EpochEnd | Pending {
+  endOffsetForEpoch(epoch: number): EpochEnd | PendingRemoteRead {
     const { log } = this.partition
     const { record } = this
     // After a restore or a mount, the log has other epochs for the bucket's offsets.
@@ -264,7 +264,7 @@ export class PartitionTier {
   }
 
   /** Returns the epochs of the manifest, followed by the later ones of the log. */
-  #allEpochs(remote = this.reader.epochs(this)): LeaderEpochs | Pending {
+  #allEpochs(remote = this.reader.epochs(this)): LeaderEpochs | PendingRemoteRead {
     if ('retry' in remote) return remote
     const epochs = LeaderEpochs.of(remote)
     for (const { epoch, startOffset } of this.partition.log.epochs.entries)

@@ -16,12 +16,12 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { type Gap, offsetsBetween } from '../../protocol/offset-gaps.ts'
+import { type OffsetGap, offsetsBetween } from '../../protocol/offset-gaps.ts'
 import {
   baseSequenceOf,
   isTransactional,
   NO_PRODUCER_ID,
-  type Producer,
+  type ProducerIdAndEpoch,
   producerIdOf,
   producerOf,
   stampLogAppendTime,
@@ -38,11 +38,11 @@ import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, mayGrow, type StorageRules } from './batch-validator.ts'
 import { describeLoss } from './loss-record.ts'
 import { skipLostOffsets, skipOffsets } from './offset-jump.ts'
-import { LATEST, lookUpOffset } from './offset-lookup.ts'
+import { LATEST_TIMESTAMP, lookUpOffset } from './offset-lookup.ts'
 import { beingRestored, type PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
 import type { ProduceBudget } from './produce-budget.ts'
-import { type PartitionSlice, type Pending, untilLoaded } from './remote-reader.ts'
+import { type PartitionSlice, type PendingRemoteRead, untilLoaded } from './remote-reader.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 import { TransactionVerifier } from './transaction-verifier.ts'
 
@@ -63,7 +63,7 @@ export interface PartitionRules extends StorageRules {
   readonly nextOffset?: number
 }
 
-export interface AppendResponse {
+export interface PartitionAppendResult {
   baseOffset: number
   /** Append time in milliseconds, or −1 if the records keep the producer's timestamps. */
   logAppendTimeMs: number
@@ -196,7 +196,7 @@ export class Partition {
    * Returns the number of offsets from a group's committed offset to the high watermark. Deleted records and
    * gaps do not count.
    */
-  lagOf(committedOffset: number, gaps: readonly Gap[]): number {
+  lagOf(committedOffset: number, gaps: readonly OffsetGap[]): number {
     return offsetsBetween(Math.max(committedOffset, this.logStartOffset), this.highWatermark, gaps)
   }
 
@@ -250,7 +250,7 @@ export class Partition {
     budget?: ProduceBudget,
     valueRefusal?: string,
     now = this.#clock.wall(),
-  ): AppendResponse | Promise<AppendResponse> {
+  ): PartitionAppendResult | Promise<PartitionAppendResult> {
     const { log } = this
     const rules = valueRefusal ? { ...this.rules, valueRefusal } : this.rules
     this.requireOpenToClients()
@@ -279,7 +279,7 @@ export class Partition {
 
   #validate(records: Buffer, rules: PartitionRules, nowMs: number, budget: ProduceBudget | undefined) {
     try {
-      return this.#validator.validate(records, rules, this.log.inflater.limits, nowMs, budget)
+      return this.#validator.validate(records, rules, this.log.decompressor.limits, nowMs, budget)
     } catch (error) {
       return this.#postpone(records, error)
     }
@@ -306,7 +306,7 @@ export class Partition {
     ref: BufferRef | null,
     acks: number,
     epoch: number,
-  ): Promise<AppendResponse> {
+  ): Promise<PartitionAppendResult> {
     const { rules } = this
     ref?.retain()
     // The batch may be refused long before its turn. Node ends a process that leaves a rejection unhandled.
@@ -331,7 +331,7 @@ export class Partition {
    * caller: by the time it sees a rejection, the next batch may have had its turn.
    */
   #postpone(batch: Buffer, error: unknown): never {
-    this.#postponed.note(this, batch, error)
+    this.#postponed.record(this, batch, error)
     throw error
   }
 
@@ -342,7 +342,7 @@ export class Partition {
     rules: PartitionRules,
     ref: BufferRef | null,
     acks: number,
-  ): AppendResponse {
+  ): PartitionAppendResult {
     const { log } = this
     if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
     skipOffsets(this.replica, this.offsetFloor, this.#clock)
@@ -401,7 +401,7 @@ export class Partition {
    * coordinator add the partition to the transaction, and rejects if that is impossible. For `sequence`, see
    * `TransactionVerifier.admit`.
    */
-  admit(producer: Producer, ask: () => Promise<void>, sequence = 0): Promise<void> | undefined {
+  admit(producer: ProducerIdAndEpoch, ask: () => Promise<void>, sequence = 0): Promise<void> | undefined {
     this.replica.requireServing()
     if (this.log.producers.isInTransaction(producer)) return undefined
     if (this.#verifier.isAdmitted(producer, this.leaderEpoch)) return undefined
@@ -412,7 +412,7 @@ export class Partition {
    * Returns why a coordinator may not write to a producer's transaction, or may not end it. Returns undefined
    * if it may.
    */
-  findTransactionFault(entry: Producer | TransactionEnd): KafkaError | undefined {
+  validateTransaction(entry: ProducerIdAndEpoch | TransactionEnd): KafkaError | undefined {
     const { producers } = this.log
     try {
       if ('isCommit' in entry) producers.checkEnd(entry)
@@ -422,7 +422,7 @@ export class Partition {
       throw error
     }
     const isIn = 'isCommit' in entry || producers.isInTransaction(entry)
-    return isIn ? undefined : this.#verifier.findRefusal(entry, this.leaderEpoch)
+    return isIn ? undefined : this.#verifier.validate(entry, this.leaderEpoch)
   }
 
   /**
@@ -625,13 +625,13 @@ export class Partition {
    * Some negative timestamps have a special meaning, such as the start or the end of the log.
    */
   async offsetAt(timestamp: number, isolation: number): Promise<TimestampedOffset> {
-    if (this.tier && timestamp !== LATEST) await this.tier.catchUp()
+    if (this.tier && timestamp !== LATEST_TIMESTAMP) await this.tier.catchUp()
     const read = (offset: number, bytesMax: number) => this.read(offset, bytesMax, isolation, true)
     return lookUpOffset(this, timestamp, this.#readLimit(isolation), read)
   }
 
   /** Returns the greatest epoch that is not above `epoch`, and its end offset (OffsetForLeaderEpoch). */
-  endOffsetForEpoch(epoch: number): EpochEnd | Pending {
+  endOffsetForEpoch(epoch: number): EpochEnd | PendingRemoteRead {
     if (this.tier) return this.tier.endOffsetForEpoch(epoch)
     return this.log.epochs.endOffsetFor(epoch, this.log.committedEnd)
   }

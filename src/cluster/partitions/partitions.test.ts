@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
 import { openOneLog } from '../../../test/support/fixtures/one-log.ts'
-import { Metadata } from '../metadata/metadata.ts'
+import { MetadataImage } from '../metadata/metadata-image.ts'
 import { newPartition } from '../metadata/metadata-records.ts'
 import { Partitions } from './partitions.ts'
 
 test('a partition is here, at other brokers, or unknown', async () => {
   const { directory, log, clock } = await openOneLog()
-  const metadata = new Metadata()
+  const metadata = new MetadataImage()
   const directoryIds = [directory.directoryId, Buffer.alloc(16, 9).toString('base64url')]
   const on = (nodeId: number) => newPartition([{ nodeId, directoryId: directoryIds[nodeId - 1]! }])
   const topicId = Buffer.alloc(16, 5).toString('base64url')

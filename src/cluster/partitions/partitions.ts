@@ -15,7 +15,7 @@ import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { Subscribers } from '../../base/subscribers.ts'
-import { INFLATE_LIMITS } from '../../protocol/compression.ts'
+import { DECOMPRESSION_LIMITS } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { checkBatch } from '../../protocol/record-batch-check.ts'
@@ -26,7 +26,7 @@ import type { KeptStage } from '../../storage/directory/partition-folders.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
-import { type Metadata, replicasOf, type TopicImage } from '../metadata/metadata.ts'
+import { type MetadataImage, replicasOf, type TopicImage } from '../metadata/metadata-image.ts'
 import type { PartitionImage, ReplicaImage } from '../metadata/metadata-records.ts'
 import { isForcedBetween, type Voters } from '../raft/voters.ts'
 import { Replica } from '../replica/replica.ts'
@@ -42,7 +42,7 @@ import type { TierRecords } from './tier-records.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 
 /** Settings of a topic. `log` applies to its logs, and `rules` applies to its partitions. */
-export interface TopicSettings {
+export interface PartitionConfig {
   log: LogSettings
   rules: PartitionRules
   /** Whether leaders may answer some reads by a lease; see `ReadLeases`. */
@@ -63,8 +63,8 @@ const CONCURRENT_OPENS = 16
 /** All partitions of this node. */
 export class Partitions {
   readonly #directories: readonly LogDirectory[]
-  readonly #settingsOf: (topic: string) => TopicSettings
-  readonly #metadata: Metadata
+  readonly #settingsOf: (topic: string) => PartitionConfig
+  readonly #metadata: MetadataImage
   readonly #nodeId: number
   /** The voters of a partition without other replicas. */
   readonly #alone: Voters
@@ -104,12 +104,12 @@ export class Partitions {
   tierRecords: TierRecords | undefined
   gapRecorder: GapRecorder | undefined
   /** Counters for topics that were deleted, and for requests that name an unknown topic. */
-  readonly strayTraffic = new TopicTraffic()
+  readonly unknownTopicTraffic = new TopicTraffic()
 
   constructor(
     directories: readonly LogDirectory[],
-    settingsOf: (topic: string) => TopicSettings,
-    metadata: Metadata,
+    settingsOf: (topic: string) => PartitionConfig,
+    metadata: MetadataImage,
     nodeId: number,
     clock: Clock,
     replicas?: Replicas,
@@ -158,7 +158,7 @@ export class Partitions {
 
   /** Number of bytes of records that clients have written and read since the start. */
   get clientBytes(): number {
-    let bytes = this.strayTraffic.bytesIn + this.strayTraffic.bytesOut
+    let bytes = this.unknownTopicTraffic.bytesIn + this.unknownTopicTraffic.bytesOut
     for (const { bytesIn, bytesOut } of this.#traffic.values()) bytes += bytesIn + bytesOut
     return bytes
   }
@@ -319,7 +319,7 @@ export class Partitions {
       partition.log.onAdvance() // wakes consumers that wait for new records
     }
     await this.#inTurn(topic.name, async () => {
-      this.strayTraffic.add(this.#trafficOf(topic.name))
+      this.unknownTopicTraffic.add(this.#trafficOf(topic.name))
       this.#traffic.delete(topic.name)
       await Promise.all(topic.partitions.map((_, index) => this.#removeLog(topic, index, partitions[index])))
     })
@@ -331,7 +331,7 @@ export class Partitions {
   async check(topic: string, batch: Buffer): Promise<void> {
     const { rules } = this.#settingsOf(topic)
     checkBatch(batch, 0, batch.length, rules)
-    await this.validator.validate(batch, rules, INFLATE_LIMITS, this.#clock.wall())
+    await this.validator.validate(batch, rules, DECOMPRESSION_LIMITS, this.#clock.wall())
   }
 
   /** Applies the current settings of a topic to its open partitions. */
@@ -351,7 +351,7 @@ export class Partitions {
     const afterRestore = rules.isRestoring ? 0 : (rules.nextOffset ?? 0)
     partition.offsetFloor = Math.max(afterRestore, this.#metadata.gaps.endOf(topicId, index))
     trySkippingLostOffsets(replica, partition.offsetFloor, this.#clock)
-    this.gapRecorder?.note(partition)
+    this.gapRecorder?.track(partition)
   }
 
   #followTiering(partition: Partition): void {
@@ -458,7 +458,7 @@ export class Partitions {
       const isLost = !directory && this.#replicas && !this.#directories.some(({ isOffline }) => isOffline)
       return isLost ? undefined : { own, directory }
     }
-    const identity = identityOf(topic, index)
+    const identity = logIdentityOf(topic, index)
     return { own, directory: this.#directories.find(one => one.holds(identity)) }
   }
 
@@ -467,7 +467,7 @@ export class Partitions {
     const home = this.#homeOf(topic, index)
     if (!home) return undefined
     const { own } = home
-    const identity = identityOf(topic, index)
+    const identity = logIdentityOf(topic, index)
     identity.topicId = ownCopyOf(identity.topicId) // the log keeps it for its whole life
     const directory = home.directory ?? this.#directories[0]!
     this.#placed.delete(directory)
@@ -544,7 +544,7 @@ export class Partitions {
     partition: Partition | undefined,
     keepAs?: KeptStage,
   ): Promise<void> {
-    const identity = identityOf(topic, index)
+    const identity = logIdentityOf(topic, index)
     const holder = this.#directories.find(directory => {
       const log = directory.findLog(identity)
       return log !== undefined && (partition === undefined || partition.log === log)
@@ -588,7 +588,7 @@ function votersOf({ votersVersion: version, voters, learners, observers }: Parti
 }
 
 /** Returns the identity of a partition's log. */
-export function identityOf({ topicId, partitions }: TopicImage, index: number): LogIdentity {
+export function logIdentityOf({ topicId, partitions }: TopicImage, index: number): LogIdentity {
   const { incarnation } = partitions[index]!
   return { topicId: Buffer.from(topicId, 'base64url'), partition: index, incarnation }
 }

@@ -39,7 +39,7 @@ export class PostponedBatches {
   }
 
   /** Notes a refused batch, if its producer will send it again. The batch may be malformed. */
-  note(place: Place, batch: Buffer, error: unknown): void {
+  record(place: Place, batch: Buffer, error: unknown): void {
     if (!isRetriable(errorCodeOf(error)) || !hasProducer(batch)) return
     const key = keyOf(place, batch)
     if (place.log?.producers.has(producerIdOf(batch, 0)) || this.#isLater(key, batch)) return

@@ -2,22 +2,23 @@
  * Limits the work of validating all batches of one request. Each batch has limits of its own, but a request
  * can have thousands of batches.
  *
- * Work is counted in inflated bytes; see `workOf`. The first batch always has budget, and the error for the
- * others is retriable. So a producer with extremely compressible records is slowed down, but loses nothing.
+ * Work is counted in decompressed bytes; see `workOf`. The first batch always has budget, and the error for
+ * the others is retriable. So a producer with extremely compressible records is slowed down, but loses
+ * nothing.
  */
 import { Semaphore } from '../../base/semaphore.ts'
-import type { InflateLimits } from '../../protocol/compression.ts'
+import type { DecompressionLimits } from '../../protocol/compression.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 
 /** Every request may cost as much as this many batches of the largest size. */
 const LARGEST_BATCHES = 8
 /** Each byte that the client has really sent pays for this much more. */
 const WORK_PER_REQUEST_BYTE = 100
-/** Checking a record or a header takes about as long as inflating this many bytes. */
+/** Checking a record or a header takes about as long as decompressing this many bytes. */
 const WORK_PER_ITEM = 8
 
-export function workOf(inflatedBytes: number, recordsAndHeaders: number): number {
-  return inflatedBytes + WORK_PER_ITEM * recordsAndHeaders
+export function workOf(decompressedBytes: number, recordsAndHeaders: number): number {
+  return decompressedBytes + WORK_PER_ITEM * recordsAndHeaders
 }
 
 interface Client {
@@ -56,7 +57,7 @@ export class ProduceBudget {
   }
 
   /** Throws if nothing is left for another batch. */
-  requireLeft({ outputBytesMax }: InflateLimits): void {
+  requireLeft({ outputBytesMax }: DecompressionLimits): void {
     const allowed = LARGEST_BATCHES * outputBytesMax + WORK_PER_REQUEST_BYTE * this.requestBytes
     if (this.isAbandoned) this.#refusal ??= new KafkaError('REQUEST_TIMED_OUT', 'the client has disconnected')
     else if (this.spent < allowed) return

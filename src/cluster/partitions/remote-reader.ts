@@ -1,6 +1,6 @@
 /**
- * The interface through which a partition reads its history. `tiering/leader/bucket-reader.ts` implements it,
- * and only a broker with tiering loads that.
+ * The interface through which a partition reads its history. `tiering/leader/remote-log-reader.ts` implements
+ * it, and only a broker with tiering loads that.
  */
 import type { KafkaError } from '../../protocol/errors.ts'
 import type { EpochStart } from '../../storage/log/leader-epochs.ts'
@@ -32,7 +32,7 @@ export interface ReadableTier {
 }
 
 /** The result of a call that would have to wait for the store. */
-export interface Pending {
+export interface PendingRemoteRead {
   /** Resolves when another call is worth it. It never rejects. */
   readonly retry: Promise<void>
   /** Why the last load has failed. `retry` then resolves after a back-off. */
@@ -44,7 +44,7 @@ export interface PartitionSlice extends LogSlice {
   /** The aborted transactions among the batches, for read_committed. A slice from the log comes without. */
   aborted?: readonly AbortedTransaction[] | undefined
   /** Set if the slice is empty because its batches have not arrived from the bucket yet. */
-  pending?: Pending
+  pending?: PendingRemoteRead
 }
 
 type Found = TimestampedOffset | undefined
@@ -54,7 +54,7 @@ export interface RemoteReader {
   /** Returns the batches that this broker has at hand. If there are none, it begins to load them. */
   read(tier: ReadableTier, offset: number, bounds: ReadBounds): Promise<PartitionSlice>
   /** Returns the leader epochs of the bucket's records, or begins to load them. */
-  epochs(tier: ReadableTier): readonly EpochStart[] | Pending
+  epochs(tier: ReadableTier): readonly EpochStart[] | PendingRemoteRead
   /** Returns the first record at or after a timestamp, below the offset `limit`. It waits for the store. */
   findAt(tier: ReadableTier, records: RecordSource, limit: number, timestamp: number): Promise<Found>
   /** Returns the record with the largest timestamp, or `best` if none beats it. It waits for the store. */

@@ -11,7 +11,7 @@ import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
-import { Cleaner } from '../../storage/directory/cleaner.ts'
+import { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import { DEFAULT_LOG_SETTINGS, type LogSettings } from '../../storage/log/log-settings.ts'
 import type { Partition } from './partition.ts'
 
@@ -119,7 +119,7 @@ test('the log start offset, the producers and the gaps left by compaction move w
   for (let i = 0; i < 20; i++) await append(partition, `${i}`, `key ${i % 3}`)
   await partition.deleteRecordsBefore(2)
   const { directories, clock } = world
-  const cleaner = new Cleaner({
+  const cleaner = new LogCleaner({
     directories,
     clock,
     time: new RetentionClock(clock),

@@ -12,7 +12,7 @@ import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
-import { isReassigning } from '../metadata/metadata.ts'
+import { isReassigning } from '../metadata/metadata-image.ts'
 
 const COMPACTING = {
   'log.cleanup.policy': 'compact',

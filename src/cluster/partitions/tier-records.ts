@@ -5,22 +5,22 @@
  * One call is under way at a time, and the proposals that arrive meanwhile share the next one. So many
  * partitions cost the metadata log one batch.
  */
-import { type Clock, withinTime } from '../../base/clock.ts'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Gap } from '../../protocol/offset-gaps.ts'
+import type { OffsetGap } from '../../protocol/offset-gaps.ts'
 import { acceptGaps, acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
 import { ProposeTiers } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
-import { ConfigResource, type Metadata, nodesOf } from '../metadata/metadata.ts'
+import { ConfigResourceCode, type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import { type Purge, REMOTE_READ_ONLY, type TierRecord } from '../metadata/tier-table.ts'
 import type { RemoteReader } from './remote-reader.ts'
 
 export interface TierRecordsOptions {
-  metadata: Metadata
+  metadata: MetadataImage
   peers: Peers
   clock: Clock
   log: () => MetadataLog
@@ -60,10 +60,10 @@ export class TierRecords {
 
   /** Whether the cluster is a copy that has not adopted the bucket of its original. */
   get awaitsAdoption(): boolean {
-    return this.#options.metadata.configsOf(ConfigResource.BROKER, '').get(REMOTE_READ_ONLY) === 'true'
+    return this.#options.metadata.configsOf(ConfigResourceCode.BROKER, '').get(REMOTE_READ_ONLY) === 'true'
   }
 
-  gapsOf(topicId: string, index: number): readonly Gap[] {
+  gapsOf(topicId: string, index: number): readonly OffsetGap[] {
     return this.#options.metadata.gaps.of(topicId, index)
   }
 
@@ -125,7 +125,7 @@ export class TierRecords {
     const call = peers.callController(PeerMethod.PROPOSE_TIERS, body, TIMEOUT_MS)
     const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
     try {
-      await withinTime(clock, TIMEOUT_MS, call, late, 'tier-proposal')
+      await withTimeout(clock, TIMEOUT_MS, call, late, 'tier-proposal')
     } catch (error) {
       // The clients of a partition do not know the controller's errors.
       throw error instanceof KafkaError ? late() : error

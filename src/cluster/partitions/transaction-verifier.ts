@@ -11,7 +11,7 @@
  * - No batch begins a transaction if an earlier one was refused. The client sends that one again.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 
 interface Verification {
@@ -39,7 +39,7 @@ export class TransactionVerifier {
    * `sequence` is that of the batch that waits. It is 0 if each transaction has an epoch of its own, because
    * its first batch then has sequence 0.
    */
-  admit(producer: Producer, term: number, ask: () => Promise<void>, sequence = 0): Promise<void> {
+  admit(producer: ProducerIdAndEpoch, term: number, ask: () => Promise<void>, sequence = 0): Promise<void> {
     const same = findPresent(this.#asked, producer, term)
     if (same) {
       same.lowestSequence = Math.min(same.lowestSequence, sequence)
@@ -61,7 +61,7 @@ export class TransactionVerifier {
       error => {
         if (this.#asked.get(producerId) === asked) {
           this.#asked.delete(producerId)
-          this.#noteRefused(producerId, asked)
+          this.#recordRefused(producerId, asked)
         }
         throw error
       },
@@ -70,7 +70,7 @@ export class TransactionVerifier {
     return asked.answer
   }
 
-  #noteRefused(producerId: number, { producerEpoch, term, lowestSequence }: Verification): void {
+  #recordRefused(producerId: number, { producerEpoch, term, lowestSequence }: Verification): void {
     this.#refused.delete(producerId)
     this.#refused.set(producerId, { producerEpoch, term, lowestSequence })
     if (this.#refused.size <= REFUSED_MAX) return
@@ -79,7 +79,7 @@ export class TransactionVerifier {
   }
 
   /** Returns whether the first batch of a transaction can be appended. */
-  isAdmitted(producer: Producer, term: number): boolean {
+  isAdmitted(producer: ProducerIdAndEpoch, term: number): boolean {
     return findPresent(this.#admitted, producer, term) !== undefined
   }
 
@@ -87,7 +87,7 @@ export class TransactionVerifier {
    * Returns why the first batch of a transaction cannot be appended, or undefined if it can. If the producer
    * was admitted before the leader changed, it must ask again. It has made no mistake.
    */
-  findRefusal(producer: Producer, term: number): KafkaError | undefined {
+  validate(producer: ProducerIdAndEpoch, term: number): KafkaError | undefined {
     if (this.isAdmitted(producer, term)) return undefined
     const admission = this.#admitted.get(producer.producerId)
     return admission?.producerEpoch === producer.producerEpoch
@@ -99,8 +99,8 @@ export class TransactionVerifier {
    * Throws if a batch may not be the first one of a transaction. An admission is valid for one transaction.
    * `sequence` is that of the batch, or 0 if it needs no check.
    */
-  enter(producer: Producer, term: number, sequence = 0): void {
-    const refusal = this.findRefusal(producer, term)
+  enter(producer: ProducerIdAndEpoch, term: number, sequence = 0): void {
+    const refusal = this.validate(producer, term)
     if (refusal) throw refusal
     const { producerId } = producer
     if (sequence > this.#admitted.get(producerId)!.lowestSequence)
@@ -125,7 +125,7 @@ export class TransactionVerifier {
 /** Returns what was agreed with a producer, unless it was for another epoch, or before another broker led. */
 function findPresent<A extends Verification>(
   agreed: ReadonlyMap<number, A>,
-  { producerId, producerEpoch }: Producer,
+  { producerId, producerEpoch }: ProducerIdAndEpoch,
   term: number,
 ): A | undefined {
   const found = agreed.get(producerId)

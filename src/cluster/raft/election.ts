@@ -5,7 +5,7 @@
  * by the newest term in the epoch list, then by length. A term gets its line there when it begins, so a
  * replica that has heard of a newer leader counts as newer even without a record of that term.
  */
-import type { VoteRequest } from './message.ts'
+import type { VoteRequest } from './raft-message.ts'
 import type { ReplicaId } from './voters.ts'
 import { isMajority, type Voters } from './voters.ts'
 

@@ -5,13 +5,13 @@
  * records. If it matches, the follower removes what differs from there on. If not, the leader tries further
  * down.
  */
-import type { AppendRequest, TermStart } from './message.ts'
+import type { AppendRequest, TermStart } from './raft-message.ts'
 
 /**
  * The facts about its log that a group needs. They change only as the group's outputs say, and by the
  * leader's appends.
  */
-export interface GroupLog {
+export interface RaftLog {
   readonly startOffset: number
   /**
    * First offset from which the log can send records. It is below `startOffset` if that is in the middle of a
@@ -34,7 +34,7 @@ export interface GroupLog {
  * Tells whether the logs are equal below the records of an append. `committedEnd` is that of the follower.
  */
 export function isMatching(
-  log: GroupLog,
+  log: RaftLog,
   { previousOffset, previousTerm }: AppendRequest,
   committedEnd: number,
 ): boolean {
@@ -48,7 +48,7 @@ export function isMatching(
  * Returns the first offset that the leader does not have like the follower, or null. These are records
  * written in other terms than the leader's at the same offsets, and everything beyond the line of a new term.
  */
-export function findConflict(log: GroupLog, request: AppendRequest): number | null {
+export function findConflict(log: RaftLog, request: AppendRequest): number | null {
   const { term, termStart, terms, previousOffset, endOffset } = request
   const from = Math.max(previousOffset, log.startOffset)
   const to = Math.min(endOffset, log.endOffset)
@@ -63,7 +63,7 @@ export function findConflict(log: GroupLog, request: AppendRequest): number | nu
  * Tells whether a leader lacks records that the follower knows to be committed. Raft rules that out, unless a
  * voter has forgotten something and nobody has noticed.
  */
-export function contradictsCommitted(log: GroupLog, request: AppendRequest, committedEnd: number): boolean {
+export function contradictsCommitted(log: RaftLog, request: AppendRequest, committedEnd: number): boolean {
   const { term, previousOffset, previousTerm, startOffset } = request
   if (log.newestTerm === term) return false
   const isComparable =
@@ -75,7 +75,7 @@ export function contradictsCommitted(log: GroupLog, request: AppendRequest, comm
 /**
  * Returns where the leader should compare next: before the whole term that differs, but not below the commit.
  */
-export function nextComparison(log: GroupLog, previousOffset: number, committedEnd: number): number {
+export function nextComparison(log: RaftLog, previousOffset: number, committedEnd: number): number {
   const { startOffset, endOffset } = log
   if (previousOffset > endOffset) return endOffset
   const different = log.termsBetween(startOffset, previousOffset).at(-1)

@@ -3,7 +3,7 @@
  *
  * The group is synchronous and touches nothing outside. Each method takes in one event, and returns what the
  * caller has to do, or null. The caller carries that out before the next event. The records stay with the
- * caller: the group knows offsets and terms only, and reads them through `GroupLog`.
+ * caller: the group knows offsets and terms only, and reads them through `RaftLog`.
  *
  *   campaign ─► pre-vote ─► vote ─► leader ─► resigned, or a newer term ─► follower
  *
@@ -28,32 +28,34 @@
  */
 import { InvariantError, invariant } from '../../base/assert.ts'
 import { Election, isUpToDate } from './election.ts'
-import { Leadership, NOBODY } from './leadership.ts'
-import { findConflict, type GroupLog, isMatching, nextComparison } from './log-matching.ts'
+import type { FollowerProgress } from './follower-progress.ts'
+import { LeaderState, NO_FOLLOWERS } from './leader-state.ts'
+import { findConflict, isMatching, nextComparison, type RaftLog } from './log-matching.ts'
 import type {
   AppendRequest,
   AppendResponse,
-  Message,
+  RaftMessage,
   TermStart,
   TimeoutNow,
   VoteRequest,
   VoteResponse,
-} from './message.ts'
-import { emptyOutput, type HardState, type Output } from './output.ts'
-import type { Progress } from './progress.ts'
+} from './raft-message.ts'
+import { emptyOutput, type HardState, type RaftOutput } from './raft-output.ts'
 import type { ReplicaId, Voters } from './voters.ts'
 
 /** A message before it is addressed: the group adds the sender, its term and its voters. */
-type Unaddressed<M extends Message> = M extends Message ? Omit<M, 'from' | 'to' | 'term' | 'voters'> : never
+type Unaddressed<M extends RaftMessage> = M extends RaftMessage
+  ? Omit<M, 'from' | 'to' | 'term' | 'voters'>
+  : never
 
 export class RaftNode {
   readonly id: ReplicaId
-  readonly #log: GroupLog
+  readonly #log: RaftLog
   #hardState: HardState
   /** Leader of the present term, as far as this replica knows. */
   #leader: ReplicaId | null = null
   #election: Election | null = null
-  #leadership: Leadership | null = null
+  #leadership: LeaderState | null = null
 
   /** End of what the group has committed. This replica may not have all of it durable yet. */
   #committedEnd: number
@@ -72,10 +74,10 @@ export class RaftNode {
   #changes = 0
   #persistedChanges = 0
   /** Messages that wait for a change to be durable, oldest first. */
-  #held: { change: number; message: Message }[] = []
-  #output: Output | null = null
+  #held: { change: number; message: RaftMessage }[] = []
+  #output: RaftOutput | null = null
 
-  constructor(id: ReplicaId, log: GroupLog, hardState: HardState) {
+  constructor(id: ReplicaId, log: RaftLog, hardState: HardState) {
     this.id = id
     this.#log = log
     this.#hardState = hardState
@@ -140,8 +142,8 @@ export class RaftNode {
   }
 
   /** The followers, as far as this replica knows them. Empty unless it leads. */
-  get followers(): ReadonlyMap<ReplicaId, Readonly<Progress>> {
-    return this.#leadership?.followers ?? NOBODY
+  get followers(): ReadonlyMap<ReplicaId, Readonly<FollowerProgress>> {
+    return this.#leadership?.followers ?? NO_FOLLOWERS
   }
 
   /**
@@ -165,7 +167,7 @@ export class RaftNode {
   }
 
   /** Tries to become leader. The caller calls it when the leader is lost, and again after a random time. */
-  campaign(): Output | null {
+  campaign(): RaftOutput | null {
     const { members, learners } = this.voters
     if (this.#leadership || !members.includes(this.id)) return null
     this.#leader = null
@@ -193,7 +195,7 @@ export class RaftNode {
   }
 
   /** Gives up leadership, for example when the replica's disk has failed. */
-  resign(): Output | null {
+  resign(): RaftOutput | null {
     if (this.#leadership) this.#becomeFollower()
     return this.#takeOutput()
   }
@@ -201,13 +203,13 @@ export class RaftNode {
   /**
    * Continues in this term at least, because replicas that are lost for good may have used the earlier ones.
    */
-  skipToTerm(term: number): Output | null {
+  skipToTerm(term: number): RaftOutput | null {
     this.#adoptTerm(term)
     return this.#takeOutput()
   }
 
   /** Resigns unless a majority has answered this heartbeat round or a newer one (dissertation §6.2). */
-  checkQuorum(round: number): Output | null {
+  checkQuorum(round: number): RaftOutput | null {
     return this.majorityRound < round ? this.resign() : null
   }
 
@@ -215,7 +217,7 @@ export class RaftNode {
    * Hands leadership to a voter as soon as that holds the whole log. The caller appends nothing until then.
    * If the voter is this replica, it goes on leading, and an earlier call has no effect any more.
    */
-  transferTo(successor: ReplicaId): Output | null {
+  transferTo(successor: ReplicaId): RaftOutput | null {
     if (!this.#leadership || !this.voters.members.includes(successor)) return null
     this.#leadership.successor = successor
     this.#transferIfReady()
@@ -223,13 +225,13 @@ export class RaftNode {
   }
 
   /** Takes in a newer version of the voters from the metadata. */
-  changeVoters(voters: Voters): Output | null {
+  changeVoters(voters: Voters): RaftOutput | null {
     this.#adoptVoters(voters)
     return this.#takeOutput()
   }
 
   /** The leader's log has grown: sends the new records to every follower that is in step. */
-  appended(): Output | null {
+  appended(): RaftOutput | null {
     const leadership = this.#leadership
     if (!leadership || leadership.followers.size === 0) return null
     const { endOffset } = this.#log
@@ -246,14 +248,14 @@ export class RaftNode {
    * Sends a follower the records from where it is, up to `endOffset`, or none to tell it what is committed.
    * The message says where it begins; the caller adds the records.
    */
-  appendTo(follower: ReplicaId, endOffset: number): Output | null {
+  appendTo(follower: ReplicaId, endOffset: number): RaftOutput | null {
     const progress = this.#leadership?.followers.get(follower)
     if (progress) this.#sendAppend(follower, progress, endOffset)
     return this.#takeOutput()
   }
 
   /** Begins again with a follower whose connection was lost, and with it perhaps some messages. */
-  reconnected(follower: ReplicaId): Output | null {
+  reconnected(follower: ReplicaId): RaftOutput | null {
     const progress = this.#leadership?.followers.get(follower)
     progress?.restart()
     if (progress) this.#sendAppend(follower, progress, progress.nextOffset)
@@ -270,9 +272,9 @@ export class RaftNode {
    * Notes how far the leader of a term has committed its log. A leader says so in its appends, but also when
    * it answers another request. A client may wait for that answer, and the next append may come late.
    */
-  heardCommitted(term: number, committedEnd: number): Output | null {
+  heardCommitted(term: number, committedEnd: number): RaftOutput | null {
     if (term === this.term && this.#leader !== null && !this.#leadership) {
-      this.#noteCommitted(committedEnd, this.#checkedEnd)
+      this.#recordCommitted(committedEnd, this.#checkedEnd)
       this.#deleteOld()
     }
     return this.#takeOutput()
@@ -282,7 +284,7 @@ export class RaftNode {
    * Notes that the log is durable up to `endOffset`. `truncations` is their number when the records were
    * appended: a round that ends after its records were replaced says nothing of those that replaced them.
    */
-  landed(endOffset: number, truncations: number): Output | null {
+  landed(endOffset: number, truncations: number): RaftOutput | null {
     if (truncations !== this.#truncations || endOffset <= this.#durableEnd) return null
     this.#durableEnd = endOffset
     if (this.#leadership) this.#advance()
@@ -294,13 +296,13 @@ export class RaftNode {
   }
 
   /** Notes that the move of the log start is durable, and tells the leader. */
-  startMoved(): Output | null {
+  startMoved(): RaftOutput | null {
     if (!this.#leadership && this.#leader && this.#answeredEnd >= 0) this.#answerMatch()
     return this.#takeOutput()
   }
 
   /** Notes that the numbered change, and all earlier ones, are durable. */
-  persisted(change: number): Output | null {
+  persisted(change: number): RaftOutput | null {
     invariant(change <= this.#changes, 'a change is made before it is durable')
     this.#persistedChanges = Math.max(this.#persistedChanges, change)
     while (this.#held.length > 0 && this.#held[0]!.change <= this.#persistedChanges) {
@@ -311,14 +313,14 @@ export class RaftNode {
   }
 
   /** Takes in a message. Those for an earlier stay of this replica are dropped. */
-  receive(message: Message): Output | null {
+  receive(message: RaftMessage): RaftOutput | null {
     if (message.to !== this.id) return null
     this.#adoptVoters(message.voters)
     this.#handle(message)
     return this.#takeOutput()
   }
 
-  #handle(message: Message): void {
+  #handle(message: RaftMessage): void {
     switch (message.type) {
       case 'vote request':
         this.#handleVoteRequest(message)
@@ -404,7 +406,7 @@ export class RaftNode {
     this.#wantedStart = startOffset
     const hasLine = this.#log.newestTerm === this.term // written by `#campaignAlone`
     if (!hasLine) this.#beginTerm({ term: this.term, offset: endOffset })
-    this.#leadership = new Leadership(this.id, this.voters, endOffset, this.#changes)
+    this.#leadership = new LeaderState(this.id, this.voters, endOffset, this.#changes)
     this.#probeAll(this.#leadership)
   }
 
@@ -432,7 +434,7 @@ export class RaftNode {
 
   // --- The leader
 
-  #sendAppend(id: ReplicaId, progress: Progress, endOffset: number): void {
+  #sendAppend(id: ReplicaId, progress: FollowerProgress, endOffset: number): void {
     const log = this.#log
     const isBase = progress.nextOffset < log.baseOffset
     const previousOffset = isBase ? log.baseOffset : Math.min(progress.nextOffset, log.endOffset)
@@ -460,7 +462,7 @@ export class RaftNode {
   /**
    * Sends every follower an append without records, to learn where its log differs and which voters it knows.
    */
-  #probeAll(leadership: Leadership): void {
+  #probeAll(leadership: LeaderState): void {
     for (const [id, progress] of leadership.followers) this.#sendAppend(id, progress, progress.nextOffset)
   }
 
@@ -532,7 +534,7 @@ export class RaftNode {
     if (request.endOffset > end) this.#toDo().appendFrom = end
     if (checkedEnd >= termStart && this.#log.newestTerm !== term) this.#beginTerm({ term, offset: termStart })
     this.#checkedEnd = Math.max(this.#checkedEnd, checkedEnd)
-    this.#noteCommitted(committedEnd, checkedEnd)
+    this.#recordCommitted(committedEnd, checkedEnd)
     // A leader with older voters does not speak for the new ones.
     if (voters.version === this.voters.version) this.#heldByAllEnd = request.heldByAllEnd
     this.#wantedStart = request.startOffset
@@ -541,7 +543,7 @@ export class RaftNode {
   }
 
   /** Records beyond what was compared may be those of a deposed leader, whatever their number. */
-  #noteCommitted(committedEnd: number, checkedEnd: number): void {
+  #recordCommitted(committedEnd: number, checkedEnd: number): void {
     this.#committedEnd = Math.max(this.#committedEnd, Math.min(committedEnd, checkedEnd))
   }
 
@@ -625,22 +627,22 @@ export class RaftNode {
   }
 
   /** Sends a message as soon as all changes so far are durable. Only appends need not wait for that. */
-  #promise(message: Message): void {
+  #promise(message: RaftMessage): void {
     if (this.#persistedChanges < this.#changes) this.#held.push({ change: this.#changes, message })
     else this.#deliver(message)
   }
 
-  #deliver(message: Message): void {
+  #deliver(message: RaftMessage): void {
     if (message.to === this.id) this.#handle(message)
     else this.#toDo().messages.push(message)
   }
 
-  #toDo(): Output {
+  #toDo(): RaftOutput {
     this.#output ??= emptyOutput()
     return this.#output
   }
 
-  #takeOutput(): Output | null {
+  #takeOutput(): RaftOutput | null {
     const output = this.#output
     this.#output = null
     return output

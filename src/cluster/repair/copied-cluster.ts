@@ -12,7 +12,7 @@
 
 import type { Clock } from '../../base/clock.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
+import { ConfigResourceCode, type MetadataImage } from '../metadata/metadata-image.ts'
 import { REMOTE_READ_ONLY } from '../metadata/tier-table.ts'
 import { producerIdAfterLoss } from '../partitions/producer-ids.ts'
 import type { OpenMetadata } from './metadata-start.ts'
@@ -23,13 +23,18 @@ export async function protectOriginal(
     metadata,
     registration,
     clock,
-  }: { metadata: Metadata; registration: { store: string | null }; clock: Clock },
+  }: { metadata: MetadataImage; registration: { store: string | null }; clock: Clock },
   { log, holder }: OpenMetadata,
 ): Promise<void> {
   if (!holder.rollback.isCopy) return
   await log.change(() => {
-    const value = new Map(metadata.configsOf(ConfigResource.BROKER, '')).set(REMOTE_READ_ONLY, 'true')
-    const change = { type: 'config' as const, resourceType: ConfigResource.BROKER, resourceName: '', value }
+    const value = new Map(metadata.configsOf(ConfigResourceCode.BROKER, '')).set(REMOTE_READ_ONLY, 'true')
+    const change = {
+      type: 'config' as const,
+      resourceType: ConfigResourceCode.BROKER,
+      resourceName: '',
+      value,
+    }
     // A plain copy makes no jump. But if a producer of the original and a new one shared an id, the batches
     // of one would count as duplicates of the other's.
     const nextProducerId = producerIdAfterLoss(metadata.nextProducerId, clock.wall())
@@ -45,7 +50,10 @@ export async function protectOriginal(
  * Returns a warning if a broker without others starts on the copy of a stopped one. Only its operator knows
  * whether the original has gone on since, and a jump at each move would fence all transactional producers.
  */
-export function doubtAbout({ log, holder }: Pick<OpenMetadata, 'log' | 'holder'>): string | undefined {
+export function copiedFolderWarning({
+  log,
+  holder,
+}: Pick<OpenMetadata, 'log' | 'holder'>): string | undefined {
   if (!holder.rollback.isCopy || log.replica.jump || log.replica.isReplicated) return undefined
   return 'the data folder was copied or moved, and its offsets have not jumped. If the original has run since, consumers may skip new records: stop this broker, and run loggerhead repair DIR --copy. After a move, this warning ends with the next start'
 }

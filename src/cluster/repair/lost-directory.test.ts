@@ -9,7 +9,7 @@ import { SimulatedCluster } from '../../../test/support/fixtures/simulated-clust
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { isReassigning, nodesOf } from '../metadata/metadata.ts'
+import { isReassigning, nodesOf } from '../metadata/metadata-image.ts'
 
 const SETTINGS = { 'log.dirs': '/a,/b', 'cordoned.log.dirs': '/a' }
 const BROKEN = 3

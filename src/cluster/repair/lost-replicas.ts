@@ -27,7 +27,7 @@ import { isDamaged } from '../../storage/directory/offline-log.ts'
 import type { KeptStage } from '../../storage/directory/partition-folders.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Quorum, QuorumOptions } from '../membership/quorum.ts'
-import { isReassigning, type Metadata, replicasOf } from '../metadata/metadata.ts'
+import { isReassigning, type MetadataImage, replicasOf } from '../metadata/metadata-image.ts'
 import type { BrokerImage, MetadataChange, PartitionImage } from '../metadata/metadata-records.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { Partitions, ReplicaFilter } from '../partitions/partitions.ts'
@@ -37,7 +37,7 @@ import type { MetadataRepair } from './metadata-repair.ts'
 
 export interface LostReplicasOptions {
   directories: readonly LogDirectory[]
-  metadata: Metadata
+  metadata: MetadataImage
   partitions: Partitions
   quorum: Quorum
   clock: Clock
@@ -275,7 +275,7 @@ function isRolledBack({ rollback }: LogDirectory): boolean {
 }
 
 /** Returns a function that tells whether the metadata lists a voter of a partition as lost. */
-export function isLostIn(metadata: Metadata): QuorumOptions['isLost'] {
+export function isLostIn(metadata: MetadataImage): QuorumOptions['isLost'] {
   return (group, id) => {
     if (!metadata.hasLostReplicas) return false
     const topicId = group.topicId.toString('base64url')
@@ -285,7 +285,7 @@ export function isLostIn(metadata: Metadata): QuorumOptions['isLost'] {
 }
 
 /** Lets the logs of a broker without others go on, whatever they may have forgotten. */
-export function forgiveLosses(directories: readonly LogDirectory[]): void {
+export function acceptLosses(directories: readonly LogDirectory[]): void {
   for (const directory of directories) {
     directory.rollback.isPending = undefined
     for (const log of directory.logs) directory.forgive(log.identity)

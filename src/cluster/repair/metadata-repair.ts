@@ -28,9 +28,9 @@ import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { isDamaged } from '../../storage/directory/offline-log.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { NO_HARD_STATE } from '../../storage/log/replica-checkpoint.ts'
-import { hasItsPlace } from '../membership/metadata-voters.ts'
+import { hasIntendedRole } from '../membership/metadata-voters.ts'
 import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
 import { METADATA_LOG, type MetadataLog } from '../metadata/metadata-log.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
@@ -40,7 +40,7 @@ export interface MetadataRepairOptions {
   /** The directory with the metadata log. */
   holder: LogDirectory
   quorum: Quorum
-  metadata: Metadata
+  metadata: MetadataImage
   clock: Clock
   random: Random
   logger: Logger
@@ -88,7 +88,7 @@ export class MetadataRepair {
       !this.isLost &&
       !this.#isDamaged &&
       replica !== undefined &&
-      hasItsPlace(replica, this.#options.metadata)
+      hasIntendedRole(replica, this.#options.metadata)
     )
   }
 

@@ -3,15 +3,15 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { requireSingle } from '../../storage/directory/data-folder.ts'
+import { requireStandalone } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { firstVoters } from '../membership/metadata-voters.ts'
 import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
-import type { Metadata } from '../metadata/metadata.ts'
 import { checkHistory, hasLostMetadata } from '../metadata/metadata-folder.ts'
-import { METADATA_LOG, MetadataLog, type Replay } from '../metadata/metadata-log.ts'
+import type { MetadataImage } from '../metadata/metadata-image.ts'
+import { type ApplyMetadata, METADATA_LOG, MetadataLog } from '../metadata/metadata-log.ts'
 import { Replica } from '../replica/replica.ts'
 import { MetadataRepair } from './metadata-repair.ts'
 
@@ -23,11 +23,11 @@ export interface MetadataStartOptions {
   metadataLog: LogSettings
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
-  metadata: Metadata
+  metadata: MetadataImage
   clock: Clock
   random: Random
   logger: Logger
-  replay: Replay
+  replay: ApplyMetadata
   /** Called when a new replica has taken the place of one that was lost. */
   onReplaced: (replica: Replica) => void
   onFailure: ((error: Error) => void) | undefined
@@ -78,7 +78,7 @@ function replicaOf(
   log.spareBytes = Infinity
   const { members, learners } = holder.hardStateOf(log.identity).voters
   if (!quorum) {
-    requireSingle(holder.root, members.length + learners.length)
+    requireStandalone(holder.root, members.length + learners.length)
     return Replica.alone(nodeId, holder, log)
   }
   const id = metadataReplicaId(nodeId, holder.rollback.voterId ?? holder.directoryId)

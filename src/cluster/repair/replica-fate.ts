@@ -1,5 +1,5 @@
 /** Decides at the start what becomes of the replicas that a log directory has. */
-import type { Fate, LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { LogDirectory, ReplicaDisposition } from '../../storage/directory/log-directory.ts'
 import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -15,7 +15,7 @@ export function fateOf(
   replica: ReplicaCheckpoint,
   directory: LogDirectory,
   knownTopics: ReadonlySet<string>,
-): Fate {
+): ReplicaDisposition {
   if (partitions.isListed(replica, directory)) return 'serve'
   const { addedAt, topicId } = replica
   // Early versions did not store `addedAt`. The metadata log still has the id of a deleted topic.
@@ -25,7 +25,11 @@ export function fateOf(
 }
 
 /** Decides about a replica that the metadata did not know at the start. */
-export function fateOfUnknown(node: Knowing, replica: ReplicaCheckpoint, directory: LogDirectory): Fate {
+export function fateOfUnknown(
+  node: Knowing,
+  replica: ReplicaCheckpoint,
+  directory: LogDirectory,
+): ReplicaDisposition {
   const fate = fateOf(node, replica, directory, new Set())
   return fate === 'serve' && node.partitions.isOutdated(replica) ? 'stray' : fate
 }

@@ -17,11 +17,11 @@ import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogEnvironment } from '../../storage/log/log-environment.ts'
+import { type LogSegment, SegmentGoneError } from '../../storage/log/log-segment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import { type Segment, SegmentGoneError } from '../../storage/log/segment.ts'
-import { type PatchObstacle, patchSegment } from '../../storage/log/segment-patch.ts'
+import { type PatchFailure, patchSegment } from '../../storage/log/segment-patch.ts'
 import {
-  isNeeded,
+  isSegmentLive,
   landedEndOf,
   type SegmentDamage,
   verifySegment,
@@ -46,13 +46,13 @@ export interface SegmentRepairsOptions {
 
 interface Repair {
   readonly log: PartitionLog
-  readonly segment: Segment
+  readonly segment: LogSegment
   readonly environment: LogEnvironment
   /** The first damage that is left. Undefined until the segment is verified. */
   damage?: SegmentDamage | undefined
   verifiedAt: number
   /** Why the last attempt has failed. */
-  obstacle?: PatchObstacle | undefined
+  obstacle?: PatchFailure | undefined
   /** The last message about the obstacle. */
   logged?: string
   attempts: number
@@ -71,7 +71,7 @@ const CONCURRENCY = 2
 
 export class SegmentRepairs {
   readonly #options: SegmentRepairsOptions
-  readonly #repairs = new Map<Segment, Repair>()
+  readonly #repairs = new Map<LogSegment, Repair>()
   readonly #semaphore = new Semaphore(CONCURRENCY)
   readonly #running = new Set<Promise<void>>()
   #isClosed = false
@@ -110,7 +110,7 @@ export class SegmentRepairs {
     }
   }
 
-  #begin(environment: LogEnvironment, log: PartitionLog, segment: Segment): Repair {
+  #begin(environment: LogEnvironment, log: PartitionLog, segment: LogSegment): Repair {
     const repair = { log, segment, environment, verifiedAt: 0, attempts: 0, transfers: 0, nextTransferAt: 0 }
     this.#repairs.set(segment, repair)
     this.#announce()
@@ -157,7 +157,7 @@ export class SegmentRepairs {
 
   async #attempt(repair: Repair): Promise<void> {
     const { log, segment } = repair
-    let isDone = !isNeeded(log, segment)
+    let isDone = !isSegmentLive(log, segment)
     try {
       isDone ||= await this.#repair(repair)
     } catch (error) {
@@ -228,7 +228,7 @@ export class SegmentRepairs {
   }
 
   /** Notes why the damage is left, and logs this once. */
-  #postpone(repair: Repair, obstacle: PatchObstacle | undefined): false {
+  #postpone(repair: Repair, obstacle: PatchFailure | undefined): false {
     repair.obstacle = obstacle
     if (obstacle === 'busy' || repair.attempts < QUIET_ATTEMPTS) return false
     const { log, segment, damage } = repair

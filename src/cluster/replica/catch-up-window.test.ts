@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { CatchUpWindow, SLOTS } from './catch-up-window.ts'
+import { CATCH_UP_SLOTS, CatchUpWindow } from './catch-up-window.ts'
 
 test('places are given in order of arrival, for each broker on its own', async () => {
   const catchUp = new CatchUpWindow()
-  const taken = await Promise.all(Array.from({ length: SLOTS }, () => catchUp.take(1)))
+  const taken = await Promise.all(Array.from({ length: CATCH_UP_SLOTS }, () => catchUp.take(1)))
   const order: string[] = []
   const first = catchUp.take(1).then(free => {
     order.push('first')
@@ -22,7 +22,7 @@ test('places are given in order of arrival, for each broker on its own', async (
 
 test('a broker with an empty disk gets records of a few partitions at a time', { tags: 'system' }, () =>
   SimulatedCluster.play(async cluster => {
-    const count = SLOTS * 2
+    const count = CATCH_UP_SLOTS * 2
     const [leader, newcomer] = [1, 3]
     const replicasOn = (id: number) => {
       const { partitions } = cluster.brokers.get(id)!.context.cluster
@@ -43,7 +43,7 @@ test('a broker with an empty disk gets records of a few partitions at a time', {
     await cluster.pause(800)
     const begun = replicasOn(newcomer).filter(partition => partition && partition.log.endOffset > 0)
     expect(begun.length).toBeGreaterThan(0)
-    expect(begun.length).toBeLessThanOrEqual(SLOTS)
+    expect(begun.length).toBeLessThanOrEqual(CATCH_UP_SLOTS)
     heal()
     healed.resolve()
     await cluster.until(() => replicasOn(newcomer).every(partition => partition?.log.committedEnd === 1))

@@ -9,10 +9,10 @@
  * arrival, so all partitions are filled equally fast. An urgent log has places of its own. That is the
  * metadata, for which everything else on the other broker waits.
  */
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 
 /** Maximum number of parts on their way to one broker. Each has up to about 1 MiB. */
-export const SLOTS = 16
+export const CATCH_UP_SLOTS = 16
 
 /** Gives up a place. Has no effect if it was given up before. */
 export type FreeSlot = () => void
@@ -20,13 +20,13 @@ export type FreeSlot = () => void
 export class CatchUpWindow {
   /** Number of places in use, by the id of the other broker and the kind of log. */
   readonly #used = new Map<string, number>()
-  readonly #waiting = new Map<string, Queue<() => void>>()
+  readonly #waiting = new Map<string, FifoQueue<() => void>>()
 
   /** Resolves when a place is free. The caller must give it up. */
   async take(nodeId: number, isUrgent = false): Promise<FreeSlot> {
     const key = `${nodeId} ${isUrgent}`
     const used = this.#used.get(key) ?? 0
-    if (used < SLOTS) this.#used.set(key, used + 1)
+    if (used < CATCH_UP_SLOTS) this.#used.set(key, used + 1)
     else await this.#wait(key)
     let isFree = false
     return () => {
@@ -39,7 +39,7 @@ export class CatchUpWindow {
   }
 
   async #wait(key: string): Promise<void> {
-    const waiting = this.#waiting.get(key) ?? new Queue<() => void>()
+    const waiting = this.#waiting.get(key) ?? new FifoQueue<() => void>()
     this.#waiting.set(key, waiting)
     await new Promise<void>(resolve => waiting.push(resolve))
   }

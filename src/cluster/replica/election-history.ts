@@ -6,13 +6,13 @@
  * broker has stopped.
  */
 import type { Clock } from '../../base/clock.ts'
-import { Ring } from '../../base/collections/ring.ts'
+import { EventRing } from '../../base/collections/event-ring.ts'
 import { groupKey } from '../links/peer-frame.ts'
-import type { Message } from '../raft/message.ts'
+import type { RaftMessage } from '../raft/raft-message.ts'
 import type { Replica } from './replica.ts'
 
 /** The reason why a replica has no leader. */
-export interface Vacancy {
+export interface ElectionCause {
   /**
    * - `created`: the replica is new.
    * - `started`: its broker has started.
@@ -27,7 +27,7 @@ export interface Vacancy {
   readonly formerLeaderId: number
 }
 
-export interface PastElection extends Vacancy {
+export interface PastElection extends ElectionCause {
   /** The result of `groupKey`. */
   readonly group: string
   readonly term: number
@@ -39,28 +39,28 @@ export interface PastElection extends Vacancy {
 const ELECTIONS_MAX = 1_000
 
 export class ElectionHistory {
-  readonly past: Ring<PastElection>
+  readonly past: EventRing<PastElection>
   readonly #clock: Clock
-  readonly #vacancies = new WeakMap<Replica, Vacancy & { beganAt: number; lastTerm: number }>()
+  readonly #vacancies = new WeakMap<Replica, ElectionCause & { beganAt: number; lastTerm: number }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
-    this.past = new Ring(ELECTIONS_MAX, clock)
+    this.past = new EventRing(ELECTIONS_MAX, clock)
   }
 
   /** Returns why a replica waits for a leader, or undefined if it does not. */
-  vacancyOf(replica: Replica): Vacancy | undefined {
+  vacancyOf(replica: Replica): ElectionCause | undefined {
     const vacancy = this.#vacancies.get(replica)
     return vacancy && { cause: vacancy.cause, formerLeaderId: vacancy.formerLeaderId }
   }
 
   /** Notes that a replica has no leader since this moment. `lastTerm` is the term that it had before. */
-  begin(replica: Replica, cause: Vacancy['cause'], formerLeaderId = -1, lastTerm = replica.term): void {
+  begin(replica: Replica, cause: ElectionCause['cause'], formerLeaderId = -1, lastTerm = replica.term): void {
     this.#vacancies.set(replica, { cause, formerLeaderId, lastTerm, beganAt: this.#clock.mono() })
   }
 
   /** Notes that a message has changed the leader of a replica. The last two arguments are from before it. */
-  follow(replica: Replica, message: Message, formerLeaderId: number, lastTerm: number): void {
+  follow(replica: Replica, message: RaftMessage, formerLeaderId: number, lastTerm: number): void {
     if (replica.leaderId === -1)
       this.begin(replica, isTransfer(message) ? 'transfer' : 'outvoted', formerLeaderId, lastTerm)
     else if (!replica.isLeader) this.#end(replica)
@@ -85,6 +85,6 @@ export class ElectionHistory {
   }
 }
 
-function isTransfer(message: Message): boolean {
+function isTransfer(message: RaftMessage): boolean {
   return message.type === 'timeout now' || (message.type === 'vote request' && message.isTransfer)
 }

@@ -20,14 +20,14 @@ import {
 } from '../../protocol/record-batch.ts'
 import { formatBase, parseBase } from '../../storage/log/base-file.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { Attachment } from '../links/peer-frame.ts'
-import type { AppendRequest, Message, TermStart } from '../raft/message.ts'
+import type { FrameAttachment } from '../links/peer-frame.ts'
+import type { AppendRequest, RaftMessage, TermStart } from '../raft/raft-message.ts'
 
 /** Largest number of offsets in one batch. */
 const OFFSETS_MAX = 2 ** 31 - 1
 
 /** Returns whether the bytes are whole batches in ascending order, each with the right checksum. */
-export function hasWholeBatches(message: Message, bytes: Buffer): boolean {
+export function hasWholeBatches(message: RaftMessage, bytes: Buffer): boolean {
   if (message.type !== 'append request') return false
   if (message.isBase) return true // the state has a checksum of its own
   let next = 0
@@ -86,7 +86,7 @@ function fillGap(log: PartitionLog, end: number, terms: readonly TermStart[]): v
 }
 
 /** Returns the state of a log at an offset, for a follower that lacks what was deleted before it. */
-export function baseOf(log: PartitionLog, logStart: number): Attachment {
+export function baseOf(log: PartitionLog, logStart: number): FrameAttachment {
   const base = formatBase({
     logStart,
     epochBefore: log.epochs.epochAt(logStart - 1),

@@ -12,16 +12,16 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import type { Leaders } from '../links/leaders.ts'
-import { encodeMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
-import { Committed, groupFields, namedGroup, Readers } from '../links/peer-messages.ts'
+import type { LeaderTable } from '../links/leader-table.ts'
+import { encodePeerMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
+import { CommittedEnds, FollowerReaders, groupFields, namedGroup } from '../links/peer-messages.ts'
 import type { Replica } from './replica.ts'
 
 export interface FollowerReadsOptions {
   nodeId: number
   links: { send(nodeId: number, parts: readonly Buffer[]): boolean }
   clock: Clock
-  leaders: Leaders
+  leaders: LeaderTable
   /** Returns this broker's replica in a group. */
   find: (key: string) => Replica | undefined
 }
@@ -31,8 +31,8 @@ const REPORT_MS = 5_000
 /** Time after which a follower asks again, if consumers still wait. */
 const ASK_MS = 2_000
 
-type Group = DecodedOf<typeof Readers>['groups'][number]
-type Commit = DecodedOf<typeof Committed>['groups'][number]
+type Group = DecodedOf<typeof FollowerReaders>['groups'][number]
+type Commit = DecodedOf<typeof CommittedEnds>['groups'][number]
 
 /** The followers that want to hear of the commits of one leader. */
 interface Audience {
@@ -72,11 +72,14 @@ export class FollowerReads {
       add(groups, leaderId, groupFields(replica.identity, term))
     }
     for (const [leaderId, named] of groups)
-      this.#options.links.send(leaderId, encodeMessage(FrameKind.READERS, Readers, { groups: named }))
+      this.#options.links.send(
+        leaderId,
+        encodePeerMessage(FrameKind.READERS, FollowerReaders, { groups: named }),
+      )
   }
 
   /** Called on the leader, when another broker asks for its commits. */
-  asked(nodeId: number, { groups }: DecodedOf<typeof Readers>): void {
+  asked(nodeId: number, { groups }: DecodedOf<typeof FollowerReaders>): void {
     const until = this.#options.clock.mono() + REPORT_MS
     for (const group of groups) {
       const replica = this.#options.find(groupKey(namedGroup(group)))
@@ -88,7 +91,7 @@ export class FollowerReads {
   }
 
   /** Called on a follower, when the leader reports how far it has committed some groups. */
-  heard({ groups }: DecodedOf<typeof Committed>): void {
+  heard({ groups }: DecodedOf<typeof CommittedEnds>): void {
     for (const group of groups)
       this.#options.find(groupKey(namedGroup(group)))?.heardCommitted(group.term, group.committedEnd)
   }
@@ -127,7 +130,7 @@ export class FollowerReads {
     }
     this.#committed.clear()
     for (const [nodeId, groups] of news)
-      this.#options.links.send(nodeId, encodeMessage(FrameKind.COMMITTED, Committed, { groups }))
+      this.#options.links.send(nodeId, encodePeerMessage(FrameKind.COMMITTED, CommittedEnds, { groups }))
   }
 }
 

@@ -19,23 +19,23 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { LinkLoad } from '../links/outbox.ts'
-import { type Attachment, groupKey } from '../links/peer-frame.ts'
-import type { AppendRequest } from '../raft/message.ts'
-import type { Output } from '../raft/output.ts'
-import type { Progress } from '../raft/progress.ts'
+import { type FrameAttachment, groupKey } from '../links/peer-frame.ts'
+import type { FollowerProgress } from '../raft/follower-progress.ts'
+import type { AppendRequest } from '../raft/raft-message.ts'
 import type { RaftNode } from '../raft/raft-node.ts'
+import type { RaftOutput } from '../raft/raft-output.ts'
 import type { ReplicaId } from '../raft/voters.ts'
 import type { CatchUpWindow, FreeSlot } from './catch-up-window.ts'
 import { baseOf } from './follower-append.ts'
-import { type FollowerState, FollowerWatch } from './follower-watch.ts'
-import type { LogView } from './log-view.ts'
-import { type CopyLimits, recentRecords, recordsToCatchUp, release } from './recent-records.ts'
+import { FollowerMonitor, type FollowerState } from './follower-monitor.ts'
+import type { RaftLogView } from './raft-log-view.ts'
+import { type CopyLimits, recentRecords, recordsToCatchUp, releaseRecords } from './recent-records.ts'
 import { nodeOf } from './replica-id.ts'
 
 /** The parts of the leading replica that this class uses. */
 export interface FollowersOptions {
   group: RaftNode
-  view: LogView
+  view: RaftLogView
   isAlive: (nodeId: number) => boolean
   loadOf: (nodeId: number) => LinkLoad | undefined
   /** Limits how fast new replicas are filled. */
@@ -47,8 +47,8 @@ export interface FollowersOptions {
   /** Whether events wait at the moment, because the log is being changed. */
   isHeld: () => boolean
   /** Lets the group take in an event, and carries out what the group asks for. */
-  step: (event: () => Output | null) => void
-  send: (message: AppendRequest, attachment: Attachment | null) => void
+  step: (event: () => RaftOutput | null) => void
+  send: (message: AppendRequest, attachment: FrameAttachment | null) => void
   /** Called when other replicas are in sync than before. */
   onInSync: () => void
 }
@@ -78,7 +78,7 @@ const LINK_BACKLOG_BYTES = 16 << 20
 
 export class Followers {
   readonly #options: FollowersOptions
-  readonly #watch = new FollowerWatch()
+  readonly #watch = new FollowerMonitor()
   /** Followers whose brokers can be reached, but that did not answer in time. */
   readonly #deaf = new Set<ReplicaId>()
   /** Followers for which older records are being read. */
@@ -125,7 +125,7 @@ export class Followers {
   }
 
   /** Notes that the group now sends all followers what the log has. */
-  noteSent(): void {
+  markSent(): void {
     this.#sentEnd = this.#log.endOffset
   }
 
@@ -177,7 +177,7 @@ export class Followers {
   }
 
   /** Returns whether a follower should have answered by now, so that a message may have been lost. */
-  #isOverdue(id: ReplicaId, progress: Readonly<Progress>, now: number, patienceMs: number): boolean {
+  #isOverdue(id: ReplicaId, progress: Readonly<FollowerProgress>, now: number, patienceMs: number): boolean {
     if (this.#backlogOf(id) > 0 || (this.#reading.has(id) && !progress.isProbing)) {
       this.#watch.excuse(id, now)
       return false
@@ -423,7 +423,7 @@ export class Followers {
       if (hasAll) this.catchUp(follower)
       return
     }
-    release(slice)
+    releaseRecords(slice)
     for (const older of this.#older) if (older.follower === follower) this.#free(older)
     if (!progress) return
     this.#options.step(() => {

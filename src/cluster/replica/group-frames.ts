@@ -8,8 +8,13 @@
  * order, but a follower refuses an append that has overtaken another, and both would have to be sent again.
  */
 import type { LinkLoad } from '../links/outbox.ts'
-import { type Attachment, encodeGroups, groupKey, type OutgoingMessage } from '../links/peer-frame.ts'
-import type { Message } from '../raft/message.ts'
+import {
+  encodeGroups,
+  type FrameAttachment,
+  groupKey,
+  type OutgoingRaftMessage,
+} from '../links/peer-frame.ts'
+import type { RaftMessage } from '../raft/raft-message.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
 
@@ -18,7 +23,7 @@ interface FrameLinks {
   send(nodeId: number, parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean
 }
 
-interface Outgoing extends OutgoingMessage {
+interface Outgoing extends OutgoingRaftMessage {
   readonly sender: Replica
 }
 
@@ -36,7 +41,7 @@ export class GroupFrames {
     this.#repeatResignation = repeatResignation
   }
 
-  add(sender: Replica, message: Message, attachment: Attachment | null): void {
+  add(sender: Replica, message: RaftMessage, attachment: FrameAttachment | null): void {
     const nodeId = nodeOf(message.to)
     const outgoing = { sender, group: sender.identity, message, attachment }
     const messages = this.#gathered.get(nodeId)

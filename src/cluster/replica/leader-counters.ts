@@ -4,7 +4,7 @@
  * A new leader hears from its followers one after another. That is no change, so nothing is counted until all
  * replicas that can be reached are in sync for the first time.
  */
-import type { Claim } from '../links/leaders.ts'
+import type { LeaderClaim } from '../links/leader-table.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
 
@@ -23,7 +23,7 @@ export class LeaderCounters {
   }
 
   /** Takes in what a leader says now, and what was known of its group before. */
-  note(replica: Replica, { nodeId, term, inSync }: Claim, known: Claim | undefined): void {
+  record(replica: Replica, { nodeId, term, inSync }: LeaderClaim, known: LeaderClaim | undefined): void {
     if (inSync.length === 0) return
     if (known?.nodeId !== nodeId || known.term !== term) {
       this.elections++

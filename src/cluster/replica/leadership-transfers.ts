@@ -7,8 +7,8 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import type { Claim } from '../links/leaders.ts'
-import { encodeMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
+import type { LeaderClaim } from '../links/leader-table.ts'
+import { encodePeerMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
 import { groupFields, namedGroup, TransferLeadership } from '../links/peer-messages.ts'
 import type { Replica } from './replica.ts'
 
@@ -33,14 +33,14 @@ export class LeadershipTransfers {
   }
 
   /** Asks the leaders of some groups to let `successor` lead them. */
-  ask(claims: readonly Claim[], successor: number): void {
+  ask(claims: readonly LeaderClaim[], successor: number): void {
     for (const [leader, led] of Map.groupBy(claims, ({ nodeId }) => nodeId)) {
       const request = { successor, groups: led.map(({ group, term }) => groupFields(group, term)) }
       if (leader === this.#options.nodeId) this.receive(request)
       else
         this.#options.links.send(
           leader,
-          encodeMessage(FrameKind.TRANSFER_LEADERSHIP, TransferLeadership, request),
+          encodePeerMessage(FrameKind.TRANSFER_LEADERSHIP, TransferLeadership, request),
         )
     }
   }

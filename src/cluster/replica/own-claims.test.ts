@@ -3,8 +3,8 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { frameOf } from '../../../test/support/harness/simulation/gossip-faults.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
-import { Leaders } from '../links/leaders.ts'
-import { Leaders as LeadersMessage } from '../links/peer-messages.ts'
+import { LeaderTable } from '../links/leader-table.ts'
+import { LeaderClaims as LeadersMessage } from '../links/peer-messages.ts'
 import { OwnClaims } from './own-claims.ts'
 
 test('partners get each change at once, and others all changes in order, at most every 50 ms', async () => {
@@ -19,7 +19,7 @@ test('partners get each change at once, and others all changes in order, at most
   const claims = new OwnClaims({
     nodeId: 1,
     links,
-    leaders: new Leaders(),
+    leaders: new LeaderTable(),
     partners,
     clock,
     random: new SeededRandom(1),

@@ -10,15 +10,15 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { type Claim, encodeClaims, type Leaders } from '../links/leaders.ts'
+import { encodeClaims, type LeaderClaim, type LeaderTable } from '../links/leader-table.ts'
 import { groupKey } from '../links/peer-frame.ts'
-import type { Partners } from './partners.ts'
+import type { ReplicationPartners } from './replication-partners.ts'
 
 export interface OwnClaimsOptions {
   nodeId: number
   links: { readonly alive: readonly number[]; send(nodeId: number, parts: readonly Buffer[]): boolean }
-  leaders: Leaders
-  partners: Pick<Partners, 'has'>
+  leaders: LeaderTable
+  partners: Pick<ReplicationPartners, 'has'>
   clock: Clock
   random: Random
 }
@@ -32,7 +32,7 @@ export class OwnClaims {
    * The brokers that wait for changes, and the newest change of each group since the first of them began to.
    */
   readonly #waiting = new Set<number>()
-  readonly #gathered = new Map<string, Claim>()
+  readonly #gathered = new Map<string, LeaderClaim>()
   /** Exists for some time after a frame to brokers that are no partners. */
   #pause: Timer | undefined
 
@@ -48,7 +48,7 @@ export class OwnClaims {
   }
 
   /** Takes in changes. An empty `inSync` means that this broker no longer leads the group. */
-  change(claims: readonly Claim[]): void {
+  change(claims: readonly LeaderClaim[]): void {
     const { links, leaders, partners } = this.#options
     for (const claim of claims) leaders.claim(claim)
     this.#version.number++

@@ -13,18 +13,18 @@ import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import { encodeMessage, type Frame, FrameKind, groupKey } from '../links/peer-frame.ts'
-import { Damaged, groupFields, namedGroup, PatchRequest } from '../links/peer-messages.ts'
+import { encodePeerMessage, FrameKind, groupKey, type PeerFrame } from '../links/peer-frame.ts'
+import { DamagedReplicas, groupFields, namedGroup, PatchRequest } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
-import { release } from './recent-records.ts'
+import { releaseRecords } from './recent-records.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
-import type { Links } from './replicas.ts'
+import type { ReplicaLinks } from './replicas.ts'
 
 export interface PatchPeersOptions {
   nodeId: number
-  links: Pick<Links, 'alive' | 'send'>
+  links: Pick<ReplicaLinks, 'alive' | 'send'>
   find: (key: string) => Replica | undefined
   peers: Peers
 }
@@ -86,13 +86,15 @@ export class PatchPeers {
 
   #announceTo(nodeId: number): void {
     const groups = this.#own.map(group => groupFields(group, -1))
-    this.#options.links.send(nodeId, encodeMessage(FrameKind.DAMAGED, Damaged, { groups }))
+    this.#options.links.send(nodeId, encodePeerMessage(FrameKind.DAMAGED, DamagedReplicas, { groups }))
   }
 
   /** Takes in the list of another broker. */
-  heard(nodeId: number, { reader }: Frame): void {
+  heard(nodeId: number, { reader }: PeerFrame): void {
     const before = this.#damaged.get(nodeId)
-    const keys = new Set(decodeFrom(reader, Damaged, 0).groups.map(group => groupKey(namedGroup(group))))
+    const keys = new Set(
+      decodeFrom(reader, DamagedReplicas, 0).groups.map(group => groupKey(namedGroup(group))),
+    )
     this.revision++
     if (keys.size > 0) this.#damaged.set(nodeId, keys)
     else this.#damaged.delete(nodeId)
@@ -142,7 +144,7 @@ export class PatchPeers {
       throw new KafkaError('OFFSET_OUT_OF_RANGE')
     const slice = await log.read(offset, ANSWER_BYTES, log.durableEnd, true)
     const batches = Buffer.concat(slice.parts)
-    release(slice)
+    releaseRecords(slice)
     return batches
   }
 }

@@ -9,7 +9,7 @@ import { AlterPartitionReassignments } from '../../protocol/messages/alter-parti
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { groupKey, openFrame } from '../links/peer-frame.ts'
-import { Confirm } from '../links/peer-messages.ts'
+import { ConfirmLeadership } from '../links/peer-messages.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
 import { ReadIndex } from './read-index.ts'
 import { ReadLeases } from './read-leases.ts'
@@ -131,7 +131,7 @@ test('a confirmation that was meant for the process before confirms no read', as
   const start = async (seed: number) => {
     let round = -1
     const send = (_: number, parts: readonly Buffer[]) => {
-      round = decodeFrom(openFrame(Buffer.concat(parts).subarray(4)).reader, Confirm, 0).round
+      round = decodeFrom(openFrame(Buffer.concat(parts).subarray(4)).reader, ConfirmLeadership, 0).round
       return true
     }
     const world = { clock, random: new SeededRandom(seed), links: { ...LINKED, send } }

@@ -16,8 +16,8 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { encodeMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
-import { Confirm, Confirmed, groupFields, namedGroup } from '../links/peer-messages.ts'
+import { encodePeerMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
+import { ConfirmLeadership, groupFields, LeadershipConfirmed, namedGroup } from '../links/peer-messages.ts'
 import type { ReplicaId } from '../raft/voters.ts'
 import type { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
@@ -139,7 +139,7 @@ export class ReadIndex {
   /** Answers another broker. `find` returns this broker's replica in a group. */
   answer(
     nodeId: number,
-    { round, groups }: DecodedOf<typeof Confirm>,
+    { round, groups }: DecodedOf<typeof ConfirmLeadership>,
     find: (key: string) => Replica | undefined,
   ): void {
     const { links, leases } = this.#options
@@ -149,10 +149,10 @@ export class ReadIndex {
       if (group.wantsLease) leases.promise(replica)
       return []
     })
-    links.send(nodeId, encodeMessage(FrameKind.CONFIRMED, Confirmed, { round, refused }))
+    links.send(nodeId, encodePeerMessage(FrameKind.CONFIRMED, LeadershipConfirmed, { round, refused }))
   }
 
-  confirmed(nodeId: number, { round: number, refused }: DecodedOf<typeof Confirmed>): void {
+  confirmed(nodeId: number, { round: number, refused }: DecodedOf<typeof LeadershipConfirmed>): void {
     const round = this.#rounds.find(one => one.number === number)
     const asked = round?.missing.get(nodeId)
     if (!round || !asked) return
@@ -205,7 +205,7 @@ export class ReadIndex {
         ...groupFields(replica.identity, replica.term),
         wantsLease: leased.has(replica),
       }))
-      return encodeMessage(FrameKind.CONFIRM, Confirm, { round: number, groups })
+      return encodePeerMessage(FrameKind.CONFIRM, ConfirmLeadership, { round: number, groups })
     }
     let whole: Buffer[] | undefined
     for (const [nodeId, asked] of missing) {

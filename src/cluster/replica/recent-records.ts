@@ -27,11 +27,11 @@ export function recentRecords(log: PartitionLog, from: number): LogSlice | undef
   if (from >= log.durableEnd) return unlandedRecords(log, from)
   const landed = log.read(from, Number.MAX_SAFE_INTEGER, log.durableEnd, true)
   if (isPromise(landed)) {
-    landed.then(release, () => {})
+    landed.then(releaseRecords, () => {})
     return undefined
   }
   if (landed.nextOffset >= log.durableEnd) return joined(landed, unlandedRecords(log, landed.nextOffset))
-  release(landed)
+  releaseRecords(landed)
   return undefined
 }
 
@@ -58,7 +58,7 @@ export async function recordsToCatchUp(
   return rest ? joined(slice, rest) : slice
 }
 
-export function release({ refs }: LogSlice): void {
+export function releaseRecords({ refs }: LogSlice): void {
   for (const ref of refs) ref.release()
 }
 

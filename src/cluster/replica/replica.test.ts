@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { openOneFollower } from '../../../test/support/fixtures/one-follower.ts'
 import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { LogView } from './log-view.ts'
+import { RaftLogView } from './raft-log-view.ts'
 
 test('accepts the line of a term together with the first records of this term', async () => {
   const { log, append, sent } = await openOneFollower()
@@ -40,7 +40,7 @@ test('sends the whole batch whose first records were deleted', async () => {
     { key: 'c', value: '3' },
   ])
   await one.log.moveStart(1)
-  expect(new LogView(one.log)).toMatchObject({ startOffset: 1, baseOffset: 0 })
+  expect(new RaftLogView(one.log)).toMatchObject({ startOffset: 1, baseOffset: 0 })
 })
 
 test('does not wait for followers after it has lost its leadership', async () => {

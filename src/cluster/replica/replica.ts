@@ -23,19 +23,19 @@ import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import type { Appended, PartitionLog } from '../../storage/log/partition-log.ts'
+import type { LogAppendResult, PartitionLog } from '../../storage/log/partition-log.ts'
 import type { LinkLoad } from '../links/outbox.ts'
-import type { Attachment } from '../links/peer-frame.ts'
+import type { FrameAttachment } from '../links/peer-frame.ts'
 import { contradictsCommitted } from '../raft/log-matching.ts'
-import type { Message, TermStart } from '../raft/message.ts'
-import type { Output } from '../raft/output.ts'
+import type { RaftMessage, TermStart } from '../raft/raft-message.ts'
 import { RaftNode } from '../raft/raft-node.ts'
+import type { RaftOutput } from '../raft/raft-output.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
 import type { CatchUpWindow } from './catch-up-window.ts'
 import { appendReceived, hasWholeBatches, restartAtBase } from './follower-append.ts'
 import { Followers, leaderChanged } from './followers.ts'
 import { isForced, type PlannedJump, planForcedJump, planJump } from './jump.ts'
-import { LogView } from './log-view.ts'
+import { RaftLogView } from './raft-log-view.ts'
 import type { CopyLimits } from './recent-records.ts'
 import { nodeOf, replicaIdOf } from './replica-id.ts'
 
@@ -48,7 +48,7 @@ export interface ReplicaNetwork {
   /** The moment on the monotonic clock since which a follower must have caught up to be in sync. */
   readonly lagLimit: number
   /** Sends a message, at the latest at the end of this turn of the event loop. */
-  send(replica: Replica, message: Message, attachment: Attachment | null): void
+  send(replica: Replica, message: RaftMessage, attachment: FrameAttachment | null): void
   /** Calls `replicate` as soon as the records that the replica has appended are being written. */
   appended(replica: Replica): void
   /** Calls `replicate` at the end of this turn. */
@@ -68,20 +68,20 @@ export interface ReplicaNetwork {
 
 /** An event that waits until records were removed from the log. */
 interface Waiting {
-  readonly event: () => Output | null
+  readonly event: () => RaftOutput | null
   readonly received: Received | null
 }
 
 /** Bytes that came with a message. */
 interface Received {
-  readonly message: Message
+  readonly message: RaftMessage
   readonly bytes: Buffer
   readonly ref: BufferRef | null
 }
 
 export class Replica {
   readonly #group: RaftNode
-  readonly #view: LogView
+  readonly #view: RaftLogView
   readonly #network: ReplicaNetwork | undefined
   /** The other replicas, as this one serves them while it leads. Null if there is no network. */
   readonly followers: Followers | null
@@ -129,7 +129,7 @@ export class Replica {
   ) {
     const hardState = directory.hardStateOf(log.identity)
     this.#directory = directory
-    this.#view = new LogView(log)
+    this.#view = new RaftLogView(log)
     this.#termStart = hardState.termStart
     this.#network = network
     log.isFollowing = network !== undefined
@@ -324,7 +324,7 @@ export class Replica {
   }
 
   /** Appends a checked batch in the current term; see `PartitionLog.append`. */
-  append(batch: Buffer, ref: BufferRef | null = null): Appended {
+  append(batch: Buffer, ref: BufferRef | null = null): LogAppendResult {
     this.requireServing()
     const appended = this.log.append(batch, this.#group.term, ref)
     this.#network?.appended(this)
@@ -333,12 +333,12 @@ export class Replica {
 
   /** Sends the followers what was appended since the last call. */
   replicate(): void {
-    this.followers?.noteSent()
+    this.followers?.markSent()
     this.#step(() => this.#group.appended())
   }
 
   /** Takes in a message of another replica. `bytes` are the records that came with it. */
-  receive(message: Message, bytes: Buffer, ref: BufferRef | null): void {
+  receive(message: RaftMessage, bytes: Buffer, ref: BufferRef | null): void {
     if (message.type === 'append response') this.followers?.answered(message.from)
     else if (message.type === 'append request' && message.term > this.#firstAppend.term)
       this.#firstAppend = { term: message.term, committedEnd: message.committedEnd }
@@ -355,7 +355,7 @@ export class Replica {
    * Returns who has forgotten something, if a message proves that: this replica lacks records that it has
    * confirmed, or its leader lacks committed ones.
    */
-  findForgetful(message: Message): 'follower' | 'leader' | undefined {
+  findForgetful(message: RaftMessage): 'follower' | 'leader' | undefined {
     if (message.type !== 'append request' || message.to !== this.id || message.term < this.term)
       return undefined
     if (message.heldByAllEnd > this.log.endOffset) return 'follower'
@@ -496,7 +496,7 @@ export class Replica {
     }
   }
 
-  #step(event: () => Output | null, received: Received | null = null): void {
+  #step(event: () => RaftOutput | null, received: Received | null = null): void {
     if (this.#waiting) {
       received?.ref?.retain()
       this.#waiting.push({ event, received })
@@ -514,13 +514,13 @@ export class Replica {
   #settle(): void {
     this.log.commitTo(this.#group.committedEnd)
     if (this.#jump) this.#followJump(this.#jump)
-    this.#noteServing()
+    this.#trackServing()
     if (this.tellsCommits && this.#group.isServing) this.followers?.tellCommitted()
     this.followers?.settle()
     this.onSettled?.()
   }
 
-  #noteServing(): void {
+  #trackServing(): void {
     const { isServing } = this.#group
     if (isServing === this.#isServing) return
     this.#isServing = isServing
@@ -532,7 +532,7 @@ export class Replica {
     this.#network?.changed(this)
   }
 
-  #carryOut(output: Output | null, received: Received | null): void {
+  #carryOut(output: RaftOutput | null, received: Received | null): void {
     if (!output) return
     invariant(!this.#waiting, 'events wait while the log is being changed')
     if (output.hasResigned) this.#refuseWaiters()
@@ -571,17 +571,17 @@ export class Replica {
     this.log.refuseWaiters(leaderChanged())
     this.followers?.refuseWaiters()
     // The followers must hear of it, even if this leader has never served clients.
-    if (this.#isServing) this.#noteServing()
+    if (this.#isServing) this.#trackServing()
     else this.#network?.changed(this)
   }
 
-  async #replaceTail({ truncateTo, resetTo }: Output, received: Received | null): Promise<void> {
+  async #replaceTail({ truncateTo, resetTo }: RaftOutput, received: Received | null): Promise<void> {
     if (truncateTo !== null) await this.log.truncateTo(truncateTo)
     if (resetTo) await restartAtBase(this.log, resetTo, received!.bytes)
   }
 
   /** Continues after records were removed: carries out the rest, then the events that had to wait. */
-  #resume(output: Output, received: Received | null): void {
+  #resume(output: RaftOutput, received: Received | null): void {
     this.#carryOutRest(output, received)
     received?.ref?.release()
     this.#continue()
@@ -598,7 +598,7 @@ export class Replica {
     }
   }
 
-  #carryOutRest(output: Output, received: Received | null): void {
+  #carryOutRest(output: RaftOutput, received: Received | null): void {
     const { appendFrom, termStart, change, messages, deleteBelow, lagging } = output
     if (appendFrom !== null) {
       invariant(received?.message.type === 'append request', 'only an append brings records')
@@ -606,7 +606,7 @@ export class Replica {
     }
     if (termStart) {
       this.#termStart = termStart
-      this.followers?.noteSent()
+      this.followers?.markSent()
       // If records of the term came with its line, they have begun it already.
       if (this.log.term < termStart.term) this.log.beginTerm(termStart.term, termStart.offset)
     }

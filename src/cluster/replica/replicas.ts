@@ -14,20 +14,26 @@ import type { Random } from '../../base/random.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
-import { type Claim, type ClaimsVersion, Leaders } from '../links/leaders.ts'
+import { type ClaimsVersion, type LeaderClaim, LeaderTable } from '../links/leader-table.ts'
 import type { LinkLoad } from '../links/outbox.ts'
-import { type Attachment, decodeGroups, type Frame, FrameKind, groupKey } from '../links/peer-frame.ts'
 import {
-  Committed,
-  Confirm,
-  Confirmed,
-  Leaders as LeadersMessage,
-  Readers,
+  decodeGroups,
+  type FrameAttachment,
+  FrameKind,
+  groupKey,
+  type PeerFrame,
+} from '../links/peer-frame.ts'
+import {
+  CommittedEnds,
+  ConfirmLeadership,
+  FollowerReaders,
+  LeadershipConfirmed,
+  LeaderClaims as LeadersMessage,
   TransferLeadership,
 } from '../links/peer-messages.ts'
-import type { Message } from '../raft/message.ts'
+import type { RaftMessage } from '../raft/raft-message.ts'
 import type { ReplicaId } from '../raft/voters.ts'
-import { Campaigns } from './campaigns.ts'
+import { CampaignScheduler } from './campaign-scheduler.ts'
 import { CatchUpWindow } from './catch-up-window.ts'
 import { ElectionHistory } from './election-history.ts'
 import { hasGap } from './follower-append.ts'
@@ -36,15 +42,15 @@ import { GroupFrames } from './group-frames.ts'
 import { LeaderCounters } from './leader-counters.ts'
 import { LeadershipTransfers } from './leadership-transfers.ts'
 import { OwnClaims } from './own-claims.ts'
-import { Partners } from './partners.ts'
 import { ReadIndex } from './read-index.ts'
 import { ReadLeases } from './read-leases.ts'
 import type { CopyLimits } from './recent-records.ts'
 import type { Replica, ReplicaNetwork } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
+import { ReplicationPartners } from './replication-partners.ts'
 
 /** The part of `PeerLinks` that replicas use. */
-export interface Links {
+export interface ReplicaLinks {
   readonly alive: readonly number[]
   readonly roundTripMs: number
   isAlive(nodeId: number): boolean
@@ -55,7 +61,7 @@ export interface Links {
 
 export interface ReplicasOptions {
   nodeId: number
-  links: Links
+  links: ReplicaLinks
   clock: Clock
   random: Random
   /** A broker that is silent for this time counts as lost. */
@@ -81,13 +87,13 @@ const PATIENCE_MS = 1_000
 const EARLY_MAX = 20_000
 
 export class Replicas implements ReplicaNetwork {
-  readonly leaders = new Leaders()
-  readonly partners = new Partners()
+  readonly leaders = new LeaderTable()
+  readonly partners = new ReplicationPartners()
   readonly readIndex: ReadIndex
   readonly counters = new LeaderCounters(nodeId => this.isAlive(nodeId))
   readonly readLeases: ReadLeases
   readonly transfers: LeadershipTransfers
-  readonly campaigns: Campaigns
+  readonly campaigns: CampaignScheduler
   readonly history: ElectionHistory
   readonly followerReads: FollowerReads
   readonly catchUp = new CatchUpWindow()
@@ -100,7 +106,7 @@ export class Replicas implements ReplicaNetwork {
   /** Leaders some of whose followers lack records, or do not know what is committed. */
   readonly #busy = new Set<Replica>()
   /** The newest vote request for each group whose replica is not open yet. */
-  readonly #early = new Map<string, Message>()
+  readonly #early = new Map<string, RaftMessage>()
   #isFlushing = false
   #isAnswering = false
   #isReplicating = false
@@ -121,11 +127,11 @@ export class Replicas implements ReplicaNetwork {
   constructor(options: ReplicasOptions) {
     this.#options = options
     this.#lastWatch = options.clock.mono()
-    this.#frames = new GroupFrames(options.links, replica => this.#noteChange(replica))
+    this.#frames = new GroupFrames(options.links, replica => this.#recordChange(replica))
     this.#claims = new OwnClaims({ ...options, leaders: this.leaders, partners: this.partners })
     this.readLeases = new ReadLeases(options.clock)
     this.readIndex = new ReadIndex({ ...options, leases: this.readLeases })
-    this.campaigns = new Campaigns({
+    this.campaigns = new CampaignScheduler({
       ...options,
       isAlive: nodeId => this.isAlive(nodeId),
       isPromised: replica => this.#mustNotVote(replica),
@@ -152,7 +158,7 @@ export class Replicas implements ReplicaNetwork {
     const key = groupKey(replica.identity)
     this.#replicas.set(key, replica)
     replica.isSuspended = false
-    this.partners.note(replica)
+    this.partners.track(replica)
     this.history.begin(replica, replica.term < 0 ? 'created' : 'started')
     this.campaigns.awaitLeader(replica)
     const early = this.#early.get(key)
@@ -170,7 +176,7 @@ export class Replicas implements ReplicaNetwork {
     for (const set of [this.#appended, this.#busy]) set.delete(replica)
     this.campaigns.forget(replica)
     this.readLeases.forget(replica)
-    this.#noteChange(replica)
+    this.#recordChange(replica)
   }
 
   /** Returns the replicas whose groups have a majority now, but none in sync without this broker. */
@@ -262,7 +268,7 @@ export class Replicas implements ReplicaNetwork {
 
   // --- Sending
 
-  send(replica: Replica, message: Message, attachment: Attachment | null): void {
+  send(replica: Replica, message: RaftMessage, attachment: FrameAttachment | null): void {
     this.#frames.add(replica, message, attachment)
     if (message.type === 'append response') this.#answerSoon()
     else if (!this.#isReplicating) this.#flushSoon()
@@ -330,7 +336,7 @@ export class Replicas implements ReplicaNetwork {
   // --- Receiving
 
   /** Takes in a frame, unless it is of a kind that replicas do not know. */
-  receive(nodeId: number, frame: Frame, ref: BufferRef | null): void {
+  receive(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void {
     const { reader } = frame
     if (frame.kind === FrameKind.GROUPS) {
       for (const { key, message, bytes } of decodeGroups(frame)) {
@@ -351,15 +357,15 @@ export class Replicas implements ReplicaNetwork {
         if (replica) this.#findResigned(replica, nodeId)
       }
     } else if (frame.kind === FrameKind.CONFIRM) {
-      this.readIndex.answer(nodeId, decodeFrom(reader, Confirm, 0), key => this.#replicas.get(key))
+      this.readIndex.answer(nodeId, decodeFrom(reader, ConfirmLeadership, 0), key => this.#replicas.get(key))
     } else if (frame.kind === FrameKind.CONFIRMED) {
-      this.readIndex.confirmed(nodeId, decodeFrom(reader, Confirmed, 0))
+      this.readIndex.confirmed(nodeId, decodeFrom(reader, LeadershipConfirmed, 0))
     } else if (frame.kind === FrameKind.TRANSFER_LEADERSHIP) {
       this.transfers.receive(decodeFrom(reader, TransferLeadership, 0))
     } else if (frame.kind === FrameKind.READERS) {
-      this.followerReads.asked(nodeId, decodeFrom(reader, Readers, 0))
+      this.followerReads.asked(nodeId, decodeFrom(reader, FollowerReaders, 0))
     } else if (frame.kind === FrameKind.COMMITTED) {
-      this.followerReads.heard(decodeFrom(reader, Committed, 0))
+      this.followerReads.heard(decodeFrom(reader, CommittedEnds, 0))
     }
   }
 
@@ -371,7 +377,7 @@ export class Replicas implements ReplicaNetwork {
     this.campaigns.awaitLeader(replica)
   }
 
-  #deliver(replica: Replica, message: Message, bytes: Buffer, ref: BufferRef | null): void {
+  #deliver(replica: Replica, message: RaftMessage, bytes: Buffer, ref: BufferRef | null): void {
     const { leaderId, term } = replica
     // The candidate asks again.
     if (message.type === 'vote request' && !message.isTransfer && this.#mustNotVote(replica)) return
@@ -385,12 +391,12 @@ export class Replicas implements ReplicaNetwork {
       this.campaigns.awaitElection(replica)
     if (replica.leaderId === leaderId) return
     this.history.follow(replica, message, leaderId, term)
-    this.partners.note(replica)
+    this.partners.track(replica)
     if (replica.leaderId === -1) this.campaigns.awaitLeader(replica)
     else this.campaigns.forget(replica)
   }
 
-  #findGap(replica: Replica, message: Message, bytes: Buffer): void {
+  #findGap(replica: Replica, message: RaftMessage, bytes: Buffer): void {
     if (message.type !== 'append request' || message.to !== replica.id || message.term < replica.term) return
     if (replica.log.endOffset >= Math.max(message.termStart, message.committedEnd))
       replica.gaplessFrom = undefined
@@ -444,7 +450,7 @@ export class Replicas implements ReplicaNetwork {
 
   changed(replica: Replica): void {
     this.history.changed(replica, this.#options.nodeId)
-    this.#noteChange(replica)
+    this.#recordChange(replica)
     if (replica.isLeader) {
       replica.followers?.wake(this.#options.clock.mono())
       this.campaigns.forget(replica)
@@ -453,7 +459,7 @@ export class Replicas implements ReplicaNetwork {
     } else if (replica.leaderId === -1) this.campaigns.awaitLeader(replica)
   }
 
-  #noteChange(replica: Replica): void {
+  #recordChange(replica: Replica): void {
     this.#changed.add(replica)
     this.#flushSoon()
   }
@@ -462,12 +468,12 @@ export class Replicas implements ReplicaNetwork {
   #sendClaims(): void {
     if (this.#changed.size === 0) return
     const { nodeId } = this.#options
-    const claims: Claim[] = []
+    const claims: LeaderClaim[] = []
     for (const replica of this.#changed) {
       const { identity: group, term } = replica
       const claim = { group, nodeId, term, inSync: replica.isServing ? replica.inSync : [] }
-      this.counters.note(replica, claim, this.leaders.find(group))
-      this.partners.note(replica)
+      this.counters.record(replica, claim, this.leaders.find(group))
+      this.partners.track(replica)
       claims.push(claim)
     }
     this.#changed.clear()

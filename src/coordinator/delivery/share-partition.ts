@@ -22,19 +22,27 @@
  * 2. A finished offset is never delivered again. The caller confirms an acknowledgement when it is durable.
  * 3. Every other record from the start offset on is delivered, again and again.
  * 4. The start offset never passes an unfinished record that is still in the log.
- * 5. Each record that is given up is counted, and reported by `takeGivenUp`.
+ * 5. Each record that is given up is counted, and reported by `takeArchived`.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Acknowledgement, AcknowledgeType } from './acknowledgements.ts'
-import { FINISHED, NEW, type Range, Ranges, type Status, sizeOf, statusOf } from './ranges.ts'
 import {
-  addBatch,
-  type Deliveries,
+  FINISHED_STATE,
+  type InFlightRange,
+  InFlightRanges,
+  type InFlightState,
+  inFlightState,
+  NEW_STATE,
+  offsetCountOf,
+} from './in-flight-ranges.ts'
+import {
+  addStateBatch,
   DeliveryState,
   isFinished,
-  mergeBatches,
+  mergeStateBatches,
   type StateBatch,
+  type StateBatches,
 } from './state-batches.ts'
 
 export interface DeliverySettings {
@@ -59,7 +67,7 @@ export type DeliveryCounts = Record<
 >
 
 /** Offsets that will not be delivered again, although no member has accepted them. */
-export interface GivenUp {
+export interface ArchivedOffsets {
   readonly first: number
   readonly last: number
   readonly cause: 'reject' | 'exhausted' | 'deleted'
@@ -87,7 +95,7 @@ export interface LogRead<Batch extends LogBatch> {
   readonly batches: Iterable<Batch>
 }
 
-export interface Demand {
+export interface AcquireLimits {
   readonly records: number
   /** Whether `records` is exact (KIP-1206). Otherwise it is rounded up to the end of a batch. */
   readonly isExact: boolean
@@ -103,7 +111,7 @@ export interface AcquiredRecords {
   readonly deliveryCount: number
 }
 
-export interface Selection<Batch> {
+export interface AcquireResult<Batch> {
   readonly acquired: AcquiredRecords[]
   readonly batches: Batch[]
   size: number
@@ -123,19 +131,19 @@ const INT32_MAX = 0x7fff_ffff
 const FOREVER_BACKOFF_MS = 100
 
 export class SharePartition {
-  readonly ranges: Ranges
+  readonly ranges: InFlightRanges
   /** The end of the next lock or back-off, on the monotonic clock. It may be earlier than necessary. */
   wakeAt = Infinity
   readonly #group: DeliveryGroup
   #changes: StateBatch[] = []
-  readonly #givenUp: GivenUp[] = []
+  readonly #givenUp: ArchivedOffsets[] = []
 
   /** Restores a stored state. Records that were released before wait for their whole back-off again. */
-  constructor(stored: Deliveries, group: DeliveryGroup, now: number) {
-    this.ranges = new Ranges(stored.startOffset)
+  constructor(stored: StateBatches, group: DeliveryGroup, now: number) {
+    this.ranges = new InFlightRanges(stored.startOffset)
     this.#group = group
-    for (const batch of mergeBatches(stored.stateBatches, stored.startOffset)) {
-      this.ranges.extend(batch.firstOffset - 1, NEW) // acquired under an earlier leader (KAFKA-18494)
+    for (const batch of mergeStateBatches(stored.stateBatches, stored.startOffset)) {
+      this.ranges.extend(batch.firstOffset - 1, NEW_STATE) // acquired under an earlier leader (KAFKA-18494)
       this.ranges.extend(batch.lastOffset, this.#restored(batch, now))
     }
   }
@@ -175,8 +183,8 @@ export class SharePartition {
    * Chooses the lowest available offsets of a read, and finishes those without records on the way. The caller
    * passes the result to `lock` in the same turn, or ignores it.
    */
-  select<Batch extends LogBatch>(read: LogRead<Batch>, demand: Demand): Selection<Batch> {
-    const selection: Selection<Batch> = { acquired: [], batches: [], size: 0, isIsolated: false }
+  select<Batch extends LogBatch>(read: LogRead<Batch>, demand: AcquireLimits): AcquireResult<Batch> {
+    const selection: AcquireResult<Batch> = { acquired: [], batches: [], size: 0, isIsolated: false }
     let next = read.from
     for (const batch of read.batches) {
       this.discard(next, batch.isVoid ? batch.last : batch.first - 1, wasDelivered)
@@ -187,10 +195,12 @@ export class SharePartition {
     return selection
   }
 
-  lock({ acquired, size }: Selection<unknown>, memberId: string, now: number): void {
+  lock({ acquired, size }: AcquireResult<unknown>, memberId: string, now: number): void {
     const until = this.#deadline(now + this.#group.settings.lockMs)
     for (const { firstOffset, lastOffset, deliveryCount } of acquired)
-      this.ranges.update(firstOffset, lastOffset, () => statusOf('acquired', deliveryCount, memberId, until))
+      this.ranges.update(firstOffset, lastOffset, () =>
+        inFlightState('acquired', deliveryCount, memberId, until),
+      )
     this.#group.counts.delivered += size
   }
 
@@ -200,7 +210,7 @@ export class SharePartition {
   }
 
   /** Notes that the last deliveries which a member holds do not run alone. It must hold no suspect. */
-  noteNeighbours(memberId: string): void {
+  markNeighbours(memberId: string): void {
     this.ranges.update(0, Infinity, ({ status }) => {
       const isHeld = status.state === 'acquired' && status.label === memberId
       return isHeld && this.isLastDelivery(status.count) ? { ...status, hasNeighbours: true } : undefined
@@ -211,9 +221,9 @@ export class SharePartition {
    * Finishes the available offsets from `first` to `last`, which have no records. `first` was in reach. Those
    * that had records before are given up.
    */
-  discard(first: number, last: number, hadRecords: (range: Range) => boolean): void {
+  discard(first: number, last: number, hadRecords: (range: InFlightRange) => boolean): void {
     if (last < first) return
-    this.ranges.extend(last, NEW)
+    this.ranges.extend(last, NEW_STATE)
     this.ranges.update(first, last, range => {
       if (range.status.state !== 'available') return undefined
       if (hadRecords(range)) this.#giveUp(range, 'deleted')
@@ -223,7 +233,7 @@ export class SharePartition {
 
   /** Finishes all offsets below `end`, whatever their state. Later acknowledgements for them are ignored. */
   finishBefore(end: number): void {
-    this.ranges.extend(end - 1, NEW)
+    this.ranges.extend(end - 1, NEW_STATE)
     this.ranges.update(0, end - 1, range => this.#finish(range, DeliveryState.ARCHIVED))
   }
 
@@ -233,7 +243,7 @@ export class SharePartition {
     for (const { first, last, type } of acknowledgements) {
       this.ranges.update(first, last, range => {
         if (type === 'reject') this.#giveUp(range, type)
-        else this.#group.counts[type] += sizeOf(range)
+        else this.#group.counts[type] += offsetCountOf(range)
         return this.#acknowledged(range, type, now)
       })
     }
@@ -253,9 +263,9 @@ export class SharePartition {
     this.wakeAt = Infinity
     this.ranges.update(0, Infinity, range => {
       const { state, count, label, until } = range.status
-      if (state === 'waiting' && until <= now) return statusOf('available', count, label)
+      if (state === 'waiting' && until <= now) return inFlightState('available', count, label)
       if (state === 'acquired' && until <= locksDueAt) {
-        this.#group.counts.expired += sizeOf(range)
+        this.#group.counts.expired += offsetCountOf(range)
         return this.#abandon(range, now)
       }
       if (state !== 'released') this.#deadline(until)
@@ -271,7 +281,7 @@ export class SharePartition {
   }
 
   /** Returns the changes since the last call. The caller stores them, and then passes them to `onDurable`. */
-  takeUpdate(): Deliveries {
+  takeUpdate(): StateBatches {
     const { start: startOffset, sizes } = this.ranges
     const stateBatches = this.#changes.filter(({ lastOffset }) => lastOffset >= startOffset)
     this.#changes = []
@@ -279,27 +289,34 @@ export class SharePartition {
   }
 
   /** Returns what was given up since the last call. */
-  takeGivenUp(): GivenUp[] {
+  takeArchived(): ArchivedOffsets[] {
     return this.#givenUp.splice(0)
   }
 
-  onDurable({ stateBatches }: Deliveries, now: number): void {
+  onDurable({ stateBatches }: StateBatches, now: number): void {
     for (const batch of stateBatches) {
       if (isFinished(batch)) continue
       this.ranges.update(batch.firstOffset, batch.lastOffset, ({ status: { state, count, label, until } }) =>
-        state === 'rejected' ? statusOf('archiving', count, label) : this.#waiting(count, label, until, now),
+        state === 'rejected'
+          ? inFlightState('archiving', count, label)
+          : this.#waiting(count, label, until, now),
       )
     }
   }
 
   /** Adds the available offsets of one batch to a selection. Returns whether it may have later ones, too. */
-  #selectIn<Batch extends LogBatch>(batch: Batch, demand: Demand, selection: Selection<Batch>): boolean {
+  #selectIn<Batch extends LogBatch>(
+    batch: Batch,
+    demand: AcquireLimits,
+    selection: AcquireResult<Batch>,
+  ): boolean {
     const { ranges } = this
     const wanted = demand.records - selection.size
     const room = this.#group.settings.window - ranges.unfinished
     const isExact = demand.isExact || !this.#group.settings.roundsUp
     const added = isExact ? Math.min(room, wanted) : ROUNDING_MAX
-    if (room > 0 && !demand.takesSuspect) ranges.extend(Math.min(batch.last, ranges.end + added - 1), NEW)
+    if (room > 0 && !demand.takesSuspect)
+      ranges.extend(Math.min(batch.last, ranges.end + added - 1), NEW_STATE)
     let left = isExact ? wanted : ROUNDING_MAX
     for (const range of ranges.between(batch.first, batch.last)) {
       if (range.status.state !== 'available' || (range.status.label === SUSPECT) !== demand.takesSuspect)
@@ -307,7 +324,7 @@ export class SharePartition {
       const sizeMax = this.#sizeMaxOf(range.status, batch)
       const isIsolated = sizeMax < Infinity
       if (isIsolated && (selection.size > 0 || demand.hasOthers)) return false
-      const size = Math.min(sizeOf(range), left, sizeMax)
+      const size = Math.min(offsetCountOf(range), left, sizeMax)
       addTo(selection, batch, range, size)
       selection.isIsolated = isIsolated
       left -= size
@@ -320,12 +337,12 @@ export class SharePartition {
    * A record that crashes its consumer must not use up the deliveries of its neighbours (KAFKA-17541). So
    * from half of the limit on, each delivery has half as many records, and the last one has a single record.
    */
-  #sizeMaxOf({ count, label }: Status, batch: LogBatch): number {
+  #sizeMaxOf({ count, label }: InFlightState, batch: LogBatch): number {
     if (label === SUSPECT) return 1
     const { deliveryLimit } = this.#group.settings
     const halvings = count - Math.max(2, Math.ceil(deliveryLimit / 2)) + 1
     if (halvings <= 0) return Infinity
-    return count + 1 >= deliveryLimit ? 1 : Math.max(1, Math.floor(sizeOf(batch) / 2 ** halvings))
+    return count + 1 >= deliveryLimit ? 1 : Math.max(1, Math.floor(offsetCountOf(batch) / 2 ** halvings))
   }
 
   #requireOwner(memberId: string, { first, last, type }: Acknowledgement): void {
@@ -340,7 +357,7 @@ export class SharePartition {
     }
   }
 
-  #acknowledged(range: Range, type: AcknowledgeType, now: number): Status {
+  #acknowledged(range: InFlightRange, type: AcknowledgeType, now: number): InFlightState {
     switch (type) {
       case 'gap':
         return this.#finish(range, DeliveryState.ARCHIVED)
@@ -356,60 +373,64 @@ export class SharePartition {
   }
 
   /** Releases records that their member has not acknowledged. */
-  #abandon(range: Range, now: number): Status {
+  #abandon(range: InFlightRange, now: number): InFlightState {
     const { count, hasNeighbours } = range.status
     if (!hasNeighbours) return this.#release(range, now, this.#suspicionAfter(count))
-    return this.#release({ ...range, status: statusOf('acquired', count - 1) }, now, SUSPECT)
+    return this.#release({ ...range, status: inFlightState('acquired', count - 1) }, now, SUSPECT)
   }
 
   #suspicionAfter(count: number): string {
     return count > 0 && count + 1 >= this.#group.settings.deliveryLimit ? SUSPECT : ''
   }
 
-  #giveUp(range: Range, cause: GivenUp['cause']): void {
-    this.#group.counts[cause] += sizeOf(range)
+  #giveUp(range: InFlightRange, cause: ArchivedOffsets['cause']): void {
+    this.#group.counts[cause] += offsetCountOf(range)
     this.#givenUp.push({ first: range.first, last: range.last, cause })
   }
 
-  #release(range: Range, now: number, label = ''): Status {
+  #release(range: InFlightRange, now: number, label = ''): InFlightState {
     const { count } = range.status
     if (this.isLastDelivery(count)) {
       this.#giveUp(range, 'exhausted')
       return this.#reject(range, EXHAUSTED)
     }
-    this.#note(range, DeliveryState.AVAILABLE)
-    return statusOf('released', count, label, now + this.#backoffMsAfter(count))
+    this.#recordChange(range, DeliveryState.AVAILABLE)
+    return inFlightState('released', count, label, now + this.#backoffMsAfter(count))
   }
 
-  #reject(range: Range, reason: string): Status {
+  #reject(range: InFlightRange, reason: string): InFlightState {
     if (!this.#group.settings.hasDeadLetters) return this.#finish(range, DeliveryState.ARCHIVED)
-    this.#note(range, DeliveryState.ARCHIVING)
-    return statusOf('rejected', range.status.count, reason)
+    this.#recordChange(range, DeliveryState.ARCHIVING)
+    return inFlightState('rejected', range.status.count, reason)
   }
 
-  #finish(range: Range, deliveryState: number): Status {
-    this.#note(range, deliveryState)
-    return FINISHED
+  #finish(range: InFlightRange, deliveryState: number): InFlightState {
+    this.#recordChange(range, deliveryState)
+    return FINISHED_STATE
   }
 
-  #note({ first, last, status }: Range, deliveryState: number): void {
+  #recordChange({ first, last, status }: InFlightRange, deliveryState: number): void {
     const batch = { firstOffset: first, lastOffset: last, deliveryState, deliveryCount: status.count }
-    addBatch(this.#changes, batch)
+    addStateBatch(this.#changes, batch)
   }
 
-  #restored(batch: StateBatch, now: number): Status {
+  #restored(batch: StateBatch, now: number): InFlightState {
     const count = Math.max(0, batch.deliveryCount)
-    if (isFinished(batch)) return FINISHED
+    if (isFinished(batch)) return FINISHED_STATE
     // The stored state does not say how a delivery has ended.
     if (batch.deliveryState !== DeliveryState.ARCHIVING)
       return this.#waiting(count, this.#suspicionAfter(count), now + this.#backoffMsAfter(count), now)
-    return statusOf('archiving', count, count >= this.#group.settings.deliveryLimit ? EXHAUSTED : REJECTED)
+    return inFlightState(
+      'archiving',
+      count,
+      count >= this.#group.settings.deliveryLimit ? EXHAUSTED : REJECTED,
+    )
   }
 
-  #waiting(count: number, label: string, until: number, now: number): Status {
+  #waiting(count: number, label: string, until: number, now: number): InFlightState {
     return until <= now
-      ? statusOf('available', count, label)
-      : statusOf('waiting', count, label, this.#deadline(until))
+      ? inFlightState('available', count, label)
+      : inFlightState('waiting', count, label, this.#deadline(until))
   }
 
   #backoffMsAfter(count: number): number {
@@ -426,12 +447,17 @@ export class SharePartition {
 }
 
 /** Such offsets had records, which compaction or a repair may have removed since. */
-function wasDelivered({ status }: Range): boolean {
+function wasDelivered({ status }: InFlightRange): boolean {
   return status.count > 0
 }
 
 /** Adds the first `size` offsets of a range to a selection. */
-function addTo<Batch>(selection: Selection<Batch>, batch: Batch, range: Range, size: number): void {
+function addTo<Batch>(
+  selection: AcquireResult<Batch>,
+  batch: Batch,
+  range: InFlightRange,
+  size: number,
+): void {
   const { acquired, batches } = selection
   const deliveryCount = Math.min(range.status.count + 1, INT16_MAX)
   const lastOffset = range.first + size - 1

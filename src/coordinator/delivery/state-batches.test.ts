@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { byEffort } from '../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { isFinished, mergeBatches, type StateBatch } from './state-batches.ts'
+import { isFinished, mergeStateBatches, type StateBatch } from './state-batches.ts'
 
 const batch = (firstOffset: number, lastOffset: number, deliveryState: number, deliveryCount: number) => ({
   firstOffset,
@@ -19,7 +19,7 @@ test('each offset gets the highest count, and then the highest state, in any ord
       return batch(first, first + random.below(10), [0, 2, 3, 4][random.below(4)]!, random.below(4))
     })
     const start = random.below(10)
-    const merged = mergeBatches(batches, start)
+    const merged = mergeStateBatches(batches, start)
     const at = (list: readonly StateBatch[], offset: number) =>
       list.filter(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset)
     const meaningOf = (one: StateBatch) =>
@@ -33,15 +33,15 @@ test('each offset gets the highest count, and then the highest state, in any ord
     expect(offsets.map(offset => at(merged, offset).map(meaningOf))).toEqual(
       winners.map(one => one.map(meaningOf)),
     )
-    expect(mergeBatches(batches.toReversed(), start)).toEqual(merged)
+    expect(mergeStateBatches(batches.toReversed(), start)).toEqual(merged)
   }))
 
 test('a late release does not revive an offset that was joined with a neighbour of a lower count', () => {
-  const joined = mergeBatches([batch(0, 0, 2, 1), batch(1, 1, 2, 3)], 0)
-  expect(mergeBatches([...joined, batch(1, 1, 0, 2)], 0)).toEqual([batch(0, 1, 2, 3)])
+  const joined = mergeStateBatches([batch(0, 0, 2, 1), batch(1, 1, 2, 3)], 0)
+  expect(mergeStateBatches([...joined, batch(1, 1, 0, 2)], 0)).toEqual([batch(0, 1, 2, 3)])
 })
 
 test('batches that are reversed or end at the largest offset do no harm', () => {
   const last = Number.MAX_SAFE_INTEGER
-  expect(mergeBatches([batch(9, 2, 2, 1), batch(5, last, 0, 1)], 0)).toEqual([batch(5, last, 0, 1)])
+  expect(mergeStateBatches([batch(9, 2, 2, 1), batch(5, last, 0, 1)], 0)).toEqual([batch(5, last, 0, 1)])
 })

@@ -20,7 +20,7 @@ export interface StateBatch {
 }
 
 /** A whole state, or the changes to one. */
-export interface Deliveries {
+export interface StateBatches {
   readonly startOffset: number
   /** The number of finished offsets above the start offset, for the lag. −1 if it is unknown. */
   readonly deliveryCompleteCount: number
@@ -38,7 +38,7 @@ export function isFinished({ deliveryState }: StateBatch): boolean {
  *
  * Finished neighbours are joined. Otherwise the state would grow for as long as one record is unfinished.
  */
-export function mergeBatches(batches: readonly StateBatch[], startOffset: number): StateBatch[] {
+export function mergeStateBatches(batches: readonly StateBatch[], startOffset: number): StateBatch[] {
   const coming = batches.toSorted((a, b) => a.firstOffset - b.firstOffset)
   const merged: StateBatch[] = []
   const open = new Heap<StateBatch>(winnerFirst)
@@ -51,7 +51,7 @@ export function mergeBatches(batches: readonly StateBatch[], startOffset: number
     if (!winner) continue
     const lastOffset = Math.min(winner.lastOffset, (coming[next]?.firstOffset ?? Infinity) - 1)
     const { deliveryState, deliveryCount } = winner
-    addBatch(merged, { firstOffset: offset, lastOffset, deliveryState, deliveryCount })
+    addStateBatch(merged, { firstOffset: offset, lastOffset, deliveryState, deliveryCount })
     if (lastOffset >= Number.MAX_SAFE_INTEGER) break
     offset = lastOffset + 1
   }
@@ -63,7 +63,7 @@ function winnerFirst(a: StateBatch, b: StateBatch): number {
 }
 
 /** Appends a batch to a list, or joins it with the last one. */
-export function addBatch(batches: StateBatch[], batch: StateBatch): void {
+export function addStateBatch(batches: StateBatch[], batch: StateBatch): void {
   const last = batches.at(-1)
   const isAlike = last && (winnerFirst(last, batch) === 0 || (isFinished(last) && isFinished(batch)))
   if (!isAlike || last.lastOffset + 1 !== batch.firstOffset) batches.push(batch)

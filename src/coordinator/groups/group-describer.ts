@@ -3,7 +3,7 @@
  * towards the request's budget.
  */
 
-import { ErrorCode, KafkaError, shortened } from '../../protocol/errors.ts'
+import { ErrorCode, KafkaError, truncateMessage } from '../../protocol/errors.ts'
 import type { DescribedGroup, DescribeGroups } from '../../protocol/messages/describe-groups.ts'
 import { RequestBudget } from '../../protocol/request-budget.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
@@ -82,7 +82,7 @@ export class GroupDescriber {
       if (isShown) return { errorCode: ErrorCode.NONE, groupId, ...entry.group.describe() }
       const dead = { ...nothing, groupState: 'Dead' }
       if (version < 6) return { ...dead, errorCode: ErrorCode.NONE }
-      const errorMessage = shortened(notFoundText(groupId, 'classic', entry?.group))
+      const errorMessage = truncateMessage(notFoundText(groupId, 'classic', entry?.group))
       return { ...dead, errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
     } catch (error) {
       return { ...nothing, errorCode: appendErrorCode(error) }

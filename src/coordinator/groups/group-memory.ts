@@ -14,7 +14,7 @@
  */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { isFairShare, OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { GroupSettings } from './group-settings.ts'
 
@@ -41,7 +41,7 @@ export class GroupMemory {
   /** The number of groups that each user owns. */
   readonly counts = new OwnerQuota()
   /** The owners by group id, including that of a group which a request is about to create. */
-  readonly owners = new LongKeyMap<Owner>()
+  readonly owners = new LongKeyMap<QuotaOwner>()
 
   constructor(settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>) {
     this.#settings = settings
@@ -84,13 +84,13 @@ export class GroupMemory {
 }
 
 /** Estimates the bytes that V8 needs for a decoded field of a request. The cost grows with its elements. */
-export function footprintOf(value: unknown): number {
+export function estimateHeapBytes(value: unknown): number {
   // A string has two bytes for each character if one of them is beyond Latin-1.
   if (typeof value === 'string') return 24 + 2 * value.length
   if (typeof value !== 'object' || value === null) return 8
   if (ArrayBuffer.isView(value)) return 200 + value.byteLength
   let bytes = 48
   for (const part of Symbol.iterator in value ? (value as Iterable<unknown>) : Object.values(value))
-    bytes += footprintOf(part)
+    bytes += estimateHeapBytes(part)
   return bytes
 }

@@ -12,12 +12,12 @@
 import { assert } from '../../base/assert.ts'
 import { TurnBudget } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { isFairShare, type Owner } from '../../base/owner-quota.ts'
+import { isFairShare, type QuotaOwner } from '../../base/owner-quota.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
-import type { Sleeper } from '../deadlines.ts'
+import type { DeadlineEntry } from '../deadline-queue.ts'
 import { ORDINARY_ID_LENGTH, type RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import { ClassicGroup } from './classic/classic-group.ts'
@@ -29,16 +29,16 @@ import {
   type SyncResponse,
 } from './classic/group-responses.ts'
 import { ConsumerGroup } from './consumer/consumer-group.ts'
-import { downgrade } from './consumer/conversion.ts'
-import type { Commit, Group, MemberClaim, Now } from './group.ts'
-import { footprintOf, GROUP_BYTES } from './group-memory.ts'
+import { downgradeGroup } from './consumer/conversion.ts'
+import type { Group, GroupTime, MemberClaim, OffsetCommitInput } from './group.ts'
+import { estimateHeapBytes, GROUP_BYTES } from './group-memory.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
 import { pendingBytesOf } from './pending-offsets.ts'
 import type { RebalanceHistory } from './rebalances/history.ts'
 import { groupRecord } from './record-codec.ts'
-import { restoreGroups } from './restore.ts'
+import { groupsFromRecords } from './restore.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { type ShareStateCalls, ShareStates } from './share/share-states.ts'
 
@@ -85,7 +85,7 @@ export class GroupPartition implements PartitionCoordinator {
   async load(): Promise<void> {
     const budget = new TurnBudget(this.#context.clock)
     for (const [groupId, records] of await this.store.groups()) {
-      this.#restore(restoreGroups(groupId, records, this.world))
+      this.#restore(groupsFromRecords(groupId, records, this.world))
       if (records.length > 0) await budget.pause()
     }
   }
@@ -106,7 +106,7 @@ export class GroupPartition implements PartitionCoordinator {
     return this.#groups.get(groupId)
   }
 
-  now(): Now {
+  now(): GroupTime {
     const { clock } = this.#context
     return { mono: clock.mono(), wall: clock.wall() }
   }
@@ -116,7 +116,7 @@ export class GroupPartition implements PartitionCoordinator {
    * group belongs to the first user who sends such a request to this coordinator: Kafka's records have no
    * field for it.
    */
-  serveFor<T>(owner: Owner, groupId: string, serve: () => T): T {
+  serveFor<T>(owner: QuotaOwner, groupId: string, serve: () => T): T {
     const entry = this.#groups.get(groupId)
     if (owner === undefined || entry?.owner !== undefined) return serve()
     const { owners, quota, counts } = this.world.memory
@@ -144,7 +144,7 @@ export class GroupPartition implements PartitionCoordinator {
     const { groupsMax, onLimit } = this.settings
     if (groupId === undefined || this.#groups.has(groupId)) return
     const { memory } = this.world
-    memory.require({ id: groupId, bytes: 0 }, GROUP_BYTES + footprintOf(groupId), true)
+    memory.require({ id: groupId, bytes: 0 }, GROUP_BYTES + estimateHeapBytes(groupId), true)
     const count = this.#countGroups()
     const owned = memory.counts.presumedHeldBy(memory.owners.get(groupId), count)
     if (isFairShare(owned + 1, groupsMax - count - 1)) return
@@ -171,8 +171,8 @@ export class GroupPartition implements PartitionCoordinator {
     const { records, notes, events } = group.takeOutput()
     const entry = this.install(group, records)
     for (const note of notes) this.#context.logger.info({ group: group.id }, note)
-    this.#rebalances.note(group, events)
-    const record = group instanceof ConsumerGroup && downgrade(group, this.world)
+    this.#rebalances.record(group, events)
+    const record = group instanceof ConsumerGroup && downgradeGroup(group, this.world)
     if (record) {
       this.#context.logger.info({ group: group.id }, 'only classic members are left, so the group is classic')
       const classic = ClassicGroup.restore(group.id, record, this.settings, this.now())
@@ -199,7 +199,7 @@ export class GroupPartition implements PartitionCoordinator {
    * Checks whether a client may commit offsets for a group. Returns the group, or an error code. If the group
    * does not exist, a group without members is created.
    */
-  #requireCommitter(groupId: string, claim: MemberClaim, commit: Commit) {
+  #requireCommitter(groupId: string, claim: MemberClaim, commit: OffsetCommitInput) {
     const entry = this.#groups.get(groupId)
     if (entry === undefined && claim.generationId >= 0)
       throw new KafkaError(commit.knowsEpochs ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION')
@@ -217,9 +217,9 @@ export class GroupPartition implements PartitionCoordinator {
   async commit(
     id: string,
     claim: MemberClaim,
-    commit: Commit,
+    commit: OffsetCommitInput,
     records: readonly KeyedRecord[],
-    producer?: Producer,
+    producer?: ProducerIdAndEpoch,
   ): Promise<number> {
     const entry = this.#requireCommitter(id, claim, commit)
     if (typeof entry === 'number') return entry
@@ -343,7 +343,7 @@ export class GroupPartition implements PartitionCoordinator {
 
   /** Appends the record of a classic group, and sends its responses when that is durable. */
   carryOut(entry: GroupEntry, { record, answers, notes, events }: GroupOutput): void {
-    if (entry.group instanceof ClassicGroup) this.#rebalances.note(entry.group, events)
+    if (entry.group instanceof ClassicGroup) this.#rebalances.record(entry.group, events)
     for (const note of notes) this.#context.logger.info({ group: entry.group.id }, note)
     if (record !== null) this.#save(entry, [groupRecord(entry.group.id, record)])
     this.#track(entry)
@@ -373,7 +373,7 @@ export class GroupPartition implements PartitionCoordinator {
   }
 
   /** The key of each offset repeats the group id, and the engine's index keeps long keys in memory. */
-  #reserveLongKeys(entry: GroupEntry, { partitions }: Commit): void {
+  #reserveLongKeys(entry: GroupEntry, { partitions }: OffsetCommitInput): void {
     const { id } = entry.group
     const known = entry.longKeys ?? new Set()
     const added = new Set(
@@ -431,7 +431,7 @@ export class GroupPartition implements PartitionCoordinator {
 }
 
 /** A group, together with the state that its partition keeps for it. */
-export class GroupEntry implements Sleeper {
+export class GroupEntry implements DeadlineEntry {
   /** Another group takes this place when the id changes its type. */
   group: Group
   readonly #partition: GroupPartition
@@ -447,7 +447,7 @@ export class GroupEntry implements Sleeper {
   reservedBytes = 0
   /** If the id is long: the partitions for which this coordinator has stored offsets. */
   longKeys: Set<string> | undefined
-  owner: Owner
+  owner: QuotaOwner
 
   constructor(group: Group, partition: GroupPartition) {
     this.group = group

@@ -23,14 +23,19 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { LongKeyMap, LongKeySet } from '../../base/collections/long-key-map.ts'
-import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
+import {
+  isTransactionMarker,
+  type LoggedEntry,
+  type LoggedMarker,
+  type LoggedRecord,
+} from '../../protocol/logged-entry.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
-import type { Operation } from '../../storage/engine.ts'
-import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
+import { readUint64, writeUint64 } from '../../storage/int64.ts'
 import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { StoredRecord } from './heartbeat/record-format.ts'
 import { PendingOffsets } from './pending-offsets.ts'
-import { type CommittedOffset, GROUP_KEY, isLastOfGroup, kindOf, readOffset } from './record-codec.ts'
+import { type CommittedOffset, GROUP_KEY, groupKeyTypeOf, isLastOfGroup, readOffset } from './record-codec.ts'
 
 export interface StoredOffset {
   topic: string
@@ -74,7 +79,7 @@ export class GroupStore {
     for await (const entries of state.scan(range)) {
       for (const { key } of entries) {
         const offsetKey = Buffer.from(key.subarray(REST_START + PRODUCER_BYTES))
-        store.#pending.add(readUnsigned(key, REST_START), offsetKey)
+        store.#pending.add(readUint64(key, REST_START), offsetKey)
       }
     }
     return store
@@ -83,16 +88,16 @@ export class GroupStore {
   /** Stores committed records. Returns the types of the records that this version does not know. */
   async apply(entries: readonly LoggedEntry[], nextOffset: number): Promise<number[]> {
     const unknown: number[] = []
-    let operations: Operation[] = []
+    let operations: EngineOperation[] = []
     for (const entry of entries) {
-      if (isEnd(entry)) {
+      if (isTransactionMarker(entry)) {
         if (!this.#pending.has(entry.producerId)) continue
         // The end of the transaction needs the offsets that were committed before it.
         await this.state.apply(operations, entry.offset)
         operations = await this.#endTransaction(entry)
         continue
       }
-      const kind = kindOf(entry.key)
+      const kind = groupKeyTypeOf(entry.key)
       if (kind === 'unknown') unknown.push(entry.key.length < 2 ? -1 : entry.key.readInt16BE(0))
       else if (kind === 'group') this.#applyGroup(entry, operations)
       else if (kind === 'part') this.#applyPart(entry, operations)
@@ -102,7 +107,7 @@ export class GroupStore {
     return unknown
   }
 
-  #applyGroup({ offset, key, value }: LoggedRecord, operations: Operation[]): void {
+  #applyGroup({ offset, key, value }: LoggedRecord, operations: EngineOperation[]): void {
     const stored = this.state.frontKey(GROUP, key, TYPE_BYTES)
     if (value === null) {
       operations.push({ type: 'delete', key: stored })
@@ -113,7 +118,7 @@ export class GroupStore {
     this.#addName(key, operations)
   }
 
-  #applyPart({ offset, key, value }: LoggedRecord, operations: Operation[]): void {
+  #applyPart({ offset, key, value }: LoggedRecord, operations: EngineOperation[]): void {
     const end = endOfName(key)
     const parts = [key.subarray(TYPE_BYTES, end), key.subarray(0, TYPE_BYTES), key.subarray(end)]
     const stored = this.state.frontKey(PART, Buffer.concat(parts))
@@ -124,7 +129,7 @@ export class GroupStore {
     }
   }
 
-  #applyOffset({ offset, key, value, producerId }: LoggedRecord, operations: Operation[]): void {
+  #applyOffset({ offset, key, value, producerId }: LoggedRecord, operations: EngineOperation[]): void {
     const offsetKey = key.subarray(TYPE_BYTES)
     if (value === null) {
       operations.push({ type: 'delete', key: this.state.key(OFFSET, offsetKey) })
@@ -144,15 +149,15 @@ export class GroupStore {
   }
 
   /** Returns the operations that commit or drop the offsets of a transaction. */
-  async #endTransaction({ producerId, isCommit }: LoggedEnd): Promise<Operation[]> {
-    const operations: Operation[] = []
+  async #endTransaction({ producerId, isCommit }: LoggedMarker): Promise<EngineOperation[]> {
+    const operations: EngineOperation[] = []
     for (const offsetKey of this.#pending.take(producerId)) {
       const pendingKey = this.#pendingKey(producerId, offsetKey)
       operations.push({ type: 'delete', key: pendingKey })
       if (!isCommit) continue
       const key = this.state.key(OFFSET, offsetKey)
       const [value, present] = [await this.state.get(pendingKey), await this.state.get(key)]
-      const isNewer = value && (!present || readUnsigned(value, 0) > readUnsigned(present, 0))
+      const isNewer = value && (!present || readUint64(value, 0) > readUint64(present, 0))
       if (isNewer) operations.push({ type: 'put', key, value })
     }
     return operations
@@ -165,7 +170,7 @@ export class GroupStore {
 
   #pendingKey(producerId: number, offsetKey: Buffer): Buffer {
     const rest = Buffer.allocUnsafe(PRODUCER_BYTES + offsetKey.length)
-    writeUnsigned(rest, producerId, 0)
+    writeUint64(rest, producerId, 0)
     offsetKey.copy(rest, PRODUCER_BYTES)
     return this.state.frontKey(PENDING, rest)
   }
@@ -215,7 +220,7 @@ export class GroupStore {
           records.push({
             type: kind === GROUP ? GROUP_KEY : key.readInt16BE(end),
             name: key.length > end + TYPE_BYTES ? readSized(key, end + TYPE_BYTES).text : '',
-            offset: readUnsigned(value, 0),
+            offset: readUint64(value, 0),
             value: Buffer.from(value.subarray(RECORD_OFFSET_BYTES)),
           })
         }
@@ -224,7 +229,7 @@ export class GroupStore {
     return groups
   }
 
-  #addName(key: Buffer, operations: Operation[]): void {
+  #addName(key: Buffer, operations: EngineOperation[]): void {
     const end = endOfName(key)
     if (this.#lastName.compare(key, TYPE_BYTES, end) === 0) return
     const name = Buffer.from(key.subarray(TYPE_BYTES, end))
@@ -240,7 +245,7 @@ export class GroupStore {
    * tombstone of the group, so the store has no offsets of this group any more. A group that changes its type
    * keeps its offsets, but has other records at once.
    */
-  #removeName(key: Buffer, operations: Operation[]): void {
+  #removeName(key: Buffer, operations: EngineOperation[]): void {
     const name = key.subarray(TYPE_BYTES, endOfName(key))
     this.#lastName = NOTHING
     this.#names.delete(name.toString('latin1'))
@@ -295,7 +300,7 @@ function int32(value: number): Buffer {
 
 function withOffset(offset: number, value: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_OFFSET_BYTES + value.length)
-  writeUnsigned(bytes, offset, 0)
+  writeUint64(bytes, offset, 0)
   value.copy(bytes, RECORD_OFFSET_BYTES)
   return bytes
 }

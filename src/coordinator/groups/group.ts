@@ -33,7 +33,7 @@ export interface Group {
   readonly wakeAt: number
   isSubscribedTo(topic: string): boolean
   /** Returns NONE if a client may commit offsets, and otherwise the error code. */
-  checkCommit(claim: MemberClaim, now: Now, commit: Commit): number
+  checkCommit(claim: MemberClaim, now: GroupTime, commit: OffsetCommitInput): number
   /**
    * Returns the time from which the retention time counts for an offset of a topic that the group is not
    * subscribed to. Returns undefined if the offset must not expire.
@@ -47,7 +47,7 @@ export interface Group {
   tombstones(): KeyedRecord[]
 }
 
-export interface Now {
+export interface GroupTime {
   /** Time on the monotonic clock, for deadlines. */
   mono: number
   /** Time on the wall clock, for stored timestamps. */
@@ -62,7 +62,7 @@ export interface MemberClaim {
   generationId: number
 }
 
-export interface Commit {
+export interface OffsetCommitInput {
   readonly isTransactional: boolean
   /** Whether the version of the request knows member epochs, and the errors that came with them. */
   readonly knowsEpochs: boolean

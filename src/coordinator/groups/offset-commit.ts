@@ -86,7 +86,7 @@ function toCommitted(
 }
 
 /** Builds the response. Partitions that have no error in `refused` get `errorCode`. */
-export function commitAnswer(request: CommitRequest, errorCode: number, refused?: number[][]) {
+export function commitResponse(request: CommitRequest, errorCode: number, refused?: number[][]) {
   return {
     topics: request.topics.map(({ name, topicId, partitions }, i) => ({
       name,

@@ -6,7 +6,7 @@ import type {
   OffsetFetchGroupResult,
   OffsetFetchTopicResult,
 } from '../../protocol/messages/offset-fetch.ts'
-import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
+import { type OffsetGap, pastGap } from '../../protocol/offset-gaps.ts'
 import { RequestBudget } from '../../protocol/request-budget.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { GroupStore } from './group-store.ts'
@@ -106,7 +106,7 @@ async function fetchAll(
  * Reports an offset in a gap as the end of that gap, because tools take its distance from the end of the log
  * for the lag. With its old leader epoch, a consumer would conclude that the log was truncated (KIP-320).
  */
-function beyondGap(committed: CommittedOffset, gaps: readonly Gap[]): CommittedOffset {
+function beyondGap(committed: CommittedOffset, gaps: readonly OffsetGap[]): CommittedOffset {
   const offset = pastGap(gaps, committed.offset)
   return offset === committed.offset ? committed : { ...committed, offset, leaderEpoch: -1 }
 }

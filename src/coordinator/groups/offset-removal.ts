@@ -22,7 +22,7 @@ import { ShareGroup } from './share/share-group.ts'
 import type { TopicDirectory } from './topic-directory.ts'
 
 /** Deletes a group and its offsets. Returns NONE or an error code. */
-export async function deleteGroup(partition: GroupPartition, groupId: string): Promise<number> {
+export async function deleteGroupAndOffsets(partition: GroupPartition, groupId: string): Promise<number> {
   const entry = partition.find(groupId)
   if (entry === undefined) return ErrorCode.GROUP_ID_NOT_FOUND
   if (entry.group.state !== 'Empty') return ErrorCode.NON_EMPTY_GROUP
@@ -115,7 +115,7 @@ export interface DeletedTopic {
  * Deletes all offsets of deleted topics, but not those of new topics with the same names. Reads each group
  * once, however many topics there are.
  */
-export async function forgetTopics(
+export async function deleteTopicOffsets(
   partition: GroupPartition,
   topics: readonly DeletedTopic[],
   budget: TurnBudget,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { groupRecord, offsetRecord, readGroup, readKey, readOffset } from './record-codec.ts'
+import { groupRecord, offsetRecord, readGroup, readGroupRecordKey, readOffset } from './record-codec.ts'
 
 /** Keys and values as Apache Kafka 4.3.0 wrote them to `__consumer_offsets`. */
 const written = {
@@ -28,7 +28,7 @@ describe('records of __consumer_offsets', () => {
   test.each(Object.entries(written))(
     '%s is decoded, and encoded to the same bytes',
     (_, [keyHex, valueHex]) => {
-      const key = readKey(Buffer.from(keyHex, 'hex'))
+      const key = readGroupRecordKey(Buffer.from(keyHex, 'hex'))
       const value = valueHex === null ? null : Buffer.from(valueHex, 'hex')
       if (key.type === 'unknown' || key.type === 'part') throw new Error('a type that is known')
       const record =
@@ -43,7 +43,7 @@ describe('records of __consumer_offsets', () => {
   test('decodes the oldest and the newest versions of values', () => {
     const old = readOffset(Buffer.from('000000000000000000070001780000018bcfe56800', 'hex'))
     expect(old).toMatchObject({ offset: 7, metadata: 'x', leaderEpoch: -1, expireTimestamp: -1 })
-    expect(readKey(Buffer.from('00000001670001740000002a', 'hex'))).toEqual({
+    expect(readGroupRecordKey(Buffer.from('00000001670001740000002a', 'hex'))).toEqual({
       type: 'offset',
       groupId: 'g',
       topic: 't',
@@ -52,7 +52,7 @@ describe('records of __consumer_offsets', () => {
   })
 
   test('recognises keys of unknown types, even short ones', () => {
-    expect(readKey(Buffer.from('006300016700', 'hex'))).toEqual({ type: 'unknown' })
-    expect(readKey(Buffer.alloc(1))).toEqual({ type: 'unknown' })
+    expect(readGroupRecordKey(Buffer.from('006300016700', 'hex'))).toEqual({ type: 'unknown' })
+    expect(readGroupRecordKey(Buffer.alloc(1))).toEqual({ type: 'unknown' })
   })
 })

@@ -34,7 +34,7 @@ export interface CommittedOffset {
   topicId: string
 }
 
-export type RecordKey =
+export type GroupRecordKey =
   | { type: 'group'; groupId: string }
   | { type: 'offset'; groupId: string; topic: string; partitionIndex: number }
   /** One of the many records of a group that is not classic. */
@@ -61,7 +61,7 @@ export function offsetRecord(
   }
 }
 
-export function kindOf(key: Buffer): RecordKey['type'] {
+export function groupKeyTypeOf(key: Buffer): GroupRecordKey['type'] {
   const apiKey = key.length < 2 ? -1 : key.readInt16BE(0)
   if (apiKey === GROUP_KEY) return 'group'
   if (apiKey === OFFSET_KEY || apiKey === OLD_OFFSET_KEY) return 'offset'
@@ -80,8 +80,8 @@ export function isLastOfGroup(key: Buffer): boolean {
   return LAST_TYPES.includes(key.readInt16BE(0))
 }
 
-export function readKey(key: Buffer): RecordKey {
-  const type = kindOf(key)
+export function readGroupRecordKey(key: Buffer): GroupRecordKey {
+  const type = groupKeyTypeOf(key)
   if (type === 'unknown' || type === 'part') return { type }
   if (type === 'group') return { type, groupId: decode(GroupMetadataKey, 0, key.subarray(2)).group }
   const { group, topic, partition } = decode(OffsetCommitKey, 0, key.subarray(2))

@@ -32,7 +32,7 @@ function groupTypeOf({ type }: StoredRecord): GroupType {
  * Returns a group for each type that has records, the newest first. An id without records, which only has
  * committed offsets, is an empty classic group.
  */
-export function restoreGroups(
+export function groupsFromRecords(
   id: string,
   records: readonly StoredRecord[],
   world: GroupWorld,

@@ -5,12 +5,12 @@
  * its members could not learn of the change any sooner. So a change of the metadata costs nothing for groups
  * that are idle.
  */
-import type { Gap } from '../../protocol/offset-gaps.ts'
+import type { OffsetGap } from '../../protocol/offset-gaps.ts'
 
 export interface TopicDirectory {
   findTopic(name: string): { topicId: string; partitions: number } | undefined
   findTopicName(topicId: string): string | undefined
-  gapsOf(name: string, partition: number): readonly Gap[]
+  gapsOf(name: string, partition: number): readonly OffsetGap[]
   /** Returns whether a group may have lost its offset in a partition through a restore. */
   isRecentlyRestored(name: string, partition: number, wallMs: number): boolean
   findLayout(name: string): TopicLayout | undefined
@@ -34,14 +34,14 @@ export interface TopicLayout {
 }
 
 /** Returns a hash of those topics that exist. It does not depend on their order. */
-export function hashOf(topics: TopicDirectory, names: Iterable<string>): number {
+export function metadataHashOf(topics: TopicDirectory, names: Iterable<string>): number {
   let hash = 0
   for (const name of names) hash += topics.findLayout(name)?.hash ?? 0
   return hash
 }
 
 /** Tells whether some topics have changed since it was last asked. */
-export class TopicWatch {
+export class TopicMonitor {
   readonly #topics: TopicDirectory
   #revision: number | undefined
 

@@ -9,22 +9,22 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { applyLog } from '../apply-log.ts'
-import type { Sleeper } from '../deadlines.ts'
-import type { Deliveries } from '../delivery/state-batches.ts'
+import type { DeadlineEntry } from '../deadline-queue.ts'
+import type { StateBatches } from '../delivery/state-batches.ts'
 import { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import {
-  type Epochs,
   FIRST_STATE_EPOCH,
-  nameOf,
   requireEpochs,
+  type ShareEpochs,
   type ShareKey,
   type ShareState,
+  shareCoordinatorKey,
   snapshotRecord,
   updateRecord,
   withUpdate,
 } from './share-state.ts'
-import { ShareStateStore, type StoredState } from './share-state-store.ts'
+import { ShareStateStore, type StoredShareState } from './share-state-store.ts'
 
 export interface ShareStateWorld {
   readonly updatesPerSnapshot: number
@@ -42,7 +42,7 @@ const BATCHES_MAX = 60_000
 /** Used if the log has no limit of its own. */
 const BATCH_BYTES_MAX = 1_048_588
 
-export class ShareStatePartition implements PartitionCoordinator, Sleeper {
+export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry {
   wakeAt: number
   /** Whether the next sweep must look for the states of deleted topics. */
   hasLostTopic = true
@@ -124,7 +124,7 @@ export class ShareStatePartition implements PartitionCoordinator, Sleeper {
     })
   }
 
-  write(key: ShareKey, update: Deliveries & Epochs) {
+  write(key: ShareKey, update: StateBatches & ShareEpochs) {
     return this.#inOrder(key, async stored => {
       const { state, updates } = stored ?? (await this.#require(stored))
       requireEpochs(state, update)
@@ -144,7 +144,7 @@ export class ShareStatePartition implements PartitionCoordinator, Sleeper {
     })
   }
 
-  summarize(key: ShareKey, _: object): Promise<Summary> {
+  summarize(key: ShareKey, _: object): Promise<ShareStateSummary> {
     return this.#inOrder(key, stored => this.#confirm(stored?.state ?? NO_SUMMARY))
   }
 
@@ -198,10 +198,10 @@ export class ShareStatePartition implements PartitionCoordinator, Sleeper {
       })
   }
 
-  #inOrder<T>(key: ShareKey, serve: (stored: StoredState | undefined) => Promise<T>): Promise<T> {
+  #inOrder<T>(key: ShareKey, serve: (stored: StoredShareState | undefined) => Promise<T>): Promise<T> {
     if (!this.#writer.hasRoom)
       return Promise.reject(new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log'))
-    const name = nameOf(key)
+    const name = shareCoordinatorKey(key)
     const run = async () => await serve(await this.#store.find(key))
     const result = this.#queues.get(name)?.then(run) ?? run()
     const leave = () => this.#queues.get(name) === ended && this.#queues.delete(name)
@@ -216,7 +216,7 @@ export class ShareStatePartition implements PartitionCoordinator, Sleeper {
     return this.#writer.appendUnlimited([snapshotRecord(key, snapshot)])
   }
 
-  async #require(stored: StoredState | undefined): Promise<StoredState> {
+  async #require(stored: StoredShareState | undefined): Promise<StoredShareState> {
     if (stored) return stored
     await this.#confirm({})
     throw new KafkaError('INVALID_REQUEST', 'The share partition is not initialized.')
@@ -229,9 +229,12 @@ export class ShareStatePartition implements PartitionCoordinator, Sleeper {
   }
 }
 
-export type Summary = Pick<ShareState, 'stateEpoch' | 'leaderEpoch' | 'startOffset' | 'deliveryCompleteCount'>
+export type ShareStateSummary = Pick<
+  ShareState,
+  'stateEpoch' | 'leaderEpoch' | 'startOffset' | 'deliveryCompleteCount'
+>
 
-export const NO_SUMMARY: Summary = {
+export const NO_SUMMARY: ShareStateSummary = {
   stateEpoch: 0,
   leaderEpoch: 0,
   startOffset: -1,

@@ -14,9 +14,9 @@ import {
   readRecordValue,
   shareStateRecords,
 } from '../../protocol/internal/coordinator-records.ts'
-import { isEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
-import type { Operation } from '../../storage/engine.ts'
-import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import { isTransactionMarker, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
+import { readUint64, writeUint64 } from '../../storage/int64.ts'
 import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { AppliedStore } from '../apply-log.ts'
 import { type ShareKey, type ShareState, withUpdate } from './share-state.ts'
@@ -26,7 +26,7 @@ const STATE = 's'.charCodeAt(0)
 const TYPE_BYTES = 2
 const HEAD_BYTES = 12
 
-export interface StoredState {
+export interface StoredShareState {
   readonly state: ShareState
   readonly snapshotOffset: number
   readonly updates: number
@@ -45,9 +45,9 @@ export class ShareStateStore implements AppliedStore {
 
   async apply(entries: readonly LoggedEntry[], nextOffset: number): Promise<number[]> {
     const unknown: number[] = []
-    const changed = new Map<string, { key: Buffer; stored: StoredState | undefined }>()
+    const changed = new Map<string, { key: Buffer; stored: StoredShareState | undefined }>()
     for (const entry of entries) {
-      if (isEnd(entry)) continue
+      if (isTransactionMarker(entry)) continue
       const type = entry.key.length < TYPE_BYTES ? -1 : entry.key.readInt16BE(0)
       if (type !== shareSnapshot.number && type !== shareUpdate.number) {
         unknown.push(type)
@@ -60,7 +60,7 @@ export class ShareStateStore implements AppliedStore {
     }
     const operations = Array.from(
       changed.values(),
-      ({ key, stored }): Operation =>
+      ({ key, stored }): EngineOperation =>
         stored ? { type: 'put', key, value: write(stored) } : { type: 'delete', key },
     )
     await this.state.apply(operations, nextOffset)
@@ -71,7 +71,7 @@ export class ShareStateStore implements AppliedStore {
     return this.state.clear()
   }
 
-  async find(key: ShareKey): Promise<StoredState | undefined> {
+  async find(key: ShareKey): Promise<StoredShareState | undefined> {
     return read(await this.state.get(this.state.key(STATE, encodeRecordKey(shareSnapshot, key), TYPE_BYTES)))
   }
 
@@ -89,7 +89,7 @@ export class ShareStateStore implements AppliedStore {
   }
 }
 
-function withRecord(before: StoredState | undefined, type: number, { offset, value }: LoggedRecord) {
+function withRecord(before: StoredShareState | undefined, type: number, { offset, value }: LoggedRecord) {
   if (value === null) return undefined
   if (type === shareSnapshot.number)
     return { state: readRecordValue(shareSnapshot, value), snapshotOffset: offset, updates: 0 }
@@ -99,15 +99,15 @@ function withRecord(before: StoredState | undefined, type: number, { offset, val
   return { state, snapshotOffset: before.snapshotOffset, updates: before.updates + 1 }
 }
 
-function read(value: Buffer | undefined): StoredState | undefined {
+function read(value: Buffer | undefined): StoredShareState | undefined {
   if (!value) return undefined
   const state = readRecordValue(shareSnapshot, value.subarray(HEAD_BYTES))
-  return { state, snapshotOffset: readUnsigned(value, 0), updates: value.readInt32BE(8) }
+  return { state, snapshotOffset: readUint64(value, 0), updates: value.readInt32BE(8) }
 }
 
-function write({ state, snapshotOffset, updates }: StoredState): Buffer {
+function write({ state, snapshotOffset, updates }: StoredShareState): Buffer {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
-  writeUnsigned(head, snapshotOffset, 0)
+  writeUint64(head, snapshotOffset, 0)
   head.writeInt32BE(updates, 8)
   return Buffer.concat([head, encodeRecordValue(shareSnapshot, state)])
 }

@@ -14,7 +14,7 @@ import {
   shareStateRecords,
 } from '../../protocol/internal/coordinator-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
-import { type Deliveries, mergeBatches } from '../delivery/state-batches.ts'
+import { mergeStateBatches, type StateBatches } from '../delivery/state-batches.ts'
 
 const { shareSnapshot, shareUpdate } = shareStateRecords
 
@@ -24,7 +24,7 @@ export interface ShareKey {
   readonly partition: number
 }
 
-export interface ShareState extends Deliveries {
+export interface ShareState extends StateBatches {
   readonly snapshotEpoch: number
   readonly stateEpoch: number
   readonly leaderEpoch: number
@@ -33,7 +33,7 @@ export interface ShareState extends Deliveries {
 }
 
 /** The epochs that a writer has. −1 switches a check off. */
-export interface Epochs {
+export interface ShareEpochs {
   readonly stateEpoch: number
   readonly leaderEpoch: number
   readonly createTimestamp: number
@@ -45,12 +45,12 @@ const UNCHECKED = -1
 export const FIRST_STATE_EPOCH = 0
 
 /** Returns the key of FindCoordinator for a share partition. Its hash chooses the coordinator. */
-export function nameOf({ groupId, topicId, partition }: ShareKey): string {
+export function shareCoordinatorKey({ groupId, topicId, partition }: ShareKey): string {
   return `${groupId}:${topicId}:${partition}`
 }
 
 /** Throws if a later leader has read the state, or if an operator has replaced it. */
-export function requireEpochs(state: ShareState, given: Partial<Epochs>): void {
+export function requireEpochs(state: ShareState, given: Partial<ShareEpochs>): void {
   const { stateEpoch = UNCHECKED, leaderEpoch = UNCHECKED, createTimestamp = UNCHECKED } = given
   if (leaderEpoch !== UNCHECKED && leaderEpoch < state.leaderEpoch)
     throw new KafkaError('FENCED_LEADER_EPOCH', `The state has the leader epoch ${state.leaderEpoch}.`)
@@ -59,11 +59,11 @@ export function requireEpochs(state: ShareState, given: Partial<Epochs>): void {
     throw new KafkaError('FENCED_STATE_EPOCH', `The state was replaced in epoch ${state.stateEpoch}.`)
 }
 
-export function withUpdate(state: ShareState, update: Deliveries & { leaderEpoch: number }): ShareState {
+export function withUpdate(state: ShareState, update: StateBatches & { leaderEpoch: number }): ShareState {
   const startOffset = Math.max(state.startOffset, update.startOffset)
   const { deliveryCompleteCount } = update.startOffset < state.startOffset ? state : update
   const leaderEpoch = Math.max(state.leaderEpoch, update.leaderEpoch)
-  const stateBatches = mergeBatches([...state.stateBatches, ...update.stateBatches], startOffset)
+  const stateBatches = mergeStateBatches([...state.stateBatches, ...update.stateBatches], startOffset)
   return { ...state, startOffset, deliveryCompleteCount, leaderEpoch, stateBatches }
 }
 
@@ -72,7 +72,11 @@ export function snapshotRecord(key: ShareKey, state: ShareState | null): KeyedRe
 }
 
 /** Kafka takes the start offset and the leader epoch of an update as they are, so neither may go back. */
-export function updateRecord(key: ShareKey, state: ShareState, update: Deliveries & Epochs): KeyedRecord {
+export function updateRecord(
+  key: ShareKey,
+  state: ShareState,
+  update: StateBatches & ShareEpochs,
+): KeyedRecord {
   const value = encodeRecordValue(shareUpdate, {
     snapshotEpoch: state.snapshotEpoch,
     leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),

@@ -9,13 +9,13 @@
 import { NO_PRODUCER_ID } from '../../protocol/record-batch.ts'
 import type { CoordinatorLogger } from '../coordinator-logger.ts'
 import type { RecordWriter } from '../record-writer.ts'
-import { isEnding, retire } from './transaction.ts'
+import { isTransactionEnding, retireProducerId } from './transaction.ts'
 import type { TransactionWorld } from './transaction-partition.ts'
 import { transactionRecord } from './transaction-record.ts'
 import type { TransactionStore } from './transaction-store.ts'
 
 /** Resolves when the new states are durable. If this is interrupted, it can be repeated. */
-export async function fenceAll(
+export async function fenceAllProducers(
   store: TransactionStore,
   writer: RecordWriter,
   world: Pick<TransactionWorld, 'takeProducerId'>,
@@ -29,8 +29,8 @@ export async function fenceAll(
           { event: 'transaction-in-doubt', transactionalId },
           `the open transaction of ${JSON.stringify(transactionalId)} is aborted, because its outcome was lost. If it was committed, only the records that loggerhead remote adopt finds are kept`,
         )
-      const newId = isEnding(state) ? await world.takeProducerId() : NO_PRODUCER_ID
-      records.push(transactionRecord(transactionalId, retire(state, newId)))
+      const newId = isTransactionEnding(state) ? await world.takeProducerId() : NO_PRODUCER_ID
+      records.push(transactionRecord(transactionalId, retireProducerId(state, newId)))
     }
     await Promise.all(records.map(record => writer.append([record])))
   }

@@ -2,7 +2,7 @@
 import { applyLog } from '../apply-log.ts'
 import { RecordWriter } from '../record-writer.ts'
 import type { PartitionContext } from '../runtime.ts'
-import { fenceAll } from './fence-all.ts'
+import { fenceAllProducers } from './fence-all.ts'
 import { TransactionPartition, type TransactionWorld } from './transaction-partition.ts'
 import { TransactionStore } from './transaction-store.ts'
 
@@ -29,7 +29,7 @@ export async function openTransactionPartition(
       fail,
     })
     partition = new TransactionPartition({ context, store, writer, world })
-    await log.jumpIfDue?.(() => fenceAll(store, writer, world, context.logger))
+    await log.jumpIfDue?.(() => fenceAllProducers(store, writer, world, context.logger))
     await partition.load()
     return partition
   } catch (error) {

@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../../test/support/fakes/memory-coordinator-log.ts'
 import { changedEngine, openStateEngine } from '../../../test/support/fakes/state-engine.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { CoordinatorRuntime } from '../runtime.ts'
@@ -56,7 +56,7 @@ function prepare({ log = new MemoryCoordinatorLog(), clock = new ManualClock(), 
   return { log, clock, world, markers, logged, runtime, lead }
 }
 
-const ending = (producer: Producer, isCommit: boolean) => {
+const ending = (producer: ProducerIdAndEpoch, isCommit: boolean) => {
   const { producerId, producerEpoch } = producer
   return { producerId, producerEpoch, isCommit, version: EPOCH_PER_TRANSACTION }
 }

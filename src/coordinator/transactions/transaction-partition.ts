@@ -12,36 +12,36 @@
  */
 
 import { backoffMs } from '../../base/backoff.ts'
-import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import { type Clock, pause, withTimeout } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { NO_PRODUCER_ID, type Producer } from '../../protocol/record-batch.ts'
+import { NO_PRODUCER_ID, type ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
-import type { Sleeper } from '../deadlines.ts'
+import type { DeadlineEntry } from '../deadline-queue.ts'
 import { ORDINARY_ID_LENGTH, type RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import {
-  addPartitions,
-  complete,
-  type Ending,
+  completeTransaction,
+  type EndTxnInput,
   EPOCH_PER_TRANSACTION,
-  fence,
   findEnded,
   hasPartitions,
-  isEnding,
-  isOpen,
+  isTransactionEnding,
+  isTransactionOpen,
   needsIdToEnd,
   needsIdToRegister,
+  type ProducerRegistration,
   prepareEnd,
-  type Registration,
-  register,
+  prepareFence,
+  registerProducer,
   requireNewest,
   requireProducer,
   type TopicPartitions,
   type TransactionState,
+  withAddedPartitions,
 } from './transaction.ts'
 import { transactionRecord } from './transaction-record.ts'
 import type { TransactionStore } from './transaction-store.ts'
@@ -53,7 +53,7 @@ export interface TransactionWorld {
   /** Ends a transaction in its partitions. Resolves with the partitions in which this has not succeeded. */
   writeMarkers(end: TransactionEnd, partitions: TopicPartitions): Promise<TopicPartitions>
   /** Throws if the open transactions of this broker have no room for an owner's growth; see `openSize`. */
-  requireRoom(owner: Owner, growth: number): void
+  requireRoom(owner: QuotaOwner, growth: number): void
 }
 
 /** The longest time for which a request waits until the last transaction has its markers. */
@@ -112,7 +112,7 @@ export class TransactionPartition implements PartitionCoordinator {
       if (this.#context.isStale()) throw new KafkaError('NOT_COORDINATOR')
       this.openSize.add(entry.owner, sizeOf(id, entry.state))
       entry.isLoaded = true
-      if (entry.state && isEnding(entry.state)) this.#finish(entry)
+      if (entry.state && isTransactionEnding(entry.state)) this.#finish(entry)
       else this.#awaitTimeout(entry)
     }
   }
@@ -121,18 +121,18 @@ export class TransactionPartition implements PartitionCoordinator {
    * Registers a client for a transactional id. Fences the last client, and aborts what it has not ended.
    * Returns the producer that the new client becomes.
    */
-  register(id: string, registration: Registration, owner?: Owner): Promise<Producer> {
+  register(id: string, registration: ProducerRegistration, owner?: QuotaOwner): Promise<ProducerIdAndEpoch> {
     return this.#inTurn(id, async (entry, since) => {
       await this.#settle(entry, since)
       requireNewest(entry.state, registration)
       if (!entry.state) this.#reserveId(id, owner)
       if (entry.state?.status === 'Ongoing') {
-        await this.#decide(entry, fence(entry.state, this.#now))
+        await this.#decide(entry, prepareFence(entry.state, this.#now))
         await this.#settle(entry, this.#clock.mono())
       }
       const isIdNeeded = needsIdToRegister(entry.state, registration)
       const newId = isIdNeeded ? await this.#world.takeProducerId() : NO_PRODUCER_ID
-      const next = register(entry.state, registration, newId, this.#now)
+      const next = registerProducer(entry.state, registration, newId, this.#now)
       if (next === entry.state) await this.#confirm()
       else await this.#save(entry, next)
       entry.owner = owner // no transaction is open, so the former owner holds nothing here
@@ -141,23 +141,28 @@ export class TransactionPartition implements PartitionCoordinator {
   }
 
   /** Adds partitions to the transaction of a producer, and begins it if necessary. */
-  addPartitions(id: string, producer: Producer, added: TopicPartitions, version: number): Promise<void> {
+  addPartitions(
+    id: string,
+    producer: ProducerIdAndEpoch,
+    added: TopicPartitions,
+    version: number,
+  ): Promise<void> {
     return this.#inTurn(id, async (entry, since) => {
       await this.#settle(entry, since)
       const { state } = entry
       requireProducer(state, producer)
       if (hasPartitions(state, added)) return this.#confirm()
       this.#world.requireRoom(entry.owner, state.status === 'Ongoing' ? 1 : weightOf(id))
-      await this.#save(entry, addPartitions(state, added, version, this.#now))
+      await this.#save(entry, withAddedPartitions(state, added, version, this.#now))
       if (state.status !== 'Ongoing') this.#awaitTimeout(entry)
     })
   }
 
   /** Returns the partitions of a producer's open transaction. */
-  async partitionsOf(id: string, producer: Producer): Promise<TopicPartitions> {
+  async partitionsOf(id: string, producer: ProducerIdAndEpoch): Promise<TopicPartitions> {
     const partitions = await this.#inTurn(id, async ({ state }) => {
       requireProducer(state, producer)
-      if (isEnding(state)) throw new KafkaError('CONCURRENT_TRANSACTIONS')
+      if (isTransactionEnding(state)) throw new KafkaError('CONCURRENT_TRANSACTIONS')
       return state.partitions
     })
     await this.#confirm() // not in turn, so that many requests can share a question to the other brokers
@@ -168,7 +173,7 @@ export class TransactionPartition implements PartitionCoordinator {
    * Commits or aborts a transaction. Resolves when this is decided. The markers follow. Returns the producer
    * that the client is in its next transaction.
    */
-  end(id: string, ending: Ending): Promise<Producer> {
+  end(id: string, ending: EndTxnInput): Promise<ProducerIdAndEpoch> {
     return this.#inTurn(id, async (entry, since) => {
       await this.#settle(entry, since)
       const ended = findEnded(entry.state, ending)
@@ -181,7 +186,7 @@ export class TransactionPartition implements PartitionCoordinator {
       const newId = isIdNeeded ? await this.#world.takeProducerId() : NO_PRODUCER_ID
       const next = prepareEnd(state, ending, newId, this.#now)
       await this.#decide(entry, next)
-      return complete(next, this.#now)
+      return completeTransaction(next, this.#now)
     })
   }
 
@@ -193,12 +198,15 @@ export class TransactionPartition implements PartitionCoordinator {
   /** Returns the transactions that lack markers. The answer is not older than the call. */
   async findOpen(): Promise<TransactionState[]> {
     await this.#confirm()
-    return [...this.#entries.values()].flatMap(({ state }) => (state && isOpen(state) ? state : []))
+    return [...this.#entries.values()].flatMap(({ state }) =>
+      state && isTransactionOpen(state) ? state : [],
+    )
   }
 
   /** Removes the transactional ids that no client has used for some time. */
   async expire(ageOf: AgeOf, expirationMs: number): Promise<void> {
-    const isExpired = (state: TransactionState) => !isOpen(state) && ageOf(state.updatedAt) >= expirationMs
+    const isExpired = (state: TransactionState) =>
+      !isTransactionOpen(state) && ageOf(state.updatedAt) >= expirationMs
     const kept = new OwnerQuota()
     for await (const stored of this.store.all()) {
       for (const { transactionalId, state } of stored)
@@ -230,7 +238,7 @@ export class TransactionPartition implements PartitionCoordinator {
       const { timeoutMs } = entry.state
       const fields = { transactionalId: entry.id, timeoutMs }
       logger.limited('transaction timeout', fields, 'aborting a transaction that exceeds its timeout')
-      await this.#decide(entry, fence(entry.state, this.#now))
+      await this.#decide(entry, prepareFence(entry.state, this.#now))
     }).catch(() => {}) // the entry wakes again soon, or the next coordinator aborts it
   }
 
@@ -242,7 +250,7 @@ export class TransactionPartition implements PartitionCoordinator {
     return this.#clock.wall()
   }
 
-  #reserveId(id: string, owner: Owner): void {
+  #reserveId(id: string, owner: QuotaOwner): void {
     const bytes = longBytesOf(id)
     if (!this.#longIds.allows(owner, bytes, LONG_IDS_BYTES_MAX))
       throw new KafkaError(
@@ -310,7 +318,7 @@ export class TransactionPartition implements PartitionCoordinator {
 
   #release(entry: Entry): void {
     const { state, requests } = entry
-    const isInUse = requests > 0 || (state && isOpen(state))
+    const isInUse = requests > 0 || (state && isTransactionOpen(state))
     if (isInUse || this.#entries.get(entry.id) !== entry) return
     if (!this.#idle.has(entry)) this.#idleWeight += weightOf(entry.id)
     this.#idle.add(entry)
@@ -349,7 +357,7 @@ export class TransactionPartition implements PartitionCoordinator {
     if (!finishing) return
     const leftMs = Math.max(0, since + SETTLE_MS - this.#clock.mono())
     const lateError = () => new KafkaError('CONCURRENT_TRANSACTIONS')
-    await withinTime(this.#clock, leftMs, finishing, lateError, 'transaction markers')
+    await withTimeout(this.#clock, leftMs, finishing, lateError, 'transaction markers')
   }
 
   #finish(entry: Entry): void {
@@ -373,16 +381,18 @@ export class TransactionPartition implements PartitionCoordinator {
     }
     let left = state.partitions
     for (let retries = 0; left.size > 0; retries++) {
-      left = await this.#world.writeMarkers(end, left).catch(error => this.#noteDefect(entry, error, left))
+      left = await this.#world
+        .writeMarkers(end, left)
+        .catch(error => this.#logMarkerFailure(entry, error, left))
       this.#requireUsable()
       if (left.size > 0) await pause(this.#clock, backoffMs(retries, BACKOFF), 'transaction markers')
       this.#requireUsable()
     }
-    await this.#save(entry, complete(state, this.#now))
+    await this.#save(entry, completeTransaction(state, this.#now))
   }
 
   /** Logs an error that should not happen. The markers are written again, so that the transaction can end. */
-  #noteDefect({ id }: Entry, error: unknown, left: TopicPartitions): TopicPartitions {
+  #logMarkerFailure({ id }: Entry, error: unknown, left: TopicPartitions): TopicPartitions {
     const fields = { transactionalId: id, err: error }
     this.#context.logger.limited('transaction markers', fields, 'markers could not be written; trying again')
     return left
@@ -412,20 +422,20 @@ function longBytesOf(id: string): number {
 
 /** Returns the weight of an open transaction's id, and 1 more for each of its partitions. */
 function sizeOf(id: string, state: TransactionState | undefined): number {
-  if (!state || !isOpen(state)) return 0
+  if (!state || !isTransactionOpen(state)) return 0
   let size = weightOf(id)
   for (const indexes of state.partitions.values()) size += indexes.size
   return size
 }
 
 /** A transactional id with an open transaction, or with requests. */
-class Entry implements Sleeper {
+class Entry implements DeadlineEntry {
   readonly id: string
   readonly #partition: TransactionPartition
   readonly turns = new Semaphore(1)
   state: TransactionState | undefined
   /** The user who has registered the id. */
-  owner: Owner = UNKNOWN_OWNER
+  owner: QuotaOwner = UNKNOWN_OWNER
   isLoaded = false
   /** Number of requests that wait for their turn, or are being served. */
   requests = 0

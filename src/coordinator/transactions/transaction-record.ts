@@ -9,7 +9,7 @@ import { readRecordValue, transactionRecords } from '../../protocol/internal/coo
 import { TransactionLogKey, TransactionLogValue } from '../../protocol/internal/transaction-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { NO_PRODUCER_EPOCH } from '../../protocol/record-batch.ts'
-import { statuses, type TransactionState } from './transaction.ts'
+import { TRANSACTION_STATUSES, type TransactionState } from './transaction.ts'
 
 const KEY_TYPE = 0
 const VERSION = 1
@@ -33,7 +33,7 @@ function encodeState(state: TransactionState): Buffer {
   const value = encode(TransactionLogValue, VERSION, {
     ...state,
     transactionTimeoutMs: state.timeoutMs,
-    transactionStatus: statuses.indexOf(status),
+    transactionStatus: TRANSACTION_STATUSES.indexOf(status),
     transactionPartitions:
       status === 'Empty'
         ? null
@@ -45,13 +45,13 @@ function encodeState(state: TransactionState): Buffer {
   return Buffer.concat([int16(VERSION), value])
 }
 
-export function readState(bytes: Buffer): TransactionState {
+export function readTransactionState(bytes: Buffer): TransactionState {
   const value = readRecordValue(transactionRecords.transactionLog, bytes)
   const partitions = value.transactionPartitions ?? []
   return {
     producerId: value.producerId,
     producerEpoch: value.producerEpoch,
-    status: statuses[value.transactionStatus] ?? 'Dead',
+    status: TRANSACTION_STATUSES[value.transactionStatus] ?? 'Dead',
     lastProducerEpoch: NO_PRODUCER_EPOCH,
     previousProducerId: value.previousProducerId,
     nextProducerId: value.nextProducerId,

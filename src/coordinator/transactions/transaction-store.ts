@@ -9,12 +9,12 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { LongKeySet } from '../../base/collections/long-key-map.ts'
-import { isEnd, type LoggedEntry } from '../../protocol/logged-entry.ts'
-import type { Operation } from '../../storage/engine.ts'
+import { isTransactionMarker, type LoggedEntry } from '../../protocol/logged-entry.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
 import type { AppliedStore } from '../apply-log.ts'
-import { isOpen, type TransactionState } from './transaction.ts'
-import { readState, readTransactionalId } from './transaction-record.ts'
+import { isTransactionOpen, type TransactionState } from './transaction.ts'
+import { readTransactionalId, readTransactionState } from './transaction-record.ts'
 
 const ID = 't'.charCodeAt(0)
 const OPEN = 'o'.charCodeAt(0)
@@ -49,9 +49,9 @@ export class TransactionStore implements AppliedStore {
 
   async apply(entries: readonly LoggedEntry[], nextOffset: number): Promise<number[]> {
     const unknown: number[] = []
-    const operations: Operation[] = []
+    const operations: EngineOperation[] = []
     for (const entry of entries) {
-      if (isEnd(entry)) continue
+      if (isTransactionMarker(entry)) continue
       const id = readTransactionalId(entry.key)
       if (id === undefined) unknown.push(entry.key.length < 2 ? -1 : entry.key.readInt16BE(0))
       else this.#applyState(id, entry.value, operations)
@@ -60,13 +60,13 @@ export class TransactionStore implements AppliedStore {
     return unknown
   }
 
-  #applyState(id: string, value: Buffer | null, operations: Operation[]): void {
+  #applyState(id: string, value: Buffer | null, operations: EngineOperation[]): void {
     const bytes = Buffer.from(id)
     const key = this.state.key(ID, bytes)
     if (value) operations.push({ type: 'put', key, value })
     else operations.push({ type: 'delete', key })
-    const state = value && readState(value)
-    const hasOpen = state !== null && isOpen(state)
+    const state = value && readTransactionState(value)
+    const hasOpen = state !== null && isTransactionOpen(state)
     if (hasOpen === this.#open.has(id)) return
     const openKey = this.state.frontKey(OPEN, bytes)
     if (hasOpen) {
@@ -93,11 +93,11 @@ export class TransactionStore implements AppliedStore {
     const range = { from: this.state.key(ID), to: this.state.key(ID + 1) }
     for await (const entries of this.state.scan(range))
       yield entries.map(({ key, value }) => {
-        return { transactionalId: key.toString('utf8', REST_START), state: readState(value) }
+        return { transactionalId: key.toString('utf8', REST_START), state: readTransactionState(value) }
       })
   }
 }
 
 function read(value: Buffer | undefined): TransactionState | undefined {
-  return value && readState(value)
+  return value && readTransactionState(value)
 }

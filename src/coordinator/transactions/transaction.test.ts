@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import type { KafkaError } from '../../protocol/errors.ts'
-import type { Producer } from '../../protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import {
-  addPartitions,
-  complete,
+  completeTransaction,
   EPOCH_PER_TRANSACTION,
-  fence,
   findEnded,
   needsIdToEnd,
   needsIdToRegister,
   prepareEnd,
-  register,
+  prepareFence,
+  registerProducer,
   requireProducer,
   type TransactionState,
+  withAddedPartitions,
 } from './transaction.ts'
 
 const NO_ID = -1
@@ -21,25 +21,29 @@ const IN_T = new Map([['t', new Set([0])]])
 const fresh = { timeoutMs: 1_000, present: undefined }
 
 /** Returns the state of a client that has just registered itself as producer 7. */
-const begun = (epoch = 0): TransactionState => ({ ...register(undefined, fresh, 7, 1), producerEpoch: epoch })
+const begun = (epoch = 0): TransactionState => ({
+  ...registerProducer(undefined, fresh, 7, 1),
+  producerEpoch: epoch,
+})
 
-const ongoing = (epoch = 0, version = EPOCH_PER_TRANSACTION) => addPartitions(begun(epoch), IN_T, version, 2)
+const ongoing = (epoch = 0, version = EPOCH_PER_TRANSACTION) =>
+  withAddedPartitions(begun(epoch), IN_T, version, 2)
 
-const idOf = ({ producerId, producerEpoch }: Producer) => [producerId, producerEpoch]
+const idOf = ({ producerId, producerEpoch }: ProducerIdAndEpoch) => [producerId, producerEpoch]
 
 /**
  * Ends a transaction as the coordinator does. Returns the new state and the producer that the client becomes.
  */
 function end(
   state: TransactionState,
-  producer: Producer,
+  producer: ProducerIdAndEpoch,
   isCommit: boolean,
   version = EPOCH_PER_TRANSACTION,
 ) {
   const ended = findEnded(state, { ...producer, isCommit, version })
   if (ended) return { next: state, answer: idOf(ended) }
   const prepared = prepareEnd(state, { isCommit, version }, needsIdToEnd(state, version) ? 8 : NO_ID, 3)
-  const next = complete(prepared, 4)
+  const next = completeTransaction(prepared, 4)
   return { next, answer: idOf(next) }
 }
 
@@ -54,7 +58,7 @@ function errorOf(run: () => unknown): string {
 
 describe('a client that registers itself', () => {
   test('fences the one before it', () => {
-    const second = register(begun(), fresh, NO_ID, 2)
+    const second = registerProducer(begun(), fresh, NO_ID, 2)
     expect(idOf(second)).toEqual([7, 1])
     expect(errorOf(() => requireProducer(second, begun()))).toBe('PRODUCER_FENCED')
     expect(errorOf(() => requireProducer(second, { producerId: 6, producerEpoch: 1 }))).toBe(
@@ -64,11 +68,11 @@ describe('a client that registers itself', () => {
 
   test('gets the same answer if it asks again', () => {
     const again = { timeoutMs: 1_000, present: { producerId: 7, producerEpoch: 4 } }
-    const next = register(begun(4), again, NO_ID, 2)
+    const next = registerProducer(begun(4), again, NO_ID, 2)
     expect(idOf(next)).toEqual([7, 5])
-    expect(register(next, again, NO_ID, 3)).toBe(next)
-    const another = register(next, fresh, NO_ID, 3)
-    expect(errorOf(() => register(another, again, NO_ID, 4))).toBe('PRODUCER_FENCED')
+    expect(registerProducer(next, again, NO_ID, 3)).toBe(next)
+    const another = registerProducer(next, fresh, NO_ID, 3)
+    expect(errorOf(() => registerProducer(another, again, NO_ID, 4))).toBe('PRODUCER_FENCED')
   })
 
   test('gets another producer id when the epochs are used up', () => {
@@ -76,24 +80,24 @@ describe('a client that registers itself', () => {
     const again = { timeoutMs: 1_000, present: last }
     expect(needsIdToRegister(begun(EPOCH_MAX - 1), fresh)).toBe(false)
     expect(needsIdToRegister(last, again)).toBe(true)
-    const next = register(last, again, 8, 2)
+    const next = registerProducer(last, again, 8, 2)
     expect(idOf(next)).toEqual([8, 0])
     expect(needsIdToRegister(next, again)).toBe(false)
-    expect(register(next, again, NO_ID, 3)).toBe(next)
+    expect(registerProducer(next, again, NO_ID, 3)).toBe(next)
   })
 
   test('is fenced if it has the producer id before the present one, whatever its epoch', () => {
     const last = ongoing(EPOCH_MAX)
     let state = end(last, last, true).next
-    expect(register(state, { timeoutMs: 1_000, present: last }, NO_ID, 5)).toBe(state)
+    expect(registerProducer(state, { timeoutMs: 1_000, present: last }, NO_ID, 5)).toBe(state)
     for (let i = 0; i < 6; i++) {
-      const next = addPartitions(state, IN_T, EPOCH_PER_TRANSACTION, 5)
+      const next = withAddedPartitions(state, IN_T, EPOCH_PER_TRANSACTION, 5)
       state = end(next, next, true).next
     }
     expect([idOf(state), state.lastProducerEpoch]).toEqual([[8, 6], 5])
     for (const producerEpoch of [5, 6, EPOCH_MAX]) {
       const zombie = { timeoutMs: 1_000, present: { producerId: 7, producerEpoch } }
-      expect(errorOf(() => register(state, zombie, NO_ID, 6))).toBe('PRODUCER_FENCED')
+      expect(errorOf(() => registerProducer(state, zombie, NO_ID, 6))).toBe('PRODUCER_FENCED')
     }
   })
 })
@@ -126,49 +130,54 @@ describe('a transaction', () => {
     const state = ongoing(EPOCH_MAX)
     const prepared = prepareEnd(state, { isCommit: true, version: EPOCH_PER_TRANSACTION }, 8, 3)
     expect(idOf(prepared)).toEqual([7, EPOCH_MAX + 1])
-    const next = complete(prepared, 4)
+    const next = completeTransaction(prepared, 4)
     expect(idOf(next)).toEqual([8, 0])
     expect(end(next, state, true)).toEqual({ next, answer: [8, 0] })
   })
 
   test('that was aborted for its client cannot be committed by it', () => {
     const state = ongoing(3)
-    const next = complete(fence(state, 3), 4)
+    const next = completeTransaction(prepareFence(state, 3), 4)
     expect(next.status).toBe('CompleteAbort')
     expect(errorOf(() => end(next, state, true))).toBe('INVALID_TXN_STATE')
     expect(end(next, state, false).answer).toEqual([7, 4])
     const old = ongoing(3, 0)
     for (const isCommit of [true, false])
-      expect(errorOf(() => end(complete(fence(old, 3), 4), old, isCommit, 0))).toBe('PRODUCER_FENCED')
+      expect(errorOf(() => end(completeTransaction(prepareFence(old, 3), 4), old, isCommit, 0))).toBe(
+        'PRODUCER_FENCED',
+      )
   })
 
   test('that was aborted for its client lets the client continue with the next epoch', () => {
     for (const version of [0, EPOCH_PER_TRANSACTION]) {
       const state = ongoing(3, version)
       const again = { timeoutMs: 1_000, present: state }
-      const next = complete(fence(state, 3), 4)
+      const next = completeTransaction(prepareFence(state, 3), 4)
       expect(needsIdToRegister(next, again)).toBe(false)
-      expect(idOf(register(next, again, NO_ID, 5))).toEqual([7, 4])
+      expect(idOf(registerProducer(next, again, NO_ID, 5))).toEqual([7, 4])
     }
   })
 
   test('that was aborted in the last epoch has no epoch after it', () => {
     const state = ongoing(EPOCH_MAX)
     const again = { timeoutMs: 1_000, present: state }
-    const next = complete(fence(state, 3), 4)
+    const next = completeTransaction(prepareFence(state, 3), 4)
     expect(idOf(next)).toEqual([7, EPOCH_MAX + 1])
     expect(errorOf(() => end(next, state, false))).toBe('PRODUCER_FENCED')
     expect(needsIdToRegister(next, again)).toBe(true)
-    const other = register(next, again, 8, 5)
+    const other = registerProducer(next, again, 8, 5)
     expect(idOf(other)).toEqual([8, 0])
-    expect(register(other, again, NO_ID, 6)).toBe(other)
+    expect(registerProducer(other, again, NO_ID, 6)).toBe(other)
   })
 
   test('forgets its partitions before the next one begins', () => {
     const { next } = end(ongoing(), ongoing(), true)
-    const other = addPartitions(next, new Map([['u', new Set([1, 2])]]), EPOCH_PER_TRANSACTION, 9)
+    const other = withAddedPartitions(next, new Map([['u', new Set([1, 2])]]), EPOCH_PER_TRANSACTION, 9)
     expect([...other.partitions.keys()]).toEqual(['u'])
     expect(other.startedAt).toBe(9)
-    expect(addPartitions(other, IN_T, 0, 10)).toMatchObject({ startedAt: 9, version: EPOCH_PER_TRANSACTION })
+    expect(withAddedPartitions(other, IN_T, 0, 10)).toMatchObject({
+      startedAt: 9,
+      version: EPOCH_PER_TRANSACTION,
+    })
   })
 })

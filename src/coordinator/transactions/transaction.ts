@@ -17,10 +17,10 @@
  * - A state does not change. Each function returns a new one.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, type Producer } from '../../protocol/record-batch.ts'
+import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, type ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 
 /** The names of the states. Their positions are the numbers in the log. */
-export const statuses = [
+export const TRANSACTION_STATUSES = [
   'Empty',
   'Ongoing',
   'PrepareCommit',
@@ -30,7 +30,7 @@ export const statuses = [
   'Dead',
   'PrepareEpochFence',
 ] as const
-export type Status = (typeof statuses)[number]
+export type TransactionStatus = (typeof TRANSACTION_STATUSES)[number]
 
 /** Partitions by topic. */
 export type TopicPartitions = ReadonlyMap<string, ReadonlySet<number>>
@@ -38,8 +38,8 @@ export type TopicPartitions = ReadonlyMap<string, ReadonlySet<number>>
 /** The version of the protocol in which the epoch grows with every transaction. */
 export const EPOCH_PER_TRANSACTION = 2
 
-export interface TransactionState extends Producer {
-  readonly status: Status
+export interface TransactionState extends ProducerIdAndEpoch {
+  readonly status: TransactionStatus
   /** The epoch before the last one that the client has asked for. It shows that a request was sent again. */
   readonly lastProducerEpoch: number
   /** The producer id before the present one, if its epochs were used up. */
@@ -63,20 +63,23 @@ const EPOCH_MAX = 32_766
 const NO_PARTITIONS: TopicPartitions = new Map()
 
 /** A client that registers itself for a transactional id. */
-export interface Registration {
+export interface ProducerRegistration {
   readonly timeoutMs: number
   /** The producer that the client was before. Undefined if it has just started. */
-  readonly present: Producer | undefined
+  readonly present: ProducerIdAndEpoch | undefined
 }
 
 /** Returns whether a new client needs another producer id than the last one. */
-export function needsIdToRegister(state: TransactionState | undefined, { present }: Registration): boolean {
+export function needsIdToRegister(
+  state: TransactionState | undefined,
+  { present }: ProducerRegistration,
+): boolean {
   if (!state) return true
   return state.producerEpoch >= EPOCH_MAX && !isRepeated(state, present)
 }
 
 /** Throws if another client has registered itself since this one did. */
-export function requireNewest(state: TransactionState | undefined, { present }: Registration): void {
+export function requireNewest(state: TransactionState | undefined, { present }: ProducerRegistration): void {
   if (!state || !present || isPredecessor(state, present)) return
   if (present.producerId === state.producerId && present.producerEpoch === state.producerEpoch) return
   throw fenced(state, present)
@@ -87,9 +90,9 @@ export function requireNewest(state: TransactionState | undefined, { present }: 
  * `newId` is the next producer id, if one is needed. Returns the given state if the request was only sent
  * again.
  */
-export function register(
+export function registerProducer(
   state: TransactionState | undefined,
-  registration: Registration,
+  registration: ProducerRegistration,
   newId: number,
   now: number,
 ): TransactionState {
@@ -116,7 +119,7 @@ export function register(
  * Returns whether the client can have the present epoch. Either it has got it in an answer that it did not
  * receive, or nobody has got it, because its transaction took too long.
  */
-function isRepeated(state: TransactionState, present: Producer | undefined): boolean {
+function isRepeated(state: TransactionState, present: ProducerIdAndEpoch | undefined): boolean {
   return isPredecessor(state, present) && state.producerEpoch <= EPOCH_MAX
 }
 
@@ -124,7 +127,7 @@ function isRepeated(state: TransactionState, present: Producer | undefined): boo
  * Returns whether the client had the epoch before the present one. Before the first epoch of a producer id,
  * that is the last one of the previous id.
  */
-function isPredecessor(state: TransactionState, present: Producer | undefined): boolean {
+function isPredecessor(state: TransactionState, present: ProducerIdAndEpoch | undefined): boolean {
   if (!present || present.producerEpoch !== state.lastProducerEpoch) return false
   return present.producerId === (state.producerEpoch === 0 ? state.previousProducerId : state.producerId)
 }
@@ -132,13 +135,13 @@ function isPredecessor(state: TransactionState, present: Producer | undefined): 
 /** Throws unless the producer is the one that may use the transactional id. */
 export function requireProducer(
   state: TransactionState | undefined,
-  producer: Producer,
+  producer: ProducerIdAndEpoch,
 ): asserts state is TransactionState {
   if (state?.producerId !== producer.producerId) throw new KafkaError('INVALID_PRODUCER_ID_MAPPING')
   if (state.producerEpoch !== producer.producerEpoch) throw fenced(state, producer)
 }
 
-function fenced({ producerEpoch }: TransactionState, producer: Producer): KafkaError {
+function fenced({ producerEpoch }: TransactionState, producer: ProducerIdAndEpoch): KafkaError {
   const { producerId, producerEpoch: own } = producer
   return new KafkaError('PRODUCER_FENCED', `producer ${producerId} has epoch ${producerEpoch}, not ${own}`)
 }
@@ -151,7 +154,7 @@ export function hasPartitions(state: TransactionState, partitions: TopicPartitio
 }
 
 /** Adds partitions to the transaction, and begins it if necessary. */
-export function addPartitions(
+export function withAddedPartitions(
   state: TransactionState,
   added: TopicPartitions,
   version: number,
@@ -177,7 +180,7 @@ export function needsIdToEnd({ producerEpoch }: TransactionState, version: numbe
 }
 
 /** How a client wants to end its transaction. */
-export interface Ending extends Producer {
+export interface EndTxnInput extends ProducerIdAndEpoch {
   readonly isCommit: boolean
   readonly version: number
 }
@@ -187,7 +190,10 @@ export interface Ending extends Producer {
  * was sent again. Returns undefined if there is a transaction to end. Throws if the client may not end it, or
  * if it has ended otherwise. No markers may be on their way.
  */
-export function findEnded(state: TransactionState | undefined, ending: Ending): Producer | undefined {
+export function findEnded(
+  state: TransactionState | undefined,
+  ending: EndTxnInput,
+): ProducerIdAndEpoch | undefined {
   const hasNewEpoch = ending.version >= EPOCH_PER_TRANSACTION
   const isOver = state?.status === 'CompleteCommit' || state?.status === 'CompleteAbort'
   const isDone = isOver && (hasNewEpoch ? isSuccessor(state, ending) : isSame(state, ending))
@@ -199,12 +205,12 @@ export function findEnded(state: TransactionState | undefined, ending: Ending): 
   throw new KafkaError('INVALID_TXN_STATE', `the transaction cannot be ended in state ${state.status}`)
 }
 
-function isSame(state: TransactionState, { producerId, producerEpoch }: Producer): boolean {
+function isSame(state: TransactionState, { producerId, producerEpoch }: ProducerIdAndEpoch): boolean {
   return producerId === state.producerId && producerEpoch === state.producerEpoch
 }
 
 /** Returns whether the state has the producer that follows after a transaction of the given one. */
-function isSuccessor(state: TransactionState, { producerId, producerEpoch }: Producer): boolean {
+function isSuccessor(state: TransactionState, { producerId, producerEpoch }: ProducerIdAndEpoch): boolean {
   if (producerEpoch === EPOCH_MAX && producerId === state.previousProducerId) return state.producerEpoch === 0
   const hasNext = producerId === state.producerId && producerEpoch + 1 === state.producerEpoch
   return hasNext && state.producerEpoch <= EPOCH_MAX
@@ -213,7 +219,7 @@ function isSuccessor(state: TransactionState, { producerId, producerEpoch }: Pro
 /** Decides a transaction. `newId` is the next producer id, if one is needed. */
 export function prepareEnd(
   state: TransactionState,
-  { isCommit, version }: Pick<Ending, 'isCommit' | 'version'>,
+  { isCommit, version }: Pick<EndTxnInput, 'isCommit' | 'version'>,
   newId: number,
   now: number,
 ): TransactionState {
@@ -237,7 +243,7 @@ export function prepareEnd(
  * registered itself. The new epoch fences the client. A client that was only too slow can get this epoch, and
  * continue: it learns that the transaction was aborted, and aborts it too.
  */
-export function fence(state: TransactionState, now: number): TransactionState {
+export function prepareFence(state: TransactionState, now: number): TransactionState {
   return {
     ...state,
     status: 'PrepareAbort',
@@ -252,14 +258,14 @@ export function fence(state: TransactionState, now: number): TransactionState {
  * Fences every epoch of the producer id, and aborts what is not decided. A decided transaction keeps the
  * epoch of its markers, and `newId` replaces the producer id when they are written.
  */
-export function retire(state: TransactionState, newId: number): TransactionState {
-  if (isEnding(state)) return { ...state, nextProducerId: newId }
+export function retireProducerId(state: TransactionState, newId: number): TransactionState {
+  if (isTransactionEnding(state)) return { ...state, nextProducerId: newId }
   const status = state.status === 'Ongoing' ? 'PrepareAbort' : state.status
   return { ...state, status, producerEpoch: EPOCH_MAX + 1, lastProducerEpoch: NO_PRODUCER_EPOCH }
 }
 
 /** Returns the state after all partitions have their marker. */
-export function complete(state: TransactionState, now: number): TransactionState {
+export function completeTransaction(state: TransactionState, now: number): TransactionState {
   const { nextProducerId, producerId } = state
   const next = nextProducerId === NO_PRODUCER_ID ? {} : { producerId: nextProducerId, producerEpoch: 0 }
   return {
@@ -274,11 +280,11 @@ export function complete(state: TransactionState, now: number): TransactionState
 }
 
 /** Returns whether a transaction has begun and does not have all its markers yet. */
-export function isOpen(state: TransactionState): boolean {
-  return state.status === 'Ongoing' || isEnding(state)
+export function isTransactionOpen(state: TransactionState): boolean {
+  return state.status === 'Ongoing' || isTransactionEnding(state)
 }
 
 /** Returns whether the markers of a decided transaction are on their way. */
-export function isEnding({ status }: TransactionState): boolean {
+export function isTransactionEnding({ status }: TransactionState): boolean {
   return status === 'PrepareCommit' || status === 'PrepareAbort'
 }

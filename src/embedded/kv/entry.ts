@@ -1,5 +1,5 @@
 /** The keys and values of the key-value store, as programs see them. */
-import { type Bytes, bytesOf, isObject, requireWhole } from '../../base/arguments.ts'
+import { type Bytes, isObject, requireBytes, requireInteger } from '../../base/arguments.ts'
 import type { KeyValue } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 
@@ -21,11 +21,11 @@ export interface KvEntry<Text = string> {
 export type KvKeys = Bytes | { readonly prefix: Bytes }
 
 /** Converts the bytes of keys and values to what the program wants. */
-export type Decode<Text> = (bytes: Buffer) => Text
+export type KvDecoder<Text> = (bytes: Buffer) => Text
 
 export function entryOf<Text>(
   stored: EncodableMessage<typeof KeyValue>,
-  decode: Decode<Text>,
+  decode: KvDecoder<Text>,
 ): KvEntry<Text> {
   // The store returns versions with all their fields.
   const { key, value, modRevision, createRevision, version, lease } = stored as KeyValue
@@ -41,12 +41,12 @@ export function entryOf<Text>(
 
 /** Throws unless a revision, a version or a limit is a whole number. As in etcd, it may have 63 bits. */
 export function requireCount(name: string, value: number): void {
-  requireWhole(name, value, 0, 2 ** 63)
+  requireInteger(name, value, 0, 2 ** 63)
 }
 
 /** Copies bytes, because the program may change its own before they are sent. */
-export function copyOf(bytes: Bytes, name: string): Buffer {
-  return Buffer.from(bytesOf(bytes, name))
+export function copyArgument(bytes: Bytes, name: string): Buffer {
+  return Buffer.from(requireBytes(bytes, name))
 }
 
 const NO_KEY = Buffer.alloc(0)
@@ -54,12 +54,15 @@ const NO_KEY = Buffer.alloc(0)
 const ZERO = Buffer.of(0)
 
 /** Returns the fields by which etcd's requests name some keys. `name` is that of the argument. */
-export function rangeOf(keys: KvKeys, name = 'key'): { readonly key: Buffer; readonly rangeEnd: Buffer } {
+export function requestRangeOf(
+  keys: KvKeys,
+  name = 'key',
+): { readonly key: Buffer; readonly rangeEnd: Buffer } {
   if (!isObject(keys) || !('prefix' in keys)) {
-    const key = Buffer.from(bytesOf(keys, name, 'a string, a Uint8Array or an object with a prefix'))
+    const key = Buffer.from(requireBytes(keys, name, 'a string, a Uint8Array or an object with a prefix'))
     return { key, rangeEnd: NO_KEY }
   }
-  const prefix = copyOf(keys.prefix, 'prefix')
+  const prefix = copyArgument(keys.prefix, 'prefix')
   const last = prefix.findLastIndex(byte => byte !== 0xff)
   if (last < 0) return { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: ZERO }
   const rangeEnd = Buffer.from(prefix.subarray(0, last + 1))

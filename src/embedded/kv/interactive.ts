@@ -2,14 +2,14 @@
  * Interactive transactions for programs. The program's process keeps a transaction, and no broker does. So it
  * goes on when another broker leads, and one that is never committed needs no rollback.
  */
-import { type Bytes, list, refuse, requireOptions } from '../../base/arguments.ts'
+import { type Bytes, formatChoices, rejectArgument, requireOptions } from '../../base/arguments.ts'
 import { KvError } from '../../kv/errors.ts'
-import { InteractiveTransaction, ISOLATION_LEVELS } from '../../kv/server/interactive-transaction.ts'
-import { copyOf, type Decode, rangeOf } from './entry.ts'
+import { InteractiveTransaction, KV_ISOLATION_LEVELS } from '../../kv/server/interactive-transaction.ts'
+import { copyArgument, type KvDecoder, requestRangeOf } from './entry.ts'
+import type { IdempotentWrites } from './idempotent-writes.ts'
+import type { KvLeaderAccess } from './kv-leader-access.ts'
 import type { KvLease } from './lease.ts'
-import type { StoreAccess } from './store-access.ts'
-import { idOf } from './transaction.ts'
-import type { Writes } from './writes.ts'
+import { idOfLease } from './transaction.ts'
 
 /** The options of `kv.begin`. */
 export interface KvBeginOptions {
@@ -40,15 +40,15 @@ export interface KvInteractiveTransaction<Text = string> {
 }
 
 interface Parts<Text> {
-  readonly access: StoreAccess
-  readonly writes: Writes
-  readonly decode: Decode<Text>
+  readonly access: KvLeaderAccess
+  readonly writes: IdempotentWrites
+  readonly decode: KvDecoder<Text>
 }
 
 /** Number of keys that `list` reads at once. */
 const PAGE_KEYS = 1_000
 
-export class Interactive<Text> implements KvInteractiveTransaction<Text> {
+export class LiveKvTransaction<Text> implements KvInteractiveTransaction<Text> {
   readonly revision: number
   readonly #parts: Parts<Text>
   readonly #transaction: InteractiveTransaction
@@ -60,18 +60,19 @@ export class Interactive<Text> implements KvInteractiveTransaction<Text> {
     this.revision = transaction.revision
   }
 
-  static async begin<Text>(parts: Parts<Text>, options: KvBeginOptions): Promise<Interactive<Text>> {
+  static async begin<Text>(parts: Parts<Text>, options: KvBeginOptions): Promise<LiveKvTransaction<Text>> {
     requireOptions(options, ['isolation'], 'kv.begin')
     const { isolation = 'serializable' } = options
-    if (!ISOLATION_LEVELS.includes(isolation)) refuse('isolation', isolation, list([...ISOLATION_LEVELS]))
+    if (!KV_ISOLATION_LEVELS.includes(isolation))
+      rejectArgument('isolation', isolation, formatChoices([...KV_ISOLATION_LEVELS]))
     return parts.access.repeat(async store => {
       await store.whenCurrent()
-      return new Interactive(parts, new InteractiveTransaction(store, isolation))
+      return new LiveKvTransaction(parts, new InteractiveTransaction(store, isolation))
     })
   }
 
   async get(key: Bytes): Promise<Text | undefined> {
-    const name = copyOf(key, 'key')
+    const name = copyArgument(key, 'key')
     const item = await this.#read(transaction => transaction.get(name))
     return item && this.#parts.decode(item.value)
   }
@@ -80,7 +81,7 @@ export class Interactive<Text> implements KvInteractiveTransaction<Text> {
     requireOptions(options, ['prefix'], 'transaction.list')
     const { decode } = this.#parts
     const found: { key: Text; value: Text }[] = []
-    for (let range = rangeOf({ prefix: options.prefix ?? '' }); ; ) {
+    for (let range = requestRangeOf({ prefix: options.prefix ?? '' }); ; ) {
       const { items, more, rest } = await this.#read(transaction => transaction.list(range, PAGE_KEYS))
       for (const { key, value } of items) found.push({ key: decode(key), value: decode(value) })
       if (!more) return found
@@ -90,11 +91,14 @@ export class Interactive<Text> implements KvInteractiveTransaction<Text> {
 
   put(key: Bytes, value: Bytes, options: { readonly lease?: KvLease } = {}): void {
     requireOptions(options, ['lease'], 'transaction.put')
-    this.#open().write(copyOf(key, 'key'), { value: copyOf(value, 'value'), lease: idOf(options.lease) })
+    this.#open().write(copyArgument(key, 'key'), {
+      value: copyArgument(value, 'value'),
+      lease: idOfLease(options.lease),
+    })
   }
 
   delete(key: Bytes): void {
-    this.#open().write(copyOf(key, 'key'), undefined)
+    this.#open().write(copyArgument(key, 'key'), undefined)
   }
 
   async commit(): Promise<{ readonly revision: number } | undefined> {

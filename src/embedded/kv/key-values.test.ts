@@ -12,7 +12,7 @@ import {
   type KvEntry,
   type KvLease,
 } from '../../index.ts'
-import type { Nodes } from '../nodes.ts'
+import type { LiveNodes } from '../live-nodes.ts'
 import { LiveKeyValues } from './key-values.ts'
 
 const start = async (options = {}) => (await startLiveBroker(options)).broker
@@ -166,7 +166,7 @@ describe('a wrong argument', () => {
   const KEYS = 'a string, a Uint8Array or an object with a prefix'
   const ENTRY = 'an entry that kv.get has returned, or undefined if the key must not exist'
   // There are no brokers, because a wrong call does not get so far.
-  const kv = LiveKeyValues.of({} as Nodes) as unknown as Loose
+  const kv = LiveKeyValues.of({} as LiveNodes) as unknown as Loose
 
   test.each<[string, (kv: Loose) => unknown]>([
     [`key is undefined, but must be ${BYTES}`, kv => kv.put(undefined, 'v')],

@@ -4,23 +4,31 @@
  * The store is created when it is used for the first time. A broker that nobody asks for keys starts as fast
  * as one without a store.
  */
-import { type Bytes, refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
-import type { Nodes } from '../nodes.ts'
-import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
-import { Interactive, type KvBeginOptions, type KvInteractiveTransaction } from './interactive.ts'
-import { type KvLease, type KvLeaseOptions, Lease } from './lease.ts'
-import type { KvRegions } from './regions.ts'
-import { StoreAccess } from './store-access.ts'
+import { type Bytes, rejectArgument, requireInteger, requireOptions } from '../../base/arguments.ts'
+import type { LiveNodes } from '../live-nodes.ts'
 import {
-  idOf,
+  copyArgument,
+  entryOf,
+  type KvDecoder,
+  type KvEntry,
+  type KvKeys,
+  requestRangeOf,
+  requireCount,
+} from './entry.ts'
+import { IdempotentWrites } from './idempotent-writes.ts'
+import { type KvBeginOptions, type KvInteractiveTransaction, LiveKvTransaction } from './interactive.ts'
+import { KvLeaderAccess } from './kv-leader-access.ts'
+import { type KvLease, type KvLeaseOptions, LiveKvLease } from './lease.ts'
+import type { KvRegions } from './regions.ts'
+import {
+  idOfLease,
   type KvOperation,
   type KvOutcome,
   type KvTransaction,
   requestOf,
   resultsOf,
 } from './transaction.ts'
-import { type KvChange, type KvWatchOptions, Watch } from './watch.ts'
-import { Writes } from './writes.ts'
+import { type KvChange, type KvWatchOptions, LiveKvWatch } from './watch.ts'
 
 /** The entries that `list` returns. */
 export interface KvListOptions {
@@ -140,19 +148,19 @@ export interface KeyValues<Text = string> {
 }
 
 export class LiveKeyValues<Text> implements KeyValues<Text> {
-  readonly #access: StoreAccess
-  readonly #writes: Writes
-  readonly #decode: Decode<Text>
+  readonly #access: KvLeaderAccess
+  readonly #writes: IdempotentWrites
+  readonly #decode: KvDecoder<Text>
 
-  private constructor(access: StoreAccess, writes: Writes, decode: Decode<Text>) {
+  private constructor(access: KvLeaderAccess, writes: IdempotentWrites, decode: KvDecoder<Text>) {
     this.#access = access
     this.#writes = writes
     this.#decode = decode
   }
 
-  static of(nodes: Nodes): LiveKeyValues<string> {
-    const access = new StoreAccess(nodes)
-    return new LiveKeyValues(access, new Writes(access), bytes => bytes.toString())
+  static of(nodes: LiveNodes): LiveKeyValues<string> {
+    const access = new KvLeaderAccess(nodes)
+    return new LiveKeyValues(access, new IdempotentWrites(access), bytes => bytes.toString())
   }
 
   get buffers(): KeyValues<Buffer> {
@@ -167,7 +175,7 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
     requireOptions(options, ['revision'], 'kv.get')
     const { revision = 0 } = options
     requireCount('revision', revision)
-    const request = { key: copyOf(key, 'key'), revision }
+    const request = { key: copyArgument(key, 'key'), revision }
     const { kvs = [] } = await this.#access.repeat(store => store.range(request))
     return kvs[0] && entryOf(kvs[0], this.#decode)
   }
@@ -177,21 +185,25 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
     const { prefix = '', limit = 0, revision = 0 } = options
     requireCount('limit', limit)
     requireCount('revision', revision)
-    const request = { ...rangeOf({ prefix }), limit, revision }
+    const request = { ...requestRangeOf({ prefix }), limit, revision }
     const { kvs = [] } = await this.#access.repeat(store => store.range(request))
     return kvs.map(one => entryOf(one, this.#decode))
   }
 
   async put(key: Bytes, value: Bytes, options: { lease?: KvLease } = {}): Promise<KvWrite<Text>> {
     requireOptions(options, ['lease'], 'kv.put')
-    const fields = { key: copyOf(key, 'key'), value: copyOf(value, 'value'), lease: idOf(options.lease) }
+    const fields = {
+      key: copyArgument(key, 'key'),
+      value: copyArgument(value, 'value'),
+      lease: idOfLease(options.lease),
+    }
     const request = { ...fields, prevKv: true }
     const { header, prevKv } = await this.#writes.run((store, session) => store.put(request, session))
     return { revision: header!.revision!, previous: prevKv && entryOf(prevKv, this.#decode) }
   }
 
   async delete(keys: KvKeys): Promise<number> {
-    const request = rangeOf(keys)
+    const request = requestRangeOf(keys)
     const { deleted = 0 } = await this.#writes.run((store, session) => store.deleteRange(request, session))
     return deleted
   }
@@ -203,14 +215,14 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
     options: { lease?: KvLease } = {},
   ): Promise<KvWrite<Text> | undefined> {
     requireOptions(options, ['lease'], 'kv.compareAndSet')
-    const name = copyOf(key, 'key')
+    const name = copyArgument(key, 'key')
     if (expected != null && typeof expected.revision !== 'number')
-      refuse(
+      rejectArgument(
         'expected',
         expected,
         'an entry that kv.get has returned, or undefined if the key must not exist',
       )
-    const write = { put: name, value: copyOf(value, 'value'), lease: { id: idOf(options.lease) } }
+    const write = { put: name, value: copyArgument(value, 'value'), lease: { id: idOfLease(options.lease) } }
     const { succeeded, revision, results } = await this.transaction({
       compare: [{ key: name, revision: expected?.revision ?? 0 }],
       success: [{ get: name }, write],
@@ -234,15 +246,18 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
   }
 
   begin(options: KvBeginOptions = {}): Promise<KvInteractiveTransaction<Text>> {
-    return Interactive.begin({ access: this.#access, writes: this.#writes, decode: this.#decode }, options)
+    return LiveKvTransaction.begin(
+      { access: this.#access, writes: this.#writes, decode: this.#decode },
+      options,
+    )
   }
 
   watch(keys: KvKeys, options: KvWatchOptions = {}): AsyncIterableIterator<KvChange<Text>> {
-    return new Watch(this.#access, keys, options, this.#decode)
+    return new LiveKvWatch(this.#access, keys, options, this.#decode)
   }
 
   lease(seconds: number, options: KvLeaseOptions = {}): Promise<KvLease> {
-    return Lease.grant(this.#access, seconds, options)
+    return LiveKvLease.grant(this.#access, seconds, options)
   }
 
   /** Ends all watches, and renews no more leases. */
@@ -252,7 +267,7 @@ export class LiveKeyValues<Text> implements KeyValues<Text> {
 }
 
 /** A second split or merge would fail if the first has worked. A second move does no harm. */
-function regionsOf<Text>(access: StoreAccess, decode: Decode<Text>): KvRegions<Text> {
+function regionsOf<Text>(access: KvLeaderAccess, decode: KvDecoder<Text>): KvRegions<Text> {
   return {
     async list() {
       const regions = await access.repeat(store => store.regions.list())
@@ -267,19 +282,19 @@ function regionsOf<Text>(access: StoreAccess, decode: Decode<Text>): KvRegions<T
       }))
     },
     async split(key) {
-      const copy = copyOf(key, 'key')
+      const copy = copyArgument(key, 'key')
       return access.once(store => store.regions.split(copy))
     },
     async merge(one, other) {
-      for (const id of [one, other]) requireWhole('the id of a region', id)
+      for (const id of [one, other]) requireInteger('the id of a region', id)
       return access.once(store => store.regions.merge(one, other))
     },
     async move(id, brokerIds) {
-      requireWhole('the id of a region', id)
+      requireInteger('the id of a region', id)
       if (!Array.isArray(brokerIds) || brokerIds.length === 0)
-        refuse('brokerIds', brokerIds, 'an array with the id of at least one broker')
+        rejectArgument('brokerIds', brokerIds, 'an array with the id of at least one broker')
       const copy = [...brokerIds]
-      for (const brokerId of copy) requireWhole('the id of a broker', brokerId)
+      for (const brokerId of copy) requireInteger('the id of a broker', brokerId)
       return access.repeat(store => store.regions.move(id, copy))
     },
   }

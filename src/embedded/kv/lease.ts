@@ -1,9 +1,9 @@
 /** Leases: keys that are put with a lease end together with it. */
-import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import { rejectArgument, requireInteger, requireOptions } from '../../base/arguments.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { isKvError, KvError } from '../../kv/errors.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
-import type { StoreAccess } from './store-access.ts'
+import type { KvLeaderAccess } from './kv-leader-access.ts'
 
 /** The options of `lease`. */
 export interface KvLeaseOptions {
@@ -30,23 +30,23 @@ const SECONDS_MAX = 9_000_000_000
 /** Number of renewals in the time of a lease. */
 const RENEWALS = 3
 
-export class Lease implements KvLease {
+export class LiveKvLease implements KvLease {
   readonly id: bigint
-  readonly #access: StoreAccess
+  readonly #access: KvLeaderAccess
   #renewals: Timer | undefined
   #hasEnded = false
 
-  private constructor(id: bigint, access: StoreAccess) {
+  private constructor(id: bigint, access: KvLeaderAccess) {
     this.id = id
     this.#access = access
   }
 
-  static async grant(access: StoreAccess, seconds: number, options: KvLeaseOptions): Promise<Lease> {
-    requireWhole('seconds', seconds, SECONDS_MIN, SECONDS_MAX)
+  static async grant(access: KvLeaderAccess, seconds: number, options: KvLeaseOptions): Promise<LiveKvLease> {
+    requireInteger('seconds', seconds, SECONDS_MIN, SECONDS_MAX)
     requireOptions(options, ['keepAlive'], 'kv.lease')
     const { keepAlive = true } = options
-    if (typeof keepAlive !== 'boolean') refuse('keepAlive', keepAlive, 'true or false')
-    const lease = new Lease(await grantLease(access, seconds), access)
+    if (typeof keepAlive !== 'boolean') rejectArgument('keepAlive', keepAlive, 'true or false')
+    const lease = new LiveKvLease(await requestLease(access, seconds), access)
     access.running.add(lease)
     if (keepAlive) lease.#renewLater(access.nodes.clock, (seconds * 1_000) / RENEWALS)
     return lease
@@ -86,7 +86,7 @@ export class Lease implements KvLease {
 }
 
 /** Grants a lease, and returns its id. */
-export function grantLease(access: StoreAccess, seconds: number): Promise<bigint> {
+export function requestLease(access: KvLeaderAccess, seconds: number): Promise<bigint> {
   return access.repeat(async store => {
     // Each attempt has another id, because the one before may have taken effect.
     const lease = BigInt.asUintN(63, access.nodes.random.bytes(8).readBigUInt64BE()) || 1n

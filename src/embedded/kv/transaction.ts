@@ -1,5 +1,5 @@
 /** Transactions: they compare some keys, and then carry out one of two lists of operations in one step. */
-import { type Bytes, isObject, list, refuse, requireOptions } from '../../base/arguments.ts'
+import { type Bytes, formatChoices, isObject, rejectArgument, requireOptions } from '../../base/arguments.ts'
 import {
   Compare,
   CompareResult,
@@ -12,7 +12,15 @@ import {
   type TxnRequest,
 } from '../../kv/messages.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { copyOf, type Decode, entryOf, type KvEntry, type KvKeys, rangeOf, requireCount } from './entry.ts'
+import {
+  copyArgument,
+  entryOf,
+  type KvDecoder,
+  type KvEntry,
+  type KvKeys,
+  requestRangeOf,
+  requireCount,
+} from './entry.ts'
 
 /** A comparison of one key. A key that does not exist has the revision and the version 0, and no value. */
 export type KvCondition = {
@@ -82,7 +90,7 @@ export function requestOf(transaction: KvTransaction): TxnRequest {
   requireOptions(transaction, ['compare', 'success', 'failure'], 'kv.transaction')
   const { compare = [], success = [], failure = [] } = transaction
   for (const [name, value] of Object.entries({ compare, success, failure }))
-    if (!Array.isArray(value)) refuse(name, value, 'an array')
+    if (!Array.isArray(value)) rejectArgument(name, value, 'an array')
   return {
     compare: compare.map((one, index) => compareOf(one, `compare[${index}]`)),
     success: success.map((one, index) => operationOf(one, `success[${index}]`)),
@@ -94,14 +102,14 @@ export function requestOf(transaction: KvTransaction): TxnRequest {
 function compareOf(condition: KvCondition, place: string): Compare {
   requireOne(condition, ['value', 'revision', 'createRevision', 'version', 'lease'], place)
   const { is = '=' } = condition
-  if (!Object.hasOwn(RESULTS, is)) refuse(`${place}.is`, is, list(Object.keys(RESULTS)))
-  const key = copyOf(condition.key, `${place}.key`)
+  if (!Object.hasOwn(RESULTS, is)) rejectArgument(`${place}.is`, is, formatChoices(Object.keys(RESULTS)))
+  const key = copyArgument(condition.key, `${place}.key`)
   return completeMessage(Compare, { key, result: RESULTS[is], ...targetOf(condition, place) })
 }
 
 /** Throws unless a condition or an operation has exactly one of some fields. */
 function requireOne(one: object, fields: readonly string[], place: string): void {
-  if (!isObject(one)) refuse(place, one, `an object with ${list(fields)}`)
+  if (!isObject(one)) rejectArgument(place, one, `an object with ${formatChoices(fields)}`)
   const count = fields.filter(field => field in one).length
   if (count !== 1)
     throw new TypeError(`${place} has ${count} of these fields, but must have one: ${fields.join(', ')}`)
@@ -109,7 +117,7 @@ function requireOne(one: object, fields: readonly string[], place: string): void
 
 function targetOf(condition: KvCondition, place: string): Partial<Compare> {
   if ('value' in condition)
-    return { target: CompareTarget.VALUE, value: copyOf(condition.value, `${place}.value`) }
+    return { target: CompareTarget.VALUE, value: copyArgument(condition.value, `${place}.value`) }
   if ('lease' in condition)
     return { target: CompareTarget.LEASE, lease: requireId(condition.lease, `${place}.lease`) }
   const whole = (field: string, number: number) => {
@@ -126,42 +134,43 @@ function targetOf(condition: KvCondition, place: string): Partial<Compare> {
 
 function operationOf(operation: KvOperation, place: string): RequestOp {
   requireOne(operation, ['get', 'list', 'put', 'delete'], place)
-  if ('get' in operation) return complete({ range: rangeRequest(copyOf(operation.get, `${place}.get`)) })
+  if ('get' in operation)
+    return complete({ range: rangeRequest(copyArgument(operation.get, `${place}.get`)) })
   if ('list' in operation)
-    return complete({ range: rangeRequest({ prefix: copyOf(operation.list, `${place}.list`) }) })
+    return complete({ range: rangeRequest({ prefix: copyArgument(operation.list, `${place}.list`) }) })
   if ('delete' in operation) {
-    const range = rangeOf(operation.delete, `${place}.delete`)
+    const range = requestRangeOf(operation.delete, `${place}.delete`)
     return complete({ deleteRange: completeMessage(DeleteRangeRequest, range) })
   }
   const { put, value, lease } = operation
   const request = {
-    key: copyOf(put, `${place}.put`),
-    value: copyOf(value, `${place}.value`),
-    lease: idOf(lease, `${place}.lease`),
+    key: copyArgument(put, `${place}.put`),
+    value: copyArgument(value, `${place}.value`),
+    lease: idOfLease(lease, `${place}.lease`),
   }
   return complete({ put: completeMessage(PutRequest, request) })
 }
 
 /** Returns the id of a lease, or 0 for none. JavaScript may pass an id in its place, which has no `id`. */
-export function idOf(lease: { readonly id: bigint } | undefined, name = 'lease'): bigint {
+export function idOfLease(lease: { readonly id: bigint } | undefined, name = 'lease'): bigint {
   if (lease == null) return 0n
   if (typeof lease.id === 'bigint') return requireId(lease.id, `${name}.id`)
-  return refuse(name, lease, 'an object with an id, such as kv.lease returns')
+  return rejectArgument(name, lease, 'an object with an id, such as kv.lease returns')
 }
 
 function requireId(id: bigint, name: string): bigint {
   if (typeof id === 'bigint' && BigInt.asIntN(64, id) === id) return id
-  return refuse(name, id, 'the id of a lease, which is a bigint of 64 bits')
+  return rejectArgument(name, id, 'the id of a lease, which is a bigint of 64 bits')
 }
 
 const complete = (operation: Partial<RequestOp>) => completeMessage(RequestOp, operation)
-const rangeRequest = (keys: KvKeys) => completeMessage(RangeRequest, rangeOf(keys))
+const rangeRequest = (keys: KvKeys) => completeMessage(RangeRequest, requestRangeOf(keys))
 
 /** Returns the results of the operations that were carried out. */
 export function resultsOf<Text>(
   operations: readonly KvOperation[],
   responses: readonly ResponseOp[],
-  decode: Decode<Text>,
+  decode: KvDecoder<Text>,
 ): KvResult<KvOperation, Text>[] {
   return operations.map((operation, index) => {
     const { range, deleteRange } = responses[index]!

@@ -2,13 +2,13 @@
  * Follows the changes of some keys. If the broker that reports them dies or no longer leads, another one
  * continues where it ended, so no change is missed or reported twice.
  */
-import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
+import { rejectArgument, requireInteger, requireOptions } from '../../base/arguments.ts'
 import { pause } from '../../base/clock.ts'
 import { EventType } from '../../kv/messages.ts'
 import { spanOf } from '../../kv/mvcc/keys.ts'
-import type { Changes } from '../../kv/server/watcher.ts'
-import { type Decode, entryOf, type KvEntry, type KvKeys, rangeOf } from './entry.ts'
-import { isUnsure, type StoreAccess } from './store-access.ts'
+import type { WatchChanges } from '../../kv/server/watcher.ts'
+import { entryOf, type KvDecoder, type KvEntry, type KvKeys, requestRangeOf } from './entry.ts'
+import { isOutcomeUnknown, type KvLeaderAccess } from './kv-leader-access.ts'
 
 /** The options of `watch`. */
 export interface KvWatchOptions {
@@ -40,21 +40,21 @@ export type KvChange<Text = string> = KvPut<Text> | KvDeletion<Text>
 
 const RETRY_MS = 10
 
-export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
-  readonly #access: StoreAccess
-  readonly #range: ReturnType<typeof rangeOf>
+export class LiveKvWatch<Text> implements AsyncIterableIterator<KvChange<Text>> {
+  readonly #access: KvLeaderAccess
+  readonly #range: ReturnType<typeof requestRangeOf>
   readonly #options: KvWatchOptions
-  readonly #decode: Decode<Text>
+  readonly #decode: KvDecoder<Text>
   readonly #ending = new AbortController()
   readonly #changes: AsyncGenerator<KvChange<Text>, undefined>
 
-  constructor(access: StoreAccess, keys: KvKeys, options: KvWatchOptions, decode: Decode<Text>) {
+  constructor(access: KvLeaderAccess, keys: KvKeys, options: KvWatchOptions, decode: KvDecoder<Text>) {
     requireOptions(options, ['signal', 'from', 'existing'], 'kv.watch')
-    if (options.from !== undefined) requireWhole('from', options.from)
+    if (options.from !== undefined) requireInteger('from', options.from)
     if (options.signal && typeof options.signal.addEventListener !== 'function')
-      refuse('signal', options.signal, 'an AbortSignal')
+      rejectArgument('signal', options.signal, 'an AbortSignal')
     this.#access = access
-    this.#range = rangeOf(keys)
+    this.#range = requestRangeOf(keys)
     this.#options = options
     this.#decode = decode
     access.running.add(this)
@@ -123,7 +123,7 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
   }
 
   /** Yields changes until the watch ends, or until another broker has to report them. */
-  async *#changesFrom(startRevision: number): AsyncGenerator<Changes> {
+  async *#changesFrom(startRevision: number): AsyncGenerator<WatchChanges> {
     const { store, whileLeading } = await this.#access.open()
     const span = spanOf(this.#range.key, this.#range.rangeEnd)
     const options = { span, startRevision, isWanted: () => true }
@@ -137,7 +137,7 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
         yield value
       }
     } catch (error) {
-      if (!isUnsure(error)) throw error
+      if (!isOutcomeUnknown(error)) throw error
       // A store that has stopped refuses at once, until it is opened again.
       await pause(this.#access.nodes.clock, RETRY_MS, 'embedded-watch')
     } finally {
@@ -145,7 +145,7 @@ export class Watch<Text> implements AsyncIterableIterator<KvChange<Text>> {
     }
   }
 
-  #changeOf({ type, kv, prevKv }: Changes['events'][number]): KvChange<Text> {
+  #changeOf({ type, kv, prevKv }: WatchChanges['events'][number]): KvChange<Text> {
     const previous = prevKv && entryOf(prevKv, this.#decode)
     if (type === EventType.PUT) return { type: 'put', ...entryOf(kv, this.#decode), previous }
     return { type: 'delete', key: this.#decode(kv.key), revision: kv.modRevision, previous }

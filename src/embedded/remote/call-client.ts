@@ -4,11 +4,11 @@
  *
  * Every call ends: when the channel ends, all calls that wait are rejected.
  */
-import { type Outcome, type Request, type Response, ROOT } from './protocol.ts'
+import { type ControlOutcome, type ControlRequest, type ControlResponse, ROOT_HANDLE } from './protocol.ts'
 import { encodeValue } from './values.ts'
 
 /** A channel for messages to a server that does not need the caller's thread. */
-export interface Channel {
+export interface ControlChannel {
   send(message: string): void
   /** Blocks until one of the events has been called. Throws if that takes too long. */
   block(): void
@@ -17,14 +17,14 @@ export interface Channel {
   close(): Promise<void>
 }
 
-export interface ChannelEvents {
+export interface ControlChannelEvents {
   message(message: string): void
   /** Called once, after the last message, unless the caller has closed the channel. */
   end(cause?: Error): void
 }
 
 interface ClientOptions {
-  open(events: ChannelEvents): Channel
+  open(events: ControlChannelEvents): ControlChannel
   /** The message of calls after the other side has ended. */
   readonly lostText: string
   /** Whether the process stays alive while no call waits. */
@@ -32,23 +32,23 @@ interface ClientOptions {
 }
 
 interface Waiting {
-  resolve(outcome: Outcome): void
+  resolve(outcome: ControlOutcome): void
   reject(error: Error): void
 }
 
 export class CallClient {
   /** The first response, which has the broker or the cluster. */
-  readonly root: Promise<Outcome>
-  readonly #channel: Channel
+  readonly root: Promise<ControlOutcome>
+  readonly #channel: ControlChannel
   readonly #keepsAlive: boolean
   readonly #waiting = new Map<number, Waiting>()
-  #nextId = ROOT + 1
+  #nextId = ROOT_HANDLE + 1
   #ending: Error | undefined
   #isClosed = false
 
   constructor({ open, lostText, keepsAlive }: ClientOptions) {
     this.#keepsAlive = keepsAlive
-    this.root = new Promise((resolve, reject) => this.#waiting.set(ROOT, { resolve, reject }))
+    this.root = new Promise((resolve, reject) => this.#waiting.set(ROOT_HANDLE, { resolve, reject }))
     this.#channel = open({
       message: message => this.#receive(JSON.parse(message)),
       end: cause => this.#end(new Error(lostText, cause && { cause })),
@@ -65,13 +65,13 @@ export class CallClient {
     return this.#ending === undefined
   }
 
-  call(handle: number, member: string, args: readonly unknown[]): Promise<Outcome> {
+  call(handle: number, member: string, args: readonly unknown[]): Promise<ControlOutcome> {
     return new Promise((resolve, reject) => this.#begin(handle, member, args, { resolve, reject }))
   }
 
-  callBlocking(handle: number, member: string, args: readonly unknown[]): Outcome {
-    let result: Outcome | undefined
-    const resolve = (outcome: Outcome) => {
+  callBlocking(handle: number, member: string, args: readonly unknown[]): ControlOutcome {
+    let result: ControlOutcome | undefined
+    const resolve = (outcome: ControlOutcome) => {
       result = outcome
     }
     this.#begin(handle, member, args, { resolve, reject() {} })
@@ -100,11 +100,11 @@ export class CallClient {
     this.#send(request)
   }
 
-  #send(request: Request): void {
+  #send(request: ControlRequest): void {
     this.#channel.send(JSON.stringify(request))
   }
 
-  #receive(response: Response): void {
+  #receive(response: ControlResponse): void {
     this.#waiting.get(response.id)?.resolve(response)
     this.#waiting.delete(response.id)
     if (this.#waiting.size === 0) this.#channel.keepAlive(this.#keepsAlive)

@@ -4,11 +4,18 @@
  *
  * When the program has gone, its watches end and its leases are no longer renewed. Its faults stay.
  */
-import { type Call, MEMBERS, type ObjectType, type Outcome, type Request, ROOT } from './protocol.ts'
+import {
+  type ControlCall,
+  type ControlOutcome,
+  type ControlRequest,
+  REMOTE_MEMBERS,
+  type RemoteObjectType,
+  ROOT_HANDLE,
+} from './protocol.ts'
 import { decodeValue, encodeError, encodeValue } from './values.ts'
 
 /** A broker or a cluster, as a server offers it. */
-export interface Root {
+export interface ControlRoot {
   readonly type: 'broker' | 'cluster'
   readonly object: object
   /** Members that take the place of the object's own. */
@@ -16,7 +23,7 @@ export interface Root {
 }
 
 interface Held {
-  readonly type: ObjectType
+  readonly type: RemoteObjectType
   readonly object: object
   readonly overrides?: object | undefined
 }
@@ -24,16 +31,16 @@ interface Held {
 export class CallServer {
   readonly #send: (message: string) => void
   readonly #held = new Map<number, Held>()
-  #nextHandle = ROOT
+  #nextHandle = ROOT_HANDLE
 
-  constructor(root: Root, send: (message: string) => void) {
+  constructor(root: ControlRoot, send: (message: string) => void) {
     this.#send = send
-    this.#respond(ROOT, () => this.#hold(root))
+    this.#respond(ROOT_HANDLE, () => this.#hold(root))
   }
 
   /** Carries out a request. Throws if the message is not JSON. */
   receive(message: string): void {
-    const request = JSON.parse(message) as Request
+    const request = JSON.parse(message) as ControlRequest
     if ('release' in request) this.#release(request.release)
     else this.#call(request)
   }
@@ -42,29 +49,29 @@ export class CallServer {
     for (const handle of this.#held.keys()) this.#release(handle)
   }
 
-  #call({ id, handle, member: name, args }: Call): void {
+  #call({ id, handle, member: name, args }: ControlCall): void {
     const held = this.#held.get(handle)
-    if (!held || !Object.hasOwn(MEMBERS[held.type], name)) {
+    if (!held || !Object.hasOwn(REMOTE_MEMBERS[held.type], name)) {
       const text = `this broker has no ${name}: use the same version of loggerhead in both processes`
-      this.#send(failureOf(id, new TypeError(text)))
+      this.#send(failureResponseOf(id, new TypeError(text)))
       return
     }
-    const [access, type] = MEMBERS[held.type][name]!
-    const outcomeOf = (result: unknown): Outcome =>
+    const [access, type] = REMOTE_MEMBERS[held.type][name]!
+    const outcomeOf = (result: unknown): ControlOutcome =>
       type ? this.#hold({ type, object: result as object }) : { value: encodeValue(result) }
     const call = () => Reflect.apply(read(held, name) as () => unknown, held.object, decodeValue(args) as [])
     if (access === 'async') {
       new Promise(resolve => resolve(call())).then(
         result => this.#respond(id, () => outcomeOf(result)),
-        error => this.#send(failureOf(id, error)),
+        error => this.#send(failureResponseOf(id, error)),
       )
     } else this.#respond(id, () => outcomeOf(access === 'sync' ? call() : read(held, name)))
   }
 
-  #hold(held: Held): Outcome {
+  #hold(held: Held): ControlOutcome {
     const handle = this.#nextHandle++
     this.#held.set(handle, held)
-    const constants = Object.entries(MEMBERS[held.type])
+    const constants = Object.entries(REMOTE_MEMBERS[held.type])
       .filter(([, [access]]) => access === 'constant')
       .map(([name]) => [name, read(held, name)])
     return { object: { type: held.type, handle, constants: encodeValue(Object.fromEntries(constants)) } }
@@ -77,12 +84,12 @@ export class CallServer {
   }
 
   /** Sends an outcome. One that is too large for a string becomes an error, like any other. */
-  #respond(id: number, outcome: () => Outcome): void {
+  #respond(id: number, outcome: () => ControlOutcome): void {
     let message: string
     try {
       message = JSON.stringify({ id, ...outcome() })
     } catch (error) {
-      message = failureOf(id, error)
+      message = failureResponseOf(id, error)
     }
     this.#send(message)
   }
@@ -93,6 +100,6 @@ function read({ object, overrides = {} }: Held, name: string): unknown {
 }
 
 /** Returns the response to a call that has thrown. */
-export function failureOf(id: number, error: unknown): string {
+export function failureResponseOf(id: number, error: unknown): string {
   return JSON.stringify({ id, error: encodeError(error) })
 }

@@ -9,9 +9,9 @@ import type { Clock } from '../../base/clock.ts'
 import type { Connection, ConnectionEvents, Network } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { isSameSecret } from '../../security/hashes.ts'
-import { CallServer, failureOf, type Root } from './call-server.ts'
+import { CallServer, type ControlRoot, failureResponseOf } from './call-server.ts'
 import { CONTROL_HOST, type ControlAddress, formatControlAddress } from './control-address.ts'
-import { ROOT } from './protocol.ts'
+import { ROOT_HANDLE } from './protocol.ts'
 
 const TOKEN_BYTES = 16
 /** The limits for a client that has not sent the token yet. */
@@ -28,7 +28,7 @@ interface PortWorld {
 /**
  * Opens a port that stays open as long as its thread runs. Returns the root, whose `env` names the port too.
  */
-export async function openControlPort({ type, object }: Root, world: PortWorld): Promise<Root> {
+export async function openControlPort({ type, object }: ControlRoot, world: PortWorld): Promise<ControlRoot> {
   const token = world.random.bytes(TOKEN_BYTES).toString('hex')
   const overrides = {
     get env() {
@@ -42,7 +42,7 @@ export async function openControlPort({ type, object }: Root, world: PortWorld):
   return root
 }
 
-function serve(connection: Connection, root: Root, token: string, clock: Clock): ConnectionEvents {
+function serve(connection: Connection, root: ControlRoot, token: string, clock: Clock): ConnectionEvents {
   const send = (message: string) => connection.send([Buffer.from(message), NEWLINE])
   const deadline = clock.after(LOGIN_MS, () => connection.destroy(), 'control-login')
   let server: CallServer | undefined
@@ -52,7 +52,12 @@ function serve(connection: Connection, root: Root, token: string, clock: Clock):
     if (isRefused) return
     isRefused = !isSameSecret(line, Buffer.from(token))
     if (isRefused) {
-      send(failureOf(ROOT, new Error('the token in LOGGERHEAD_CONTROL is not that of this broker')))
+      send(
+        failureResponseOf(
+          ROOT_HANDLE,
+          new Error('the token in LOGGERHEAD_CONTROL is not that of this broker'),
+        ),
+      )
       return connection.end()
     }
     deadline.cancel()

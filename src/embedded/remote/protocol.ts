@@ -23,7 +23,7 @@ import type { KvRegions } from '../kv/regions.ts'
 import type { Waits } from '../waits.ts'
 import type { EncodedError } from './values.ts'
 
-export type ObjectType =
+export type RemoteObjectType =
   | 'broker'
   | 'cluster'
   | 'faults'
@@ -43,10 +43,10 @@ export type ObjectType =
 type Access = 'constant' | 'property' | 'sync' | 'async'
 
 /** How a member is reached, and the type of its result if that stays on the server. */
-export type Member = readonly [access: Access, returns?: ObjectType]
+export type RemoteMember = readonly [access: Access, returns?: RemoteObjectType]
 
 /** The waits are not in the list: they take functions, so they run in the caller's thread. */
-type Members<T> = Readonly<Record<Exclude<keyof T, symbol | keyof Waits>, Member>>
+type Members<T> = Readonly<Record<Exclude<keyof T, symbol | keyof Waits>, RemoteMember>>
 
 const CONTENTS: Members<Contents> = {
   kv: ['property', 'kv'],
@@ -65,7 +65,7 @@ const CONTENTS: Members<Contents> = {
   retryNow: ['async'],
 }
 
-export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member>>>> = {
+export const REMOTE_MEMBERS: Readonly<Record<RemoteObjectType, Readonly<Record<string, RemoteMember>>>> = {
   broker: {
     ...CONTENTS,
     address: ['constant'],
@@ -148,27 +148,27 @@ export const MEMBERS: Readonly<Record<ObjectType, Readonly<Record<string, Member
 }
 
 /** The handle of the broker or the cluster, and the id of the response that has it. */
-export const ROOT = 0
+export const ROOT_HANDLE = 0
 
-export interface Call {
+export interface ControlCall {
   readonly id: number
   readonly handle: number
   readonly member: string
   readonly args: unknown
 }
 
-export type Request = Call | { readonly release: number }
+export type ControlRequest = ControlCall | { readonly release: number }
 
 /** An object that stays on the server. */
-export interface Reference {
-  readonly type: ObjectType
+export interface RemoteReference {
+  readonly type: RemoteObjectType
   readonly handle: number
   readonly constants: unknown
 }
 
-export type Outcome =
+export type ControlOutcome =
   | { readonly value: unknown }
-  | { readonly object: Reference }
+  | { readonly object: RemoteReference }
   | { readonly error: EncodedError }
 
-export type Response = { readonly id: number } & Outcome
+export type ControlResponse = { readonly id: number } & ControlOutcome

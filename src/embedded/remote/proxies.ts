@@ -2,7 +2,7 @@
  * Builds the proxies for a broker in another thread or process, and for its faults, leases and
  * watches. They have the members in the list of `protocol.ts`, and some more that need no server.
  */
-import { refuse } from '../../base/arguments.ts'
+import { rejectArgument } from '../../base/arguments.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Fault } from '../../broker/faults/fault.ts'
 import { encodeRecord, type NewRecord } from '../../protocol/new-record.ts'
@@ -13,7 +13,13 @@ import type { KvLease } from '../kv/lease.ts'
 import type { KvWatchOptions } from '../kv/watch.ts'
 import { waitsOf } from '../waits.ts'
 import type { CallClient } from './call-client.ts'
-import { MEMBERS, type Member, type ObjectType, type Outcome, type Reference } from './protocol.ts'
+import {
+  type ControlOutcome,
+  REMOTE_MEMBERS,
+  type RemoteMember,
+  type RemoteObjectType,
+  type RemoteReference,
+} from './protocol.ts'
 import { decodeError, decodeValue } from './values.ts'
 
 type Changes = ReturnType<KeyValues['watch']>
@@ -32,16 +38,16 @@ export class Proxies {
   }
 
   /** Returns the value or the proxy in an outcome, or throws its error. */
-  resultOf(outcome: Outcome): unknown {
+  resultOf(outcome: ControlOutcome): unknown {
     if ('error' in outcome) throw decodeError(outcome.error)
     return 'object' in outcome ? this.#proxyOf(outcome.object) : decodeValue(outcome.value)
   }
 
-  #proxyOf(reference: Reference): object {
+  #proxyOf(reference: RemoteReference): object {
     const { type, handle, constants } = reference
     const proxy = decodeValue(constants) as object
     // Only the constants are enumerable. So a test runner that prints the proxy makes no calls.
-    for (const [name, member] of Object.entries(MEMBERS[type]))
+    for (const [name, member] of Object.entries(REMOTE_MEMBERS[type]))
       if (member[0] !== 'constant')
         Object.defineProperty(proxy, name, this.#describe(reference, name, member))
     // A lease is renewed even if the program has forgotten it.
@@ -50,7 +56,7 @@ export class Proxies {
   }
 
   /** Each function holds the reference. So the server keeps the object as long as one of them is in use. */
-  #describe(reference: Reference, name: string, [access, returns]: Member): PropertyDescriptor {
+  #describe(reference: RemoteReference, name: string, [access, returns]: RemoteMember): PropertyDescriptor {
     const blocking = (...args: unknown[]) =>
       this.resultOf(this.#client.callBlocking(reference.handle, name, args))
     const waiting = async (...args: unknown[]) =>
@@ -61,7 +67,7 @@ export class Proxies {
     return { get: returns ? () => (child ??= blocking()) : blocking }
   }
 
-  #localMembersOf(type: ObjectType, proxy: object): object {
+  #localMembersOf(type: RemoteObjectType, proxy: object): object {
     switch (type) {
       case 'broker':
       case 'cluster': {
@@ -93,7 +99,8 @@ export class Proxies {
    * Returns a watch that ends with its signal, which cannot be sent, and when the program closes the broker.
    */
   #watch(watchThere: KeyValues['watch'], keys: KvKeys, { signal, ...options }: KvWatchOptions): Changes {
-    if (signal && typeof signal.addEventListener !== 'function') refuse('signal', signal, 'an AbortSignal')
+    if (signal && typeof signal.addEventListener !== 'function')
+      rejectArgument('signal', signal, 'an AbortSignal')
     const remote = watchThere(keys, options)
     const end = async () => {
       signal?.removeEventListener('abort', end)

@@ -10,7 +10,7 @@ import type { BrokerOptions } from '../broker-options.ts'
 import type { ClusterOptions } from '../cluster-options.ts'
 import type { EmbeddedBroker } from '../embedded-broker.ts'
 import type { EmbeddedCluster } from '../embedded-cluster.ts'
-import { CallClient, type Channel, type ChannelEvents } from './call-client.ts'
+import { CallClient, type ControlChannel, type ControlChannelEvents } from './call-client.ts'
 import { type ControlAddress, parseControlAddress } from './control-address.ts'
 import { Proxies } from './proxies.ts'
 import { encodeValue } from './values.ts'
@@ -19,7 +19,7 @@ import { encodeValue } from './values.ts'
 export interface ThreadWorld {
   readonly clock: Clock
   /** Starts the thread, which receives `job`. */
-  startThread(job: unknown, events: ChannelEvents): Channel
+  startThread(job: unknown, events: ControlChannelEvents): ControlChannel
 }
 
 interface Roots {

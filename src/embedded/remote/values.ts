@@ -7,7 +7,7 @@
  *     { "$": "bytes", "is": "dGVh" }     { "$": "bigint", "is": "7" }     { "$": "number", "is": "NaN" }
  *     { "$": "undefined" }               { "$": "object", "is": { … } }   for one that has a key `$` itself
  */
-import { bytesOf } from '../../base/arguments.ts'
+import { requireBytes } from '../../base/arguments.ts'
 import { isError } from '../../base/built-ins.ts'
 import { KvError, type KvErrorName } from '../../kv/errors.ts'
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
@@ -22,7 +22,7 @@ export function encodeValue(value: unknown): unknown {
   if (typeof value !== 'object') return { $: 'undefined' }
   if (Array.isArray(value)) return Array.from(value, encodeValue)
   if ((value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array')
-    return { $: 'bytes', is: bytesOf(value as Uint8Array, 'bytes').toString('base64') }
+    return { $: 'bytes', is: requireBytes(value as Uint8Array, 'bytes').toString('base64') }
   const { toJSON } = value as Fields
   if (typeof toJSON === 'function') return encodeValue(toJSON.call(value))
   const fields = mapFields(value as Fields, encodeValue)

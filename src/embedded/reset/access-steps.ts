@@ -1,6 +1,6 @@
 /** The steps of a reset for users and their rights. */
 
-import { firstUsersOf, setPasswords } from '../../broker/authentication/first-users.ts'
+import { bootstrapUsersOf, setPasswords } from '../../broker/authentication/bootstrap-users.ts'
 import type { BrokerContext } from '../../broker/dispatch/broker-context.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
@@ -10,7 +10,7 @@ import type { ResetTarget } from './reset-target.ts'
 export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
   return nodes.onController(async context => {
     const { credentials } = context.cluster.metadata
-    const first = firstUsersOf(context.config)
+    const first = bootstrapUsersOf(context.config)
     const others = [...credentials.users].filter(user => !first.some(([name]) => name === user))
     const removals = others.flatMap(user =>
       Array.from(

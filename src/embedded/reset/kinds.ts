@@ -7,11 +7,11 @@
  */
 import { createBuckets, emptyBuckets } from '../buckets.ts'
 import { removeAccessRules, restoreUsers } from './access-steps.ts'
+import { deleteKeysWithoutLease, emptyKvStore, endAlarms, mergeRegions } from './kv-steps.ts'
 import { finishQueues } from './queue-steps.ts'
 import type { ResetTarget } from './reset-target.ts'
 import { retireSchemaIds } from './schema-steps.ts'
 import { removeQuotas, removeSettings, removeUnusedSettings, restoreLogLevels } from './settings-steps.ts'
-import { deleteKeysWithoutLease, emptyStore, endAlarms, mergeRegions } from './store-steps.ts'
 import { createMissingTopics, deleteEmptyGroups, emptyTopics, replaceTopics } from './topic-steps.ts'
 
 type Step = (target: ResetTarget) => Promise<void> | void
@@ -52,9 +52,9 @@ export const STATE_KINDS = [
   kind('sequences of producers', replaceTopics, KEPT),
   kind('transactional ids and open transactions', replaceTopics, KEPT),
   kind('alarms of the store', endAlarms, endAlarms),
-  kind('keys without a lease', emptyStore, deleteKeysWithoutLease),
-  kind('leases and their keys', emptyStore, KEPT),
-  kind('past revisions of keys', emptyStore, KEPT),
+  kind('keys without a lease', emptyKvStore, deleteKeysWithoutLease),
+  kind('leases and their keys', emptyKvStore, KEPT),
+  kind('past revisions of keys', emptyKvStore, KEPT),
   kind('regions of the store', mergeRegions, KEPT),
   kind('roles of the store, and `auth enable`', removeAccessRules, KEPT),
   kind('topics and memory of services', resetServices, KEPT),

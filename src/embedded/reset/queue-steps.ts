@@ -7,7 +7,7 @@ import type { ResetTarget } from './reset-target.ts'
  */
 export async function finishQueues({ nodes }: ResetTarget): Promise<void> {
   const saves = nodes.running.flatMap(({ context, whileRunning }) =>
-    [...context.sharing.queues.groups.values()]
+    [...context.shareGroups.queues.groups.values()]
       .flatMap(({ queues }) => [...queues.values()].filter(({ core }) => core))
       .map(async queue => {
         queue.change(core => core.finishBefore(queue.partition.highWatermark))

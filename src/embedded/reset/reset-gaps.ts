@@ -21,7 +21,7 @@ export class ResetGaps {
   }
 
   /** Notes that a reset is about to delete the records below `endOffset`. */
-  note(partition: Partition, endOffset: number): void {
+  record(partition: Partition, endOffset: number): void {
     this.#ends.set(keyOf(partition), endOffset)
   }
 

@@ -1,11 +1,11 @@
 /** Defines what the steps of a reset work on. */
-import type { Nodes } from '../nodes.ts'
+import type { LiveNodes } from '../live-nodes.ts'
 import type { NewTopic } from '../topics.ts'
 import type { ResetGaps } from './reset-gaps.ts'
 
 /** A broker or a cluster, as the steps of a reset see it. */
 export interface ResetTarget {
-  readonly nodes: Nodes
+  readonly nodes: LiveNodes
   /** The topics of the options, which exist after each reset. */
   readonly topics: readonly NewTopic[]
   /** The buckets that exist again after a reset. */

@@ -1,5 +1,5 @@
 /** Resets a running broker or cluster, by carrying out one column of the table in `kinds`. */
-import { refuse, requireOptions } from '../../base/arguments.ts'
+import { rejectArgument, requireOptions } from '../../base/arguments.ts'
 import { KEPT, STATE_KINDS } from './kinds.ts'
 import type { ResetTarget } from './reset-target.ts'
 
@@ -24,7 +24,7 @@ export class Resets {
   async run(options: ResetOptions = {}): Promise<void> {
     requireOptions(options, ['keepClients'], 'reset')
     const { keepClients = false } = options
-    if (typeof keepClients !== 'boolean') refuse('keepClients', keepClients, 'true or false')
+    if (typeof keepClients !== 'boolean') rejectArgument('keepClients', keepClients, 'true or false')
     const column = STATE_KINDS.map(kind => (keepClients ? kind.keepingClients : kind.full))
     const steps = new Set(column.filter(step => step !== KEPT))
     const resetting = this.#last.then(() =>

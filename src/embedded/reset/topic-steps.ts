@@ -6,7 +6,7 @@ import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { GROUP_TOPIC, KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { isSharedTopic } from '../../services/catalogue.ts'
-import { createTopicsThere, deleteTopicsThere } from '../topics.ts'
+import { createTopicsOnController, deleteTopicsOnController } from '../topics.ts'
 import type { ResetGaps } from './reset-gaps.ts'
 import type { ResetTarget } from './reset-target.ts'
 
@@ -19,7 +19,7 @@ export async function replaceTopics({ nodes, topics, gaps }: ResetTarget): Promi
     )
     // Deletion and creation begin in the same turn of the event loop. Otherwise a client could create one of
     // these topics in between.
-    return Promise.all([deleteTopicsThere(context, old), createTopicsThere(context, topics)])
+    return Promise.all([deleteTopicsOnController(context, old), createTopicsOnController(context, topics)])
   })
   gaps.clear()
 }
@@ -27,7 +27,7 @@ export async function replaceTopics({ nodes, topics, gaps }: ResetTarget): Promi
 export function createMissingTopics({ nodes, topics }: ResetTarget): Promise<void> {
   return nodes.onController(context => {
     const missing = topics.filter(({ name }) => !context.cluster.metadata.findTopic(name))
-    return createTopicsThere(context, missing, true)
+    return createTopicsOnController(context, missing, true)
   })
 }
 
@@ -59,7 +59,7 @@ async function emptyPartition(partition: Partition, gaps: ResetGaps): Promise<vo
   await abortOpenTransactions(partition)
   const endOffset = partition.highWatermark
   if (endOffset === partition.logStartOffset) return
-  gaps.note(partition, endOffset)
+  gaps.record(partition, endOffset)
   await partition.deleteRecordsBefore(endOffset, { ignoresPolicy: true })
 }
 

@@ -18,9 +18,9 @@ import {
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Credentials } from '../../security/credentials.ts'
-import type { StoreAccess, StorePermission } from '../../security/store-access.ts'
+import type { KvAuthState, KvPermission } from '../../security/kv-auth-state.ts'
 import { KvError } from '../errors.ts'
-import { ROOT } from './key-rights.ts'
+import { ROOT_ROLE } from './key-rights.ts'
 
 const StoredCredential = {
   mechanism: int64(1),
@@ -55,7 +55,7 @@ export type StoredCredential = DecodedMessage<typeof StoredCredential>
 
 /** The present users and roles. */
 export interface AccessState {
-  readonly access: StoreAccess
+  readonly access: KvAuthState
   readonly credentials: Credentials
   /** Whether the settings name users who may do everything. */
   readonly hasSuperUsers: boolean
@@ -114,7 +114,7 @@ class Decision {
 
   #deleteUser(name: string): AccessChange[] {
     const { access, credentials } = this.#state
-    if (access.isEnabled && name === ROOT) throw new KvError('INVALID_ACCESS_CHANGE')
+    if (access.isEnabled && name === ROOT_ROLE) throw new KvError('INVALID_ACCESS_CHANGE')
     this.#rolesOf(name)
     const mechanisms = [...(credentials.credentialsOf(name)?.keys() ?? [])]
     return [
@@ -140,14 +140,14 @@ class Decision {
 
   #grantRole({ user, role }: DecodedMessage<typeof Membership>): AccessChange[] {
     const roles = this.#rolesOf(user)
-    if (role !== ROOT) this.#permissionsOf(role)
+    if (role !== ROOT_ROLE) this.#permissionsOf(role)
     if (roles.includes(role)) return []
-    if (role !== ROOT) this.#requireRoomForGrant(role.length)
+    if (role !== ROOT_ROLE) this.#requireRoomForGrant(role.length)
     return [{ type: 'storeUser', name: user, value: [...roles, role].sort() }]
   }
 
   #revokeRole({ user, role }: DecodedMessage<typeof Membership>): AccessChange[] {
-    if (this.#state.access.isEnabled && user === ROOT && role === ROOT)
+    if (this.#state.access.isEnabled && user === ROOT_ROLE && role === ROOT_ROLE)
       throw new KvError('INVALID_ACCESS_CHANGE')
     const roles = this.#rolesOf(user)
     if (!roles.includes(role)) throw new KvError('ROLE_NOT_GRANTED')
@@ -163,7 +163,7 @@ class Decision {
 
   #deleteRole(name: string): AccessChange[] {
     const { access } = this.#state
-    if (access.isEnabled && name === ROOT) throw new KvError('INVALID_ACCESS_CHANGE')
+    if (access.isEnabled && name === ROOT_ROLE) throw new KvError('INVALID_ACCESS_CHANGE')
     this.#permissionsOf(name)
     const members = [...access.users].filter(([, roles]) => roles.includes(name))
     return [
@@ -198,8 +198,8 @@ class Decision {
     const { access, hasSuperUsers } = this.#state
     if (access.isEnabled === isEnabled) return []
     if (isEnabled && !hasSuperUsers) {
-      if (!this.#findUser(ROOT)) throw new KvError('ROOT_USER_MISSING')
-      if (!this.#rolesOf(ROOT).includes(ROOT)) throw new KvError('ROOT_ROLE_MISSING')
+      if (!this.#findUser(ROOT_ROLE)) throw new KvError('ROOT_USER_MISSING')
+      if (!this.#rolesOf(ROOT_ROLE).includes(ROOT_ROLE)) throw new KvError('ROOT_ROLE_MISSING')
     }
     return [{ type: 'storeLogin', isEnabled }]
   }
@@ -228,7 +228,7 @@ class Decision {
     return this.#state.access.users.get(user) ?? []
   }
 
-  #permissionsOf(role: string): readonly StorePermission[] {
+  #permissionsOf(role: string): readonly KvPermission[] {
     const permissions = this.#state.access.roles.get(role)
     if (!permissions) throw new KvError('ROLE_NOT_FOUND')
     return permissions
@@ -243,7 +243,7 @@ function requireRoom(what: string, count: number, name: string): void {
     throw new KvError('ACCESS_NOT_CHANGED', `a name has at most ${NAME_LENGTH_MAX} characters`)
 }
 
-type KeyRange = Pick<StorePermission, 'key' | 'rangeEnd'>
+type KeyRange = Pick<KvPermission, 'key' | 'rangeEnd'>
 
 function isSameRange(a: KeyRange, b: KeyRange): boolean {
   return a.key.equals(b.key) && a.rangeEnd.equals(b.rangeEnd)

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
-import { StoreAccess } from '../../security/store-access.ts'
-import { isIn, spanOf } from '../mvcc/keys.ts'
+import { KvAuthState } from '../../security/kv-auth-state.ts'
+import { isInSpan, spanOf } from '../mvcc/keys.ts'
 import { KeyRights } from './key-rights.ts'
 
 const LETTERS = ['a', 'b', 'c', 'd', 'e']
@@ -20,7 +20,7 @@ test('a user may use a range exactly if the permissions of all roles cover each 
       wanted,
       fc.nat(1),
       (all, { key, rangeEnd }, split) => {
-        const access = new StoreAccess()
+        const access = new KvAuthState()
         const permissions = all.map(one => ({
           kind: one.kind,
           key: Buffer.from(one.key),
@@ -30,13 +30,13 @@ test('a user may use a range exactly if the permissions of all roles cover each 
         access.replayRole('two', permissions.slice(split))
         access.replayUser('alice', ['one', 'two', 'gone'])
         const span = spanOf(Buffer.from(key), Buffer.from(rangeEnd))
-        const inside = keys.filter(one => isIn(one, span))
+        const inside = keys.filter(one => isInSpan(one, span))
         fc.pre(inside.length > 0)
         for (const [name, other] of [['read', 1] as const, ['write', 0] as const]) {
           const useful = permissions.filter(({ kind }) => kind !== other)
           const isOpenEnded = rangeEnd === '\0'
           const covers = inside.every(one =>
-            useful.some(range => isIn(one, spanOf(range.key, range.rangeEnd))),
+            useful.some(range => isInSpan(one, spanOf(range.key, range.rangeEnd))),
           )
           const hasEnd = !isOpenEnded || useful.some(range => range.rangeEnd.equals(Buffer.of(0)))
           const allowed = new KeyRights(access).allows('alice', name, Buffer.from(key), Buffer.from(rangeEnd))
@@ -49,7 +49,7 @@ test('a user may use a range exactly if the permissions of all roles cover each 
 })
 
 test('a changed role takes effect at once, and nobody else has rights', () => {
-  const access = new StoreAccess()
+  const access = new KvAuthState()
   const rights = new KeyRights(access)
   const key = Buffer.from('a')
   const mayRead = (user: string) => rights.allows(user, 'read', key, Buffer.alloc(0))

@@ -3,32 +3,32 @@
  *
  * A user may use a range if all permissions together cover it, as in etcd.
  */
-import type { StoreAccess } from '../../security/store-access.ts'
-import { type Span, spanOf } from '../mvcc/keys.ts'
+import type { KvAuthState } from '../../security/kv-auth-state.ts'
+import { type KvSpan, spanOf } from '../mvcc/keys.ts'
 
 /** The role that may do everything. It need not exist as a role. */
-export const ROOT = 'root'
+export const ROOT_ROLE = 'root'
 
 /** etcd's numbers for the kinds of permissions. */
 export const PermissionKind = { READ: 0, WRITE: 1, READWRITE: 2 } as const
 
 /** The keys that a user may read and write. The spans of a list do not touch each other. */
 interface Rights {
-  readonly read: readonly Span[]
-  readonly write: readonly Span[]
+  readonly read: readonly KvSpan[]
+  readonly write: readonly KvSpan[]
 }
 
 const NOTHING: Rights = { read: [], write: [] }
 
 export class KeyRights {
-  readonly #access: StoreAccess
+  readonly #access: KvAuthState
   /** The rights by user. They are forgotten when a role or a user changes. */
   readonly #rights = new Map<string, Rights>()
   #changes = 0
   /** Up to two users who may write, which is enough to tell whether one is alone. */
   #writers: { readonly changes: number; readonly names: readonly string[] } | undefined
 
-  constructor(access: StoreAccess) {
+  constructor(access: KvAuthState) {
     this.#access = access
   }
 
@@ -41,7 +41,7 @@ export class KeyRights {
   }
 
   /** Returns the keys that a user may read, in their order. */
-  readableBy(user: string): readonly Span[] {
+  readableBy(user: string): readonly KvSpan[] {
     return this.#rightsOf(user).read
   }
 
@@ -49,12 +49,12 @@ export class KeyRights {
   hasOtherWriter(user: string): boolean {
     const { users, roles, changes } = this.#access
     if (this.#writers?.changes !== changes) {
-      const writing = new Set([ROOT])
+      const writing = new Set([ROOT_ROLE])
       for (const [role, permissions] of roles)
         if (permissions.some(({ kind }) => kind !== PermissionKind.READ)) writing.add(role)
       const names = users
         .keys()
-        .filter(name => name !== ROOT && users.get(name)!.some(role => writing.has(role)))
+        .filter(name => name !== ROOT_ROLE && users.get(name)!.some(role => writing.has(role)))
       this.#writers = { changes, names: [...names.take(2)] }
     }
     return this.#writers.names.some(name => name !== user)
@@ -85,8 +85,8 @@ export class KeyRights {
 }
 
 /** Joins the spans that overlap or touch each other. */
-function joined(spans: readonly Span[]): Span[] {
-  const result: Span[] = []
+function joined(spans: readonly KvSpan[]): KvSpan[] {
+  const result: KvSpan[] = []
   for (const span of [...spans].sort((a, b) => a.from.compare(b.from))) {
     const last = result.at(-1)
     if (!last || (last.to && last.to.compare(span.from) < 0)) result.push(span)

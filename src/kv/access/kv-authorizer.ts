@@ -6,14 +6,14 @@
  * - As long as a client need not log in, `isOpenTo` is all that its request costs.
  */
 
-import type { Owner } from '../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
-import { loginOriginOf } from '../../security/password-logins.ts'
+import { loginOriginOf } from '../../security/password-authenticator.ts'
 import { KvError } from '../errors.ts'
-import type { Span } from '../mvcc/keys.ts'
+import type { KvSpan } from '../mvcc/keys.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
-import type { Accounts } from './accounts.ts'
-import { KeyRights, ROOT } from './key-rights.ts'
+import { KeyRights, ROOT_ROLE } from './key-rights.ts'
+import type { KvAccounts } from './kv-accounts.ts'
 
 /**
  * The rights of a client, as they are at the moment. Each method throws the error for the client if it may
@@ -26,11 +26,11 @@ export interface ClientRights {
    * The user towards whose share of the quota the client's writes count. There is none for the only
    * writer, or for one who needs no permission for any key, because a share would protect nobody.
    */
-  readonly keyOwner: Owner
+  readonly keyOwner: QuotaOwner
   readonly isRoot: boolean
   readonly roles: readonly string[]
   /** The keys for which `requireRead` throws nothing, in their order. */
-  readonly readable: readonly Span[]
+  readonly readable: readonly KvSpan[]
   requireLogin(): void
   requireRoot(): void
   requireRead(key: Buffer, rangeEnd?: Buffer): void
@@ -54,10 +54,10 @@ export const ALL_RIGHTS: ClientRights = {
 const NO_END = Buffer.alloc(0)
 
 export class KvAuthorizer {
-  readonly accounts: Accounts
+  readonly accounts: KvAccounts
   readonly #keyRights: KeyRights
 
-  constructor(accounts: Accounts) {
+  constructor(accounts: KvAccounts) {
     this.accounts = accounts
     this.#keyRights = new KeyRights(accounts.access)
   }
@@ -116,12 +116,12 @@ export class KvAuthorizer {
   }
 
   /** Returns the user towards whose share a client's leases and watches count. */
-  async ownerOf(headers: RpcHeaders): Promise<Owner> {
+  async ownerOf(headers: RpcHeaders): Promise<QuotaOwner> {
     return this.isOpenTo(headers) ? undefined : this.userOf(headers)
   }
 
   /** Returns `ClientRights.keyOwner`. */
-  async keyOwnerOf(headers: RpcHeaders): Promise<Owner> {
+  async keyOwnerOf(headers: RpcHeaders): Promise<QuotaOwner> {
     return this.isOpenTo(headers) ? undefined : (await this.rightsOf(headers)).keyOwner
   }
 
@@ -176,13 +176,13 @@ interface LoginState {
 
 class UserRights implements ClientRights {
   readonly user: string | undefined
-  readonly #accounts: Accounts
+  readonly #accounts: KvAccounts
   readonly #keyRights: KeyRights
   readonly #login: LoginState
   /** The id that the user had at the login. Undefined without a password. */
   readonly #userId: string | undefined
 
-  constructor(user: string | undefined, accounts: Accounts, keyRights: KeyRights, login: LoginState) {
+  constructor(user: string | undefined, accounts: KvAccounts, keyRights: KeyRights, login: LoginState) {
     this.#login = login
     this.user = user
     this.#accounts = accounts
@@ -190,7 +190,7 @@ class UserRights implements ClientRights {
     this.#userId = user === undefined ? undefined : accounts.idOf(user)
   }
 
-  get keyOwner(): Owner {
+  get keyOwner(): QuotaOwner {
     if (this.user === undefined || this.isRoot || this.#sharesKeys) return undefined
     return this.#keyRights.hasOtherWriter(this.user) ? this.user : undefined
   }
@@ -198,7 +198,8 @@ class UserRights implements ClientRights {
   get isRoot(): boolean {
     if (this.user === undefined || this.#hasEnded) return false
     return (
-      this.roles.includes(ROOT) || (this.#accounts.isAdministrator(this.user) && this.#login.isAdmitted())
+      this.roles.includes(ROOT_ROLE) ||
+      (this.#accounts.isAdministrator(this.user) && this.#login.isAdmitted())
     )
   }
 
@@ -206,7 +207,7 @@ class UserRights implements ClientRights {
     return this.#accounts.access.users.get(this.user ?? '') ?? []
   }
 
-  get readable(): readonly Span[] {
+  get readable(): readonly KvSpan[] {
     if (this.user === undefined || this.#hasEnded) return []
     return this.isRoot || this.#sharesKeys ? [ALL_KEYS] : this.#keyRights.readableBy(this.user)
   }
@@ -248,7 +249,7 @@ class UserRights implements ClientRights {
   }
 
   #deny(): never {
-    this.#accounts.noteRefusal(this.user)
+    this.#accounts.recordDenial(this.user)
     throw new KvError(this.user === undefined ? 'USER_EMPTY' : 'PERMISSION_DENIED')
   }
 }

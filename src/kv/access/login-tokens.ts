@@ -9,7 +9,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { setNewest } from '../../base/collections/bounded-map.ts'
 import type { Credentials } from '../../security/credentials.ts'
-import { findCredential } from '../../security/password-logins.ts'
+import { findCredential } from '../../security/password-authenticator.ts'
 import {
   type LoginScope,
   readLogin,

@@ -16,13 +16,13 @@
  * with the higher transaction is in force if it is valid, and the other one otherwise. A bucket is a tree of
  * pages. The buckets are the entries of a tree themselves, whose root is in the meta.
  */
-export const PAGE_HEADER_BYTES = 16
+export const BOLT_PAGE_HEADER_BYTES = 16
 export const META_BYTES = 64
 export const ELEMENT_BYTES = 16
 export const BUCKET_BYTES = 16
 
-export const MAGIC = 0xed0cdaed
-export const VERSION = 2
+export const BOLT_MAGIC = 0xed0cdaed
+export const BOLT_VERSION = 2
 
 export const PageKind = { BRANCH: 0x01, LEAF: 0x02, META: 0x04, FREE_LIST: 0x10 } as const
 /** The flag of an element whose value is a bucket. */

@@ -5,15 +5,15 @@
  */
 import { CorruptionError, type File } from '../../base/disk.ts'
 import {
+  BOLT_MAGIC,
+  BOLT_PAGE_HEADER_BYTES,
+  BOLT_VERSION,
   BUCKET_BYTES,
   checksumOf,
   ELEMENT_BYTES,
   IS_BUCKET,
-  MAGIC,
   META_BYTES,
-  PAGE_HEADER_BYTES,
   PageKind,
-  VERSION,
 } from './bolt-format.ts'
 
 export interface BoltEntry {
@@ -127,10 +127,10 @@ export class BoltFile {
 
   /** Returns the positions of a page's elements. */
   #elementsOf(page: Buffer, id: number): number[] {
-    const count = page.length < PAGE_HEADER_BYTES ? Infinity : page.readUInt16LE(10)
-    if (PAGE_HEADER_BYTES + count * ELEMENT_BYTES > page.length)
+    const count = page.length < BOLT_PAGE_HEADER_BYTES ? Infinity : page.readUInt16LE(10)
+    if (BOLT_PAGE_HEADER_BYTES + count * ELEMENT_BYTES > page.length)
       throw this.#damaged(id, 'has more elements than it has room for')
-    return Array.from({ length: count }, (_, index) => PAGE_HEADER_BYTES + index * ELEMENT_BYTES)
+    return Array.from({ length: count }, (_, index) => BOLT_PAGE_HEADER_BYTES + index * ELEMENT_BYTES)
   }
 
   #damaged(page: number, what: string): CorruptionError {
@@ -158,12 +158,12 @@ async function findMeta(file: File): Promise<Meta> {
 }
 
 async function readMeta(file: File, position: number): Promise<Meta | undefined> {
-  const page = await readAt(file, position, PAGE_HEADER_BYTES + META_BYTES)
-  if (page.length < PAGE_HEADER_BYTES + META_BYTES) return undefined
-  const meta = page.subarray(PAGE_HEADER_BYTES)
+  const page = await readAt(file, position, BOLT_PAGE_HEADER_BYTES + META_BYTES)
+  if (page.length < BOLT_PAGE_HEADER_BYTES + META_BYTES) return undefined
+  const meta = page.subarray(BOLT_PAGE_HEADER_BYTES)
   const isValid =
-    meta.readUInt32LE(0) === MAGIC &&
-    meta.readUInt32LE(4) === VERSION &&
+    meta.readUInt32LE(0) === BOLT_MAGIC &&
+    meta.readUInt32LE(4) === BOLT_VERSION &&
     meta.readBigUInt64LE(56) === checksumOf(meta)
   if (!isValid) return undefined
   return {

@@ -6,7 +6,7 @@
  * - A branch has at least two children. bbolt relies on this when it deletes entries.
  * - The layout depends only on the keys and on the lengths of the values.
  */
-import { BUCKET_BYTES, ELEMENT_BYTES, PAGE_HEADER_BYTES, PageKind } from './bolt-format.ts'
+import { BOLT_PAGE_HEADER_BYTES, BUCKET_BYTES, ELEMENT_BYTES, PageKind } from './bolt-format.ts'
 
 export const PAGE_BYTES = 4_096
 
@@ -55,7 +55,7 @@ export class PageList<Value extends Sized> {
 
   add(isLeaf: boolean, elements: readonly (LeafElement<Value> | BranchElement)[], bytes: number): number {
     const id = this.end
-    const pages = Math.ceil((PAGE_HEADER_BYTES + bytes) / PAGE_BYTES)
+    const pages = Math.ceil((BOLT_PAGE_HEADER_BYTES + bytes) / PAGE_BYTES)
     this.#filled.push(
       isLeaf
         ? { id, pages, kind: PageKind.LEAF, elements: elements as readonly LeafElement<Value>[] }
@@ -106,7 +106,7 @@ export class BoltTree<Value extends Sized> {
     this.#levels[depth] ??= emptyLevel()
     const level = this.#levels[depth]!
     const bytes = level.bytes + sizeOf(element)
-    const fits = PAGE_HEADER_BYTES + bytes <= PAGE_BYTES || level.elements.length < minOf(depth)
+    const fits = BOLT_PAGE_HEADER_BYTES + bytes <= PAGE_BYTES || level.elements.length < minOf(depth)
     if (fits && level.fitting === level.elements.length) {
       level.fitting++
       level.bytes = bytes

@@ -5,14 +5,14 @@
  * the layout, for which the lengths of the values suffice, and then for their bytes.
  */
 import {
+  BOLT_MAGIC,
+  BOLT_PAGE_HEADER_BYTES,
+  BOLT_VERSION,
   checksumOf,
   ELEMENT_BYTES,
   IS_BUCKET,
-  MAGIC,
   META_BYTES,
-  PAGE_HEADER_BYTES,
   PageKind,
-  VERSION,
 } from './bolt-format.ts'
 import {
   BoltTree,
@@ -97,9 +97,9 @@ async function* fillPages<Value extends Sized>(
 
 function metaPage(transaction: number, { root, pages }: BoltLayout): Buffer {
   const page = emptyPage(transaction, PageKind.META)
-  const meta = page.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES)
-  meta.writeUInt32LE(MAGIC, 0)
-  meta.writeUInt32LE(VERSION, 4)
+  const meta = page.subarray(BOLT_PAGE_HEADER_BYTES, BOLT_PAGE_HEADER_BYTES + META_BYTES)
+  meta.writeUInt32LE(BOLT_MAGIC, 0)
+  meta.writeUInt32LE(BOLT_VERSION, 4)
   meta.writeUInt32LE(PAGE_BYTES, 8)
   bucketAt(root).copy(meta, 16)
   meta.writeBigUInt64LE(BigInt(FREE_LIST_PAGE), 32)
@@ -118,13 +118,16 @@ function emptyPage(id: number, kind: number, pages = 1): Buffer {
 }
 
 /** A bucket without entries is stored inside its parent: no root, and a leaf that is only a header. */
-const EMPTY_BUCKET = Buffer.concat([bucketAt(0), emptyPage(0, PageKind.LEAF).subarray(0, PAGE_HEADER_BYTES)])
+const EMPTY_BUCKET = Buffer.concat([
+  bucketAt(0),
+  emptyPage(0, PageKind.LEAF).subarray(0, BOLT_PAGE_HEADER_BYTES),
+])
 
 function encodePage(filled: FilledPage<Buffer>): Buffer {
   const { id, kind, pages, elements } = filled
   const page = emptyPage(id, kind, pages)
   page.writeUInt16LE(elements.length, 10)
-  let element = PAGE_HEADER_BYTES
+  let element = BOLT_PAGE_HEADER_BYTES
   let content = element + elements.length * ELEMENT_BYTES
   for (const one of elements) {
     const value = 'value' in one ? one.value : NO_VALUE

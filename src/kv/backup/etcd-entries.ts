@@ -7,12 +7,12 @@
  */
 import { CorruptionError } from '../../base/disk.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../protocol/protobuf/protobuf-message.ts'
-import { readInt64, writeInt64 } from '../../storage/int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../storage/int64.ts'
 import { KeyValue } from '../messages.ts'
-import type { ChangePlace } from '../mvcc/keys.ts'
+import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 
-export const Bucket = { KEY: 'key', LEASE: 'lease', META: 'meta', CLUSTER: 'cluster' } as const
+export const EtcdBucket = { KEY: 'key', LEASE: 'lease', META: 'meta', CLUSTER: 'cluster' } as const
 /** Buckets that etcd expects to exist. Here they are empty. */
 export const OTHER_BUCKETS = [
   'alarm',
@@ -33,7 +33,7 @@ export const MetaKey = {
 } as const
 
 /** A change of a key: what was put, or the name of the key that was deleted. */
-export interface StoredChange extends ChangePlace {
+export interface StoredChange extends ChangeRevision {
   readonly kv: KeyValue
   readonly isDeletion: boolean
 }
@@ -42,31 +42,31 @@ const SEPARATOR = 0x5f
 const DELETION = 0x74
 const PLACE_BYTES = 17
 
-export function encodePlace({ modRevision, change }: ChangePlace, isDeletion = false): Buffer {
+export function encodeRevision({ modRevision, change }: ChangeRevision, isDeletion = false): Buffer {
   const key = Buffer.allocUnsafe(PLACE_BYTES + (isDeletion ? 1 : 0))
-  writeInt64(key, 0, modRevision)
+  writeStoredInt64(key, 0, modRevision)
   key[8] = SEPARATOR
-  writeInt64(key, 9, change)
+  writeStoredInt64(key, 9, change)
   if (isDeletion) key[PLACE_BYTES] = DELETION
   return key
 }
 
-export function encodeChange(change: StoredChange): BoltEntry {
+export function encodeEtcdChange(change: StoredChange): BoltEntry {
   const { kv, isDeletion } = change
   return {
-    key: encodePlace(change, isDeletion),
+    key: encodeRevision(change, isDeletion),
     value: encodeMessage(KeyValue, isDeletion ? { key: kv.key } : kv),
   }
 }
 
-export function decodePlace(key: Buffer, file: string): ChangePlace {
+export function decodeRevision(key: Buffer, file: string): ChangeRevision {
   if (key.length < PLACE_BYTES || key[8] !== SEPARATOR)
     throw new CorruptionError(file, 0, `${key.toString('hex')} is no revision`)
-  return { modRevision: readInt64(key, 0, file), change: readInt64(key, 9, file) }
+  return { modRevision: readStoredInt64(key, 0, file), change: readStoredInt64(key, 9, file) }
 }
 
-export function decodeChange({ key, value }: BoltEntry, file: string): StoredChange {
-  const place = decodePlace(key, file)
+export function decodeEtcdChange({ key, value }: BoltEntry, file: string): StoredChange {
+  const place = decodeRevision(key, file)
   const kv = { ...decodeMessage(KeyValue, value), modRevision: place.modRevision }
   return { ...place, kv, isDeletion: key[PLACE_BYTES] === DELETION }
 }

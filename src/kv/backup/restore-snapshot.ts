@@ -1,6 +1,6 @@
 /** Writes a snapshot into the store, in as many commands as it takes. */
 import type { Clock } from '../../base/clock.ts'
-import type { NewCommand } from '../machine/command.ts'
+import type { NewKvCommand } from '../machine/command.ts'
 import { FIRST_REVISION } from '../machine/machine-state.ts'
 import { bumpRevision } from '../machine/restore.ts'
 import type { StoredChange } from './etcd-entries.ts'
@@ -12,9 +12,9 @@ const COMMAND_BYTES = 256 << 10
 const CHANGES_MAX = 1_000
 const LEASES_AT_ONCE = 256
 
-export interface RestoreOptions {
+export interface KvRestoreOptions {
   /** Writes a command to the log of the store. */
-  readonly propose: (command: NewCommand) => Promise<unknown>
+  readonly propose: (command: NewKvCommand) => Promise<unknown>
   /** Whether to remove what the store has. Otherwise it must be empty. */
   readonly replaces: boolean
   /** If set, the revision jumps to the value of this clock at the end; see `bumpRevision`. */
@@ -30,7 +30,7 @@ export interface RestoreOptions {
  */
 export async function restoreSnapshot(
   snapshot: SnapshotReader,
-  { propose, replaces, bumpsBy, onProgress }: RestoreOptions,
+  { propose, replaces, bumpsBy, onProgress }: KvRestoreOptions,
 ): Promise<number> {
   const { leases } = snapshot
   let after = FIRST_REVISION

@@ -4,7 +4,7 @@
  *
  * A store can have millions of changes. So the sort pauses often, to let the broker serve its clients.
  */
-import type { ChangePlace } from '../mvcc/keys.ts'
+import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 
 const FIRST_CAPACITY = 4_096
@@ -25,7 +25,7 @@ export class RevisionOrder {
   }
 
   /** Notes a change, and how long its key and value are in the file. */
-  add({ modRevision, change }: ChangePlace, { key, value }: BoltEntry): void {
+  add({ modRevision, change }: ChangeRevision, { key, value }: BoltEntry): void {
     if (this.#length === this.#revisions.length) this.#grow()
     this.#revisions[this.#length] = modRevision
     this.#changes[this.#length] = change
@@ -56,7 +56,7 @@ export class RevisionOrder {
   }
 
   /** Returns the index of a change in the order. It must be one of those that were added. */
-  indexOf({ modRevision, change }: ChangePlace): number {
+  indexOf({ modRevision, change }: ChangeRevision): number {
     let from = 0
     let to = this.#length - 1
     while (from < to) {

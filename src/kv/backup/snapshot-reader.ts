@@ -4,10 +4,10 @@ import { createHash } from '../../security/hashes.ts'
 import { checkKeys } from '../mvcc/range.ts'
 import { BoltFile } from './bolt-reader.ts'
 import {
-  Bucket,
-  decodeChange,
+  decodeEtcdChange,
   decodeLease,
-  decodePlace,
+  decodeRevision,
+  EtcdBucket,
   type LeaseTerm,
   MetaKey,
   type StoredChange,
@@ -59,13 +59,14 @@ export class SnapshotReader {
   /** Reads the whole snapshot. Throws if it is damaged, or has a key that the store cannot have. */
   static async open(file: File): Promise<SnapshotReader> {
     const bolt = await BoltFile.open(file)
-    if (!bolt.buckets.includes(Bucket.KEY)) throw new CorruptionError(file.path, 0, 'it has no keys of etcd')
+    if (!bolt.buckets.includes(EtcdBucket.KEY))
+      throw new CorruptionError(file.path, 0, 'it has no keys of etcd')
     // A compaction that has only begun is as good as finished: nobody can read what it removes.
     let compactedRevision = 0
-    for await (const entries of bolt.entriesOf(Bucket.META))
+    for await (const entries of bolt.entriesOf(EtcdBucket.META))
       for (const { key, value } of entries)
         if (COMPACTIONS.includes(key.toString()))
-          compactedRevision = Math.max(compactedRevision, decodePlace(value, file.path).modRevision)
+          compactedRevision = Math.max(compactedRevision, decodeRevision(value, file.path).modRevision)
     let revision = Math.max(1, compactedRevision)
     for await (const changes of changesIn(bolt, file.path)) {
       for (const { kv } of changes) {
@@ -73,7 +74,7 @@ export class SnapshotReader {
         revision = Math.max(revision, kv.modRevision)
       }
     }
-    const leases = (await Array.fromAsync(bolt.entriesOf(Bucket.LEASE))).flat().map(decodeLease)
+    const leases = (await Array.fromAsync(bolt.entriesOf(EtcdBucket.LEASE))).flat().map(decodeLease)
     return new SnapshotReader(file, bolt, { revision, compactedRevision, leases })
   }
 
@@ -87,6 +88,6 @@ const COMPACTIONS: readonly string[] = [MetaKey.SCHEDULED_COMPACTION, MetaKey.FI
 const NO_KEY = Buffer.alloc(0)
 
 async function* changesIn(bolt: BoltFile, path: string): AsyncIterable<readonly StoredChange[]> {
-  for await (const entries of bolt.entriesOf(Bucket.KEY))
-    yield entries.map(entry => decodeChange(entry, path))
+  for await (const entries of bolt.entriesOf(EtcdBucket.KEY))
+    yield entries.map(entry => decodeEtcdChange(entry, path))
 }

@@ -5,16 +5,16 @@
  * their order, and then again for each 64 MiB of the file. Its memory is limited to that, and to 21 bytes for
  * each change.
  */
-import { writeInt64 } from '../../storage/int64.ts'
-import type { ChangePlace } from '../mvcc/keys.ts'
+import { writeStoredInt64 } from '../../storage/int64.ts'
+import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { BoltEntry } from './bolt-reader.ts'
 import type { LeafElement, Sized } from './bolt-tree.ts'
 import { type BoltLayout, type NewBucket, planBolt, sizeOfFile, writeBolt } from './bolt-writer.ts'
 import {
-  Bucket,
-  encodeChange,
+  EtcdBucket,
+  encodeEtcdChange,
   encodeLease,
-  encodePlace,
+  encodeRevision,
   type LeaseTerm,
   MetaKey,
   OTHER_BUCKETS,
@@ -63,7 +63,7 @@ export class SnapshotWriter {
     const { pause } = source
     const order = new RevisionOrder()
     for await (const changes of source.changes()) {
-      for (const change of changes) order.add(change, encodeChange(change))
+      for (const change of changes) order.add(change, encodeEtcdChange(change))
       await pause()
     }
     await order.sort(pause)
@@ -105,7 +105,7 @@ export class SnapshotWriter {
       for (const change of changes) {
         const index = this.#order.indexOf(change) - from
         if (index < 0 || index >= count) continue
-        const { key, value } = encodeChange(change)
+        const { key, value } = encodeEtcdChange(change)
         key.copy(bytes, starts[index])
         value.copy(bytes, starts[index]! + key.length)
       }
@@ -137,31 +137,31 @@ async function* sizesIn(
   }
 }
 
-const ZEROS = Buffer.alloc(encodePlace({ modRevision: 0, change: 0 }, true).length)
+const ZEROS = Buffer.alloc(encodeRevision({ modRevision: 0, change: 0 }, true).length)
 
 /** Returns all buckets in the order of their names. */
 function bucketsOf<Value extends Sized>(
   { leases, compactedRevision, appliedEnd, term }: SnapshotSource,
   changes: AsyncIterable<readonly LeafElement<Value>[]>,
 ): NewBucket<Value | Buffer>[] {
-  const compacted: ChangePlace = { modRevision: compactedRevision, change: 0 }
+  const compacted: ChangeRevision = { modRevision: compactedRevision, change: 0 }
   const meta = {
     [MetaKey.CONSISTENT_INDEX]: number64(appliedEnd),
     [MetaKey.TERM]: number64(term),
     [MetaKey.STORAGE_VERSION]: Buffer.from(STORAGE_VERSION),
     ...(compactedRevision > 0 && {
-      [MetaKey.SCHEDULED_COMPACTION]: encodePlace(compacted),
-      [MetaKey.FINISHED_COMPACTION]: encodePlace(compacted),
+      [MetaKey.SCHEDULED_COMPACTION]: encodeRevision(compacted),
+      [MetaKey.FINISHED_COMPACTION]: encodeRevision(compacted),
     }),
   }
   const buckets: NewBucket<Value | Buffer>[] = [
-    { name: Bucket.KEY, entries: changes },
-    { name: Bucket.LEASE, entries: [sorted(leases.map(encodeLease))] },
+    { name: EtcdBucket.KEY, entries: changes },
+    { name: EtcdBucket.LEASE, entries: [sorted(leases.map(encodeLease))] },
     {
-      name: Bucket.META,
+      name: EtcdBucket.META,
       entries: [sorted(Object.entries(meta).map(([key, value]) => ({ key: Buffer.from(key), value })))],
     },
-    { name: Bucket.CLUSTER, entries: [[{ key: Buffer.from('clusterVersion'), value: CLUSTER_VERSION }]] },
+    { name: EtcdBucket.CLUSTER, entries: [[{ key: Buffer.from('clusterVersion'), value: CLUSTER_VERSION }]] },
     ...OTHER_BUCKETS.map(name => ({ name, entries: [] })),
   ]
   return buckets.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -175,6 +175,6 @@ function sorted(entries: BoltEntry[]): BoltEntry[] {
 
 function number64(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(8)
-  writeInt64(bytes, 0, value)
+  writeStoredInt64(bytes, 0, value)
   return bytes
 }

@@ -3,22 +3,22 @@ import type { File } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
-import type { Entry } from '../../storage/engine.ts'
+import type { EngineEntry } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
-import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
+import { decodeCommand, encodeCommand, type NewKvCommand } from '../machine/command.ts'
 import { HistoryCleaner } from '../machine/history-cleaner.ts'
-import { Machine } from '../machine/machine.ts'
+import { KvMachine } from '../machine/kv-machine.ts'
 import { checkRestore } from '../machine/restore.ts'
-import { parseHistoryKey, placeOfEvent } from '../mvcc/keys.ts'
+import { parseHistoryKey, revisionOfEvent } from '../mvcc/keys.ts'
 import { keptChanges } from './kept-changes.ts'
 import { restoreSnapshot } from './restore-snapshot.ts'
 import { SnapshotReader, verifyChecksum } from './snapshot-reader.ts'
 import { SnapshotWriter } from './snapshot-writer.ts'
 
 async function openStore() {
-  const machine = await Machine.open(openMemoryEngine(), 'log')
+  const machine = await KvMachine.open(openMemoryEngine(), 'log')
   let offset = 0
-  const propose = async (command: NewCommand) => {
+  const propose = async (command: NewKvCommand) => {
     const decoded = decodeCommand(encodeCommand(command))
     if (decoded.restore) checkRestore(decoded.restore) // as a running broker does
     const outcome = await machine.apply(decoded, offset++)
@@ -32,10 +32,10 @@ async function openStore() {
       txn: { success: [{ deleteRange: { key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) } }] },
     })
   /** Returns whether an entry is only for watches from the compacted revision. A restore omits it. */
-  const isForWatches = ({ key, value }: Entry) => {
+  const isForWatches = ({ key, value }: EngineEntry) => {
     const kind = key.toString('latin1', 0, 1)
     const place =
-      kind === 'e' ? placeOfEvent(key) : kind === 'h' && value.length === 0 && parseHistoryKey(key)
+      kind === 'e' ? revisionOfEvent(key) : kind === 'h' && value.length === 0 && parseHistoryKey(key)
     return place && place.modRevision === machine.compactedRevision
   }
   /** Returns all other entries of the engine but the position in the log, after a compaction has ended. */

@@ -5,8 +5,8 @@
  *     CORRUPT   nothing can be changed
  */
 import { KvError } from '../errors.ts'
-import type { Alarm, AlarmChange, NewCommand } from './command.ts'
-import { costOf, isReadOnly } from './cost.ts'
+import type { Alarm, AlarmChange, NewKvCommand } from './command.ts'
+import { commandCostOf, isReadOnly } from './cost.ts'
 
 export const AlarmType = { NONE: 0, NO_SPACE: 1, CORRUPT: 2 } as const
 
@@ -36,13 +36,13 @@ export function changeAlarms(
 }
 
 /** Throws if an alarm forbids a command. */
-export function checkAlarms(alarms: readonly Alarm[], command: NewCommand): void {
+export function checkAlarms(alarms: readonly Alarm[], command: NewKvCommand): void {
   if (alarms.length === 0 || command.alarm) return
   // A restored store serves nobody before its revision is bumped, so nobody could end the alarm.
   if (command.restore?.changes?.length === 0 && !command.restore.replaces) return
   if (alarms.some(({ alarm }) => alarm === AlarmType.CORRUPT) && !isReadOnly(command))
     throw new KvError('CORRUPT')
-  if (isOutOfSpace(alarms) && costOf(command) > 0) throw new KvError('NO_SPACE')
+  if (isOutOfSpace(alarms) && commandCostOf(command) > 0) throw new KvError('NO_SPACE')
 }
 
 export function isOutOfSpace(alarms: readonly Alarm[]): boolean {

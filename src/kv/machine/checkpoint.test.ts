@@ -13,19 +13,19 @@ import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { TxnResponse } from '../messages.ts'
 import { sessionKey } from '../mvcc/keys.ts'
-import { Region } from '../replica/region.ts'
 import type { RegionLog } from '../replica/region-log.ts'
+import { RegionReplica } from '../replica/region-replica.ts'
 import { Watches } from '../server/watches.ts'
 import { LogCheckpointWriter } from './checkpoint.ts'
-import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
+import { decodeCommand, encodeCommand, type NewKvCommand } from './command.ts'
 
 const LOG_BYTES = 20_000
 const LEASE = 7n
 
 async function openReplica(clock: ManualClock, log: RegionLog, engine = openMemoryEngine()) {
   const options = { clock, logger: silentLogger, timeoutMs: 1_000, logBytesMin: LOG_BYTES }
-  const region = await Region.open({ ...options, log, engine, random: new SeededRandom(1) })
-  const propose = async (command: NewCommand) => {
+  const region = await RegionReplica.open({ ...options, log, engine, random: new SeededRandom(1) })
+  const propose = async (command: NewKvCommand) => {
     const done = region.propose(command)
     done.catch(() => {}) // until the caller looks at it
     await clock.settle()

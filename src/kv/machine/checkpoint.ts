@@ -18,11 +18,11 @@ import {
   message,
   repeated,
 } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Entry } from '../../storage/engine.ts'
+import type { EngineEntry } from '../../storage/engine.ts'
 import { STATE_KEY } from '../mvcc/keys.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 import { type CheckpointPart, encodeCommand } from './command.ts'
-import type { Machine } from './machine.ts'
+import type { KvMachine } from './kv-machine.ts'
 import { decodeState } from './machine-state.ts'
 
 const Entries = { entries: repeated(message(1, { key: bytes(1), value: bytes(2) })) }
@@ -41,7 +41,7 @@ export class LogCheckpointWriter {
   readonly #state: Buffer
   readonly #scan: ReturnType<EngineReader['scan']>
   /** Entries that are read, and belong to the next part. */
-  #rest: Entry[] = []
+  #rest: EngineEntry[] = []
   #number = 0
   #totalBytes = 0
   /** Whether `next` has returned the last command. */
@@ -69,8 +69,8 @@ export class LogCheckpointWriter {
     this.#scan.close()
   }
 
-  async #readPart(): Promise<Entry[]> {
-    const part: Entry[] = []
+  async #readPart(): Promise<EngineEntry[]> {
+    const part: EngineEntry[] = []
     for (let bytes = 0; bytes < PART_BYTES; ) {
       if (this.#rest.length === 0) this.#rest = [...(await this.#scan.take(CHUNK))]
       const entry = this.#rest.shift()
@@ -85,21 +85,21 @@ export class LogCheckpointWriter {
 }
 
 /** Loads the state of a machine from the first complete checkpoint that it finds in the log. */
-export class Restoration {
-  readonly #machine: Machine
+export class LogCheckpointLoader {
+  readonly #machine: KvMachine
   /** The log begins here. */
   readonly #start: number
   #id: Buffer | undefined
   #nextPart = 0
 
-  private constructor(machine: Machine, start: number) {
+  private constructor(machine: KvMachine, start: number) {
     this.#machine = machine
     this.#start = start
   }
 
-  static async begin(machine: Machine, start: number): Promise<Restoration> {
+  static async begin(machine: KvMachine, start: number): Promise<LogCheckpointLoader> {
     await machine.clear()
-    return new Restoration(machine, start)
+    return new LogCheckpointLoader(machine, start)
   }
 
   /** Takes in a part. Resolves with true if the machine has its state now. */

@@ -22,8 +22,8 @@ import {
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { DecodeError } from '../../protocol/reader.ts'
 import { TxnRequest } from '../messages.ts'
-import { Restore } from './restore.ts'
-import { Session } from './sessions.ts'
+import { RestoreCommand } from './restore.ts'
+import { WriteSession } from './sessions.ts'
 import { shardFields } from './shard-messages.ts'
 
 /** A part of a checkpoint; see `checkpoint.ts`. */
@@ -54,7 +54,7 @@ const AlarmChange = { ...Alarm, isRaised: bool(4) }
 export type AlarmChange = DecodedMessage<typeof AlarmChange>
 
 /** A command has one of these fields. A transaction may also have a session, a level and an owner. */
-const Command = {
+const KvCommand = {
   txn: message(1, TxnRequest),
   /** Grants a lease. `ttl` is in seconds. */
   grant: message(2, { lease: id64(1), ttl: int64(2), owner: string(3) }),
@@ -62,7 +62,7 @@ const Command = {
   revoke: message(3, { lease: id64(1) }),
   /** Forgets what was replaced before a revision. */
   compact: message(4, { revision: int64(1) }),
-  session: message(5, Session),
+  session: message(5, WriteSession),
   checkpoint: message(6, CheckpointPart),
   alarm: message(7, AlarmChange),
   /** The feature level whose rules the transaction follows. `encodeCommand` sets it. */
@@ -72,17 +72,17 @@ const Command = {
   /** Whether the owner has no room. The transaction then fails, unless its session has sent it before. */
   exceedsShare: bool(10),
   /** Adds a part of a snapshot. */
-  restore: message(20, Restore),
+  restore: message(20, RestoreCommand),
   ...shardFields,
 }
-export type Command = DecodedMessage<typeof Command>
-export type NewCommand = EncodableMessage<typeof Command>
+export type KvCommand = DecodedMessage<typeof KvCommand>
+export type NewKvCommand = EncodableMessage<typeof KvCommand>
 
 /** The last feature level that changed the rules of transactions. */
 const TRANSACTION_RULES_LEVEL = 8
 
-export function encodeCommand(command: NewCommand): Buffer {
-  return encodeMessage(Command, command.txn ? { level: TRANSACTION_RULES_LEVEL, ...command } : command)
+export function encodeCommand(command: NewKvCommand): Buffer {
+  return encodeMessage(KvCommand, command.txn ? { level: TRANSACTION_RULES_LEVEL, ...command } : command)
 }
 
 /**
@@ -97,9 +97,9 @@ export function requireCurrentRules(level: number): void {
 }
 
 /** Throws if this build does not know the command. */
-export function decodeCommand(bytes: Buffer): Command {
+export function decodeCommand(bytes: Buffer): KvCommand {
   try {
-    const command = decodeKnown(Command, bytes)
+    const command = decodeKnown(KvCommand, bytes)
     if (command.level <= NEWEST_LEVEL) return command
     throw new DecodeError('command', `it needs feature level ${command.level}`, 0)
   } catch (cause) {

@@ -4,7 +4,7 @@
  */
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { TxnRequest } from '../messages.ts'
-import type { NewCommand } from './command.ts'
+import type { NewKvCommand } from './command.ts'
 
 /** The revisions and other fields that are stored with a key or a lease. The estimates are those of etcd. */
 const KEY_OVERHEAD = 256
@@ -12,18 +12,18 @@ const LEASE_COST = 64
 /** Size of a session's answer that the quota does not count. */
 export const FREE_ANSWER_BYTES = 1 << 10
 
-type Txn = NonNullable<NewCommand['txn']>
+type Txn = NonNullable<NewKvCommand['txn']>
 type Operations = NonNullable<Txn['success']>
 
 /** Returns the estimate in bytes. It is 0 only if the command can put no key and grant no lease. */
-export function costOf({ txn, grant }: NewCommand): number {
+export function commandCostOf({ txn, grant }: NewKvCommand): number {
   if (grant) return LEASE_COST
   return txn ? costOfTxn(txn, lengthOf) : 0
 }
 
 const lengthOf = (key: Uint8Array) => key.length
 
-/** Like `costOf`, for the share of a user. */
+/** Like `commandCostOf`, for the share of a user. */
 export function chargeOfTxn(txn: Txn): number {
   return costOfTxn(txn, chargeOfKey)
 }
@@ -53,7 +53,7 @@ export function mayHaveLargeAnswer({ success, failure }: TxnRequest): boolean {
 export interface TxnCounts {
   /** Comparisons and operations. */
   readonly items: number
-  /** Puts that may copy a value. `costOf` does not know their sizes. */
+  /** Puts that may copy a value. `commandCostOf` does not know their sizes. */
   readonly copies: number
 }
 
@@ -70,7 +70,7 @@ export function countsOf({ compare = [], success = [], failure = [] }: Txn): Txn
 }
 
 /** Returns whether a command can change no key and no lease, and forgets nothing. */
-export function isReadOnly({ txn, grant, revoke, compact }: NewCommand): boolean {
+export function isReadOnly({ txn, grant, revoke, compact }: NewKvCommand): boolean {
   return txn ? readsOnly(txn) : !grant && !revoke && !compact
 }
 

@@ -1,24 +1,24 @@
 import { beforeEach, expect, test } from 'vitest'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
-import type { KeyValueEngine, Operation } from '../../storage/engine.ts'
+import type { EngineOperation, KeyValueEngine } from '../../storage/engine.ts'
 import { EventType } from '../messages.ts'
 import { eventKey, eventRange, historyRange } from '../mvcc/keys.ts'
-import { decodeCommand, encodeCommand, type NewCommand } from './command.ts'
-import { History } from './history.ts'
+import { decodeCommand, encodeCommand, type NewKvCommand } from './command.ts'
+import { KvHistory } from './history.ts'
 import { HistoryCleaner } from './history-cleaner.ts'
-import { Machine } from './machine.ts'
-import { checkStore } from './store-check.ts'
+import { checkKv } from './kv-check.ts'
+import { KvMachine } from './kv-machine.ts'
 
 const CHANGES = 100
 const key = Buffer.from('key')
 
 let engine: KeyValueEngine
-let machine: Machine
-let apply: (command: NewCommand) => Promise<unknown>
+let machine: KvMachine
+let apply: (command: NewKvCommand) => Promise<unknown>
 
 beforeEach(async () => {
   engine = openMemoryEngine()
-  machine = await Machine.open(engine, 'log')
+  machine = await KvMachine.open(engine, 'log')
   let offset = 0
   apply = async command => {
     const outcome = await machine.apply(decodeCommand(encodeCommand(command)), offset++)
@@ -36,7 +36,7 @@ const changeAt = (modRevision: number) => ({
 
 async function findProblems(): Promise<string[]> {
   const problems: string[] = []
-  await checkStore(engine, problem => problems.push(problem))
+  await checkKv(engine, problem => problems.push(problem))
   return problems
 }
 
@@ -84,7 +84,7 @@ test('the store goes on if the disk is full during a compaction', async () => {
 })
 
 const findFirstRevision = () =>
-  machine.atOnce((reader, state) => new History(reader, state).findFirstRevision())
+  machine.atOnce((reader, state) => new KvHistory(reader, state).findFirstRevision())
 const countOlderVersions = async () =>
   (await Array.fromAsync(engine.scan(historyRange({ from: Buffer.alloc(0) })))).length
 const putOf = (name: string) => ({ put: { key: Buffer.from(name) } })
@@ -120,7 +120,7 @@ test('no watch begins at a compacted revision of which an older version has remo
   expect(await findProblems()).toEqual([])
 })
 
-test.each<[string, (i: number) => NewCommand]>([
+test.each<[string, (i: number) => NewKvCommand]>([
   ['one key is put', () => ({ txn: { success: [{ put: { key } }] } })],
   [
     'one key comes and goes',
@@ -134,7 +134,7 @@ test.each<[string, (i: number) => NewCommand]>([
   await apply({ compact: { revision: machine.revision } })
   const before = (await Array.fromAsync(engine.scan({}))).map(entry => entry.key)
   const { reads } = engine.stats()
-  const operations: Operation[] = []
+  const operations: EngineOperation[] = []
   const { write } = engine
   engine.write = batch => {
     operations.push(...batch)
@@ -144,7 +144,7 @@ test.each<[string, (i: number) => NewCommand]>([
   await new HistoryCleaner(machine, async () => void turns++).run()
   expect(engine.stats().reads - reads).toBeLessThan(3 * COUNT)
   expect(turns).toBeGreaterThan(COUNT / 300)
-  const sizeOf = (one: Operation) =>
+  const sizeOf = (one: EngineOperation) =>
     one.type === 'deleteRange'
       ? before.filter(at => at.compare(one.from) >= 0 && at.compare(one.to) < 0).length
       : 1

@@ -11,20 +11,20 @@
  */
 import { hasCode } from '../../base/disk.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'
-import type { Operation } from '../../storage/engine.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { EventType } from '../messages.ts'
 import {
-  type ChangePlace,
-  endOf,
+  type ChangeRevision,
+  endOfRevision,
   eventKey,
   eventRange,
   historyKey,
   historyOf,
   justBefore,
-  nameOf,
+  keyNameOf,
 } from '../mvcc/keys.ts'
 import { firstEntries, type ListedChange, listedChangeOf, versionAt } from './history.ts'
-import type { Machine } from './machine.ts'
+import type { KvMachine } from './kv-machine.ts'
 
 /** Number of changes that are cleaned in one turn of the event loop, */
 const CHUNK = 256
@@ -34,7 +34,7 @@ const TURN_BYTES = 1 << 20
 const RANGE_ENTRIES_MIN = 16
 
 export class HistoryCleaner {
-  readonly #machine: Machine
+  readonly #machine: KvMachine
   readonly #pause: () => Promise<void>
   #running: Promise<void> | undefined
   #isClosed = false
@@ -45,7 +45,7 @@ export class HistoryCleaner {
   #readBytes = 0
 
   /** `pause` resolves in the next turn of the event loop. */
-  constructor(machine: Machine, pause = async () => {}) {
+  constructor(machine: KvMachine, pause = async () => {}) {
     this.#machine = machine
     this.#pause = pause
   }
@@ -104,10 +104,10 @@ export class HistoryCleaner {
     }
   }
 
-  async #removalsOf(changes: readonly ListedChange[], compactedRevision: number): Promise<Operation[]> {
-    const isForgotten = ({ modRevision }: ChangePlace) => modRevision < compactedRevision
+  async #removalsOf(changes: readonly ListedChange[], compactedRevision: number): Promise<EngineOperation[]> {
+    const isForgotten = ({ modRevision }: ChangeRevision) => modRevision < compactedRevision
     const operations = deletionsOf(changes.filter(isForgotten).map(eventKey))
-    for (const ofKey of Map.groupBy(changes, ({ key }) => nameOf(key)).values()) {
+    for (const ofKey of Map.groupBy(changes, ({ key }) => keyNameOf(key)).values()) {
       const [first, last] = [ofKey[0]!, ofKey.at(-1)!]
       // The last version can still be read, unless it is the mark of a deletion.
       const gone = ofKey.filter(one => isForgotten(one) && (one !== last || one.type === EventType.DELETE))
@@ -126,7 +126,7 @@ export class HistoryCleaner {
   async #findReplaced(change: ListedChange, compactedRevision: number): Promise<Buffer | undefined> {
     const { engine } = this.#machine
     const { key, type, modRevision } = change
-    const endBefore = endOf(modRevision - 1)
+    const endBefore = endOfRevision(modRevision - 1)
     const range = historyOf(key, modRevision === compactedRevision ? endBefore : justBefore(change))
     if (modRevision === this.#cleanedRevision) {
       if (change.change === 0) return undefined
@@ -147,7 +147,7 @@ export class HistoryCleaner {
 }
 
 /** Returns operations that delete some entries. Their keys are in order, and no others are between them. */
-function deletionsOf(engineKeys: readonly Buffer[]): Operation[] {
+function deletionsOf(engineKeys: readonly Buffer[]): EngineOperation[] {
   if (engineKeys.length < RANGE_ENTRIES_MIN) return engineKeys.map(key => ({ type: 'delete', key }))
   return [{ type: 'deleteRange', from: engineKeys[0]!, to: successorOf(engineKeys.at(-1)!) }]
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { type EngineReader, viewAt } from '../mvcc/view.ts'
-import { History } from './history.ts'
+import { KvHistory } from './history.ts'
 
 const HUGE_BYTES = 1 << 20
 const key = keyOf(0)
@@ -32,7 +32,7 @@ async function openStore(smallVersions: number) {
 
 test.each([5, 50])('the events of %i small versions do not read the huge one after them', async count => {
   const { engine, work, revisions } = await openStore(count)
-  const history = new History(engine, revisions)
+  const history = new KvHistory(engine, revisions)
   for await (const changes of history.changes({ modRevision: 0, change: 0 }, revisions.revision))
     for (const change of changes) await history.eventOf(change, false)
   expect(Math.round(work.readBytes / HUGE_BYTES)).toBe(1)

@@ -3,11 +3,11 @@
  *
  * As in etcd, the changes of the compacted revision can still be read, but not what they have replaced.
  */
-import type { Entry } from '../../storage/engine.ts'
+import type { EngineEntry } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType } from '../messages.ts'
 import {
-  type ChangePlace,
+  type ChangeRevision,
   eventKey,
   eventRange,
   historyKey,
@@ -15,14 +15,14 @@ import {
   historyRange,
   justBefore,
   latestKey,
-  placeOfEvent,
+  revisionOfEvent,
 } from '../mvcc/keys.ts'
-import { chunksOf, decodeVersion, type EngineReader, type Revisions, type Version } from '../mvcc/view.ts'
+import { chunksOf, decodeVersion, type EngineReader, type KeyVersion, type Revisions } from '../mvcc/view.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import { FIRST_REVISION } from './machine-state.ts'
 
 /** An entry in the list of changes. */
-export interface ListedChange extends ChangePlace {
+export interface ListedChange extends ChangeRevision {
   readonly type: number
   readonly key: Buffer
 }
@@ -50,11 +50,11 @@ const EVENT_OVERHEAD = 200
 const HISTORY_END = historyRange({ from: Buffer.alloc(0) }).to
 const NOTHING = { createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n }
 
-export class History {
+export class KvHistory {
   readonly #engine: EngineReader
   readonly #revisions: Revisions
   /** Older versions that are read already: all entries from `from` to the last of them. */
-  #ahead: { from: Buffer; entries: readonly Entry[]; at: number } | undefined
+  #ahead: { from: Buffer; entries: readonly EngineEntry[]; at: number } | undefined
   #work = 0
 
   /** `engine` must not change meanwhile. */
@@ -75,7 +75,7 @@ export class History {
   }
 
   /** Yields the changes from a place on, up to the end of a revision. */
-  async *changes(from: ChangePlace, lastRevision: number): AsyncIterable<readonly ListedChange[]> {
+  async *changes(from: ChangeRevision, lastRevision: number): AsyncIterable<readonly ListedChange[]> {
     const { to } = eventRange(0, lastRevision + 1)
     for await (const entries of chunksOf(this.#engine, { from: eventKey(from), to }))
       yield entries.map(listedChangeOf)
@@ -89,7 +89,7 @@ export class History {
     const hasPrevious = needsPrevious && kv.version !== 1 && modRevision > this.#revisions.compactedRevision
     const prevKv = hasPrevious ? await this.#versionBefore(change) : undefined
     const event = { type, kv, prevKv }
-    const resting = this.spend(LOOKUP_WORK + sizeOf(event) / WORK_BYTES)
+    const resting = this.spend(LOOKUP_WORK + eventBytesOf(event) / WORK_BYTES)
     if (resting) await resting
     return event
   }
@@ -103,7 +103,7 @@ export class History {
     return this.#engine.pause?.(due)
   }
 
-  async #versionBefore(change: ListedChange): Promise<Version | undefined> {
+  async #versionBefore(change: ListedChange): Promise<KeyVersion | undefined> {
     const { from, to } = historyOf(change.key, justBefore(change))
     let entry = this.#findAhead(from)
     if (!entry) {
@@ -118,7 +118,7 @@ export class History {
   }
 
   /** Returns the first entry from an engine key on, if it is read already. */
-  #findAhead(from: Buffer): Entry | undefined {
+  #findAhead(from: Buffer): EngineEntry | undefined {
     const ahead = this.#ahead
     if (!ahead || from.compare(ahead.from) < 0) return undefined
     ahead.from = from
@@ -128,17 +128,17 @@ export class History {
 }
 
 /** Returns the memory that an event takes. That is more than its encoding has. */
-export function sizeOf({ kv, prevKv }: KvEvent): number {
+export function eventBytesOf({ kv, prevKv }: KvEvent): number {
   return EVENT_OVERHEAD + kv.key.length + kv.value.length + (prevKv ? kv.key.length + prevKv.value.length : 0)
 }
 
-export function listedChangeOf({ key, value }: Entry): ListedChange {
-  const { modRevision, change } = placeOfEvent(key)
+export function listedChangeOf({ key, value }: EngineEntry): ListedChange {
+  const { modRevision, change } = revisionOfEvent(key)
   return { modRevision, change, type: value[0]!, key: value.subarray(1) }
 }
 
 /** Returns the version that a put has made, or undefined if it is forgotten. */
-export async function versionAt(engine: EngineReader, put: ListedChange): Promise<Version | undefined> {
+export async function versionAt(engine: EngineReader, put: ListedChange): Promise<KeyVersion | undefined> {
   const { key } = put
   // The history comes first, or a huge latest value would be read again for each small one before it.
   const replaced = await engine.get(historyKey(key, put))
@@ -157,7 +157,7 @@ export async function firstEntries(
   range: { readonly from: Buffer; readonly to: Buffer },
   limit: number,
   keysOnly = false,
-): Promise<readonly Entry[]> {
+): Promise<readonly EngineEntry[]> {
   const scan = engine.scan(range, { limit, keysOnly })
   try {
     return await scan.take(limit)

@@ -6,7 +6,7 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import type { KeyRange, Scan, ScanOptions, Snapshot } from '../../storage/engine.ts'
+import type { EngineRange, EngineScan, EngineSnapshot, ScanOptions } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 
@@ -19,7 +19,7 @@ export interface SnapshotOwner {
 }
 
 export class MachineSnapshot implements EngineReader {
-  readonly #snapshot: Snapshot
+  readonly #snapshot: EngineSnapshot
   readonly #owner: SnapshotOwner
   /** The generation of the `KeyCounter` to which the entries belong. */
   readonly generation: number
@@ -27,7 +27,7 @@ export class MachineSnapshot implements EngineReader {
   #users = 1
   #isReleased = false
 
-  constructor(snapshot: Snapshot, owner: SnapshotOwner) {
+  constructor(snapshot: EngineSnapshot, owner: SnapshotOwner) {
     this.#snapshot = snapshot
     this.#owner = owner
     this.generation = owner.counter.generation
@@ -40,7 +40,7 @@ export class MachineSnapshot implements EngineReader {
     return found.finally(() => this.#leave())
   }
 
-  scan(range: KeyRange, options?: ScanOptions): Pick<Scan, 'take' | 'close'> {
+  scan(range: EngineRange, options?: ScanOptions): Pick<EngineScan, 'take' | 'close'> {
     const scan = this.#read(() => this.#snapshot.scan(range, options))
     return { take: max => this.#read(() => scan.take(max)), close: () => scan.close() }
   }

@@ -11,7 +11,7 @@ import {
 import { Alarm } from './command.ts'
 import { Shard } from './shard-messages.ts'
 
-const State = {
+const KvMachineState = {
   /** The log from which the state was made. */
   incarnation: string(1),
   /** First offset of the log that is not applied yet. */
@@ -30,21 +30,21 @@ const State = {
   /** The generation of regions that the next split begins; see `Shard`. */
   generations: int64(10),
 }
-export type State = DecodedMessage<typeof State>
+export type KvMachineState = DecodedMessage<typeof KvMachineState>
 
 /** A new store has this revision, as in etcd. */
 export const FIRST_REVISION = 1
 
-export function decodeState(stored: Buffer): State {
-  return decodeStored(State, stored)
+export function decodeState(stored: Buffer): KvMachineState {
+  return decodeStored(KvMachineState, stored)
 }
 
 /** Returns a state as `Machine.adopt` needs it. */
-export function encodeState(state: State): Buffer {
-  return encodeMessage(State, state)
+export function encodeState(state: KvMachineState): Buffer {
+  return encodeMessage(KvMachineState, state)
 }
 
-export function newState(incarnation: string): State {
+export function newState(incarnation: string): KvMachineState {
   return {
     incarnation,
     appliedEnd: 0,

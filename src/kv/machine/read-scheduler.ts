@@ -6,7 +6,7 @@
  * the event loop has a budget, from which reads, their entries and answers are paid. What finds nothing left
  * waits for a later turn.
  */
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 
 /** Bytes of answers that are encoded in one turn. The last of them may exceed the budget. */
 const TURN_BYTES = 1 << 20
@@ -27,9 +27,9 @@ interface Waiting {
 export class ReadScheduler {
   readonly #pause: () => Promise<void>
   /** Reads that wait to begin. */
-  readonly #new = new Queue<Waiting>()
+  readonly #new = new FifoQueue<Waiting>()
   /** Reads that have begun, and wait to go on. */
-  readonly #begun = new Queue<Waiting>()
+  readonly #begun = new FifoQueue<Waiting>()
   #spent = 0
   /** What the next new read has saved up for going first. */
   #credit = 0
@@ -63,7 +63,7 @@ export class ReadScheduler {
     return Math.max(READ_PRICE_MIN, this.#expectedBytes)
   }
 
-  #pay(price: number, queue: Queue<Waiting>): Promise<void> | undefined {
+  #pay(price: number, queue: FifoQueue<Waiting>): Promise<void> | undefined {
     if (!this.#isRunning) void this.#run()
     if (this.#new.length + this.#begun.length > 0 || this.#spent >= TURN_BYTES)
       return new Promise(resolve => queue.push({ price, resolve }))

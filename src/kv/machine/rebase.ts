@@ -7,16 +7,19 @@
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { type KeyValue, type ResponseOp, TxnResponse } from '../messages.ts'
 import type { DeferredRead } from '../mvcc/transaction.ts'
-import type { Answer } from './sessions.ts'
+import type { SessionResult } from './sessions.ts'
 
-export interface Evaluation {
+export interface TxnEvaluation {
   readonly readRevision: number
   readonly txn: TxnResponse | undefined
   readonly reads: readonly DeferredRead[]
   readonly hasChanges: boolean
 }
 
-export function rebase({ readRevision, txn, reads, hasChanges }: Evaluation, stamp: number): Answer {
+export function rebase(
+  { readRevision, txn, reads, hasChanges }: TxnEvaluation,
+  stamp: number,
+): SessionResult {
   const own = (revision = 0) => (revision > readRevision ? stamp : revision)
   const moment = (revision = 0) => (revision === readRevision ? stamp - 1 : own(revision))
   const kvOf = (kv: { readonly [K in keyof KeyValue]?: Uint8Array | number | bigint | undefined }) => {

@@ -6,21 +6,21 @@
  */
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Span } from '../mvcc/keys.ts'
+import type { KvSpan } from '../mvcc/keys.ts'
 import { ALL_KEYS, intersect } from '../mvcc/spans.ts'
-import { StoredMap } from './shard-messages.ts'
+import { StoredRegionMap } from './shard-messages.ts'
 
-export const ROOT = 0
+export const ROOT_REGION = 0
 
 /** Some keys of one region. */
-export interface Piece {
+export interface RegionPiece {
   readonly region: number
-  readonly span: Span
+  readonly span: KvSpan
 }
 
 export class RegionMap {
   /** The regions with all their keys, in the order of the keys. */
-  readonly pieces: readonly Piece[]
+  readonly pieces: readonly RegionPiece[]
 
   private constructor(starts: readonly { readonly from: Buffer; readonly id: number }[]) {
     this.pieces = starts.map(({ from, id }, at) => {
@@ -31,26 +31,28 @@ export class RegionMap {
 
   /** Without a stored map, the root has all keys. */
   static decode(stored: Buffer | undefined): RegionMap {
-    return new RegionMap(stored ? decodeStored(StoredMap, stored).regions : [{ ...ALL_KEYS, id: ROOT }])
+    return new RegionMap(
+      stored ? decodeStored(StoredRegionMap, stored).regions : [{ ...ALL_KEYS, id: ROOT_REGION }],
+    )
   }
 
   encode(): Buffer {
     const regions = this.pieces.map(({ region, span }) => ({ from: span.from, id: region }))
-    return encodeMessage(StoredMap, { regions })
+    return encodeMessage(StoredRegionMap, { regions })
   }
 
-  ownerOf(key: Buffer): Piece {
+  ownerOf(key: Buffer): RegionPiece {
     return this.pieces[this.#indexOf(key)]!
   }
 
   /** Returns the regions that have keys of a span, each with all its keys. */
-  ownersOf({ from, to }: Span): readonly Piece[] {
+  ownersOf({ from, to }: KvSpan): readonly RegionPiece[] {
     const end = to ? partitionPoint(this.pieces, ({ span }) => span.from.compare(to) < 0) : undefined
     return this.pieces.slice(this.#indexOf(from), end)
   }
 
   /** Cuts a span at the boundaries of the regions. */
-  cut(wanted: Span): Piece[] {
+  cut(wanted: KvSpan): RegionPiece[] {
     return this.ownersOf(wanted).flatMap(({ region, span }) => {
       const shared = intersect(span, wanted)
       return shared ? { region, span: shared } : []
@@ -58,7 +60,7 @@ export class RegionMap {
   }
 
   /** Returns the map in which a region has got the last keys of another one, or all of them. */
-  handOver({ from }: Span, region: number): RegionMap {
+  withOwner({ from }: KvSpan, region: number): RegionMap {
     const starts = this.pieces.map(({ region: id, span }) => ({ from: span.from, id }))
     const before = starts.filter(one => one.from.compare(from) < 0)
     const after = starts.filter(one => one.from.compare(from) > 0)

@@ -7,8 +7,8 @@
  */
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError, requireCaller } from '../errors.ts'
-import { type Span, spanOf } from '../mvcc/keys.ts'
-import { type RangeSource, sizeOf } from '../mvcc/range.ts'
+import { type KvSpan, spanOf } from '../mvcc/keys.ts'
+import { type RangeSource, versionBytesOf } from '../mvcc/range.ts'
 import { overlaps } from '../mvcc/spans.ts'
 import type { DeferredRead } from '../mvcc/transaction.ts'
 
@@ -78,12 +78,12 @@ export function meteredSource(
       count: (...wanted) => view.count(...wanted),
       async get(key) {
         const version = await view.get(key)
-        if (version) meter(sizeOf(version))
+        if (version) meter(versionBytesOf(version))
         return version
       },
       async *scan(...wanted) {
         for await (const versions of view.scan(...wanted)) {
-          meter(versions.reduce((sum, version) => sum + sizeOf(version), 0))
+          meter(versions.reduce((sum, version) => sum + versionBytesOf(version), 0))
           yield versions
         }
       },
@@ -99,7 +99,7 @@ export function meteredSource(
 /** Returns the reads that begin at a key which `FREE_READS` others cover. */
 function repeatedAmong(reads: readonly DeferredRead[]): DeferredRead[] {
   const repeated: DeferredRead[] = []
-  let free: Span[] = []
+  let free: KvSpan[] = []
   for (const read of reads.toSorted((a, b) => a.range!.key.compare(b.range!.key))) {
     const span = spanOf(read.range!.key, read.range!.rangeEnd)
     free = free.filter(earlier => overlaps(earlier, { from: span.from }))

@@ -14,7 +14,7 @@ import {
   repeated,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
-import type { Operation } from '../../storage/engine.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType } from '../messages.ts'
 import { EVERYTHING, eventKey, eventRange, historyKey, latestKey, leasedKey } from '../mvcc/keys.ts'
@@ -22,17 +22,17 @@ import { checkKeys } from '../mvcc/range.ts'
 import {
   type EngineReader,
   encodeVersion,
-  entriesOf,
+  type KeyVersion,
   LatestView,
+  lookupCostOf,
   OwnedKeyValue,
-  type Version,
 } from '../mvcc/view.ts'
 import { requireBatchSize } from '../mvcc/write-set.ts'
 
 /** A change of a key. If the key was deleted, `kv` has only its name and the revision. */
 export const RestoredChange = { kv: message(1, OwnedKeyValue), change: int64(2), isDeletion: bool(3) }
 
-export const Restore = {
+export const RestoreCommand = {
   /** Revision that the store must have, unless `replaces` is set. */
   after: int64(1),
   /** Revision of the store after the command. */
@@ -42,7 +42,7 @@ export const Restore = {
   /** Whether to remove everything first. */
   replaces: bool(5),
 }
-type Restore = DecodedMessage<typeof Restore>
+type RestoreCommand = DecodedMessage<typeof RestoreCommand>
 
 const NO_VALUE = Buffer.alloc(0)
 const NUMBER_MAX = 2 ** 32 - 1
@@ -56,13 +56,13 @@ const REVISIONS_PER_SECOND = 100_000
  * count as compacted, so that a client with one of them reads everything again. `etcdutl snapshot restore`
  * does the same with `--bump-revision` and `--mark-compacted`.
  */
-export function bumpRevision(after: number, wallMs: number): Restore {
+export function bumpRevision(after: number, wallMs: number): RestoreCommand {
   const revision = jumpFrom(after, wallMs, REVISIONS_PER_SECOND)
   return { after, revision, compactedRevision: revision, changes: [], replaces: false }
 }
 
 /** Returns the size of a part of a snapshot. Throws if the machine could not apply it. */
-export function checkRestore({ revision, compactedRevision, changes }: Restore): number {
+export function checkRestore({ revision, compactedRevision, changes }: RestoreCommand): number {
   const isBetween = (value: number, min: number, max: number) => value >= min && value <= max
   let bytes = 0
   let isValid = isBetween(revision, 1, REVISION_MAX) && isBetween(compactedRevision, 0, revision)
@@ -78,7 +78,10 @@ export function checkRestore({ revision, compactedRevision, changes }: Restore):
 }
 
 /** Returns what a restore writes to the engine. */
-export async function operationsOf(restore: Restore, engine: EngineReader): Promise<readonly Operation[]> {
+export async function operationsOf(
+  restore: RestoreCommand,
+  engine: EngineReader,
+): Promise<readonly EngineOperation[]> {
   return operationsOfChanges(
     restore.changes,
     await findFirstListed(restore, engine),
@@ -89,22 +92,22 @@ export async function operationsOf(restore: Restore, engine: EngineReader): Prom
 
 /** Returns what writes changes with their revisions. Those before `firstListed` leave no history. */
 export async function operationsOfChanges(
-  changes: Restore['changes'],
+  changes: RestoreCommand['changes'],
   firstListed: number,
   engine: EngineReader,
   replaces = false,
-): Promise<readonly Operation[]> {
+): Promise<readonly EngineOperation[]> {
   const view = new LatestView(engine)
-  const operations: Operation[] = replaces ? [EVERYTHING] : []
+  const operations: EngineOperation[] = replaces ? [EVERYTHING] : []
   /** The keys that this command has changed, as latin1 strings; undefined if a key was deleted. */
-  const changed = new Map<string, Version | undefined>()
+  const changed = new Map<string, KeyVersion | undefined>()
   let keptBytes = 0
   for (const { kv, change, isDeletion } of changes) {
     const version = { ...kv!, change }
     const { key, modRevision, lease } = version
     const name = key.toString('latin1')
     const previous = changed.has(name) || replaces ? changed.get(name) : await view.get(key)
-    await engine.pause?.(entriesOf(previous))
+    await engine.pause?.(lookupCostOf(previous))
     changed.set(name, isDeletion ? undefined : version)
     if (previous && previous.lease !== 0n)
       operations.push({ type: 'delete', key: leasedKey(previous.lease, key) })
@@ -131,7 +134,7 @@ export async function operationsOfChanges(
  * of an older etcd, lacks the deletions of its compacted revision. So that revision is left out, and no watch
  * can begin there. But if the store was compacted between two parts of it, its list must be completed.
  */
-async function findFirstListed(restore: Restore, engine: EngineReader): Promise<number> {
+async function findFirstListed(restore: RestoreCommand, engine: EngineReader): Promise<number> {
   const { replaces, compactedRevision, changes } = restore
   if (replaces || changes[0]?.kv?.modRevision !== compactedRevision) return compactedRevision + 1
   const scan = engine.scan(eventRange(compactedRevision, compactedRevision + 1))

@@ -16,19 +16,19 @@ import {
   int64,
   message,
 } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Operation } from '../../storage/engine.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
-import { decisionKey, endingLeaseKey, leaseKey, MAP_KEY, type Span } from '../mvcc/keys.ts'
+import { decisionKey, endingLeaseKey, type KvSpan, leaseKey, MAP_KEY } from '../mvcc/keys.ts'
 import { ALL_KEYS, hullOf, StoredSpan, spanFrom } from '../mvcc/spans.ts'
 import type { EngineReader } from '../mvcc/view.ts'
-import type { Command } from './command.ts'
-import type { Effects } from './effects.ts'
+import type { KvCommand } from './command.ts'
+import type { CommandEffects } from './effects.ts'
 import { lockable } from './locks.ts'
 import { rebase } from './rebase.ts'
 import { RegionMap } from './region-map.ts'
-import { answerOperation, encodeAnswer, findAnswer } from './sessions.ts'
-import type { Applying } from './shard-commands.ts'
-import { type Decide, Decision, type Shard } from './shard-messages.ts'
+import { encodeSessionResult, findSessionResult, sessionResultOperation } from './sessions.ts'
+import type { ApplyContext } from './shard-commands.ts'
+import { type DecideCommand, type Shard, TxnDecision } from './shard-messages.ts'
 
 /** A lease from before the first split has no span, although it may have keys anywhere. */
 export const StoredLease = {
@@ -40,19 +40,22 @@ export const StoredLease = {
 }
 
 /** Returns the span that has the keys of a lease, or undefined if it never had any. */
-export function spanOfLease(stored: Buffer): Span | undefined {
+export function spanOfLease(stored: Buffer): KvSpan | undefined {
   const { hasSpan, span } = decodeStored(StoredLease, stored)
   return hasSpan ? span && spanFrom(span) : ALL_KEYS
 }
 
-export async function applyInRoot(command: Command, { state, shard, engine }: Applying): Promise<Effects> {
+export async function applyInRoot(
+  command: KvCommand,
+  { state, shard, engine }: ApplyContext,
+): Promise<CommandEffects> {
   const { stamp, reserve, decide, settle, forget, repaired, compactStore } = command
   const change = (fields: Partial<Shard>) => ({ state: { shard: { ...shard, ...fields } } })
   if (reserve) return change({ ceiling: Math.max(shard.ceiling, reserve.ceiling) })
   if (decide) return applyDecide(decide, stamp, shard, engine)
   if (settle) {
     const stored = await engine.get(decisionKey(settle.id))
-    if (stored) return { result: { decision: decodeStored(Decision, stored) } }
+    if (stored) return { result: { decision: decodeStored(TxnDecision, stored) } }
     return change({ horizon: Math.max(shard.horizon, settle.id) })
   }
   if (forget) return { operations: forget.ids.map(id => ({ type: 'delete', key: decisionKey(id) })) }
@@ -66,32 +69,36 @@ export async function applyInRoot(command: Command, { state, shard, engine }: Ap
 }
 
 async function applyDecide(
-  { decision: wanted, attached, endedLease, endedAt, handOver, session, answer }: Decide,
+  { decision: wanted, attached, endedLease, endedAt, handOver, session, answer }: DecideCommand,
   stamp: number,
   shard: Shard,
   engine: EngineReader,
-): Promise<Effects> {
-  const first = session && (await findAnswer(engine, session))
-  if (first) return { result: { repeated: encodeAnswer(first) } }
+): Promise<CommandEffects> {
+  const first = session && (await findSessionResult(engine, session))
+  if (first) return { result: { repeated: encodeSessionResult(first) } }
   if (wanted!.id <= shard.horizon) throw new KvError('ABORTED')
   const decision = { ...wanted!, revision: stamp }
-  const operations: Operation[] = []
+  const operations: EngineOperation[] = []
   for (const { lease, span } of attached) operations.push(await attach(lease, spanFrom(span!), engine))
   if (endedLease) {
     const stored = await engine.get(endingLeaseKey(endedLease))
     if (!stored || decodeStored(StoredLease, stored).endedAt !== endedAt) throw new KvError('LEASE_NOT_FOUND')
     operations.push({ type: 'delete', key: endingLeaseKey(endedLease) })
   }
-  if (session) operations.push(answerOperation(session, rebase(answer!, stamp)))
+  if (session) operations.push(sessionResultOperation(session, rebase(answer!, stamp)))
   if (decision.shares.length > 0)
-    operations.push({ type: 'put', key: decisionKey(decision.id), value: encodeMessage(Decision, decision) })
+    operations.push({
+      type: 'put',
+      key: decisionKey(decision.id),
+      value: encodeMessage(TxnDecision, decision),
+    })
   if (!handOver) return { operations, result: { decision } }
-  const map = RegionMap.decode(await engine.get(MAP_KEY)).handOver(spanFrom(handOver.span!), handOver.region)
+  const map = RegionMap.decode(await engine.get(MAP_KEY)).withOwner(spanFrom(handOver.span!), handOver.region)
   operations.push({ type: 'put', key: MAP_KEY, value: map.encode() })
   return { operations, result: { decision }, state: { shard: { ...shard, mapRevision: stamp } } }
 }
 
-async function attach(lease: bigint, span: Span, engine: EngineReader): Promise<Operation> {
+async function attach(lease: bigint, span: KvSpan, engine: EngineReader): Promise<EngineOperation> {
   const key = leaseKey(lease)
   const stored = await engine.get(key)
   // As long as its keys can be read, the client must not learn that the lease is gone.

@@ -18,7 +18,7 @@ import {
   repeated,
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Operation } from '../../storage/engine.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { TxnResponse } from '../messages.ts'
 import { sessionKey } from '../mvcc/keys.ts'
@@ -27,14 +27,14 @@ import { requireLease } from '../mvcc/transaction-plan.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 
 /** Names a write of a client. */
-export const Session = {
+export const WriteSession = {
   lease: id64(1),
   sequence: int64(2),
   /** Empty if nobody has to log in. */
   user: string(3),
 }
-type Named = DecodedMessage<typeof Session>
-export type Session = Pick<Named, 'lease' | 'sequence'> & Partial<Named>
+type Named = DecodedMessage<typeof WriteSession>
+export type WriteSession = Pick<Named, 'lease' | 'sequence'> & Partial<Named>
 
 /** Enough to tell whether the rest is needed. */
 const StoredSequence = { sequence: int64(1) }
@@ -45,37 +45,40 @@ const StoredResponse = {
   reads: repeated(message(4, DeferredRead)),
 }
 
-export interface Answer {
+export interface SessionResult {
   readonly revision: number
   readonly txn: TxnResponse
   readonly reads: readonly DeferredRead[]
 }
 
 /** Returns the answer to a write that was carried out before. Throws if the session has ended. */
-export async function findAnswer(
+export async function findSessionResult(
   engine: EngineReader,
-  { lease, sequence, user = '' }: Session,
-): Promise<Answer | undefined> {
+  { lease, sequence, user = '' }: WriteSession,
+): Promise<SessionResult | undefined> {
   await requireLease(engine, lease)
   // The session may have begun before users had to log in.
   const stored = (await engine.get(sessionKey(lease, user))) ?? (await engine.get(sessionKey(lease, '')))
   if (!stored) return undefined
   const last = decodeStored(StoredSequence, stored).sequence
   if (last > sequence) throw new KvError('OLD_SEQUENCE')
-  return last < sequence ? undefined : decodeAnswer(stored)
+  return last < sequence ? undefined : decodeSessionResult(stored)
 }
 
-export function encodeAnswer(answer: Answer): Buffer {
+export function encodeSessionResult(answer: SessionResult): Buffer {
   return encodeMessage(StoredResponse, answer)
 }
 
-export function decodeAnswer(stored: Buffer): Answer {
+export function decodeSessionResult(stored: Buffer): SessionResult {
   const { revision, txn, reads } = decodeStored(StoredResponse, stored)
   return { revision, txn: txn!, reads }
 }
 
 /** Returns the operation that stores the answer to a write. */
-export function answerOperation({ lease, sequence, user = '' }: Session, answer: Answer): Operation {
+export function sessionResultOperation(
+  { lease, sequence, user = '' }: WriteSession,
+  answer: SessionResult,
+): EngineOperation {
   return {
     type: 'put',
     key: sessionKey(lease, user),

@@ -10,65 +10,69 @@
  * - No lock is older than the compacted revision.
  */
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Operation } from '../../storage/engine.ts'
+import type { EngineOperation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import type { TxnRequest } from '../messages.ts'
-import { footprintOf, writeIn, writesOf } from '../mvcc/footprint.ts'
+import { txnFootprintOf, writeIn, writesOf } from '../mvcc/footprint.ts'
 import {
   ALL_LEASED,
   EVERYTHING,
   historyRange,
-  isIn,
+  isInSpan,
+  type KvSpan,
   keyOfLeased,
   latestRange,
   leasedRange,
   preparedKey,
-  type Span,
   spanOf,
 } from '../mvcc/keys.ts'
 import { contains, hullOf, overlaps, spanFrom, storedSpan } from '../mvcc/spans.ts'
-import { Transaction } from '../mvcc/transaction.ts'
+import { MvccTransaction } from '../mvcc/transaction.ts'
 import { chunksOf, type EngineReader } from '../mvcc/view.ts'
 import type { WriteSet } from '../mvcc/write-set.ts'
-import type { Command } from './command.ts'
-import type { Effects } from './effects.ts'
-import { type Claim, findBlocker, lockable } from './locks.ts'
-import type { State } from './machine-state.ts'
+import type { KvCommand } from './command.ts'
+import type { CommandEffects } from './effects.ts'
+import { findBlocker, type LockClaim, lockable } from './locks.ts'
+import type { KvMachineState } from './machine-state.ts'
 import { operationsOfChanges } from './restore.ts'
-import { Prepare, type Resolve, type Shard } from './shard-messages.ts'
+import { PrepareCommand, type ResolveCommand, type Shard } from './shard-messages.ts'
 
 /** The machine, while it applies one command. */
-export interface Applying {
+export interface ApplyContext {
   readonly engine: EngineReader
-  readonly state: State
+  readonly state: KvMachineState
   readonly shard: Shard
   readonly writeSet: WriteSet
   writePart(): Promise<void>
   /** Deletes the keys of a lease in a span. */
-  deleteLeased(lease: bigint, span: Span): Promise<void>
+  deleteLeased(lease: bigint, span: KvSpan): Promise<void>
 }
 
 /** A region with this many locks lets further transactions wait. */
 const LOCKS_MAX = 1_000
 
-export function requireOwned(shard: Shard | undefined, spans: readonly Span[]): void {
+export function requireOwned(shard: Shard | undefined, spans: readonly KvSpan[]): void {
   const owned = shard?.owned
   if (!owned || !spans.every(span => contains(owned, span))) throw new KvError('WRONG_REGION')
 }
 
 /** Returns the refusal of a transaction whose keys are locked. Throws if another region has them. */
-export function findRefusal(txn: TxnRequest, shard: Shard): Effects | undefined {
-  const footprint = footprintOf(txn)
+export function validateUnlocked(txn: TxnRequest, shard: Shard): CommandEffects | undefined {
+  const footprint = txnFootprintOf(txn)
   requireOwned(shard, [...footprint.reads, ...footprint.writes])
   return lockedOut(shard, footprint)
 }
 
-function lockedOut({ locks }: Shard, claim: Claim): Effects | undefined {
+function lockedOut({ locks }: Shard, claim: LockClaim): CommandEffects | undefined {
   const blockerAge = findBlocker(locks, claim)?.age
   return blockerAge === undefined ? undefined : { error: 'LOCKED', result: { blockerAge } }
 }
 
-export async function applyPrepare(prepare: Prepare, stamp: number, at: Applying): Promise<Effects> {
+export async function applyPrepare(
+  prepare: PrepareCommand,
+  stamp: number,
+  at: ApplyContext,
+): Promise<CommandEffects> {
   const { shard, engine } = at
   const { endedLease, takes } = prepare
   const span = spanFrom(prepare.span!)
@@ -85,13 +89,13 @@ export async function applyPrepare(prepare: Prepare, stamp: number, at: Applying
   const copy = takes || prepare.gives ? 0 : shard.copy
   return {
     state: { shard: { ...shard, copy, locks: [...shard.locks, lock] } },
-    operations: [{ type: 'put', key: preparedKey(lock.id), value: encodeMessage(Prepare, prepare) }],
+    operations: [{ type: 'put', key: preparedKey(lock.id), value: encodeMessage(PrepareCommand, prepare) }],
     result: { count: leased?.count },
   }
 }
 
-async function findLeased(engine: EngineReader, lease: bigint, within: Span) {
-  let [spans, count]: [Span[], number] = [[], 0]
+async function findLeased(engine: EngineReader, lease: bigint, within: KvSpan) {
+  let [spans, count]: [KvSpan[], number] = [[], 0]
   for await (const entries of chunksOf(engine, leasedRange(lease, within))) {
     count += entries.length
     spans.push(...entries.map(({ key }) => spanOf(keyOfLeased(key))))
@@ -100,16 +104,16 @@ async function findLeased(engine: EngineReader, lease: bigint, within: Span) {
   return { spans, count }
 }
 
-export async function applyResolve(resolve: Resolve, at: Applying): Promise<Effects> {
+export async function applyResolve(resolve: ResolveCommand, at: ApplyContext): Promise<CommandEffects> {
   const { id, revision } = resolve
   const { engine, writeSet } = at
   const locks = at.shard.locks.filter(lock => lock.id !== id)
   if (locks.length === at.shard.locks.length) return {}
   const shard = { ...at.shard, locks }
-  const operations: Operation[] = [{ type: 'delete', key: preparedKey(id) }]
+  const operations: EngineOperation[] = [{ type: 'delete', key: preparedKey(id) }]
   if (revision === 0) return { state: { shard }, operations }
   const { txn, endedLease, gives, takes, ...rest } = decodeStored(
-    Prepare,
+    PrepareCommand,
     (await engine.get(preparedKey(id)))!,
   )
   const span = spanFrom(rest.span!)
@@ -132,12 +136,20 @@ export async function applyResolve(resolve: Resolve, at: Applying): Promise<Effe
 }
 
 /** Carries out the puts and deletions of a transaction, as far as they are in a span. */
-async function writeShare(txn: TxnRequest, { branches }: Resolve, span: Span, at: Applying): Promise<void> {
+async function writeShare(
+  txn: TxnRequest,
+  { branches }: ResolveCommand,
+  span: KvSpan,
+  at: ApplyContext,
+): Promise<void> {
   const steps = [...writesOf(txn, branches.values())].flatMap(write => writeIn(write, span) ?? [])
-  await new Transaction({ ...at, revisions: at.state }).run({ succeeded: true, steps })
+  await new MvccTransaction({ ...at, revisions: at.state }).run({ succeeded: true, steps })
 }
 
-export async function applyBeginCopy({ beginCopy, generation }: Command, at: Applying): Promise<Effects> {
+export async function applyBeginCopy(
+  { beginCopy, generation }: KvCommand,
+  at: ApplyContext,
+): Promise<CommandEffects> {
   const { copy } = beginCopy!
   const span = spanFrom(beginCopy!.span!)
   const isStale = generation > at.shard.generation
@@ -155,18 +167,21 @@ export async function applyBeginCopy({ beginCopy, generation }: Command, at: App
   return { state, operations: await removalOf(span, shard, at.engine) }
 }
 
-export async function applyCopy({ copy }: Command, { shard, engine }: Applying): Promise<Effects> {
+export async function applyCopy(
+  { copy }: KvCommand,
+  { shard, engine }: ApplyContext,
+): Promise<CommandEffects> {
   requireCopy(shard, copy!.copy)
   const operations = await operationsOfChanges(copy!.changes, copy!.firstListed, engine)
   return { state: { shard: { ...shard, layout: shard.layout + 1 } }, operations }
 }
 
-function requireCopy(shard: Shard, copy: number, span?: Span): void {
+function requireCopy(shard: Shard, copy: number, span?: KvSpan): void {
   if (shard.copy !== copy || (span && !isNeighbour(shard, span))) throw new KvError('ABORTED')
 }
 
 /** Returns whether a region can take a span: it is spare, or ends where the span begins. */
-function isNeighbour({ owned }: Shard, { from }: Span): boolean {
+function isNeighbour({ owned }: Shard, { from }: KvSpan): boolean {
   return !owned || (owned.to.length > 0 && owned.to.equals(from))
 }
 
@@ -174,11 +189,12 @@ function isNeighbour({ owned }: Shard, { from }: Span): boolean {
  * Returns what removes the keys of a span that a region does not own. Their entries in the list of changes
  * stay until a compaction: they are in the order of the revisions, and readers skip foreign keys.
  */
-async function removalOf(span: Span, { owned }: Shard, engine: EngineReader): Promise<Operation[]> {
+async function removalOf(span: KvSpan, { owned }: Shard, engine: EngineReader): Promise<EngineOperation[]> {
   if (!owned) return [EVERYTHING]
-  const operations: Operation[] = []
+  const operations: EngineOperation[] = []
   for await (const entries of chunksOf(engine, ALL_LEASED))
-    for (const { key } of entries) if (isIn(keyOfLeased(key), span)) operations.push({ type: 'delete', key })
+    for (const { key } of entries)
+      if (isInSpan(keyOfLeased(key), span)) operations.push({ type: 'delete', key })
   for (const range of [latestRange(span), historyRange(span)])
     operations.push({ type: 'deleteRange', ...range })
   return operations

@@ -19,10 +19,10 @@ import { TxnRequest, TxnResponse } from '../messages.ts'
 import { StoredSpan } from '../mvcc/spans.ts'
 import { DeferredRead } from '../mvcc/transaction.ts'
 import { RestoredChange } from './restore.ts'
-import { Session } from './sessions.ts'
+import { WriteSession } from './sessions.ts'
 
 /** The keys that a prepared transaction holds in one region. */
-export const Lock = {
+export const TxnLock = {
   /** A revision from the oracle. Each attempt has a new one. */
   id: int64(1),
   /** The id of the first attempt. In a conflict, the older transaction waits and the younger one gives up. */
@@ -37,7 +37,7 @@ export const Lock = {
   nodeId: int64(7),
   patienceMs: int64(8),
 }
-export type Lock = DecodedMessage<typeof Lock>
+export type TxnLock = DecodedMessage<typeof TxnLock>
 
 /** The keys that a region has, and its locks. A store has none of this until its first split. */
 export const Shard = {
@@ -45,7 +45,7 @@ export const Shard = {
   generation: int64(1),
   /** Undefined while the region is spare. */
   owned: message(2, StoredSpan),
-  locks: repeated(message(3, Lock)),
+  locks: repeated(message(3, TxnLock)),
   /** The name of the copy that is coming in; 0 if there is none. */
   copy: int64(4),
   /** Grows whenever a hand-over has added or removed entries. */
@@ -69,8 +69,8 @@ export const Shard = {
 export type Shard = DecodedMessage<typeof Shard>
 
 /** Locks keys, and stores what `resolve` shall do. It has at most one of its last four fields. */
-export const Prepare = {
-  lock: message(1, Lock),
+export const PrepareCommand = {
+  lock: message(1, TxnLock),
   /** The keys that the coordinator takes this region to own. */
   span: message(2, StoredSpan),
   /** The user towards whose share the puts of `txn` count. */
@@ -81,26 +81,26 @@ export const Prepare = {
   /** The name of the copy, and the revision from which on it has the history. */
   takes: message(6, { copy: int64(1), compactedRevision: int64(2) }),
 }
-export type Prepare = DecodedMessage<typeof Prepare>
+export type PrepareCommand = DecodedMessage<typeof PrepareCommand>
 
 /** A region's part of a decision. */
-export const Share = {
+export const DecisionShare = {
   region: int64(1),
   /** The numbers that its changes have in their revision, as pairs: the first of a run, and its length. */
   runs: repeated(int64(2)),
 }
 
-export const Decision = {
+export const TxnDecision = {
   id: int64(1),
   revision: int64(2),
   branches: repeated(bool(3)),
-  shares: repeated(message(4, Share)),
+  shares: repeated(message(4, DecisionShare)),
 }
-export type Decision = DecodedMessage<typeof Decision>
+export type TxnDecision = DecodedMessage<typeof TxnDecision>
 
 /** Commits a transaction at the stamp of this command. */
-export const Decide = {
-  decision: message(1, Decision),
+export const DecideCommand = {
+  decision: message(1, TxnDecision),
   /** The leases that get keys, each with a span that has these keys. */
   attached: repeated(message(2, { lease: id64(1), span: message(2, StoredSpan) })),
   endedLease: id64(3),
@@ -108,7 +108,7 @@ export const Decide = {
   endedAt: int64(7),
   /** The keys that a hand-over moves, and their new region. */
   handOver: message(4, { span: message(1, StoredSpan), region: int64(2) }),
-  session: message(5, Session),
+  session: message(5, WriteSession),
   /** The response for the session, as if the transaction had the revision after `readRevision`. */
   answer: message(6, {
     readRevision: int64(1),
@@ -117,16 +117,16 @@ export const Decide = {
     hasChanges: bool(4),
   }),
 }
-export type Decide = DecodedMessage<typeof Decide>
+export type DecideCommand = DecodedMessage<typeof DecideCommand>
 
 /** Carries out a region's share, and unlocks. Without a revision, it only unlocks. */
-export const Resolve = {
+export const ResolveCommand = {
   id: int64(1),
   revision: int64(2),
   branches: repeated(bool(3)),
   runs: repeated(int64(4)),
 }
-export type Resolve = DecodedMessage<typeof Resolve>
+export type ResolveCommand = DecodedMessage<typeof ResolveCommand>
 
 /** The fields that regions add to a command. */
 export const shardFields = {
@@ -136,9 +136,9 @@ export const shardFields = {
   shard: message(23, {}),
   /** Raises the oracle's ceiling. It has no stamp. */
   reserve: message(24, { ceiling: int64(1) }),
-  prepare: message(25, Prepare),
-  decide: message(26, Decide),
-  resolve: message(27, Resolve),
+  prepare: message(25, PrepareCommand),
+  decide: message(26, DecideCommand),
+  resolve: message(27, ResolveCommand),
   /** Returns the decision of a transaction, or makes sure that none can follow. */
   settle: message(28, { id: int64(1) }),
   /** Removes decisions that all their regions have resolved. */
@@ -163,7 +163,7 @@ export const shardFields = {
 export const ShardResult = {
   /** With LOCKED: the age of the lock in the way. */
   blockerAge: int64(1),
-  decision: message(2, Decision),
+  decision: message(2, TxnDecision),
   /** The number of keys that a region has of an ended lease. */
   count: int64(3),
   /** The response to a write that its session has had before. */
@@ -171,4 +171,4 @@ export const ShardResult = {
 }
 
 /** The regions in the order of their keys. Each ends where the next one begins. */
-export const StoredMap = { regions: repeated(message(1, { from: bytes(1), id: int64(2) })) }
+export const StoredRegionMap = { regions: repeated(message(1, { from: bytes(1), id: int64(2) })) }

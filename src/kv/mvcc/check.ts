@@ -2,9 +2,9 @@
 import { decodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { FieldBudget } from '../../protocol/protobuf/protobuf-reader.ts'
 import { KvError } from '../errors.ts'
-import type { Limits } from '../limits.ts'
+import type { KvLimits } from '../limits.ts'
 import { type PutRequest, type RequestOp, TxnRequest } from '../messages.ts'
-import { nameOf } from './keys.ts'
+import { keyNameOf } from './keys.ts'
 import { checkKeys, checkRange } from './range.ts'
 import { SpanSet } from './span-set.ts'
 
@@ -17,7 +17,7 @@ const LISTS_MAX = 20
 const DEPTH_MAX = 128
 
 /** Throws if a transaction is invalid, whatever the store contains. */
-export function checkTxn(txn: TxnRequest, limits: Limits): void {
+export function checkTxn(txn: TxnRequest, limits: KvLimits): void {
   const { operations } = limits.max
   checkOperations(
     txn,
@@ -36,7 +36,7 @@ export function checkTxn(txn: TxnRequest, limits: Limits): void {
  */
 function checkOperations(
   { compare, success, failure }: TxnRequest,
-  limits: Limits,
+  limits: KvLimits,
   operationsMax: number,
   total: { left: number; comparisonsLeft: number; fields?: FieldBudget },
   depth: number,
@@ -84,8 +84,8 @@ function findChanges(operations: readonly RequestOp[]): Changes {
   for (const { deleteRange } of operations) {
     if (!deleteRange) continue
     // As in etcd, a range without an end counts as empty here.
-    const from = nameOf(deleteRange.key)
-    deletions.add(from, nameOf(deleteRange.rangeEnd) || `${from}\0`)
+    const from = keyNameOf(deleteRange.key)
+    deletions.add(from, keyNameOf(deleteRange.rangeEnd) || `${from}\0`)
   }
   const add = (name: string) => {
     if (deletions.has(name) || puts.has(name)) throw new KvError('DUPLICATE_KEY')
@@ -100,6 +100,6 @@ function findChanges(operations: readonly RequestOp[]): Changes {
     deletions.addAll(first.deletions)
     deletions.addAll(second.deletions)
   }
-  for (const { put } of operations) if (put) add(nameOf(put.key))
+  for (const { put } of operations) if (put) add(keyNameOf(put.key))
   return { puts, deletions }
 }

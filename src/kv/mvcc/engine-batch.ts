@@ -5,7 +5,13 @@
  * earlier ones have changed, although the engine does not have it yet.
  */
 import { invariant } from '../../base/assert.ts'
-import type { KeyRange, KeyValueEngine, Operation, Scan, ScanOptions } from '../../storage/engine.ts'
+import type {
+  EngineOperation,
+  EngineRange,
+  EngineScan,
+  KeyValueEngine,
+  ScanOptions,
+} from '../../storage/engine.ts'
 import { EVERYTHING, isLookedUp } from './keys.ts'
 import type { EngineReader } from './view.ts'
 
@@ -19,7 +25,7 @@ export class EngineBatch implements EngineReader {
   readonly #pause: () => Promise<void>
   /** Number of entries that were scanned since others were served. */
   #scanned = 0
-  #operations: Operation[] = []
+  #operations: EngineOperation[] = []
   /** The changed values that may be looked up, by key as a latin1 string; null if a key was deleted. */
   #values = new Map<string, Buffer | null>()
 
@@ -44,7 +50,7 @@ export class EngineBatch implements EngineReader {
     return this.#operations.length
   }
 
-  add(operations: readonly Operation[]): void {
+  add(operations: readonly EngineOperation[]): void {
     for (const operation of operations) {
       this.#operations.push(operation)
       if (operation.type === 'deleteRange') {
@@ -59,7 +65,7 @@ export class EngineBatch implements EngineReader {
   }
 
   /** Returns what was collected, and begins again. */
-  take(): Operation[] {
+  take(): EngineOperation[] {
     const operations = this.#operations
     this.#operations = []
     this.#values = new Map() // after `clear`, an old table would keep the next one in memory
@@ -76,9 +82,9 @@ export class EngineBatch implements EngineReader {
   }
 
   /** Scans the engine, after everything that was collected is written. */
-  scan(range: KeyRange, options?: ScanOptions): Pick<Scan, 'take' | 'close'> {
+  scan(range: EngineRange, options?: ScanOptions): Pick<EngineScan, 'take' | 'close'> {
     if (this.#operations.length === 0) return this.#engine.scan(range, options)
-    let scan: Scan | undefined
+    let scan: EngineScan | undefined
     return {
       take: async max => {
         if (!scan) {

@@ -4,9 +4,9 @@
  */
 import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { CompareTarget, RequestOp, TxnRequest } from '../messages.ts'
-import { isIn, type Span, spanOf } from './keys.ts'
-import { intersect, unionOf } from './spans.ts'
-import type { Plan } from './transaction-plan.ts'
+import { isInSpan, type KvSpan, spanOf } from './keys.ts'
+import { intersect, unionOfSpans } from './spans.ts'
+import type { TxnPlan } from './transaction-plan.ts'
 
 const NO_END = Buffer.alloc(0)
 const TO_THE_END = Buffer.of(0)
@@ -15,9 +15,9 @@ const NO_OPERATION = completeMessage(RequestOp, {})
 const RANGES_MAX = 8
 
 /** Has the operations of all branches. */
-export interface Footprint {
-  readonly reads: Span[]
-  readonly writes: Span[]
+export interface TxnFootprint {
+  readonly reads: KvSpan[]
+  readonly writes: KvSpan[]
   /** The single keys among both. */
   readonly keys: Buffer[]
   /** The leases that puts name. */
@@ -28,16 +28,16 @@ export interface Footprint {
   scansValues: boolean
 }
 
-export function footprintOf(txn: TxnRequest): Footprint {
+export function txnFootprintOf(txn: TxnRequest): TxnFootprint {
   const found = { reads: [], writes: [], keys: [], leases: [], readsPast: false, scansValues: false }
   addTo(found, txn)
   const { reads, writes, keys } = found
   if (reads.length + writes.length - keys.length <= RANGES_MAX) return found
-  return { ...found, reads: unionOf(reads), writes: unionOf(writes) }
+  return { ...found, reads: unionOfSpans(reads), writes: unionOfSpans(writes) }
 }
 
-function addTo(found: Footprint, { compare, success, failure }: TxnRequest): void {
-  const add = (spans: Span[], key: Buffer, rangeEnd: Buffer, hasValues = false) => {
+function addTo(found: TxnFootprint, { compare, success, failure }: TxnRequest): void {
+  const add = (spans: KvSpan[], key: Buffer, rangeEnd: Buffer, hasValues = false) => {
     const span = spanOf(key, rangeEnd)
     if (rangeEnd.length === 0) found.keys.push(key)
     else found.scansValues ||= hasValues
@@ -58,7 +58,7 @@ function addTo(found: Footprint, { compare, success, failure }: TxnRequest): voi
 }
 
 /** Returns the outcomes of the comparisons in a plan. An outer transaction comes before its nested ones. */
-export function branchesOf({ succeeded, steps }: Plan): boolean[] {
+export function branchesOf({ succeeded, steps }: TxnPlan): boolean[] {
   return [succeeded, ...steps.flatMap(step => ('steps' in step ? branchesOf(step) : []))]
 }
 
@@ -72,8 +72,8 @@ export function* writesOf(txn: TxnRequest, branches: Iterator<boolean>): Iterabl
 }
 
 /** Returns the part of a put or a deletion that is in a span, without the request for previous versions. */
-export function writeIn({ put, deleteRange }: RequestOp, span: Span): RequestOp | undefined {
-  if (put) return isIn(put.key, span) ? { ...NO_OPERATION, put: { ...put, prevKv: false } } : undefined
+export function writeIn({ put, deleteRange }: RequestOp, span: KvSpan): RequestOp | undefined {
+  if (put) return isInSpan(put.key, span) ? { ...NO_OPERATION, put: { ...put, prevKv: false } } : undefined
   const inside = intersect(spanOf(deleteRange!.key, deleteRange!.rangeEnd), span)
   if (!inside) return undefined
   const rangeEnd = deleteRange!.rangeEnd.length === 0 ? NO_END : (inside.to ?? TO_THE_END)
@@ -84,7 +84,7 @@ export function writeIn({ put, deleteRange }: RequestOp, span: Span): RequestOp 
  * Returns what a region must store of a transaction: the writes in its span. All nested transactions stay, so
  * that `writesOf` takes the same branches.
  */
-export function shareOf({ success, failure }: TxnRequest, span: Span): TxnRequest {
+export function shareOf({ success, failure }: TxnRequest, span: KvSpan): TxnRequest {
   const share = (operation: RequestOp): RequestOp | [] => {
     const { range, put, deleteRange, txn } = operation
     if (range) return []

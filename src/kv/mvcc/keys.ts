@@ -20,8 +20,8 @@
 import { escapeZeros, unescapeZeros } from '../../storage/engine/key-escapes.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
-import type { KeyRange, Operation } from '../../storage/engine.ts'
-import { readUnsigned, writeUnsigned } from '../../storage/int64.ts'
+import type { EngineOperation, EngineRange } from '../../storage/engine.ts'
+import { readUint64, writeUint64 } from '../../storage/int64.ts'
 
 const LATEST = 0x63
 const HISTORY = 0x68
@@ -36,7 +36,7 @@ export const STATE_KEY = Buffer.from('a')
 export const MAP_KEY = Buffer.from('m')
 
 /** Removes all entries. */
-export const EVERYTHING: Operation = { type: 'deleteRange', from: Buffer.of(0), to: Buffer.of(0xff) }
+export const EVERYTHING: EngineOperation = { type: 'deleteRange', from: Buffer.of(0), to: Buffer.of(0xff) }
 
 /** Returns whether an entry may be looked up by its key. The others are only scanned. */
 export function isLookedUp(engineKey: Buffer): boolean {
@@ -51,28 +51,28 @@ const CHANGE_BYTES = 12
 const KEY_END = Buffer.of(0, 1)
 
 /** The keys from `from` on that come before `to`. Without `to`, the span has no end. */
-export interface Span {
+export interface KvSpan {
   readonly from: Buffer
   readonly to?: Buffer
 }
 
 /** Returns the span that etcd means with `key` and `rangeEnd`. Without an end, it has only the key. */
-export function spanOf(key: Buffer, rangeEnd?: Buffer): Span {
+export function spanOf(key: Buffer, rangeEnd?: Buffer): KvSpan {
   if (!rangeEnd?.length) return { from: key, to: successorOf(key) }
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? { from: key } : { from: key, to: rangeEnd }
 }
 
-export function isIn(key: Buffer, { from, to }: Span): boolean {
+export function isInSpan(key: Buffer, { from, to }: KvSpan): boolean {
   return key.compare(from) >= 0 && (!to || key.compare(to) < 0)
 }
 
 /** Returns the part of a span that a scan reaches after a key. */
-export function restOf(span: Span, key: Buffer, isReverse: boolean): Span {
+export function restOf(span: KvSpan, key: Buffer, isReverse: boolean): KvSpan {
   return isReverse ? { from: span.from, to: key } : { ...span, from: successorOf(key) }
 }
 
 /** Returns a key as a latin1 string, for maps and comparisons. Such strings have the order of their keys. */
-export function nameOf(key: Buffer): string {
+export function keyNameOf(key: Buffer): string {
   return key.toString('latin1')
 }
 
@@ -80,7 +80,7 @@ export function latestKey(key: Buffer): Buffer {
   return prefixed(LATEST, key)
 }
 
-export function latestRange(span: Span): Required<KeyRange> {
+export function latestRange(span: KvSpan): Required<EngineRange> {
   return rangeOf(LATEST, span, key => key)
 }
 
@@ -90,7 +90,7 @@ export function keyOfLatest(engineKey: Buffer): Buffer {
 }
 
 /** The place of one change: the revision, and its number among the changes of that revision. */
-export interface ChangePlace {
+export interface ChangeRevision {
   readonly modRevision: number
   readonly change: number
 }
@@ -98,17 +98,17 @@ export interface ChangePlace {
 const CHANGE_MAX = 2 ** 32 - 1
 
 /** Returns the last place that a change can have in a revision. */
-export function endOf(modRevision: number): ChangePlace {
+export function endOfRevision(modRevision: number): ChangeRevision {
   return { modRevision, change: CHANGE_MAX }
 }
 
 /** Returns the place just before a change. There may be nothing. */
-export function justBefore({ modRevision, change }: ChangePlace): ChangePlace {
-  return change > 0 ? { modRevision, change: change - 1 } : endOf(modRevision - 1)
+export function justBefore({ modRevision, change }: ChangeRevision): ChangeRevision {
+  return change > 0 ? { modRevision, change: change - 1 } : endOfRevision(modRevision - 1)
 }
 
 /** Hot path: a deletion needs two of these keys for each deleted key. */
-export function historyKey(key: Buffer, place: ChangePlace): Buffer {
+export function historyKey(key: Buffer, place: ChangeRevision): Buffer {
   const escaped = escapeZeros(key)
   const placeAt = 1 + escaped.length + KEY_END.length
   const engineKey = Buffer.allocUnsafe(placeAt + CHANGE_BYTES)
@@ -121,26 +121,26 @@ export function historyKey(key: Buffer, place: ChangePlace): Buffer {
 }
 
 /** Returns the range of the older versions of all keys in a span. */
-export function historyRange(span: Span): Required<KeyRange> {
+export function historyRange(span: KvSpan): Required<EngineRange> {
   return rangeOf(HISTORY, span, escapeZeros)
 }
 
 /** Returns the range of the versions of a key from a revision down. */
-export function historyOf(key: Buffer, newest: ChangePlace): Required<KeyRange> {
+export function historyOf(key: Buffer, newest: ChangeRevision): Required<EngineRange> {
   const { to } = prefixRange(Buffer.concat([prefixed(HISTORY, escapeZeros(key)), KEY_END]))
   return { from: historyKey(key, newest), to }
 }
 
 /** Returns the key and the change in an engine key that `historyKey` has made. */
-export function parseHistoryKey(engineKey: Buffer): { key: Buffer } & ChangePlace {
-  return { key: keyOfHistory(engineKey), ...placeOfHistory(engineKey) }
+export function parseHistoryKey(engineKey: Buffer): { key: Buffer } & ChangeRevision {
+  return { key: keyOfHistory(engineKey), ...revisionOfHistory(engineKey) }
 }
 
 export function keyOfHistory(engineKey: Buffer): Buffer {
   return unescapeZeros(engineKey.subarray(1, engineKey.length - CHANGE_BYTES - KEY_END.length))
 }
 
-export function placeOfHistory(engineKey: Buffer): ChangePlace {
+export function revisionOfHistory(engineKey: Buffer): ChangeRevision {
   const word = (fromEnd: number) => ~engineKey.readInt32BE(engineKey.length - fromEnd) >>> 0
   return { modRevision: word(12) * 2 ** 32 + word(8), change: word(4) }
 }
@@ -153,7 +153,7 @@ export function isSameHistory(one: Buffer, other: Buffer): boolean {
   return true
 }
 
-export function eventKey(place: ChangePlace): Buffer {
+export function eventKey(place: ChangeRevision): Buffer {
   const engineKey = Buffer.allocUnsafe(1 + CHANGE_BYTES)
   engineKey[0] = EVENT
   writeChange(engineKey, 1, place)
@@ -161,17 +161,17 @@ export function eventKey(place: ChangePlace): Buffer {
 }
 
 /** Returns the range of all changes from a revision on that come before another one. */
-export function eventRange(fromRevision: number, toRevision: number): Required<KeyRange> {
+export function eventRange(fromRevision: number, toRevision: number): Required<EngineRange> {
   const at = (modRevision: number) => eventKey({ modRevision, change: 0 })
   return { from: at(fromRevision), to: at(toRevision) }
 }
 
 /** Returns the range of all changes that have followed one. */
-export function eventsAfter(place: ChangePlace): Required<KeyRange> {
+export function eventsAfter(place: ChangeRevision): Required<EngineRange> {
   return { from: successorOf(eventKey(place)), to: Buffer.of(EVENT + 1) }
 }
 
-export function placeOfEvent(engineKey: Buffer): ChangePlace {
+export function revisionOfEvent(engineKey: Buffer): ChangeRevision {
   return parseChange(engineKey.subarray(1))
 }
 
@@ -190,14 +190,14 @@ export function userOfSessionKey(engineKey: Buffer): string | undefined {
 }
 
 /** Returns the range of the last answers to all users whose session is a lease. */
-export function sessionRange(lease: bigint): Required<KeyRange> {
+export function sessionRange(lease: bigint): Required<EngineRange> {
   return prefixRange(sessionKey(lease, ''))
 }
 
-export const ALL_LEASES: Required<KeyRange> = { from: Buffer.of(LEASE), to: Buffer.of(LEASE + 1) }
+export const ALL_LEASES: Required<EngineRange> = { from: Buffer.of(LEASE), to: Buffer.of(LEASE + 1) }
 
 /** The keys of all leases. */
-export const ALL_LEASED: Required<KeyRange> = { from: Buffer.of(LEASED), to: Buffer.of(LEASED + 1) }
+export const ALL_LEASED: Required<EngineRange> = { from: Buffer.of(LEASED), to: Buffer.of(LEASED + 1) }
 
 export function leaseOfKey(engineKey: Buffer): bigint {
   return engineKey.readBigInt64BE(1)
@@ -208,7 +208,7 @@ export function leasedKey(lease: bigint, key: Buffer): Buffer {
 }
 
 /** Returns the range of the keys of a lease, in their order. Without a span, it has all of them. */
-export function leasedRange(lease: bigint, span?: Span): Required<KeyRange> {
+export function leasedRange(lease: bigint, span?: KvSpan): Required<EngineRange> {
   const all = prefixRange(leasedKey(lease, Buffer.alloc(0)))
   return span ? { from: leasedKey(lease, span.from), to: span.to ? leasedKey(lease, span.to) : all.to } : all
 }
@@ -217,8 +217,8 @@ export const endingLeaseKey = (lease: bigint): Buffer => prefixed(ENDING_LEASE, 
 export const preparedKey = (id: number): Buffer => prefixed(PREPARED, leaseBytes(BigInt(id)))
 export const decisionKey = (id: number): Buffer => prefixed(DECISION, leaseBytes(BigInt(id)))
 
-export const ALL_ENDING_LEASES: Required<KeyRange> = prefixRange(Buffer.of(ENDING_LEASE))
-export const ALL_DECISIONS: Required<KeyRange> = prefixRange(Buffer.of(DECISION))
+export const ALL_ENDING_LEASES: Required<EngineRange> = prefixRange(Buffer.of(ENDING_LEASE))
+export const ALL_DECISIONS: Required<EngineRange> = prefixRange(Buffer.of(DECISION))
 
 export function keyOfLeased(engineKey: Buffer): Buffer {
   return engineKey.subarray(9)
@@ -231,17 +231,17 @@ function prefixed(kind: number, rest: Buffer): Buffer {
   return key
 }
 
-function rangeOf(kind: number, { from, to }: Span, encode: (key: Buffer) => Buffer): Required<KeyRange> {
+function rangeOf(kind: number, { from, to }: KvSpan, encode: (key: Buffer) => Buffer): Required<EngineRange> {
   return { from: prefixed(kind, encode(from)), to: to ? prefixed(kind, encode(to)) : Buffer.of(kind + 1) }
 }
 
-function writeChange(engineKey: Buffer, at: number, { modRevision, change }: ChangePlace): void {
-  writeUnsigned(engineKey, modRevision, at)
+function writeChange(engineKey: Buffer, at: number, { modRevision, change }: ChangeRevision): void {
+  writeUint64(engineKey, modRevision, at)
   engineKey.writeUInt32BE(change, at + 8)
 }
 
-function parseChange(bytes: Buffer): ChangePlace {
-  return { modRevision: readUnsigned(bytes, 0), change: bytes.readUInt32BE(8) }
+function parseChange(bytes: Buffer): ChangeRevision {
+  return { modRevision: readUint64(bytes, 0), change: bytes.readUInt32BE(8) }
 }
 
 function leaseBytes(lease: bigint): Buffer {

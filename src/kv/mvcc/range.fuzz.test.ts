@@ -5,7 +5,7 @@ import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { type KeyValue, RangeRequest, SortOrder, SortTarget } from '../messages.ts'
-import { isIn, spanOf } from './keys.ts'
+import { isInSpan, spanOf } from './keys.ts'
 import { sortedVersions } from './sorted-versions.ts'
 
 const STEPS = casesByEffort({ quick: 15, ci: 200, long: 5_000 })
@@ -28,7 +28,7 @@ const textOf = ({ key, modRevision, version, value }: Partial<Record<keyof Kv, u
 /** Answers a request in the simplest way, from all keys of a revision. */
 function answerOf(all: ReadonlyMap<string, Kv>, request: RangeRequest) {
   const { key, rangeEnd, limit, sortOrder, sortTarget, minModRevision, countOnly } = request
-  const inSpan = [...all.values()].filter(kv => isIn(kv.key, spanOf(key, rangeEnd)))
+  const inSpan = [...all.values()].filter(kv => isInSpan(kv.key, spanOf(key, rangeEnd)))
   const rank = ranks[sortTarget]!
   const sign = sortOrder === SortOrder.DESCEND ? -1 : 1
   const found = inSpan
@@ -44,7 +44,8 @@ async function change(memory: MemoryStore, model: Map<string, Kv>): Promise<void
   const first = random.below(KEYS)
   if (random.below(4) === 0) {
     const span = { key: keyOf(first), rangeEnd: keyOf(first + one([1, 30, 700])) }
-    for (const [name, { key }] of model) if (isIn(key, spanOf(span.key, span.rangeEnd))) model.delete(name)
+    for (const [name, { key }] of model)
+      if (isInSpan(key, spanOf(span.key, span.rangeEnd))) model.delete(name)
     await memory.store.deleteRange(span)
     return
   }

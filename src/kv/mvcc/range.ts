@@ -9,17 +9,18 @@ import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.
 import { PART_BYTES } from '../../protocol/protobuf/streamed-message.ts'
 import { KvError } from '../errors.ts'
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from '../messages.ts'
-import { restOf, type Span, spanOf } from './keys.ts'
+import { type KvSpan, restOf, spanOf } from './keys.ts'
 import { type SortSource, sortedVersions } from './sorted-versions.ts'
-import type { Version } from './view.ts'
+import type { KeyVersion } from './view.ts'
 
 /** Maximum length of a key. An engine key can be twice as long, because zero bytes are escaped. */
-export const KEY_BYTES_MAX = 32_000
+export const KV_KEY_BYTES_MAX = 32_000
 
 /** Throws if a key is missing, or too long for the engine. */
 export function checkKeys({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd: Buffer }): void {
   if (key.length === 0) throw new KvError('EMPTY_KEY')
-  if (key.length > KEY_BYTES_MAX || rangeEnd.length > KEY_BYTES_MAX) throw new KvError('REQUEST_TOO_LARGE')
+  if (key.length > KV_KEY_BYTES_MAX || rangeEnd.length > KV_KEY_BYTES_MAX)
+    throw new KvError('REQUEST_TOO_LARGE')
 }
 
 /** Throws if a range request is invalid, whatever the store contains. */
@@ -44,19 +45,19 @@ export function checkStreamedRange(request: RangeRequest): void {
 const VERSION_OVERHEAD = 300
 
 /** Returns the memory that a version takes in a response. */
-export function sizeOf({ key, value }: Pick<Version, 'key' | 'value'>): number {
+export function versionBytesOf({ key, value }: Pick<KeyVersion, 'key' | 'value'>): number {
   return VERSION_OVERHEAD + key.length + value.length
 }
 
 /** The store at the revision that a request wants. */
 export interface RangeSource extends SortSource {
   /** Returns the number of keys in a span of the view. */
-  count(span: Span): Promise<number>
+  count(span: KvSpan): Promise<number>
 }
 
 /** Some keys of a response. The last part also has `count`. */
 export interface RangePart extends EncodableMessage<typeof RangeResponse> {
-  readonly kvs: readonly Version[]
+  readonly kvs: readonly KeyVersion[]
 }
 
 /**
@@ -73,19 +74,23 @@ export async function* readRange(source: RangeSource, request: RangeRequest): As
   const isByKey = sortTarget === SortTarget.KEY
   const chunks = isByKey
     ? source.view.scan(span, { reverse, ...(request.limit > 0 && { expected: limit + 1 }) })
-    : sortedVersions(source, span, { ...request, limit: limit + 1, isWanted: one => isWanted(one, request) })
-  let [kvs, bytes]: [Version[], number] = [[], 0]
+    : sortedVersions(source, span, {
+        ...request,
+        limit: limit + 1,
+        isWanted: one => passesFilters(one, request),
+      })
+  let [kvs, bytes]: [KeyVersion[], number] = [[], 0]
   let [visited, matches] = [0, 0]
-  let rest: Span | undefined
+  let rest: KvSpan | undefined
   for await (const versions of chunks) {
     for (const one of versions) {
-      if (!isWanted(one, request) || ++matches > limit) continue
+      if (!passesFilters(one, request) || ++matches > limit) continue
       if (bytes >= PART_BYTES) {
         yield { kvs }
         ;[kvs, bytes] = [[], 0]
       }
       kvs.push(keysOnly ? withoutValue(one) : one)
-      bytes += sizeOf(kvs.at(-1)!)
+      bytes += versionBytesOf(kvs.at(-1)!)
     }
     visited += versions.length
     if (matches <= limit) continue
@@ -97,8 +102,8 @@ export async function* readRange(source: RangeSource, request: RangeRequest): As
 }
 
 /** Returns the response to a request for a single key. */
-export function responseWith(version: Version | undefined, request: RangeRequest): RangePart {
-  const isShown = version && !request.countOnly && isWanted(version, request)
+export function responseWith(version: KeyVersion | undefined, request: RangeRequest): RangePart {
+  const isShown = version && !request.countOnly && passesFilters(version, request)
   const kvs = isShown ? [request.keysOnly ? withoutValue(version) : version] : []
   return { kvs, more: false, count: version ? 1 : 0 }
 }
@@ -106,12 +111,12 @@ export function responseWith(version: Version | undefined, request: RangeRequest
 const NO_VALUE = Buffer.alloc(0)
 
 /** Nothing in the result keeps the value in memory. */
-function withoutValue({ key, createRevision, modRevision, version, lease, change }: Version): Version {
+function withoutValue({ key, createRevision, modRevision, version, lease, change }: KeyVersion): KeyVersion {
   return { key, createRevision, modRevision, version, value: NO_VALUE, lease, change }
 }
 
 /** Returns whether a version passes the filters of a request. */
-export function isWanted({ modRevision, createRevision }: Version, request: RangeRequest): boolean {
+export function passesFilters({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   return (
     modRevision >= minModRevision &&

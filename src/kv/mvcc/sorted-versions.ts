@@ -10,11 +10,11 @@
 import { Heap } from '../../base/heap.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
 import { SortOrder, SortTarget } from '../messages.ts'
-import { nameOf, type Span } from './keys.ts'
-import { entriesOf, type Version, type View } from './view.ts'
+import { type KvSpan, keyNameOf } from './keys.ts'
+import { type KeyVersion, lookupCostOf, type MvccView } from './view.ts'
 
 export interface SortSource {
-  readonly view: View
+  readonly view: MvccView
   /** Called after some work. Returns a promise if others must be served first. */
   pause(entries: number): Promise<void> | undefined
   /** Limits the number of sorts with much memory. Without it, no sort gets that. */
@@ -26,7 +26,7 @@ export interface Sorting {
   readonly sortOrder: number
   /** Largest number of versions. */
   readonly limit: number
-  readonly isWanted: (version: Version) => boolean
+  readonly isWanted: (version: KeyVersion) => boolean
 }
 
 /** Memory for one pass. That is enough for about 4,000 usual keys, */
@@ -43,18 +43,18 @@ interface Item {
   readonly name: string
 }
 
-const rankBy: Readonly<Record<number, (version: Version) => Item['rank']>> = {
+const rankBy: Readonly<Record<number, (version: KeyVersion) => Item['rank']>> = {
   [SortTarget.VERSION]: ({ version }) => version,
   [SortTarget.CREATE]: ({ createRevision }) => createRevision,
   [SortTarget.MOD]: ({ modRevision }) => modRevision,
-  [SortTarget.VALUE]: ({ value }) => nameOf(value),
+  [SortTarget.VALUE]: ({ value }) => keyNameOf(value),
 }
 
 export async function* sortedVersions(
   source: SortSource,
-  span: Span,
+  span: KvSpan,
   sorting: Sorting,
-): AsyncIterable<readonly Version[]> {
+): AsyncIterable<readonly KeyVersion[]> {
   const sort = new Sort(source, span, sorting)
   try {
     do {
@@ -62,7 +62,7 @@ export async function* sortedVersions(
       for (let item = items.pop(); item; item = items.pop()) {
         const version = (await source.view.get(Buffer.from(item.name, 'latin1')))!
         yield [version]
-        await source.pause(entriesOf(version))
+        await source.pause(lookupCostOf(version))
       }
     } while (!sort.isDone)
   } finally {
@@ -72,7 +72,7 @@ export async function* sortedVersions(
 
 class Sort {
   readonly #source: SortSource
-  readonly #span: Span
+  readonly #span: KvSpan
   readonly #sorting: Sorting
   /** The last item of the pass before. */
   #after: Item | undefined
@@ -82,7 +82,7 @@ class Sort {
   /** Whether this sort has its permit. */
   isLarge = false
 
-  constructor(source: SortSource, span: Span, sorting: Sorting) {
+  constructor(source: SortSource, span: KvSpan, sorting: Sorting) {
     this.#source = source
     this.#span = span
     this.#sorting = sorting
@@ -99,7 +99,7 @@ class Sort {
     for await (const versions of this.#source.view.scan(this.#span)) {
       for (const version of versions) {
         if (!isWanted(version)) continue
-        const item = { rank: rankBy[sortTarget]!(version), name: nameOf(version.key) }
+        const item = { rank: rankBy[sortTarget]!(version), name: keyNameOf(version.key) }
         if (this.#after && this.#compare(item, this.#after) <= 0) continue
         if (dropped && this.#compare(item, dropped) > 0) continue
         heap.push(item)

@@ -3,15 +3,15 @@
  */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
-import { isIn, type Span } from './keys.ts'
+import { isInSpan, type KvSpan } from './keys.ts'
 import { SpanIndex } from './span-index.ts'
 
 test('finds exactly the spans that have a key, while spans come and go', () => {
   const random = new SeededRandom(1)
   const key = () =>
     Buffer.from(Array.from({ length: random.below(4) }, () => [0, 1, 128, 255][random.below(4)]!))
-  const index = new SpanIndex<{ span: Span; id: number }>()
-  const items: { span: Span; id: number }[] = []
+  const index = new SpanIndex<{ span: KvSpan; id: number }>()
+  const items: { span: KvSpan; id: number }[] = []
   const idsOf = (some: typeof items) => some.map(({ id }) => id).sort((a, b) => a - b)
   for (let id = 0; id < 2_000; id++) {
     if (random.below(200) < items.length) index.delete(items.splice(random.below(items.length), 1)[0]!)
@@ -20,7 +20,7 @@ test('finds exactly the spans that have a key, while spans come and go', () => {
       index.add(items.at(-1)!)
     }
     const wanted = key()
-    expect(idsOf(index.find(wanted))).toEqual(idsOf(items.filter(({ span }) => isIn(wanted, span))))
+    expect(idsOf(index.find(wanted))).toEqual(idsOf(items.filter(({ span }) => isInSpan(wanted, span))))
   }
 })
 

@@ -5,7 +5,7 @@
  * Adding and deleting take O(log n) steps, and so does finding, for each span that is found. Items with the
  * same span share a node. Keys are latin1 strings here, because V8 compares them much faster than buffers.
  */
-import { nameOf, type Span } from './keys.ts'
+import { type KvSpan, keyNameOf } from './keys.ts'
 
 interface Interval {
   readonly from: string
@@ -24,7 +24,7 @@ interface Node<T> extends Interval {
 /** Comes after all latin1 strings. */
 const NO_END = '\u0100'
 
-export class SpanIndex<T extends { readonly span: Span }> {
+export class SpanIndex<T extends { readonly span: KvSpan }> {
   #root: Node<T> | undefined
   readonly #nodes = new Map<T, Node<T>>()
   /** Number of nodes that `find` has visited so far. */
@@ -41,7 +41,7 @@ export class SpanIndex<T extends { readonly span: Span }> {
 
   add(item: T): void {
     const { from, to } = item.span
-    const interval = { from: nameOf(from), to: to ? nameOf(to) : NO_END }
+    const interval = { from: keyNameOf(from), to: to ? keyNameOf(to) : NO_END }
     this.#root = this.#insert(this.#root, interval, item)
   }
 
@@ -56,7 +56,7 @@ export class SpanIndex<T extends { readonly span: Span }> {
   /** Returns the items whose span has a key. */
   find(key: Buffer): T[] {
     const found: T[] = []
-    if (this.#root) this.#collect(this.#root, nameOf(key), found)
+    if (this.#root) this.#collect(this.#root, keyNameOf(key), found)
     return found
   }
 

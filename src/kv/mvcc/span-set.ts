@@ -1,21 +1,21 @@
 /** A set of keys that is made of spans. Keys are latin1 strings, which compare like their bytes. */
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
-import { nameOf, type Span } from './keys.ts'
+import { type KvSpan, keyNameOf } from './keys.ts'
 
 /** A name above that of every key. */
 export const NO_END = '\u0100'
 
-export function namesOf({ from, to }: Span): [from: string, to: string] {
-  return [nameOf(from), to ? nameOf(to) : NO_END]
+export function spanNamesOf({ from, to }: KvSpan): [from: string, to: string] {
+  return [keyNameOf(from), to ? keyNameOf(to) : NO_END]
 }
 
 export class SpanSet {
   /** The beginnings and ends of spans that do not touch each other, in ascending order. */
   readonly #bounds: string[] = []
 
-  static of(spans: readonly Span[]): SpanSet {
+  static of(spans: readonly KvSpan[]): SpanSet {
     const set = new SpanSet()
-    for (const span of spans) set.add(...namesOf(span))
+    for (const span of spans) set.add(...spanNamesOf(span))
     return set
   }
 

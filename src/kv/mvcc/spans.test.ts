@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isIn, type Span } from './keys.ts'
+import { isInSpan, type KvSpan } from './keys.ts'
 import { contains, hullOf, intersect, overlaps, shorten } from './spans.ts'
 
 /** All keys of up to two bytes from a small alphabet, and all spans between them. */
@@ -7,16 +7,16 @@ const bytes = [0, 1, 0xff]
 const keys = [[], ...bytes.map(one => [one]), ...bytes.flatMap(a => bytes.map(b => [a, b]))].map(one =>
   Buffer.from(one),
 )
-const spans: Span[] = keys.flatMap(from => [
+const spans: KvSpan[] = keys.flatMap(from => [
   { from },
   ...keys.filter(to => from.compare(to) < 0).map(to => ({ from, to })),
 ])
-const keysIn = (span: Span | undefined) => keys.filter(key => span && isIn(key, span))
+const keysIn = (span: KvSpan | undefined) => keys.filter(key => span && isInSpan(key, span))
 
 test('the arithmetic of spans agrees with the sets of their keys', () => {
   const wrong = spans.flatMap(one =>
     spans.filter(other => {
-      const shared = keysIn(one).filter(key => isIn(key, other)).length
+      const shared = keysIn(one).filter(key => isInSpan(key, other)).length
       return (
         overlaps(one, other) !== shared > 0 ||
         keysIn(intersect(one, other)).length !== shared ||

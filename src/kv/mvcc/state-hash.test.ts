@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import { decodeCommand, encodeCommand } from '../machine/command.ts'
-import { Machine } from '../machine/machine.ts'
-import { hashOf } from './state-hash.ts'
+import { KvMachine } from '../machine/kv-machine.ts'
+import { stateHashOf } from './state-hash.ts'
 
 const soon = () => new Promise<void>(resolve => setImmediate(resolve))
 
 async function openMachine() {
-  const machine = await Machine.open(openMemoryEngine(), 'log')
+  const machine = await KvMachine.open(openMemoryEngine(), 'log')
   let offset = 0
   const apply = async (command: Parameters<typeof encodeCommand>[0]) => {
     await machine.apply(decodeCommand(encodeCommand(command)), offset++)
@@ -15,7 +15,7 @@ async function openMachine() {
   }
   const put = (key: string, value: string | Buffer) =>
     apply({ txn: { success: [{ put: { key: Buffer.from(key), value: Buffer.from(value) } }] } })
-  const hash = (revision = 0) => machine.read(revision, view => hashOf(view, soon))
+  const hash = (revision = 0) => machine.read(revision, view => stateHashOf(view, soon))
   return { machine, apply, put, hash }
 }
 

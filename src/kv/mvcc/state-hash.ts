@@ -7,14 +7,14 @@
 import { crc32c } from '../../base/crc32c.ts'
 import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { KeyValue } from '../messages.ts'
-import type { View } from './view.ts'
+import type { MvccView } from './view.ts'
 
 const EVERYTHING = { from: Buffer.alloc(0) }
 /** The checksum without any keys, as in etcd. A client would take 0 for a missing answer. */
 export const EMPTY_HASH = 1_084_519_789
 
 /** `pause` lets others do something. It is called often, because there may be many keys. */
-export async function hashOf(view: View, pause: () => Promise<void>): Promise<number> {
+export async function stateHashOf(view: MvccView, pause: () => Promise<void>): Promise<number> {
   let hash = 0
   for await (const versions of view.scan(EVERYTHING)) {
     for (const version of versions) {

@@ -15,22 +15,22 @@ import {
   type RequestOp,
   TxnRequest,
 } from '../messages.ts'
-import { leaseKey, nameOf, spanOf } from './keys.ts'
-import { namesOf, SpanSet } from './span-set.ts'
+import { keyNameOf, leaseKey, spanOf } from './keys.ts'
+import { SpanSet, spanNamesOf } from './span-set.ts'
 import {
   type EngineReader,
-  entriesOf,
+  type KeyVersion,
+  lookupCostOf,
+  type MvccView,
   type Revisions,
   requireRevision,
-  type Version,
-  type View,
   viewAt,
 } from './view.ts'
 
-export interface Plan {
+export interface TxnPlan {
   readonly succeeded: boolean
   /** The operations, with a plan in the place of each nested transaction. */
-  readonly steps: readonly (RequestOp | Plan)[]
+  readonly steps: readonly (RequestOp | TxnPlan)[]
 }
 
 /**
@@ -47,16 +47,16 @@ export const PLAN_LIMITS = {
 
 /** Replaces what a planner finds in its engine, because a store with regions has that elsewhere. */
 export interface PlanSource {
-  readonly before?: View
+  readonly before?: MvccView
   /** False if the root checks the leases. */
   readonly checksLeases?: boolean
 }
 
-export class Planner {
+export class TxnPlanner {
   readonly #checksLeases: boolean
   readonly #engine: EngineReader
   readonly #revisions: Revisions
-  readonly #before: View
+  readonly #before: MvccView
   /** The keys that earlier operations delete. */
   readonly #deleted = new SpanSet()
   #comparedKeys = 0
@@ -75,16 +75,16 @@ export class Planner {
   }
 
   /** Returns the plan of a transaction that `checkTxn` has accepted. Throws the error for its client. */
-  async plan(txn: TxnRequest): Promise<Plan> {
+  async plan(txn: TxnRequest): Promise<TxnPlan> {
     let succeeded = true
     for (const compare of txn.compare) succeeded &&= await this.#isTrue(compare)
-    const steps: (RequestOp | Plan)[] = []
+    const steps: (RequestOp | TxnPlan)[] = []
     for (const operation of succeeded ? txn.success : txn.failure) {
       const { range, put, deleteRange, txn: nested } = operation
       if (range) this.#checkRevision(range.revision)
       else if (put) {
         if (put.lease !== 0n || put.ignoreValue || put.ignoreLease) await this.#checkPut(put)
-      } else if (deleteRange) this.#deleted.add(...namesOf(spanOf(deleteRange.key, deleteRange.rangeEnd)))
+      } else if (deleteRange) this.#deleted.add(...spanNamesOf(spanOf(deleteRange.key, deleteRange.rangeEnd)))
       const isNested = nested && !range && !put && !deleteRange
       this.hasWrites ||= !range && (put ?? deleteRange) !== undefined
       steps.push(isNested ? await this.plan(decodeStored(TxnRequest, nested)) : operation)
@@ -101,7 +101,7 @@ export class Planner {
     let wanted = lease
     if (ignoreValue || ignoreLease) {
       // No earlier operation puts the same key.
-      const present = this.#deleted.has(nameOf(key)) ? undefined : await this.#get(key)
+      const present = this.#deleted.has(keyNameOf(key)) ? undefined : await this.#get(key)
       if (!present) throw new KvError('KEY_NOT_FOUND')
       if (ignoreLease) wanted = present.lease
       if (ignoreValue) this.copiedBytes += present.value.length
@@ -110,9 +110,9 @@ export class Planner {
     if (wanted !== 0n && this.#checksLeases) await requireLease(this.#engine, wanted)
   }
 
-  async #get(key: Buffer): Promise<Version | undefined> {
+  async #get(key: Buffer): Promise<KeyVersion | undefined> {
     const version = await this.#before.get(key)
-    const pausing = this.#engine.pause?.(entriesOf(version))
+    const pausing = this.#engine.pause?.(lookupCostOf(version))
     if (pausing) await pausing
     return version
   }
@@ -132,7 +132,7 @@ export class Planner {
   }
 
   /** Counts version by version, because the chunks of a scan differ between replicas. */
-  #holds(compare: Compare, version: Version | undefined): boolean {
+  #holds(compare: Compare, version: KeyVersion | undefined): boolean {
     const { comparedKeys, comparedBytes } = PLAN_LIMITS
     this.#comparedBytes += version ? version.key.length + version.value.length : 0
     if (++this.#comparedKeys > comparedKeys || this.#comparedBytes > comparedBytes)
@@ -156,7 +156,7 @@ export async function requireLease(engine: EngineReader, lease: bigint): Promise
   if (!(await engine.get(leaseKey(lease)))) throw new KvError('LEASE_NOT_FOUND')
 }
 
-function orderOf(compare: Compare, version: Version | undefined): number {
+function orderOf(compare: Compare, version: KeyVersion | undefined): number {
   switch (compare.target) {
     case CompareTarget.VERSION:
       return (version?.version ?? 0) - compare.version

@@ -24,9 +24,16 @@ import {
   TxnResponse,
 } from '../messages.ts'
 import { spanOf } from './keys.ts'
-import { type RangePart, responseWith, sizeOf } from './range.ts'
-import type { Plan } from './transaction-plan.ts'
-import { type EngineReader, entriesOf, type Revisions, type Version, type View, viewAt } from './view.ts'
+import { type RangePart, responseWith, versionBytesOf } from './range.ts'
+import type { TxnPlan } from './transaction-plan.ts'
+import {
+  type EngineReader,
+  type KeyVersion,
+  lookupCostOf,
+  type MvccView,
+  type Revisions,
+  viewAt,
+} from './view.ts'
 import type { WriteSet } from './write-set.ts'
 
 /** A result that is left out of a response: the keys of a range, or the previous versions of a write. */
@@ -49,7 +56,7 @@ export const RESULT_BYTES_MAX = 64 << 10
  */
 const RUN_KEYS_MIN = 200
 
-export interface TransactionOptions {
+export interface MvccTransactionOptions {
   readonly engine: EngineReader
   /** The revisions of the store before the command. */
   readonly revisions: Revisions
@@ -57,11 +64,11 @@ export interface TransactionOptions {
   /** Writes what the draft has. Undefined if the command must be written in one piece. */
   readonly writePart: (() => Promise<void>) | undefined
   /** Returns the view of an earlier revision, if `engine` does not have the keys. */
-  readonly viewAt?: (revision: number) => View
+  readonly viewAt?: (revision: number) => MvccView
 }
 
-export class Transaction {
-  readonly #options: TransactionOptions
+export class MvccTransaction {
+  readonly #options: MvccTransactionOptions
   readonly reads: DeferredRead[] = []
   /** Memory for the results in the response. */
   resultBytes = 0
@@ -69,11 +76,11 @@ export class Transaction {
   #operation = -1
   #lastHeader: { readonly revision: number } | undefined
 
-  constructor(options: TransactionOptions) {
+  constructor(options: MvccTransactionOptions) {
     this.#options = options
   }
 
-  async run({ succeeded, steps }: Plan): Promise<TxnResponse> {
+  async run({ succeeded, steps }: TxnPlan): Promise<TxnResponse> {
     const responses: ResponseOp[] = []
     for (const step of steps) {
       this.#operation++
@@ -94,14 +101,14 @@ export class Transaction {
   }
 
   /** Returns whether the response has room for a version, and takes the room. */
-  #keeps(version: Version): boolean {
-    if (this.resultBytes + sizeOf(version) > RESULT_BYTES_MAX) return false
-    this.resultBytes += sizeOf(version)
+  #keeps(version: KeyVersion): boolean {
+    if (this.resultBytes + versionBytesOf(version) > RESULT_BYTES_MAX) return false
+    this.resultBytes += versionBytesOf(version)
     return true
   }
 
   /** Returns the result of a range request, or undefined if it is deferred. */
-  async #read(view: View, request: RangeRequest): Promise<RangePart | undefined> {
+  async #read(view: MvccView, request: RangeRequest): Promise<RangePart | undefined> {
     if (request.rangeEnd.length > 0) return undefined
     const version = await view.get(request.key)
     await this.#rest(version)
@@ -122,7 +129,10 @@ export class Transaction {
     return { header: this.#header, ...result }
   }
 
-  #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest, previous: Version | undefined) {
+  #put(
+    { key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest,
+    previous: KeyVersion | undefined,
+  ) {
     const { writeSet } = this.#options
     const isKept = prevKv && previous && this.#keeps(previous)
     if (prevKv && previous && !isKept) this.#defer({ key }, writeSet.changeCount)
@@ -135,7 +145,7 @@ export class Transaction {
     const { changeCount } = writeSet
     const span = spanOf(key, rangeEnd)
     const one = rangeEnd.length === 0 ? await writeSet.get(key) : undefined
-    let prevKvs: Version[] | undefined = []
+    let prevKvs: KeyVersion[] | undefined = []
     for await (const versions of rangeEnd.length > 0 ? writeSet.scan(span) : [one ? [one] : []]) {
       for (const version of versions) {
         if (prevKv && prevKvs && this.#keeps(version)) prevKvs.push(version)
@@ -158,9 +168,9 @@ export class Transaction {
   }
 
   /** Called after an operation that has looked up a version. Returns a promise if the next one must wait. */
-  #rest(version: Version | undefined): Promise<void> | undefined {
+  #rest(version: KeyVersion | undefined): Promise<void> | undefined {
     const { engine, writeSet, writePart } = this.#options
-    return writePart && writeSet.hasPart ? writePart() : engine.pause?.(entriesOf(version))
+    return writePart && writeSet.hasPart ? writePart() : engine.pause?.(lookupCostOf(version))
   }
 
   /** The revision that an operation reports: the new one as soon as something has changed. */

@@ -12,36 +12,36 @@ import { bytes, encodeMessage, id64, int64, string } from '../../protocol/protob
 import { ProtobufReader } from '../../protocol/protobuf/protobuf-reader.ts'
 import { compareKeys } from '../../storage/engine/key-order.ts'
 import {
-  type Entry,
-  type KeyRange,
+  type EngineEntry,
+  type EngineRange,
+  type EngineScan,
   type KeyValueEngine,
   NO_VALUE,
-  type Scan,
   type ScanOptions,
 } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { KeyValue } from '../messages.ts'
 import {
-  type ChangePlace,
-  endOf,
+  type ChangeRevision,
+  endOfRevision,
   eventsAfter,
   historyOf,
   historyRange,
-  isIn,
+  isInSpan,
   isSameHistory,
+  type KvSpan,
+  keyNameOf,
   keyOfHistory,
   keyOfLatest,
   latestKey,
   latestRange,
-  nameOf,
-  placeOfHistory,
   restOf,
-  type Span,
+  revisionOfHistory,
 } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
 
 /** A version of a key, with its number among the changes of its revision. */
-export interface Version extends KeyValue, ChangePlace {
+export interface KeyVersion extends KeyValue, ChangeRevision {
   /** The version as an engine has it, if it comes from there. */
   readonly stored?: Buffer
   /** The user towards whose share it counts, unless this is empty; see `UserShares`. */
@@ -53,7 +53,7 @@ export const OwnedKeyValue = { ...KeyValue, owner: string(8) }
 
 /** The part of an engine, or of its snapshot, that views read. */
 export interface EngineReader extends Pick<KeyValueEngine, 'get'> {
-  scan(range: KeyRange, options?: ScanOptions): Pick<Scan, 'take' | 'close'>
+  scan(range: EngineRange, options?: ScanOptions): Pick<EngineScan, 'take' | 'close'>
   /** Called after a scan has read some entries. Returns a promise if others must be served first. */
   pause?(entries: number): Promise<void> | undefined
 }
@@ -65,13 +65,13 @@ export interface ChunkOptions {
   readonly expected?: number
 }
 
-export interface View {
+export interface MvccView {
   /** Returns a promise only if the disk has to be read. */
-  get(key: Buffer): Version | undefined | Promise<Version | undefined>
+  get(key: Buffer): KeyVersion | undefined | Promise<KeyVersion | undefined>
   /** Yields the versions in a span, in the order of their keys. Each step yields at least one. */
-  scan(span: Span, options?: Omit<ChunkOptions, 'keysOnly'>): AsyncIterable<readonly Version[]>
+  scan(span: KvSpan, options?: Omit<ChunkOptions, 'keysOnly'>): AsyncIterable<readonly KeyVersion[]>
   /** Returns the number of keys in a span. May stop as soon as it has found more than `max`. */
-  count(span: Span, max?: number): Promise<number>
+  count(span: KvSpan, max?: number): Promise<number>
 }
 
 /** The revisions that a store has. */
@@ -93,17 +93,17 @@ export function requireRevision(revision: number, { revision: newest, compactedR
  * Returns a view of a revision; 0 means the newest. Throws if the store does not have the revision. The view
  * also shows the first `changes` of the revision after it.
  */
-export function viewAt(wanted: number, engine: EngineReader, revisions: Revisions, changes = 0): View {
+export function viewAt(wanted: number, engine: EngineReader, revisions: Revisions, changes = 0): MvccView {
   requireRevision(wanted, revisions)
   const revision = wanted > 0 ? wanted : revisions.revision
   if (revision === revisions.revision && revisions.partialChanges === 0) return new LatestView(engine)
-  const last = changes > 0 ? { modRevision: revision + 1, change: changes - 1 } : endOf(revision)
+  const last = changes > 0 ? { modRevision: revision + 1, change: changes - 1 } : endOfRevision(revision)
   return new PastView(engine, last, revisions.revision - revision <= RECENT_CHANGES)
 }
 
 /** Returns a view of a revision that the store has, although it may have parts of later ones. */
-export function pastViewAt(revision: number, engine: EngineReader): View {
-  return new PastView(engine, endOf(revision), false)
+export function pastViewAt(revision: number, engine: EngineReader): MvccView {
+  return new PastView(engine, endOfRevision(revision), false)
 }
 
 /** Largest number of entries that are read at once. */
@@ -134,12 +134,12 @@ const StoredVersion = {
   owner: string(7),
 }
 
-export function encodeVersion(version: Version): Buffer {
+export function encodeVersion(version: KeyVersion): Buffer {
   return version.stored ?? encodeMessage(StoredVersion, version)
 }
 
 /** Hot path: written out, because `decodeStored` would take a fifth of the time of a page. */
-export function decodeVersion(key: Buffer, stored: Buffer): Version {
+export function decodeVersion(key: Buffer, stored: Buffer): KeyVersion {
   const version = {
     key,
     createRevision: 0,
@@ -166,26 +166,26 @@ export function decodeVersion(key: Buffer, stored: Buffer): Version {
 }
 
 /** The newest revision. */
-export class LatestView implements View {
+export class LatestView implements MvccView {
   readonly #engine: EngineReader
 
   constructor(engine: EngineReader) {
     this.#engine = engine
   }
 
-  get(key: Buffer): Version | undefined | Promise<Version | undefined> {
+  get(key: Buffer): KeyVersion | undefined | Promise<KeyVersion | undefined> {
     const found = this.#engine.get(latestKey(key))
     if (isPromise(found)) return found.then(stored => stored && decodeVersion(key, stored))
     return found && decodeVersion(key, found)
   }
 
-  async *scan(span: Span, options?: ChunkOptions): AsyncIterable<readonly Version[]> {
+  async *scan(span: KvSpan, options?: ChunkOptions): AsyncIterable<readonly KeyVersion[]> {
     for await (const entries of chunksOf(this.#engine, latestRange(span), options))
       yield entries.map(({ key, value }) => decodeVersion(keyOfLatest(key), value))
   }
 
-  count(span: Span, max?: number): Promise<number> {
-    return countOf(chunksOf(this.#engine, latestRange(span), { keysOnly: true, expected: CHUNK }), max)
+  count(span: KvSpan, max?: number): Promise<number> {
+    return countUpTo(chunksOf(this.#engine, latestRange(span), { keysOnly: true, expected: CHUNK }), max)
   }
 }
 
@@ -198,35 +198,39 @@ interface Older {
 }
 
 /** The store just after one of its changes. */
-class PastView implements View {
+class PastView implements MvccView {
   readonly #engine: EngineReader
   readonly #latest: LatestView
-  readonly #last: ChangePlace
+  readonly #last: ChangeRevision
   /** Whether only a few revisions have come since. */
   readonly #isRecent: boolean
 
-  constructor(engine: EngineReader, last: ChangePlace, isRecent: boolean) {
+  constructor(engine: EngineReader, last: ChangeRevision, isRecent: boolean) {
     this.#engine = engine
     this.#latest = new LatestView(engine)
     this.#last = last
     this.#isRecent = isRecent
   }
 
-  async get(key: Buffer): Promise<Version | undefined> {
+  async get(key: Buffer): Promise<KeyVersion | undefined> {
     const latest = await this.#latest.get(key)
     if (latest && this.#shows(latest)) return latest
     // The caller pays only for the version that it gets.
-    if (entriesOf(latest) > LOOKUP_ENTRIES) await this.#engine.pause?.(entriesOf(latest))
+    if (lookupCostOf(latest) > LOOKUP_ENTRIES) await this.#engine.pause?.(lookupCostOf(latest))
     const [entry] = await firstOf(this.#engine, historyOf(key, this.#last), { limit: 1 })
     return entry && entry.value.length > 0 ? decodeVersion(key, entry.value) : undefined
   }
 
-  async *scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+  async *scan(span: KvSpan, options: ChunkOptions = {}): AsyncIterable<readonly KeyVersion[]> {
     const { reverse = false } = options
     const older = (this.#isRecent && (await this.#changedIn(span, reverse))) || this.#olderIn(span, options)
     let shownKey: Buffer | undefined
-    for await (const items of mergeByKey<Version | Older>(this.#latest.scan(span, options), older, reverse)) {
-      let [found, bytes]: [Version[], number] = [[], 0]
+    for await (const items of mergeByKey<KeyVersion | Older>(
+      this.#latest.scan(span, options),
+      older,
+      reverse,
+    )) {
+      let [found, bytes]: [KeyVersion[], number] = [[], 0]
       for (const item of items) {
         if (!('entry' in item)) {
           shownKey = this.#shows(item) ? item.key : undefined
@@ -246,22 +250,23 @@ class PastView implements View {
     }
   }
 
-  count(span: Span, max?: number): Promise<number> {
-    return countOf(this.scan(span, { expected: CHUNK }), max)
+  count(span: KvSpan, max?: number): Promise<number> {
+    return countUpTo(this.scan(span, { expected: CHUNK }), max)
   }
 
-  #shows({ modRevision, change }: ChangePlace): boolean {
+  #shows({ modRevision, change }: ChangeRevision): boolean {
     const last = this.#last
     return modRevision < last.modRevision || (modRevision === last.modRevision && change <= last.change)
   }
 
   /** Returns the keys that have changed since, unless they are many. Other keys need no older version. */
-  async #changedIn(span: Span, reverse: boolean): Promise<[readonly Older[]] | undefined> {
+  async #changedIn(span: KvSpan, reverse: boolean): Promise<[readonly Older[]] | undefined> {
     const changes = await firstOf(this.#engine, eventsAfter(this.#last), { limit: RECENT_CHANGES + 1 })
     if (changes.length > RECENT_CHANGES) return undefined
-    const keys = changes.map(({ value }) => value.subarray(1)).filter(key => isIn(key, span))
+    const keys = changes.map(({ value }) => value.subarray(1)).filter(key => isInSpan(key, span))
     const older: Older[] = []
-    for (const key of new Map(keys.map(key => [nameOf(key), key])).values()) older.push(await this.#seek(key))
+    for (const key of new Map(keys.map(key => [keyNameOf(key), key])).values())
+      older.push(await this.#seek(key))
     return [older.sort((a, b) => (reverse ? b.key.compare(a.key) : a.key.compare(b.key)))]
   }
 
@@ -269,7 +274,7 @@ class PastView implements View {
    * Yields every key that has older versions. Most versions are not needed. So after a key with many of them,
    * or after large ones, the scan begins again at the next key, and reads no values any more.
    */
-  async *#olderIn(span: Span, first: ChunkOptions): AsyncIterable<readonly Older[]> {
+  async *#olderIn(span: KvSpan, first: ChunkOptions): AsyncIterable<readonly Older[]> {
     const { reverse = false } = first
     for (let [rest, options] = [span, first]; ; options = { reverse, keysOnly: true }) {
       let open: (Older & { readonly first: Buffer; versions: number }) | undefined
@@ -290,7 +295,7 @@ class PastView implements View {
           open.versions++
           bytes += value.length
           // Newer versions come first, unless the scan is reversed.
-          if ((open.entry && !reverse) || !this.#shows(placeOfHistory(entry))) continue
+          if ((open.entry && !reverse) || !this.#shows(revisionOfHistory(entry))) continue
           open.entry = entry
           open.stored = options.keysOnly ? undefined : value
         }
@@ -315,7 +320,7 @@ export async function* chunksOf(
   engine: EngineReader,
   range: { readonly from: Buffer; readonly to: Buffer },
   { expected = FIRST_CHUNK, ...options }: ChunkOptions = {},
-): AsyncIterable<readonly Entry[]> {
+): AsyncIterable<readonly EngineEntry[]> {
   const scan = engine.scan(range, options)
   try {
     for (let count = Math.min(expected, CHUNK); ; ) {
@@ -333,15 +338,15 @@ export async function* chunksOf(
 }
 
 /** Returns the number of entries that a scan could read in the time of a lookup with this result. */
-export function entriesOf(version: Version | undefined): number {
+export function lookupCostOf(version: KeyVersion | undefined): number {
   return LOOKUP_ENTRIES + Math.floor((version?.value.length ?? 0) / ENTRY_BYTES)
 }
 
 /** Returns the first few entries of a range. */
-async function firstOf(engine: EngineReader, range: KeyRange, options: ScanOptions & { limit: number }) {
+async function firstOf(engine: EngineReader, range: EngineRange, options: ScanOptions & { limit: number }) {
   const scan = engine.scan(range, options)
   try {
-    const entries: Entry[] = []
+    const entries: EngineEntry[] = []
     while (entries.length < options.limit) {
       const more = await scan.take(options.limit)
       if (more.length === 0) break
@@ -354,7 +359,7 @@ async function firstOf(engine: EngineReader, range: KeyRange, options: ScanOptio
 }
 
 /** Counts items, until there are more than `max`. */
-export async function countOf(chunks: AsyncIterable<readonly unknown[]>, max = Infinity): Promise<number> {
+export async function countUpTo(chunks: AsyncIterable<readonly unknown[]>, max = Infinity): Promise<number> {
   let count = 0
   for await (const { length } of chunks) {
     count += length

@@ -8,13 +8,13 @@
  */
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
-import { BATCH_BYTES_MAX, type Operation } from '../../storage/engine.ts'
+import { BATCH_BYTES_MAX, type EngineOperation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType, type KeyValue } from '../messages.ts'
-import { eventKey, historyKey, latestKey, latestRange, leasedKey, nameOf, type Span } from './keys.ts'
+import { eventKey, historyKey, type KvSpan, keyNameOf, latestKey, latestRange, leasedKey } from './keys.ts'
 import { mergeByKey } from './merge-by-key.ts'
-import { namesOf, SpanSet } from './span-set.ts'
-import { type ChunkOptions, countOf, encodeVersion, type Version, type View } from './view.ts'
+import { SpanSet, spanNamesOf } from './span-set.ts'
+import { type ChunkOptions, countUpTo, encodeVersion, type KeyVersion, type MvccView } from './view.ts'
 
 /** A change of one key, as watches see it. */
 export interface KvEvent {
@@ -39,13 +39,13 @@ export function requireBatchSize(bytes: number): void {
   if (bytes > BATCH_BYTES_MAX - STATE_BYTES_MAX) throw new KvError('CHANGE_TOO_LARGE')
 }
 
-export class WriteSet implements View {
-  readonly #view: View
+export class WriteSet implements MvccView {
+  readonly #view: MvccView
   /** Revision of the changes. */
   readonly revision: number
   /** The owner of the versions that are put. */
   owner = ''
-  operations: Operation[] = []
+  operations: EngineOperation[] = []
   /** Size of the operations. */
   bytes = 0
   events: KvEvent[] = []
@@ -58,14 +58,14 @@ export class WriteSet implements View {
   /** Whether an operation deletes a range, which commands that share a batch could not see. */
   #hasRun = false
   /** The keys that were put, and not deleted since. */
-  readonly #puts = new Map<string, Version>()
+  readonly #puts = new Map<string, KeyVersion>()
   readonly #deleted = new SpanSet()
 
   /** The numbers of the changes, if other regions have changes of this revision too; see `Share`. */
   readonly #runs: readonly number[]
 
   /** `view` shows the state before the command. It may also show the parts that are taken from here. */
-  constructor(view: View, revision: number, writtenChanges = 0, runs: readonly number[] = NO_RUNS) {
+  constructor(view: MvccView, revision: number, writtenChanges = 0, runs: readonly number[] = NO_RUNS) {
     this.#runs = runs
     this.#view = view
     this.revision = revision
@@ -91,13 +91,13 @@ export class WriteSet implements View {
     this.#hasRun = false
   }
 
-  get(key: Buffer): Version | undefined | Promise<Version | undefined> {
+  get(key: Buffer): KeyVersion | undefined | Promise<KeyVersion | undefined> {
     if (this.isEmpty) return this.#view.get(key)
-    const name = nameOf(key)
+    const name = keyNameOf(key)
     return this.#puts.get(name) ?? (this.#deleted.has(name) ? undefined : this.#view.get(key))
   }
 
-  scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+  scan(span: KvSpan, options: ChunkOptions = {}): AsyncIterable<readonly KeyVersion[]> {
     if (this.isEmpty) return this.#view.scan(span, options)
     const puts = this.#putsIn(span).sort()
     if (options.reverse) puts.reverse()
@@ -105,13 +105,13 @@ export class WriteSet implements View {
     return mergeByKey(this.#unchangedIn(span, options), [versions], options.reverse)
   }
 
-  count(span: Span, max?: number): Promise<number> {
-    return countOf(this.scan(span), max)
+  count(span: KvSpan, max?: number): Promise<number> {
+    return countUpTo(this.scan(span), max)
   }
 
   /** Puts a key. `previous` is what `get` returns for it. */
-  put(key: Buffer, value: Buffer, lease: bigint, previous: Version | undefined): void {
-    const version: Version = {
+  put(key: Buffer, value: Buffer, lease: bigint, previous: KeyVersion | undefined): void {
+    const version: KeyVersion = {
       key,
       createRevision: previous?.createRevision ?? this.revision,
       modRevision: this.revision,
@@ -121,23 +121,23 @@ export class WriteSet implements View {
       change: this.#nextNumber,
       owner: this.owner,
     }
-    this.#puts.set(nameOf(key), version)
+    this.#puts.set(keyNameOf(key), version)
     if (this.changeCount++ < this.firstChange) return
-    this.#note({ type: EventType.PUT, kv: version, prevKv: previous }, version.change)
+    this.#record({ type: EventType.PUT, kv: version, prevKv: previous }, version.change)
     this.#add({ type: 'put', key: latestKey(key), value: encodeVersion(version) })
     if (lease !== 0n && previous?.lease !== lease)
       this.#add({ type: 'put', key: leasedKey(lease, key), value: NO_VALUE })
   }
 
   /** Deletes a key that exists. Later operations see that after `hide`. */
-  delete(previous: Version): void {
-    if (this.#noteDeletion(previous)) this.#add({ type: 'delete', key: latestKey(previous.key) })
+  delete(previous: KeyVersion): void {
+    if (this.#recordDeletion(previous)) this.#add({ type: 'delete', key: latestKey(previous.key) })
   }
 
   /** Like `delete`, for keys that a scan has found one after another. They must be written as a part. */
-  deleteRun(versions: readonly Version[]): void {
-    let first: Version | undefined
-    for (const version of versions) if (this.#noteDeletion(version)) first ??= version
+  deleteRun(versions: readonly KeyVersion[]): void {
+    let first: KeyVersion | undefined
+    for (const version of versions) if (this.#recordDeletion(version)) first ??= version
     if (!first) return
     const to = successorOf(versions.at(-1)!.key)
     this.#add({ type: 'deleteRange', ...latestRange({ from: first.key, to }) })
@@ -145,9 +145,9 @@ export class WriteSet implements View {
   }
 
   /** Notes that all keys of a span are deleted. */
-  hide(span: Span): void {
+  hide(span: KvSpan): void {
     for (const name of this.#putsIn(span)) this.#puts.delete(name)
-    this.#deleted.add(...namesOf(span))
+    this.#deleted.add(...spanNamesOf(span))
   }
 
   get #nextNumber(): number {
@@ -161,30 +161,30 @@ export class WriteSet implements View {
   }
 
   /** Returns false if the change is written already. */
-  #noteDeletion(previous: Version): boolean {
+  #recordDeletion(previous: KeyVersion): boolean {
     const { key } = previous
     const place = { modRevision: this.revision, change: this.#nextNumber }
     if (this.changeCount++ < this.firstChange) return false
     const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
     // The deletion comes before the previous version in the engine, which adds ascending keys fastest.
     this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
-    this.#note({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
+    this.#record({ type: EventType.DELETE, kv, prevKv: previous }, place.change)
     return true
   }
 
-  #putsIn(span: Span): string[] {
-    const [from, to] = namesOf(span)
+  #putsIn(span: KvSpan): string[] {
+    const [from, to] = spanNamesOf(span)
     return [...this.#puts.keys()].filter(name => name >= from && name < to)
   }
 
-  async *#unchangedIn(span: Span, options: ChunkOptions): AsyncIterable<readonly Version[]> {
+  async *#unchangedIn(span: KvSpan, options: ChunkOptions): AsyncIterable<readonly KeyVersion[]> {
     const isChanged = (name: string) => this.#puts.has(name) || this.#deleted.has(name)
     for await (const versions of this.#view.scan(span, options))
-      yield versions.filter(({ key }) => !isChanged(nameOf(key)))
+      yield versions.filter(({ key }) => !isChanged(keyNameOf(key)))
   }
 
   /** Keeps the change for watches, and the previous version for readers of older revisions. */
-  #note(event: KvEvent & { readonly prevKv: Version | undefined }, change: number): void {
+  #record(event: KvEvent & { readonly prevKv: KeyVersion | undefined }, change: number): void {
     const { type, kv, prevKv: previous } = event
     const { key, modRevision, lease } = kv
     this.events.push(event)
@@ -199,7 +199,7 @@ export class WriteSet implements View {
       this.#add({ type: 'delete', key: leasedKey(previous.lease, key) })
   }
 
-  #add(operation: Operation): void {
+  #add(operation: EngineOperation): void {
     this.operations.push(operation)
     this.bytes += operationBytes(operation)
     requireBatchSize(this.bytes)

@@ -6,7 +6,7 @@
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { nodesOf } from '../../cluster/metadata/metadata.ts'
+import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
@@ -14,7 +14,7 @@ import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/pro
 import { kvRegionsTopic, REGION_REPLICAS } from '../../state-machines/broker-topics.ts'
 import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 import { KvError } from '../errors.ts'
-import { ROOT } from '../machine/region-map.ts'
+import { ROOT_REGION } from '../machine/region-map.ts'
 import type { RegionNetwork } from '../regions/messages.ts'
 
 /** Without brokers, the region is created. The response is the reason for a refusal, as text. */
@@ -167,7 +167,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
   }
 
   #partitionOf(region: number) {
-    const topic = this.#cluster.metadata.findTopic(region === ROOT ? KV_TOPIC : KV_REGIONS_TOPIC)
+    const topic = this.#cluster.metadata.findTopic(region === ROOT_REGION ? KV_TOPIC : KV_REGIONS_TOPIC)
     return { topic, index: Math.max(0, region - 1) }
   }
 }

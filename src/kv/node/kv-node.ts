@@ -1,10 +1,10 @@
-/** The key-value store of a broker, as services see it. `running-store` implements it. */
+/** The key-value store of a broker, as services see it. `local-kv-node` implements it. */
 import type { Histogram } from '../../base/metrics.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
 import type { KvAuthorizer } from '../access/kv-authorizer.ts'
 import type { HistoryHolds } from '../replica/history-holds.ts'
+import type { KvActivity } from '../server/kv-activity.ts'
 import type { KvStore } from '../server/kv-store.ts'
-import type { StoreActivity } from '../server/store-activity.ts'
 
 export interface KvNode {
   /** Knows the users and their roles. `KvStore` itself checks no rights. */
@@ -13,7 +13,7 @@ export interface KvNode {
   readonly isUsed: boolean
   /** Delays automatic compaction, while this broker leads the store. */
   readonly holds: Pick<HistoryHolds, 'hold'>
-  readonly activity: StoreActivity
+  readonly activity: KvActivity
   /** The replica that was opened last. Undefined before the first. */
   readonly replica: KvReplica | undefined
   /** Notified of each replica that is opened. After a failure or a repair, there is a new one. */

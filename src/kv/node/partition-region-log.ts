@@ -2,7 +2,7 @@
 
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { isEnd, type LoggedRecord } from '../../protocol/logged-entry.ts'
+import { isTransactionMarker, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 import { KvError } from '../errors.ts'
@@ -39,7 +39,7 @@ export class PartitionRegionLog implements RegionLog {
 
   async *read(fromOffset: number): AsyncIterable<LogPart> {
     for await (const { start, end, entries } of this.#log.read(fromOffset)) {
-      const records = entries.filter((entry): entry is LoggedRecord => !isEnd(entry))
+      const records = entries.filter((entry): entry is LoggedRecord => !isTransactionMarker(entry))
       const commands = records.map(({ offset, key, value }) => ({ offset, origin: key, command: value! }))
       yield { start, end, commands }
     }

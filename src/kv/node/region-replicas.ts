@@ -12,7 +12,7 @@ import { CorruptionError } from '../../base/disk.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_REGIONS_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { readCommitted } from '../../state-machines/committed-records.ts'
+import { readCommittedRecords } from '../../state-machines/committed-records.ts'
 import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 import {
   type EngineKind,
@@ -25,15 +25,15 @@ import { prefixedEngine } from '../../storage/engine/prefixed-engine.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
 import { EVERYTHING } from '../mvcc/keys.ts'
 import type { Regions } from '../regions/regions.ts'
-import { Region } from '../replica/region.ts'
-import type { StoreActivity } from '../server/store-activity.ts'
-import { StoreSize } from '../server/store-size.ts'
+import { RegionReplica } from '../replica/region-replica.ts'
+import type { KvActivity } from '../server/kv-activity.ts'
+import { KvSize } from '../server/kv-size.ts'
+import type { KvNodeOptions } from './kv-node-options.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
-import type { KeyValueStoreOptions } from './store-options.ts'
 
-export interface RegionReplicasOptions extends KeyValueStoreOptions {
+export interface RegionReplicasOptions extends KvNodeOptions {
   readonly regions: Regions
-  readonly activity: StoreActivity
+  readonly activity: KvActivity
   readonly quota: number
   readonly timeoutMs: number
 }
@@ -43,7 +43,7 @@ interface Replica {
   readonly log: PartitionReplicatedLog
   readonly closing: AbortController
   /** Undefined if it could not be opened. */
-  readonly region: Promise<Region | undefined>
+  readonly region: Promise<RegionReplica | undefined>
 }
 
 const SYNC_MS = 60_000
@@ -109,7 +109,7 @@ export class RegionReplicas {
     this.#replicas.delete(index)
     replica.closing.abort()
     replica.log.close()
-    const close = async (region: Region | undefined) => {
+    const close = async (region: RegionReplica | undefined) => {
       await region?.close()
       if (isGone) await region?.machine.engine.write([EVERYTHING])
     }
@@ -133,7 +133,7 @@ export class RegionReplicas {
     partition: Partition,
     partitionLog: PartitionReplicatedLog,
     signal: AbortSignal,
-  ): Promise<Region> {
+  ): Promise<RegionReplica> {
     const { config, clock, regions, activity, quota, space } = this.#options
     const [id, { root }] = [partition.index + 1, partition.log]
     await this.#closing.get(partition.index)
@@ -143,8 +143,11 @@ export class RegionReplicas {
     const logBytesMin = config.value('loggerhead.kv.log.bytes')
     const onFailed = (error: Error) => this.#fail(error, partition)
     const pause = () => this.#turns.yield()
-    const region = await Region.open({ ...this.#options, log, engine, logBytesMin, pause, onFailed }, signal)
-    const size = new StoreSize(region, clock, quota)
+    const region = await RegionReplica.open(
+      { ...this.#options, log, engine, logBytesMin, pause, onFailed },
+      signal,
+    )
+    const size = new KvSize(region, clock, quota)
     region.observe(activity)
     regions.add({
       id,
@@ -172,7 +175,7 @@ export class RegionReplicas {
     if (this.#damaged.has(root)) {
       // If a log is damaged too, the engine may be all that is left. Reading verifies the checksums.
       for (const partition of cluster.partitions.ofTopic(KV_REGIONS_TOPIC))
-        if (partition.log.root === root) for await (const _ of readCommitted(partition, 0));
+        if (partition.log.root === root) for await (const _ of readCommittedRecords(partition, 0));
       const text = 'the state of the key-value store is damaged, and is built again from its log'
       logger.warn({ event: 'kv-rebuilt', error: `${folder} is damaged` }, text)
       await disk.removeDirectory(folder)

@@ -16,7 +16,7 @@ class Scene {
     this.cluster = cluster
   }
 
-  static play(users: readonly string[], story: (scene: Scene) => Promise<void>) {
+  static play(users: readonly string[], story: (fixture: Scene) => Promise<void>) {
     return SimulatedCluster.play(
       async cluster => {
         const auth = (path: string, body = {}) => post(cluster.portOf(1), `auth/${path}`, body)
@@ -75,101 +75,103 @@ class Scene {
   }
 }
 
-const play = (story: (scene: Scene) => Promise<void>) => Scene.play(['ann', 'bob'], story)
+const play = (story: (fixture: Scene) => Promise<void>) => Scene.play(['ann', 'bob'], story)
 const sessionOf = (lease: number, sequence: number) => ({
   'client-id': lease.toString(16),
   sequence: `${sequence}`,
 })
 
 test('a user gets four fifths of the quota, also after a restart and a split, and again after a compaction', () =>
-  play(async scene => {
-    const fill = () => scene.fill(() => scene.put('ann'))
-    for (let count = 0; count < 15; count++) await scene.put('ann')
-    await scene.call('root', 'kv/compaction', { revision: 16 })
+  play(async fixture => {
+    const fill = () => fixture.fill(() => fixture.put('ann'))
+    for (let count = 0; count < 15; count++) await fixture.put('ann')
+    await fixture.call('root', 'kv/compaction', { revision: 16 })
     expect(await fill()).toBeCloseTo(0.4, 1)
     for (const nodeId of [1, 2, 3]) {
-      await scene.cluster.brokers.get(nodeId)!.close()
-      await scene.cluster.start(nodeId)
-      await scene.cluster.pause(3_000)
+      await fixture.cluster.brokers.get(nodeId)!.close()
+      await fixture.cluster.start(nodeId)
+      await fixture.cluster.pause(3_000)
     }
     expect(await fill()).toBe(0)
-    await scene.split('a')
+    await fixture.split('a')
     expect(await fill()).toBe(0)
-    await scene.call('root', 'kv/compaction', { revision: await scene.clear('ann'), physical: true })
+    await fixture.call('root', 'kv/compaction', { revision: await fixture.clear('ann'), physical: true })
     expect(await fill()).toBeCloseTo(0.8, 1)
-    await scene.expectRoomForOthers()
+    await fixture.expectRoomForOthers()
   }))
 
 test('the only user besides root gets the whole quota', () =>
-  Scene.play(['ann'], async scene => {
-    expect(await scene.fill(() => scene.put('ann'))).toBeGreaterThan(0.95)
+  Scene.play(['ann'], async fixture => {
+    expect(await fixture.fill(() => fixture.put('ann'))).toBeGreaterThan(0.95)
   }))
 
 test('the share holds for transactions, elections and plain HTTP, and for writes that come at once', () =>
-  play(async scene => {
-    await scene.fill(async () => (await Promise.all([1, 2, 3].map(() => scene.put('ann')))).join())
-    await scene.fill(() => scene.put('ann'))
+  play(async fixture => {
+    await fixture.fill(async () => (await Promise.all([1, 2, 3].map(() => fixture.put('ann')))).join())
+    await fixture.fill(() => fixture.put('ann'))
     const [key, value] = [base64('ann/x'), base64(VALUE)]
-    expect(await scene.fetch('ann', 'PUT /kv/v1/keys/ann', VALUE)).toContain(FULL)
-    expect(await scene.call('ann', 'kv/txn', { success: [{ request_put: { key, value } }] })).toContain(FULL)
-    expect(await scene.call('ann', 'election/campaign', { name: key, value })).toContain(FULL)
-    await scene.expectRoomForOthers()
+    expect(await fixture.fetch('ann', 'PUT /kv/v1/keys/ann', VALUE)).toContain(FULL)
+    expect(await fixture.call('ann', 'kv/txn', { success: [{ request_put: { key, value } }] })).toContain(
+      FULL,
+    )
+    expect(await fixture.call('ann', 'election/campaign', { name: key, value })).toContain(FULL)
+    await fixture.expectRoomForOthers()
   }))
 
 test('a small transaction cannot exceed the share by copying values', () =>
-  play(async scene => {
+  play(async fixture => {
     const keys = Array.from({ length: 25 }, (_, at) => `/${at}`)
-    for (const key of keys) await scene.put('ann', { key })
+    for (const key of keys) await fixture.put('ann', { key })
     const success = keys.map(key => ({ request_put: { key: base64(`ann${key}`), ignore_value: true } }))
-    expect(await scene.call('ann', 'kv/txn', { success })).toContain(FULL)
-    expect(await scene.call('ann', 'kv/txn', { success: success.slice(-2) })).toContain('revision')
+    expect(await fixture.call('ann', 'kv/txn', { success })).toContain(FULL)
+    expect(await fixture.call('ann', 'kv/txn', { success: success.slice(-2) })).toContain('revision')
   }))
 
 test('long keys leave room for others, although their deletion makes the store larger', () =>
-  play(async scene => {
-    await scene.fill(count => scene.put('ann', { key: `/${count}`.padEnd(4_000, '\0'), value: '' }))
-    await scene.clear('ann')
-    await scene.expectRoomForOthers()
+  play(async fixture => {
+    await fixture.fill(count => fixture.put('ann', { key: `/${count}`.padEnd(4_000, '\0'), value: '' }))
+    await fixture.clear('ann')
+    await fixture.expectRoomForOthers()
   }))
 
 test.each([false, true])('a session above its share can repeat a write, and delete (split: %s)', isSplit =>
-  play(async scene => {
-    await scene.call('ann', 'lease/grant', { ID: 1, TTL: 600 })
-    if (isSplit) await scene.split('a')
+  play(async fixture => {
+    await fixture.call('ann', 'lease/grant', { ID: 1, TTL: 600 })
+    if (isSplit) await fixture.split('a')
     let last = 0
-    const put = (sequence: number) => scene.put('ann', { headers: sessionOf(1, sequence) })
-    expect(await scene.fill(() => put(++last))).toBeCloseTo(0.8, 1)
+    const put = (sequence: number) => fixture.put('ann', { headers: sessionOf(1, sequence) })
+    expect(await fixture.fill(() => put(++last))).toBeCloseTo(0.8, 1)
     expect(await put(last - 1)).toContain('revision')
-    await scene.clear('ann', sessionOf(1, last + 1))
-    await scene.expectRoomForOthers()
+    await fixture.clear('ann', sessionOf(1, last + 1))
+    await fixture.expectRoomForOthers()
   }),
 )
 
 test.each([false, true])('the answers that sessions store count towards the share (split: %s)', isSplit =>
-  play(async scene => {
-    await scene.put('ann', { key: '' })
-    if (isSplit) await scene.split('z')
+  play(async fixture => {
+    await fixture.put('ann', { key: '' })
+    if (isSplit) await fixture.split('z')
     const read = async (count: number) => {
-      await scene.call('ann', 'lease/grant', { ID: count + 1, TTL: 600 })
-      return scene.call(
+      await fixture.call('ann', 'lease/grant', { ID: count + 1, TTL: 600 })
+      return fixture.call(
         'ann',
         'kv/txn',
         { success: [{ request_range: { key: base64('ann') } }] },
         sessionOf(count + 1, 1),
       )
     }
-    expect(await scene.fill(read)).toBeLessThan(0.85)
-    await scene.expectRoomForOthers()
+    expect(await fixture.fill(read)).toBeLessThan(0.85)
+    await fixture.expectRoomForOthers()
   }),
 )
 
 test('many sessions with small answers leave room for others', () =>
-  play(async scene => {
-    await scene.fill(() => scene.put('ann'))
+  play(async fixture => {
+    await fixture.fill(() => fixture.put('ann'))
     const success = Array(120).fill({ request_delete_range: { key: base64('ann') } })
     for (let lease = 1; lease <= 80; lease++) {
-      await scene.call('ann', 'lease/grant', { ID: lease, TTL: 600 })
-      if ((await scene.call('ann', 'kv/txn', { success }, sessionOf(lease, 1))).includes(FULL)) break
+      await fixture.call('ann', 'lease/grant', { ID: lease, TTL: 600 })
+      if ((await fixture.call('ann', 'kv/txn', { success }, sessionOf(lease, 1))).includes(FULL)) break
     }
-    await scene.expectRoomForOthers()
+    await fixture.expectRoomForOthers()
   }))

@@ -6,16 +6,16 @@
 import { expect, test } from 'vitest'
 import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
 import { encodeCommand } from '../machine/command.ts'
-import { Commits } from './commit.ts'
-import { handOver } from './hand-over.ts'
 import type { RegionNetwork } from './messages.ts'
-import { Router } from './router.ts'
-import { Transactions } from './transactions.ts'
+import { migrateRange } from './range-migration.ts'
+import { RegionRouter } from './region-router.ts'
+import { RegionTransactions } from './region-transactions.ts'
+import { TwoPhaseCommitter } from './two-phase-committer.ts'
 
 const b = (text: string) => Buffer.from(text)
 const NEVER = new Promise<never>(() => {})
 
-type Work = (commits: Commits, world: MemoryRegions) => Promise<unknown>
+type Work = (commits: TwoPhaseCommitter, world: MemoryRegions) => Promise<unknown>
 
 /** Yields a store in which some work has ended at its first step, at its second, and so on to its last. */
 async function* endEachStep(work: Work): AsyncIterable<MemoryRegions> {
@@ -28,9 +28,9 @@ async function* endEachStep(work: Work): AsyncIterable<MemoryRegions> {
       const response = await world.store.routing.serverOf(region)!.serve(request)
       return step++ >= last ? NEVER : response
     }
-    const router = new Router({ root: world.regionOf(0), network: { call }, clock: world.clock })
+    const router = new RegionRouter({ root: world.regionOf(0), network: { call }, clock: world.clock })
     await world.waits(
-      work(new Commits(router, world.clock, 2), world).then(() => NEVER),
+      work(new TwoPhaseCommitter(router, world.clock, 2), world).then(() => NEVER),
       100,
     )
     hasDied = step > last
@@ -49,7 +49,7 @@ test('a transaction is carried out in both regions or in none', async () => {
   const txn = { success: ['h', 'q'].map(key => ({ put: { key: b(key) } })) }
   const command = encodeCommand({ txn })
   const work: Work = (commits, world) =>
-    new Transactions(world.regionOf(0), commits, world.clock).run(command)
+    new RegionTransactions(world.regionOf(0), commits, world.clock).run(command)
   const endings = new Set<string>()
   for await (const world of endEachStep(work)) endings.add(await world.finish(versionsIn(world)))
   expect([...endings]).toEqual(['h1,q1', 'h2,q2'])
@@ -60,7 +60,7 @@ test.each([
   ['merge', 1, 'p', [3, 2]],
 ])('a %s leaves each key with one owner, where it can be written', async (_, receiver, from, counts) => {
   const endings = new Set<number>()
-  for await (const world of endEachStep(commits => handOver(commits, { from: b(from) }, 2, receiver))) {
+  for await (const world of endEachStep(commits => migrateRange(commits, { from: b(from) }, 2, receiver))) {
     await world.finish(world.store.put({ key: b('q') }))
     const regions = await world.finish(world.store.regions.list())
     expect(regions.flatMap(({ problem }) => problem ?? [])).toEqual([])

@@ -10,10 +10,10 @@
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { TurnQueue } from '../../base/turn-queue.ts'
-import { type Claim, conflicts, findBlocker } from '../machine/locks.ts'
-import type { Machine } from '../machine/machine.ts'
+import type { KvMachine } from '../machine/kv-machine.ts'
+import { conflicts, findBlocker, type LockClaim } from '../machine/locks.ts'
 
-interface Waiter extends Claim {
+interface Waiter extends LockClaim {
   readonly age: number
   readonly left: PromiseWithResolvers<void>
 }
@@ -22,7 +22,7 @@ interface Waiter extends Claim {
 const WAIT_MS = 1_000
 
 export class LockQueue {
-  readonly #machine: Pick<Machine, 'shard'>
+  readonly #machine: Pick<KvMachine, 'shard'>
   readonly #clock: Clock
   readonly #turns: TurnQueue
   /** In the order of their ages. One whose command is on the way into the log is still here. */
@@ -30,14 +30,19 @@ export class LockQueue {
   /** The releases for which somebody waits, by the id of the lock. */
   readonly #releases = new Map<number, PromiseWithResolvers<void>>()
 
-  constructor(machine: Pick<Machine, 'shard'>, clock: Clock, turns: TurnQueue) {
+  constructor(machine: Pick<KvMachine, 'shard'>, clock: Clock, turns: TurnQueue) {
     this.#machine = machine
     this.#clock = clock
     this.#turns = turns
   }
 
   /** Calls `run` when nothing is in the way of a claim. Otherwise returns the age of what is. */
-  async run<T>(claim: Claim, age: number, yieldsBelow: number, run: () => Promise<T>): Promise<T | number> {
+  async run<T>(
+    claim: LockClaim,
+    age: number,
+    yieldsBelow: number,
+    run: () => Promise<T>,
+  ): Promise<T | number> {
     const waiter = { ...claim, age, left: Promise.withResolvers<void>() }
     this.#waiters.splice(this.#waiters.findLastIndex(one => one.age <= age) + 1, 0, waiter)
     try {
@@ -49,13 +54,13 @@ export class LockQueue {
   }
 
   /** Returns the age of a waiter that comes before a new transaction. */
-  async findOlder(claim: Claim, age: number): Promise<number | undefined> {
+  async findOlder(claim: LockClaim, age: number): Promise<number | undefined> {
     if (this.#waiters.length > 0) await this.#turns.wait()
     return this.#predecessorOf(claim, age)?.age
   }
 
   /** Wakes those whose lock is gone. Must be called when the machine has applied commands. */
-  noteProgress(): void {
+  recordProgress(): void {
     if (this.#releases.size === 0) return
     const held = new Set(this.#machine.shard?.locks.map(({ id }) => id))
     for (const [id, release] of this.#releases) {
@@ -80,7 +85,7 @@ export class LockQueue {
     return waiter.age
   }
 
-  #predecessorOf(claim: Claim, age: number): Waiter | undefined {
+  #predecessorOf(claim: LockClaim, age: number): Waiter | undefined {
     return this.#waiters.findLast(one => one.age < age && conflicts(one, claim))
   }
 

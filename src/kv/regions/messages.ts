@@ -35,7 +35,7 @@ export interface RegionNetwork {
 }
 
 /** Reads keys of one region at a revision. It has one of `versions`, `count`, `changes` and `lease`. */
-export const Read = {
+export const RegionRead = {
   span: message(1, StoredSpan),
   revision: int64(2),
   /** Number of changes of the next revision that are seen, too. */
@@ -51,9 +51,9 @@ export const Read = {
   /** The keys of a lease. */
   lease: id64(9),
 }
-export type Read = DecodedMessage<typeof Read>
+export type RegionRead = DecodedMessage<typeof RegionRead>
 
-export const Page = {
+export const RegionPage = {
   versions: repeated(message(1, { ...OwnedKeyValue, change: int64(7) })),
   keys: repeated(bytes(2)),
   count: int64(3),
@@ -61,10 +61,10 @@ export const Page = {
   /** Whether the span has more after this page. */
   hasMore: bool(5),
 }
-export type Page = DecodedMessage<typeof Page>
+export type RegionPage = DecodedMessage<typeof RegionPage>
 
 /** The state of a region, as its leader knows it. */
-export const Report = {
+export const RegionReport = {
   region: int64(1),
   owned: message(2, StoredSpan),
   generation: int64(3),
@@ -78,26 +78,26 @@ export const Report = {
   /** Whether the region has never owned a key, and is not about to. */
   isBlank: bool(9),
 }
-export type Report = DecodedMessage<typeof Report>
+export type RegionReport = DecodedMessage<typeof RegionReport>
 
 /** The outcome of a stamped command. */
-export const Result = {
+export const RegionResult = {
   revision: int64(1),
   error: string(2),
   txn: message(3, TxnResponse),
   reads: repeated(message(4, DeferredRead)),
   result: message(5, ShardResult),
 }
-export type Result = DecodedMessage<typeof Result>
+export type RegionResult = DecodedMessage<typeof RegionResult>
 
 /** A request has a generation, and one other field. */
-export const Request = {
+export const RegionRequest = {
   generation: int64(1),
   /** Encoded commands without their stamps. */
   commands: repeated(bytes(2)),
   /** A command that waits for the locks in its way, unless one is older than `yieldsBelow`. */
   patient: message(3, { command: bytes(1), age: int64(2), yieldsBelow: int64(3) }),
-  read: message(4, Read),
+  read: message(4, RegionRead),
   /** Waits until a span has a change after a revision. */
   poll: message(5, { span: message(1, StoredSpan), after: int64(2) }),
   describe: message(6, {}),
@@ -106,22 +106,22 @@ export const Request = {
   // Only the root serves the other fields.
   /** Asks the oracle for some revisions, all above one. */
   take: message(8, { count: int64(1), above: int64(2) }),
-  report: message(9, Report),
+  report: message(9, RegionReport),
 }
-export type Request = DecodedMessage<typeof Request>
-export type NewRequest = EncodableMessage<typeof Request>
+export type RegionRequest = DecodedMessage<typeof RegionRequest>
+export type NewRegionRequest = EncodableMessage<typeof RegionRequest>
 
 /** The state of the whole store at one moment. */
-export const Now = { revision: int64(1), compactedRevision: int64(2), firstRevision: int64(3) }
-export type Now = DecodedMessage<typeof Now>
+export const GlobalKvState = { revision: int64(1), compactedRevision: int64(2), firstRevision: int64(3) }
+export type GlobalKvState = DecodedMessage<typeof GlobalKvState>
 
-export const Response = {
+export const RegionResponse = {
   error: string(1),
-  results: repeated(message(2, Result)),
-  page: message(3, Page),
+  results: repeated(message(2, RegionResult)),
+  page: message(3, RegionPage),
   changedRevision: int64(4),
-  report: message(5, Report),
-  now: message(6, Now),
+  report: message(5, RegionReport),
+  now: message(6, GlobalKvState),
 }
-export type Response = DecodedMessage<typeof Response>
-export type NewResponse = EncodableMessage<typeof Response>
+export type RegionResponse = DecodedMessage<typeof RegionResponse>
+export type NewRegionResponse = EncodableMessage<typeof RegionResponse>

@@ -4,9 +4,9 @@ import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
 import { nextTurn } from '../../base/clock.ts'
 import { completeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { findBlocker } from '../machine/locks.ts'
-import { Lock } from '../machine/shard-messages.ts'
+import { TxnLock } from '../machine/shard-messages.ts'
 import { Compare, CompareResult, PutRequest, RequestOp, TxnRequest } from '../messages.ts'
-import { footprintOf } from '../mvcc/footprint.ts'
+import { txnFootprintOf } from '../mvcc/footprint.ts'
 import { spanOf } from '../mvcc/keys.ts'
 import { ALL_KEYS, storedSpan } from '../mvcc/spans.ts'
 import { LockQueue } from './lock-queue.ts'
@@ -53,7 +53,7 @@ test.each([50, 200])('each of %i waiters for one key is compared with only a few
 test.each([10, 1_000])('the spans of a command are read once, not for each of %i locks', count => {
   let accesses = 0
   const writes = times(100, at => observed(spanOf(b(`h${at}`)), 'from', () => accesses++))
-  const lockOn = (key: string) => completeMessage(Lock, { writes: [storedSpan(spanOf(b(key)))] })
+  const lockOn = (key: string) => completeMessage(TxnLock, { writes: [storedSpan(spanOf(b(key)))] })
   const locks = [...times(count, at => lockOn(`h${at}x`)), lockOn('h7')]
   expect(findBlocker(locks, { reads: [], writes })).toBe(locks.at(-1))
   expect(accesses).toBe(100)
@@ -143,14 +143,14 @@ test('many overlapping ranges of a transaction are routed as one', () => {
   const compare = times(10, () => ['ce', 'ad', 'bc', 'x\0', 'yz'])
     .flat()
     .map(([from, to]) => completeMessage(Compare, { key: b(from!), rangeEnd: b(to!) }))
-  const { reads } = footprintOf({ compare, success: [], failure: [] })
+  const { reads } = txnFootprintOf({ compare, success: [], failure: [] })
   expect(reads).toEqual([{ from: b('a'), to: b('e') }, { from: b('x') }])
 })
 
 test('each region stores only its own writes of a transaction', async () => {
   const prepared: string[] = []
   world.intercept(
-    ({ command }) => void (command?.prepare && prepared.push(`${footprintOf(command.prepare.txn!).keys}`)),
+    ({ command }) => void (command?.prepare && prepared.push(`${txnFootprintOf(command.prepare.txn!).keys}`)),
     serve => serve(),
   )
   const nest = (txn: Partial<TxnRequest>) =>

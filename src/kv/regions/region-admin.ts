@@ -53,6 +53,6 @@ export interface RegionStats {
   /** Largest number of revisions by which a lock holds back the resolved revision of a region. */
   readonly resolvedLag: number
   /** Hand-overs that this broker has run since its start. */
-  readonly handOvers: Readonly<Record<'split' | 'merge' | 'failed', number>>
+  readonly migrations: Readonly<Record<'split' | 'merge' | 'failed', number>>
   readonly retries: Readonly<Record<RetryCause, number>>
 }

@@ -2,12 +2,12 @@
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { historyRange, keyOfHistory, keyOfLatest, latestRange, type Span } from '../mvcc/keys.ts'
+import { historyRange, type KvSpan, keyOfHistory, keyOfLatest, latestRange } from '../mvcc/keys.ts'
 import { mergeByKey } from '../mvcc/merge-by-key.ts'
 import { ALL_KEYS, spanFrom } from '../mvcc/spans.ts'
 import { chunksOf, type EngineReader } from '../mvcc/view.ts'
-import type { Region, RegionObserver, RevisionChanges } from '../replica/region.ts'
-import type { Report } from './messages.ts'
+import type { RegionObserver, RegionReplica, RevisionChanges } from '../replica/region-replica.ts'
+import type { RegionReport } from './messages.ts'
 
 const SAMPLES = 64
 /** The entries are counted again when a region may have grown by this share. */
@@ -19,7 +19,7 @@ interface Size {
 }
 
 export class RegionMeter implements RegionObserver {
-  readonly #region: Region
+  readonly #region: RegionReplica
   readonly #clock: Clock
   readonly #random: Random
   /** The last count, and what could make it wrong besides new changes. */
@@ -30,7 +30,7 @@ export class RegionMeter implements RegionObserver {
   #samples: Buffer[] = []
   #since: number
 
-  constructor(region: Region, clock: Clock, random: Random) {
+  constructor(region: RegionReplica, clock: Clock, random: Random) {
     this.#region = region
     this.#clock = clock
     this.#random = random
@@ -44,17 +44,17 @@ export class RegionMeter implements RegionObserver {
 
   onChanges({ events }: RevisionChanges): void {
     for (const { kv } of events) this.#addedBytes += kv.key.length + kv.value.length
-    if (events[0]) this.noteRequest(events[0].kv.key)
+    if (events[0]) this.recordRequest(events[0].kv.key)
   }
 
-  noteRequest(key: Buffer): void {
+  recordRequest(key: Buffer): void {
     const at = this.#requests++ < SAMPLES ? SAMPLES : this.#random.below(this.#requests)
     if (at < SAMPLES) this.#samples.splice(at, 1)
     if (this.#samples.length < SAMPLES) this.#samples.push(Buffer.from(key))
   }
 
   /** Returns the load since the last call. */
-  takeLoad(): EncodableMessage<typeof Report> {
+  takeLoad(): EncodableMessage<typeof RegionReport> {
     const now = this.#clock.mono()
     const load = {
       rate: Math.ceil((1_000 * this.#requests) / Math.max(1, now - this.#since)),
@@ -86,7 +86,7 @@ export class RegionMeter implements RegionObserver {
     return `${compactedRevision} ${shard?.layout} ${restores}`
   }
 
-  async #count(engine: EngineReader, span: Span): Promise<Size> {
+  async #count(engine: EngineReader, span: KvSpan): Promise<Size> {
     async function* sizesIn(range: { from: Buffer; to: Buffer }, keyOf: (engineKey: Buffer) => Buffer) {
       for await (const entries of chunksOf(engine, range))
         yield entries.map(({ key, value }) => ({ key: keyOf(key), bytes: key.length + value.length }))

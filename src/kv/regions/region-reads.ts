@@ -7,21 +7,21 @@
  */
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
-import { History, sizeOf as sizeOfEvent } from '../machine/history.ts'
+import { KvHistory, eventBytesOf as sizeOfEvent } from '../machine/history.ts'
+import type { KvMachine } from '../machine/kv-machine.ts'
 import { resolvedRevisionOf } from '../machine/locks.ts'
-import type { Machine } from '../machine/machine.ts'
 import type { MachineSnapshot } from '../machine/machine-snapshot.ts'
-import type { State } from '../machine/machine-state.ts'
+import type { KvMachineState } from '../machine/machine-state.ts'
 import { requireOwned } from '../machine/shard-commands.ts'
 import type { Shard } from '../machine/shard-messages.ts'
-import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
-import { sizeOf } from '../mvcc/range.ts'
+import { isInSpan, type KvSpan, spanOf } from '../mvcc/keys.ts'
+import { versionBytesOf } from '../mvcc/range.ts'
 import { spanFrom } from '../mvcc/spans.ts'
-import { entriesOf, type Version, type View, viewAt } from '../mvcc/view.ts'
-import type { Region } from '../replica/region.ts'
-import type { Page, Read } from './messages.ts'
+import { type KeyVersion, lookupCostOf, type MvccView, viewAt } from '../mvcc/view.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
+import type { RegionPage, RegionRead } from './messages.ts'
 
-type NewPage = EncodableMessage<typeof Page>
+type NewPage = EncodableMessage<typeof RegionPage>
 type SizedPage = NewPage & { readonly bytes?: number }
 
 const PAGE_BYTES = 256 << 10
@@ -31,7 +31,11 @@ const LARGE_PAGE_BYTES = 32 << 10
 const PAUSE_KEYS = 64
 const NOTHING = Buffer.alloc(0)
 
-export async function readPage(region: Region, read: Read, generation: number): Promise<NewPage> {
+export async function readRegionPage(
+  region: RegionReplica,
+  read: RegionRead,
+  generation: number,
+): Promise<NewPage> {
   const { machine } = region
   const span = spanFrom(read.span!)
   const spans = read.keys.length > 0 ? read.keys.map(key => spanOf(key)) : [span]
@@ -39,7 +43,7 @@ export async function readPage(region: Region, read: Read, generation: number): 
   const isFree = (shard: Shard | undefined) =>
     !shard || resolvedRevisionOf(shard, spans, needed, read.ownLock) === needed
   for (;;) {
-    await region.untilSoon(() => isFree(machine.shard))
+    await region.untilOrTimeout(() => isFree(machine.shard))
     await machine.readScheduler.begin()
     const snapshot = machine.snapshot()
     try {
@@ -58,14 +62,14 @@ export async function readPage(region: Region, read: Read, generation: number): 
 }
 
 async function readFrom(
-  machine: Machine,
+  machine: KvMachine,
   snapshot: MachineSnapshot,
-  state: State,
-  read: Read,
-  span: Span,
+  state: KvMachineState,
+  read: RegionRead,
+  span: KvSpan,
 ): Promise<SizedPage> {
   const { ownChanges, changes, lease } = read
-  if (changes) return readChanges(new History(snapshot, state), state, read, span)
+  if (changes) return readChanges(new KvHistory(snapshot, state), state, read, span)
   if (lease) {
     for await (const keys of machine.keysOf(lease, snapshot, span)) return { keys, hasMore: true }
     return {}
@@ -84,38 +88,47 @@ async function readFrom(
 }
 
 /** Returns the versions of the first `count` keys. */
-async function readKeys(view: View, keys: readonly Buffer[], snapshot: MachineSnapshot): Promise<SizedPage> {
-  const versions: Version[] = []
+async function readKeys(
+  view: MvccView,
+  keys: readonly Buffer[],
+  snapshot: MachineSnapshot,
+): Promise<SizedPage> {
+  const versions: KeyVersion[] = []
   let [count, bytes] = [0, 0]
   while (count < keys.length && bytes < PAGE_BYTES) {
     const version = await view.get(keys[count++]!)
     if (version) versions.push(version)
-    bytes += version ? sizeOf(version) : 0
-    if (count % PAUSE_KEYS === 0) await snapshot.pause(PAUSE_KEYS * entriesOf(undefined))
+    bytes += version ? versionBytesOf(version) : 0
+    if (count % PAUSE_KEYS === 0) await snapshot.pause(PAUSE_KEYS * lookupCostOf(undefined))
   }
   return { bytes, versions, count }
 }
 
 async function readVersions(
-  view: View,
-  span: Span,
-  wanted: NonNullable<Read['versions']>,
+  view: MvccView,
+  span: KvSpan,
+  wanted: NonNullable<RegionRead['versions']>,
 ): Promise<SizedPage> {
   const { isReverse: reverse, expected, keysOnly } = wanted
-  const versions: Version[] = []
+  const versions: KeyVersion[] = []
   let bytes = 0
   for await (const chunk of view.scan(span, { reverse, ...(expected > 0 && { expected }) })) {
     for (const version of chunk) {
       if (bytes >= PAGE_BYTES) return { bytes, versions, hasMore: true }
       versions.push(keysOnly ? { ...version, value: NOTHING } : version)
-      bytes += sizeOf(versions.at(-1)!)
+      bytes += versionBytesOf(versions.at(-1)!)
     }
     if (expected > 0 && versions.length >= expected) return { bytes, versions, hasMore: true }
   }
   return { bytes, versions }
 }
 
-async function readChanges(history: History, state: State, read: Read, span: Span): Promise<SizedPage> {
+async function readChanges(
+  history: KvHistory,
+  state: KvMachineState,
+  read: RegionRead,
+  span: KvSpan,
+): Promise<SizedPage> {
   const from = read.changes!
   const bytesMax = Math.min(from.bytesMax, PAGE_BYTES)
   // A compaction takes nothing from a reader who has the last change of a quiet region.
@@ -125,7 +138,7 @@ async function readChanges(history: History, state: State, read: Read, span: Spa
   let bytes = 0
   for await (const listed of history.changes(from, read.revision)) {
     for (const change of listed) {
-      if (!isIn(change.key, span)) continue
+      if (!isInSpan(change.key, span)) continue
       if (bytes >= bytesMax) return { bytes, changes, hasMore: true }
       const event = await history.eventOf(change, from.hasPrevious)
       bytes += sizeOfEvent(event)

@@ -15,41 +15,41 @@ import {
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
 import { decodeCommand } from '../machine/command.ts'
-import { chargeOfTxn, costOf, countsOf } from '../machine/cost.ts'
-import { type Claim, lockable } from '../machine/locks.ts'
-import type { Outcome } from '../machine/machine.ts'
-import { ROOT } from '../machine/region-map.ts'
+import { chargeOfTxn, commandCostOf, countsOf } from '../machine/cost.ts'
+import type { CommandOutcome } from '../machine/kv-machine.ts'
+import { type LockClaim, lockable } from '../machine/locks.ts'
+import { ROOT_REGION } from '../machine/region-map.ts'
 import { requireOwned } from '../machine/shard-commands.ts'
-import type { Lock } from '../machine/shard-messages.ts'
-import { footprintOf } from '../mvcc/footprint.ts'
+import type { TxnLock } from '../machine/shard-messages.ts'
+import { txnFootprintOf } from '../mvcc/footprint.ts'
 import { spanFrom } from '../mvcc/spans.ts'
-import type { Region } from '../replica/region.ts'
 import type { RegionLog } from '../replica/region-log.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 import type { UserShares } from '../replica/user-shares.ts'
-import type { Commits } from './commit.ts'
-import { Leadership } from './leadership.ts'
 import { LockQueue } from './lock-queue.ts'
 import {
-  type NewResponse,
-  type Read,
+  type NewRegionResponse,
   type RegionNetwork,
-  type Report,
-  Request,
-  Response,
-  type Result,
+  type RegionRead,
+  type RegionReport,
+  RegionRequest,
+  RegionResponse,
+  type RegionResult,
 } from './messages.ts'
-import { Oracle } from './oracle.ts'
-import { REPORT_MS } from './policy.ts'
+import { RegionLeadership } from './region-leadership.ts'
 import { RegionMeter } from './region-meter.ts'
-import { readPage } from './region-reads.ts'
-import { LARGE_REQUEST_BYTES, requireSuccess } from './router.ts'
-import { Stamper } from './stamper.ts'
+import { readRegionPage } from './region-reads.ts'
+import { LARGE_REQUEST_BYTES, requireRegionResult } from './region-router.ts'
+import { Sequencer } from './sequencer.ts'
+import { REPORT_MS } from './split-merge-policy.ts'
+import { TimestampOracle } from './timestamp-oracle.ts'
+import type { TwoPhaseCommitter } from './two-phase-committer.ts'
 
 export interface RegionServerOptions {
   readonly id: number
-  readonly region: Region
+  readonly region: RegionReplica
   readonly log: RegionLog
-  readonly commits: Commits
+  readonly commits: TwoPhaseCommitter
   readonly network: RegionNetwork
   readonly clock: Clock
   readonly random: Random
@@ -60,10 +60,10 @@ export interface RegionServerOptions {
   /** Whether the root's leader wants reports, because it splits and merges by itself. */
   readonly reports: boolean
   /** Takes in a report. Only the root has this. */
-  readonly onReport?: (report: Report) => void
+  readonly onReport?: (report: RegionReport) => void
 }
 
-type NewResult = EncodableMessage<typeof Result>
+type NewResult = EncodableMessage<typeof RegionResult>
 
 /** Number of prepares that are on their way through the log, and the time for which a further one waits. */
 const PREPARES_MAX = 128
@@ -74,10 +74,10 @@ const SETTLE_MS = 100
 export const POLL_MS = 5_000
 
 export class RegionServer {
-  readonly region: Region
+  readonly region: RegionReplica
   readonly #options: RegionServerOptions
-  readonly #oracle: Oracle
-  readonly #stamper: Stamper
+  readonly #oracle: TimestampOracle
+  readonly #stamper: Sequencer
   readonly #queue: LockQueue
   readonly #prepares = new Semaphore(PREPARES_MAX)
   readonly #meter: RegionMeter
@@ -95,14 +95,16 @@ export class RegionServer {
     const { machine } = region
     this.#options = options
     this.region = region
-    const leadership = new Leadership(region, log)
-    this.#oracle = new Oracle(region, leadership)
+    const leadership = new RegionLeadership(region, log)
+    this.#oracle = new TimestampOracle(region, leadership)
     const take = (count: number, term: number) =>
-      id === ROOT ? this.#oracle.allocate(count, 0, term) : commits.router.take(count, machine.revision)
-    this.#stamper = new Stamper({ region, leadership, clock, take })
+      id === ROOT_REGION
+        ? this.#oracle.allocate(count, 0, term)
+        : commits.router.take(count, machine.revision)
+    this.#stamper = new Sequencer({ region, leadership, clock, take })
     this.#queue = new LockQueue(machine, clock, commits.router.turns)
     this.#meter = new RegionMeter(region, clock, random)
-    if (options.reports || id !== ROOT || machine.shard) this.#watchMeter()
+    if (options.reports || id !== ROOT_REGION || machine.shard) this.#watchMeter()
     const onProgress = () => this.#progress()
     region.observe({ onProgress, onClosed: () => this.#close() })
     onProgress()
@@ -128,15 +130,15 @@ export class RegionServer {
 
   async serve(encoded: Buffer): Promise<Buffer> {
     if (encoded.length >= LARGE_REQUEST_BYTES) await this.#options.commits.router.turns.wait()
-    const response = await this.#serve(decodeStored(Request, encoded)).catch(errorOf)
-    return encodeMessage(Response, response)
+    const response = await this.#serve(decodeStored(RegionRequest, encoded)).catch(errorOf)
+    return encodeMessage(RegionResponse, response)
   }
 
-  async #serve(request: Request): Promise<NewResponse> {
+  async #serve(request: RegionRequest): Promise<NewRegionResponse> {
     const { generation, commands, patient, read, poll, take, report } = request
     if (this.#isClosed || !this.region.isLeading) throw new KvError('NO_LEADER')
     if (commands.length > 0) return { results: await Promise.all(commands.map(one => this.#propose(one))) }
-    if (patient) return { results: [await this.#proposePatiently(patient)] }
+    if (patient) return { results: [await this.#proposeAfterLocks(patient)] }
     if (read) return { page: await this.#read(read, generation) }
     if (take) return { now: await this.#oracle.take(take.count, take.above, generation) }
     if (poll) return { changedRevision: await this.#poll(poll, generation) }
@@ -153,7 +155,7 @@ export class RegionServer {
       const command = decodeCommand(encoded)
       const { prepare } = command
       const { txn, owner } = prepare ?? command
-      const cost = costOf({ txn })
+      const cost = commandCostOf({ txn })
       if (cost > 0 && owner && this.#options.shares) {
         release = await this.#options.shares.reserve(owner, chargeOfTxn(txn!), countsOf(txn!).copies)
         if (!release) throw new KvError('NO_SPACE')
@@ -177,7 +179,7 @@ export class RegionServer {
    * A command in the log is applied even if its sender has timed out and sent another. So a backlog of
    * prepares would feed itself, and delay the commands that unlock. It waits here, where it can be refused.
    */
-  #submitPrepare(encoded: Buffer): Promise<Outcome> {
+  #submitPrepare(encoded: Buffer): Promise<CommandOutcome> {
     const { clock } = this.#options
     const endMs = clock.mono() + PREPARE_WAIT_MS
     return this.#prepares.run(async () => {
@@ -186,27 +188,27 @@ export class RegionServer {
     })
   }
 
-  async #proposePatiently({
+  async #proposeAfterLocks({
     command,
     age,
     yieldsBelow,
-  }: NonNullable<Request['patient']>): Promise<NewResult> {
+  }: NonNullable<RegionRequest['patient']>): Promise<NewResult> {
     const result = await this.#queue.run(claimOf(command), age, yieldsBelow, () =>
       this.#propose(command, true),
     )
     return typeof result === 'number' ? { error: 'LOCKED', result: { blockerAge: result } } : result
   }
 
-  async #read(read: Read, generation: number) {
+  async #read(read: RegionRead, generation: number) {
     // Stamps rise along the log, so a replica with a later one has all that the read needs.
     const needed = read.revision + (read.ownChanges > 0 ? 1 : 0)
     if (this.region.machine.revision < needed) await this.#stamper.barrier()
-    if (!read.changes) this.#noteRead(read.span!.from)
-    return readPage(this.region, read, generation)
+    if (!read.changes) this.#recordRead(read.span!.from)
+    return readRegionPage(this.region, read, generation)
   }
 
   /** Resolves with the highest revision that has a change, as soon as that is above `after`. */
-  async #poll({ span, after }: NonNullable<Request['poll']>, generation: number): Promise<number> {
+  async #poll({ span, after }: NonNullable<RegionRequest['poll']>, generation: number): Promise<number> {
     const { machine } = this.region
     const { promise, resolve } = Promise.withResolvers<void>()
     if (machine.shard) requireOwned(machine.shard, [spanFrom(span!)])
@@ -223,7 +225,7 @@ export class RegionServer {
     return machine.shard.changedRevision
   }
 
-  async #describe(): Promise<EncodableMessage<typeof Report>> {
+  async #describe(): Promise<EncodableMessage<typeof RegionReport>> {
     const { shard, compactedRevision } = this.region.machine
     const { owned, generation } = shard ?? {}
     this.#watchMeter()
@@ -245,8 +247,8 @@ export class RegionServer {
     this.#isMetering = true
   }
 
-  #noteRead(key: Buffer): void {
-    this.#meter.noteRequest(key)
+  #recordRead(key: Buffer): void {
+    this.#meter.recordRequest(key)
     this.#planReport()
   }
 
@@ -255,7 +257,7 @@ export class RegionServer {
     this.#planReport()
     if (!shard) return
     this.#watchMeter()
-    this.#queue.noteProgress()
+    this.#queue.recordProgress()
     for (const check of this.#polls) check()
     if (shard.locks.length > 0 && !this.#isClosed)
       this.#settleTimer ??= this.#options.clock.after(SETTLE_MS, () => this.#settleOld(), 'kv-settle')
@@ -266,7 +268,7 @@ export class RegionServer {
     const locks = this.region.machine.shard?.locks ?? []
     const now = clock.mono()
     this.#seenAt = new Map(locks.map(({ id }) => [id, this.#seenAt.get(id) ?? now]))
-    const isLeft = ({ id, nodeId, patienceMs }: Lock) => {
+    const isLeft = ({ id, nodeId, patienceMs }: TxnLock) => {
       const age = now - this.#seenAt.get(id)!
       return age >= patienceMs || (age > 0 && !network.isAlive(nodeId))
     }
@@ -283,7 +285,7 @@ export class RegionServer {
     this.#settling.add(id)
     const { commits } = this.#options
     try {
-      const { result } = requireSuccess(await commits.router.propose(ROOT, { settle: { id } }))
+      const { result } = requireRegionResult(await commits.router.propose(ROOT_REGION, { settle: { id } }))
       await commits.resolve(this.#options.id, id, result?.decision)
     } catch {
       // The next look tries again.
@@ -296,7 +298,7 @@ export class RegionServer {
     if (!reports || this.#reportTimer || this.#isClosed || !this.#meter.hasNews || !this.region.isLeading)
       return
     const send = async () =>
-      commits.router.call(ROOT, { report: { ...this.#meter.takeLoad(), ...(await this.#describe()) } })
+      commits.router.call(ROOT_REGION, { report: { ...this.#meter.takeLoad(), ...(await this.#describe()) } })
     const report = async () => {
       await send().catch(() => {}) // the next report has the same size
       this.#reportTimer = undefined
@@ -314,10 +316,10 @@ export class RegionServer {
 }
 
 /** Returns what a waiting command needs, in the compact form of a lock. */
-function claimOf(command: Buffer): Claim {
+function claimOf(command: Buffer): LockClaim {
   const { txn, prepare } = decodeCommand(command)
   if (!txn) return { ...prepare!.lock!, endedLease: prepare!.endedLease }
-  const { reads, writes } = footprintOf(txn)
+  const { reads, writes } = txnFootprintOf(txn)
   return { reads: lockable(reads), writes: lockable(writes) }
 }
 

@@ -6,10 +6,10 @@ import { regionPrefixOf } from '../../storage/directory/engine-folder.ts'
 import { prefixedEngine } from '../../storage/engine/prefixed-engine.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { firstEntries } from '../machine/history.ts'
-import { RegionMap, ROOT } from '../machine/region-map.ts'
-import { checkStore, type StoreSummary } from '../machine/store-check.ts'
+import { checkKv, type KvSummary } from '../machine/kv-check.ts'
+import { RegionMap, ROOT_REGION } from '../machine/region-map.ts'
 import { MAP_KEY } from '../mvcc/keys.ts'
-import { findMismatch } from './operations.ts'
+import { findMismatch } from './region-operations.ts'
 
 export interface RegionSummary {
   readonly id: number
@@ -20,24 +20,24 @@ export interface RegionSummary {
 /** `others` is the engine that the regions besides the root share. Calls `report` for each problem. */
 export async function checkRegions(
   root: KeyValueEngine,
-  ofRoot: StoreSummary,
+  ofRoot: KvSummary,
   others: KeyValueEngine | undefined,
   report: (problem: string) => void,
 ): Promise<RegionSummary[]> {
   const { pieces } = RegionMap.decode(await root.get(MAP_KEY))
   const summaries: RegionSummary[] = []
-  const add = (id: number, { keys, revision, shard }: StoreSummary) => {
+  const add = (id: number, { keys, revision, shard }: KvSummary) => {
     const owned = shard?.generation === ofRoot.shard!.generation ? shard.owned : undefined
     const mismatch = findMismatch(owned, pieces.find(({ region }) => region === id)?.span)
     if (mismatch) report(`region ${id}: ${mismatch}`)
     if (owned) summaries.push({ id, keys, revision })
   }
-  add(ROOT, ofRoot)
-  for (let id = ROOT; others; ) {
+  add(ROOT_REGION, ofRoot)
+  for (let id = ROOT_REGION; others; ) {
     const [entry] = await firstEntries(others, { from: regionPrefixOf(id + 1), to: Buffer.of(0xff) }, 1, true)
     if (!entry) break
     id = entry.key.readUInt32BE(0)
-    const summary = await checkStore(prefixedEngine(others, regionPrefixOf(id)), text =>
+    const summary = await checkKv(prefixedEngine(others, regionPrefixOf(id)), text =>
       report(`region ${id}: ${text}`),
     )
     if (summary) add(id, summary)

@@ -8,23 +8,23 @@ import type { Timer } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
 import { resolvedRevisionOf } from '../machine/locks.ts'
-import { ROOT } from '../machine/region-map.ts'
+import { ROOT_REGION } from '../machine/region-map.ts'
 import { spanOfLease } from '../machine/root-commands.ts'
-import { leaseKey, type Span } from '../mvcc/keys.ts'
+import { type KvSpan, leaseKey } from '../mvcc/keys.ts'
 import { contains } from '../mvcc/spans.ts'
-import type { Region } from '../replica/region.ts'
 import type { RegionLog } from '../replica/region-log.ts'
-import { Commits } from './commit.ts'
-import { Janitor } from './janitor.ts'
-import { Operations, type OperationsOptions } from './operations.ts'
-import { Policy } from './policy.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 import type { RegionStats } from './region-admin.ts'
+import { RegionMaintenance } from './region-maintenance.ts'
+import { RegionOperations, type RegionOperationsOptions } from './region-operations.ts'
+import { afterCommit, RegionRouter, requireRegionResult } from './region-router.ts'
 import { RegionServer, type RegionServerOptions } from './region-server.ts'
+import { RegionTransactions } from './region-transactions.ts'
 import { type KeyListing, RoutedView } from './routed-reads.ts'
-import { afterCommit, Router, requireSuccess } from './router.ts'
-import { Transactions } from './transactions.ts'
+import { SplitMergePolicy } from './split-merge-policy.ts'
+import { TwoPhaseCommitter } from './two-phase-committer.ts'
 
-export interface RegionsOptions extends Omit<OperationsOptions, 'commits'> {
+export interface RegionsOptions extends Omit<RegionOperationsOptions, 'commits'> {
   readonly rootLog: RegionLog
   readonly rootHasRoom: RegionServerOptions['hasRoom']
   readonly rootShares?: RegionServerOptions['shares']
@@ -36,14 +36,14 @@ const POLICY_MS = 1_000
 const COMPARE_MS = 15_000
 
 export class Regions {
-  readonly router: Router
-  readonly transactions: Transactions
-  readonly admin: Operations
+  readonly router: RegionRouter
+  readonly transactions: RegionTransactions
+  readonly admin: RegionOperations
   readonly #options: RegionsOptions
-  readonly #commits: Commits
-  readonly #janitor: Janitor
+  readonly #commits: TwoPhaseCommitter
+  readonly #janitor: RegionMaintenance
   readonly #servers = new Map<number, RegionServer>()
-  #policy = new Policy()
+  #policy = new SplitMergePolicy()
   readonly #timers = new Set<Timer>()
   #hasRounds = false
   /** The regions that differed from the map at the last comparison, and those that did at the last two. */
@@ -52,14 +52,14 @@ export class Regions {
   constructor(options: RegionsOptions) {
     const { root, rootLog, clock, network } = options
     this.#options = options
-    this.router = new Router(options)
-    const commits = new Commits(this.router, clock, network.nodeId)
+    this.router = new RegionRouter(options)
+    const commits = new TwoPhaseCommitter(this.router, clock, network.nodeId)
     this.#commits = commits
-    this.transactions = new Transactions(root, commits, clock)
-    this.admin = new Operations({ ...options, commits })
-    this.#janitor = new Janitor({ root, commits, transactions: this.transactions, clock })
+    this.transactions = new RegionTransactions(root, commits, clock)
+    this.admin = new RegionOperations({ ...options, commits })
+    this.#janitor = new RegionMaintenance({ root, commits, transactions: this.transactions, clock })
     this.add({
-      id: ROOT,
+      id: ROOT_REGION,
       region: root,
       log: rootLog,
       hasRoom: options.rootHasRoom,
@@ -77,7 +77,7 @@ export class Regions {
 
   /** The newest revision of which this broker knows. The store must be split. */
   get revision(): number {
-    this.router.note(this.#servers.get(ROOT)?.oracleRevision ?? 0)
+    this.router.observe(this.#servers.get(ROOT_REGION)?.oracleRevision ?? 0)
     return this.router.revision
   }
 
@@ -96,7 +96,7 @@ export class Regions {
       locks: led.reduce((sum, { locks }) => sum + locks, 0),
       oldestLockMs: Math.max(0, ...led.map(one => one.oldestLockMs)),
       resolvedLag: Math.max(0, ...led.map(one => one.resolvedLag)),
-      handOvers: this.admin.handOvers,
+      migrations: this.admin.migrations,
       retries: this.router.retries,
     }
   }
@@ -105,7 +105,7 @@ export class Regions {
   add(replica: Pick<RegionServerOptions, 'id' | 'region' | 'log' | 'hasRoom' | 'shares'>): void {
     const { id, region } = replica
     const { clock, isAutomatic: reports } = this.#options
-    const onReport: RegionServerOptions['onReport'] = report => this.#policy.note(report, clock.mono())
+    const onReport: RegionServerOptions['onReport'] = report => this.#policy.onReport(report, clock.mono())
     const server = new RegionServer({
       ...this.#options,
       ...replica,
@@ -119,7 +119,7 @@ export class Regions {
 
   /** Whether the oracle may be asked, as far as this broker knows. */
   get hasOracle(): boolean {
-    return this.#options.network.leaderOf(ROOT) >= 0
+    return this.#options.network.leaderOf(ROOT_REGION) >= 0
   }
 
   /** Returns the server of a region, if this broker has an open replica. */
@@ -128,7 +128,7 @@ export class Regions {
   }
 
   /** Returns this broker's replica of a span, and the revision up to which it can be read at once. */
-  findLocal(span: Span): { readonly region: Region; readonly revision: number } | undefined {
+  findLocal(span: KvSpan): { readonly region: RegionReplica; readonly revision: number } | undefined {
     const region = this.#servers.get(this.router.lastMap.ownerOf(span.from).region)?.region
     const { shard, revision = 0 } = region?.machine ?? {}
     if (
@@ -149,9 +149,9 @@ export class Regions {
   async compact(revision: number, isPhysical = false): Promise<number> {
     const { router } = this
     const result = await router.repeat(() =>
-      router.propose(ROOT, { compactStore: { revision } }).then(requireSuccess),
+      router.propose(ROOT_REGION, { compactStore: { revision } }).then(requireRegionResult),
     )
-    router.note(result.revision)
+    router.observe(result.revision)
     if (isPhysical)
       await this.#janitor.compactRegions(revision, true).catch(error => Promise.reject(afterCommit(error)))
     return result.revision
@@ -162,7 +162,7 @@ export class Regions {
     const { router } = this
     await router.repeat(async () => {
       const compactStore = { revision: await router.take(1), followsLoss: true }
-      requireSuccess(await router.propose(ROOT, { compactStore }))
+      requireRegionResult(await router.propose(ROOT_REGION, { compactStore }))
     })
   }
 
@@ -180,7 +180,7 @@ export class Regions {
     return new RoutedView(this.router, { revision, keysOnly: true, caller }).listKeysOf(lease, span)
   }
 
-  async #spanOf(lease: bigint): Promise<Span | undefined> {
+  async #spanOf(lease: bigint): Promise<KvSpan | undefined> {
     const stored = await this.#options.root.machine.atOnce(async engine => engine.get(leaseKey(lease)))
     return stored && spanOfLease(stored)
   }
@@ -209,7 +209,7 @@ export class Regions {
       this.#timers.delete(timer)
       if (this.#options.root.isLeading)
         await run().catch(() => {}) // the next round tries again
-      else this.#policy = new Policy()
+      else this.#policy = new SplitMergePolicy()
       this.#every(ms, run)
     }
     const timer = clock.after(ms, () => void round(), 'kv-regions')
@@ -221,7 +221,8 @@ export class Regions {
     const { pieces } = await this.router.map()
     // A leader reports only news, so a new leader of the root asks for the rest.
     const unknown = pieces.filter(({ region }) => !this.#policy.knows(region))
-    const ask = async (region: number) => this.#policy.note(await this.admin.describe(region), clock.mono())
+    const ask = async (region: number) =>
+      this.#policy.onReport(await this.admin.describe(region), clock.mono())
     await Promise.allSettled(unknown.map(({ region }) => ask(region)))
     const step = this.#policy.next(pieces, clock.mono())
     if (!step) return

@@ -6,21 +6,21 @@ import type { RpcCaller } from '../../base/rpc.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { requireCaller } from '../errors.ts'
-import { sizeOf as sizeOfEvent } from '../machine/history.ts'
-import type { Piece } from '../machine/region-map.ts'
+import { eventBytesOf as sizeOfEvent } from '../machine/history.ts'
+import type { RegionPiece } from '../machine/region-map.ts'
 import { EventType } from '../messages.ts'
-import { type ChangePlace, nameOf, restOf, type Span, spanOf } from '../mvcc/keys.ts'
-import { sizeOf } from '../mvcc/range.ts'
+import { type ChangeRevision, type KvSpan, keyNameOf, restOf, spanOf } from '../mvcc/keys.ts'
+import { versionBytesOf } from '../mvcc/range.ts'
 import { hullOf } from '../mvcc/spans.ts'
-import type { ChunkOptions, Version, View } from '../mvcc/view.ts'
+import type { ChunkOptions, KeyVersion, MvccView } from '../mvcc/view.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
-import type { Page, Read } from './messages.ts'
-import type { Router } from './router.ts'
+import type { RegionPage, RegionRead } from './messages.ts'
+import type { RegionRouter } from './region-router.ts'
 
-type NewRead = EncodableMessage<typeof Read>
+type NewRead = EncodableMessage<typeof RegionRead>
 
 /** The fields that all reads of a view share. */
-export interface Moment extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
+export interface RoutedReadPoint extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
   readonly revision: number
   /** Whether scans may leave out the values. */
   readonly keysOnly?: boolean
@@ -29,7 +29,7 @@ export interface Moment extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
 }
 
 /** A change with its place in its revision. */
-export interface PlacedEvent extends KvEvent, ChangePlace {
+export interface OrderedEvent extends KvEvent, ChangeRevision {
   readonly key: Buffer
 }
 
@@ -45,14 +45,14 @@ const LISTED_BYTES_MAX = 128 << 10
 /** The heap of a key apart from its bytes. */
 const KEY_OVERHEAD_BYTES = 100
 
-export class RoutedView implements View {
-  readonly #router: Router
-  readonly #moment: Moment
+export class RoutedView implements MvccView {
+  readonly #router: RegionRouter
+  readonly #moment: RoutedReadPoint
   /** The keys that `prefetch` has read. */
-  readonly #known = new Map<string, Version | undefined>()
+  readonly #known = new Map<string, KeyVersion | undefined>()
   #knownBytes = 0
 
-  constructor(router: Router, moment: Moment) {
+  constructor(router: RegionRouter, moment: RoutedReadPoint) {
     this.#router = router
     this.#moment = moment
   }
@@ -66,14 +66,14 @@ export class RoutedView implements View {
     })
   }
 
-  async get(key: Buffer): Promise<Version | undefined> {
-    const name = nameOf(key)
+  async get(key: Buffer): Promise<KeyVersion | undefined> {
+    const name = keyNameOf(key)
     if (this.#known.has(name)) return this.#known.get(name)
     const read = async () => this.#readKeys((await this.#router.map()).ownerOf(key).region, [key])
     return (await this.#router.repeat(read)).versions[0]
   }
 
-  async *scan(span: Span, options: ChunkOptions = {}): AsyncIterable<readonly Version[]> {
+  async *scan(span: KvSpan, options: ChunkOptions = {}): AsyncIterable<readonly KeyVersion[]> {
     const { reverse: isReverse = false } = options
     let { expected = 0 } = options
     const { keysOnly } = this.#moment
@@ -84,7 +84,7 @@ export class RoutedView implements View {
     }
   }
 
-  count(span: Span): Promise<number> {
+  count(span: KvSpan): Promise<number> {
     return this.#router.repeat(async () => {
       const pieces = (await this.#router.map()).cut(span)
       let sum = 0
@@ -97,7 +97,7 @@ export class RoutedView implements View {
   }
 
   /** Yields the keys of a span that end with a lease now. */
-  async *keysOf(lease: bigint, span: Span): AsyncIterable<Buffer[]> {
+  async *keysOf(lease: bigint, span: KvSpan): AsyncIterable<Buffer[]> {
     for await (const { keys } of this.#pages(span, false, () => ({ lease }))) yield [...keys]
   }
 
@@ -105,7 +105,7 @@ export class RoutedView implements View {
    * The index of a lease has no history, so its keys must be kept to be read twice. If they are too many, a
    * scan finds them at the revision of the view.
    */
-  async listKeysOf(lease: bigint, span: Span): Promise<KeyListing> {
+  async listKeysOf(lease: bigint, span: KvSpan): Promise<KeyListing> {
     const pages: Buffer[][] = []
     let bytes = 0
     for await (const keys of this.keysOf(lease, span)) {
@@ -117,9 +117,13 @@ export class RoutedView implements View {
   }
 
   /** Yields the changes of a span from a place on, up to the revision of the view, in their order. */
-  async *changes(span: Span, from: ChangePlace, hasPrevious: boolean): AsyncIterable<readonly PlacedEvent[]> {
-    for (let next: ChangePlace | undefined = from; next; ) {
-      const place: ChangePlace = next
+  async *changes(
+    span: KvSpan,
+    from: ChangeRevision,
+    hasPrevious: boolean,
+  ): AsyncIterable<readonly OrderedEvent[]> {
+    for (let next: ChangeRevision | undefined = from; next; ) {
+      const place: ChangeRevision = next
       const { events, last } = await this.#router.repeat(() => this.#mergeChanges(span, place, hasPrevious))
       if (events.length > 0) yield events
       next = last && { modRevision: last.modRevision, change: last.change + 1 }
@@ -127,23 +131,23 @@ export class RoutedView implements View {
   }
 
   /** Yields the keys of a span at a compacted revision, and all their changes from there on. */
-  async *history(span: Span, compactedRevision: number) {
+  async *history(span: KvSpan, compactedRevision: number) {
     if (compactedRevision > 0) {
       const base = new RoutedView(this.#router, { revision: compactedRevision })
       // The changes of that revision follow below. But a store that was restored does not list them.
       const listed = new Set<string>()
       for await (const changes of base.historyFrom(span, compactedRevision))
-        for (const { kv, isDeletion } of changes) if (!isDeletion) listed.add(nameOf(kv.key))
+        for (const { kv, isDeletion } of changes) if (!isDeletion) listed.add(keyNameOf(kv.key))
       for await (const versions of base.scan(span))
         yield versions
-          .filter(({ key }) => !listed.has(nameOf(key)))
+          .filter(({ key }) => !listed.has(keyNameOf(key)))
           .map(kv => ({ kv, modRevision: kv.modRevision, change: kv.change, isDeletion: false }))
     }
     yield* this.historyFrom(span, compactedRevision)
   }
 
   /** Like `history`, with only the changes from a revision on. */
-  async *historyFrom(span: Span, modRevision: number) {
+  async *historyFrom(span: KvSpan, modRevision: number) {
     for await (const events of this.changes(span, { modRevision, change: 0 }, false))
       yield events.map(({ type, kv, change }) => ({
         kv,
@@ -154,11 +158,11 @@ export class RoutedView implements View {
   }
 
   /** Returns the first changes of all regions of a span. `last` is set if more may follow it. */
-  async #mergeChanges(span: Span, from: ChangePlace, hasPrevious: boolean) {
+  async #mergeChanges(span: KvSpan, from: ChangeRevision, hasPrevious: boolean) {
     const pieces = (await this.#router.map()).cut(span)
     const changes = { ...from, hasPrevious, bytesMax: Math.ceil(KEPT_BYTES_MAX / pieces.length) }
-    let events: PlacedEvent[] = []
-    let last: ChangePlace | undefined
+    let events: OrderedEvent[] = []
+    let last: ChangeRevision | undefined
     await forEachConcurrently(FAN_OUT_MAX, pieces, async piece => {
       const page = await this.#read(piece, { changes })
       const own = page.changes.map(placed)
@@ -176,7 +180,7 @@ export class RoutedView implements View {
     return { events, last }
   }
 
-  async *#scanKeysOf(lease: bigint, span: Span): AsyncIterable<Buffer[]> {
+  async *#scanKeysOf(lease: bigint, span: KvSpan): AsyncIterable<Buffer[]> {
     for await (const versions of this.scan(span))
       yield versions.filter(version => version.lease === lease).map(({ key }) => key)
   }
@@ -186,27 +190,27 @@ export class RoutedView implements View {
     if (isFull()) return
     const { versions, count } = await this.#readKeys(region, keys)
     if (isFull()) return
-    this.#knownBytes += versions.reduce((bytes, version) => bytes + sizeOf(version), 0)
-    for (const key of keys.slice(0, count)) this.#known.set(nameOf(key), undefined)
-    for (const version of versions) this.#known.set(nameOf(version.key), version)
+    this.#knownBytes += versions.reduce((bytes, version) => bytes + versionBytesOf(version), 0)
+    for (const key of keys.slice(0, count)) this.#known.set(keyNameOf(key), undefined)
+    for (const version of versions) this.#known.set(keyNameOf(version.key), version)
   }
 
-  #readKeys(region: number, keys: readonly Buffer[]): Promise<Page> {
+  #readKeys(region: number, keys: readonly Buffer[]): Promise<RegionPage> {
     return this.#read({ region, span: hullOf(keys.map(key => spanOf(key))) }, { keys })
   }
 
   /** Yields the pages of one region after another. */
-  async *#pages(span: Span, isReverse: boolean, read: () => NewRead): AsyncIterable<Page> {
+  async *#pages(span: KvSpan, isReverse: boolean, read: () => NewRead): AsyncIterable<RegionPage> {
     const router = this.#router
-    const firstPageOf = (wanted: Span) =>
+    const firstPageOf = (wanted: KvSpan) =>
       router.repeat(async () => {
         const pieces = (await router.map()).cut(wanted)
         const piece = pieces.at(isReverse ? -1 : 0)
         return [piece, piece && (await this.#read(piece, read())), pieces.length <= 1] as const
       })
-    let unfinished: Piece | undefined
-    for (let rest: Span | undefined = span; rest; ) {
-      const wanted: Span = rest
+    let unfinished: RegionPiece | undefined
+    for (let rest: KvSpan | undefined = span; rest; ) {
+      const wanted: KvSpan = rest
       const next = () => firstPageOf(wanted)
       const [piece, page, isLast] = await (unfinished ? router.continueScan(unfinished.region, next) : next())
       if (!piece || !page) return
@@ -218,7 +222,7 @@ export class RoutedView implements View {
     }
   }
 
-  async #read({ region, span }: Piece, read: NewRead): Promise<Page> {
+  async #read({ region, span }: RegionPiece, read: NewRead): Promise<RegionPage> {
     // Each region has a budget of its own, so a scan could go through all of them in one turn.
     if (!read.keys) await this.#router.turns.pause()
     requireCaller(this.#moment.caller)
@@ -226,10 +230,10 @@ export class RoutedView implements View {
   }
 }
 
-function placed({ type, kv, prevKv, change }: Page['changes'][number]): PlacedEvent {
+function placed({ type, kv, prevKv, change }: RegionPage['changes'][number]): OrderedEvent {
   return { type, kv: kv!, prevKv, key: kv!.key, modRevision: kv!.modRevision, change }
 }
 
-function byPlace(one: ChangePlace, other: ChangePlace): number {
+function byPlace(one: ChangeRevision, other: ChangeRevision): number {
   return one.modRevision - other.modRevision || one.change - other.change
 }

@@ -14,9 +14,9 @@ import { Compare, CompareTarget, PutRequest, RequestOp } from '../messages.ts'
 import { spanOf } from '../mvcc/keys.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import { LogTrimmer } from '../replica/log-trimmer.ts'
-import { Commits } from './commit.ts'
-import { handOver } from './hand-over.ts'
+import { migrateRange } from './range-migration.ts'
 import { RoutedView } from './routed-reads.ts'
+import { TwoPhaseCommitter } from './two-phase-committer.ts'
 
 let world: MemoryRegions
 beforeEach(async () => {
@@ -243,7 +243,12 @@ describe('a hand-over', () => {
     const release = world.hold('request', isDecide)
     const merged = merge()
     await world.waits(merged)
-    const split = handOver(new Commits(router(), world.clock, 2), { from: b('k'), to: b('p') }, 1, 3)
+    const split = migrateRange(
+      new TwoPhaseCommitter(router(), world.clock, 2),
+      { from: b('k'), to: b('p') },
+      1,
+      3,
+    )
     expect(await world.waits(split)).toBe(true)
     release()
     await world.finish(merged)

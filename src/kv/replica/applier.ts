@@ -7,18 +7,18 @@
 import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
-import { Restoration } from '../machine/checkpoint.ts'
-import { type Command, decodeCommand } from '../machine/command.ts'
-import type { Applied, Machine } from '../machine/machine.ts'
+import { LogCheckpointLoader } from '../machine/checkpoint.ts'
+import { decodeCommand, type KvCommand } from '../machine/command.ts'
+import type { AppliedCommand, KvMachine } from '../machine/kv-machine.ts'
 import type { LoggedCommand, LogPart, RegionLog } from './region-log.ts'
 
-export interface ApplierOptions {
+export interface KvApplierOptions {
   log: RegionLog
-  machine: Machine
+  machine: KvMachine
   clock: Clock
   /** Resolves when the next slice may begin. */
   pause: () => Promise<void>
-  onApplied: (command: Command, outcome: Applied, logged: LoggedCommand) => void
+  onApplied: (command: KvCommand, outcome: AppliedCommand, logged: LoggedCommand) => void
   /** Called when the machine has written a part of a large command. */
   onPart: (logged: LoggedCommand) => void
   /** Called when the machine has applied a part of the log. */
@@ -34,19 +34,19 @@ const RETRY_MS = 200
 /** Time after which the broker serves others before more is applied. */
 const SLICE_MS = 10
 
-export class Applier {
-  readonly #options: ApplierOptions
+export class KvApplier {
+  readonly #options: KvApplierOptions
   #isRunning = false
   #isClosed = false
   #retry: Timer | undefined
   /** Exists while the machine gets its state from a checkpoint. */
-  #restoration: Restoration | undefined
+  #restoration: LogCheckpointLoader | undefined
   /** The offset from which on the restoration needs the log. */
   #restoredEnd = 0
   /** Time at which the broker last had the chance to serve others. */
   #sliceBegan = 0
 
-  constructor(options: ApplierOptions) {
+  constructor(options: KvApplierOptions) {
     this.#options = options
   }
 
@@ -128,7 +128,7 @@ export class Applier {
   }
 
   async #beginRestoration(start: number): Promise<void> {
-    this.#restoration = await Restoration.begin(this.#options.machine, start)
+    this.#restoration = await LogCheckpointLoader.begin(this.#options.machine, start)
     this.#restoredEnd = start
   }
 
@@ -139,7 +139,7 @@ export class Applier {
   async #applyPart({ commands, start, end }: LogPart): Promise<boolean> {
     const { machine, onApplied, onPart, onProgress } = this.#options
     assert(start === machine.appliedEnd, 'no command is skipped or applied twice')
-    let applied: Parameters<ApplierOptions['onApplied']>[] = []
+    let applied: Parameters<KvApplierOptions['onApplied']>[] = []
     const report = () => {
       // If the disk is full, the machine may have written only the first commands. They are not repeated.
       for (const one of applied) if (one[2].offset < machine.appliedEnd) onApplied(...one)

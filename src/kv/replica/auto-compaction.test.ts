@@ -8,9 +8,9 @@ import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.t
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
-import { AutoCompaction, parseRetentionMs, type Retention } from './auto-compaction.ts'
+import { AutoCompaction, type HistoryRetention, parseRetentionMs } from './auto-compaction.ts'
 import { HistoryHolds } from './history-holds.ts'
-import { Region } from './region.ts'
+import { RegionReplica } from './region-replica.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -21,9 +21,9 @@ afterEach(async () => {
 })
 
 /** Starts a store that gets one revision a minute, the first one after 30 seconds. */
-async function start(retention: Retention) {
+async function start(retention: HistoryRetention) {
   const clock = new ManualClock()
-  const region = await Region.open({
+  const region = await RegionReplica.open({
     log: new MemoryRegionLog(),
     engine: openMemoryEngine(),
     clock,

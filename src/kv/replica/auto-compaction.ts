@@ -11,7 +11,7 @@ import { parseDurationMs } from '../go-duration.ts'
 import type { HistoryHolds } from './history-holds.ts'
 
 /** The history that stays: a number of revisions, or those of a time. */
-export type Retention = { readonly revisions: number } | { readonly ms: number }
+export type HistoryRetention = { readonly revisions: number } | { readonly ms: number }
 
 /** The store, as it is compacted. */
 export interface Compactable {
@@ -25,7 +25,7 @@ export interface AutoCompactionOptions {
   store: Compactable
   clock: Clock
   /** Returns undefined while everything stays. */
-  retention: () => Retention | undefined
+  retention: () => HistoryRetention | undefined
   holds: HistoryHolds
 }
 
@@ -42,13 +42,16 @@ export function parseRetentionMs(text: string): number {
 }
 
 /** Returns a retention that keeps what either keeps. A time and a number cannot be compared. */
-export function longerRetention(a: Retention | undefined, b: Retention | undefined): Retention | undefined {
+export function longerRetention(
+  a: HistoryRetention | undefined,
+  b: HistoryRetention | undefined,
+): HistoryRetention | undefined {
   if (!a || !b) return undefined
   if ('ms' in a) return 'ms' in b ? { ms: Math.max(a.ms, b.ms) } : undefined
   return 'revisions' in b ? { revisions: Math.max(a.revisions, b.revisions) } : undefined
 }
 
-function roundMsOf(retention: Retention | undefined): number {
+function roundMsOf(retention: HistoryRetention | undefined): number {
   if (!retention) return PAUSED_ROUND_MS
   return 'ms' in retention ? Math.max(1, Math.min(retention.ms, HOUR_MS) / NOTES) : REVISIONS_ROUND_MS
 }
@@ -63,7 +66,7 @@ export class AutoCompaction {
   constructor(options: AutoCompactionOptions) {
     this.#options = options
     this.#lastAt = options.clock.mono()
-    this.#note()
+    this.#record()
     this.#schedule()
   }
 
@@ -79,7 +82,7 @@ export class AutoCompaction {
 
   async #round(): Promise<void> {
     const { store, clock, holds } = this.#options
-    this.#note()
+    this.#record()
     const revision = holds.limit(this.#findRevision())
     if (store.isLeading && revision > store.compactedRevision) {
       try {
@@ -92,7 +95,7 @@ export class AutoCompaction {
     if (this.#timer) this.#schedule()
   }
 
-  #note(): void {
+  #record(): void {
     const { store, clock } = this.#options
     this.#notes.push({ at: clock.mono(), revision: store.revision })
   }

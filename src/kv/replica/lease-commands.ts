@@ -6,11 +6,11 @@
  * leases would end meanwhile. So it reads ahead in the log. Each command is read at most once for this.
  */
 import { Semaphore } from '../../base/semaphore.ts'
-import { type Command, decodeCommand } from '../machine/command.ts'
-import type { Leases } from './leases.ts'
+import { decodeCommand, type KvCommand } from '../machine/command.ts'
+import type { Lessor } from './lessor.ts'
 import type { RegionLog } from './region-log.ts'
 
-type TimeOfLease = ReturnType<Leases['timeOf']>
+type TimeOfLease = ReturnType<Lessor['timeOf']>
 
 export interface LeaseCommandsOptions {
   readonly log: RegionLog
@@ -53,14 +53,14 @@ export class LeaseCommands {
     return ttl === undefined ? undefined : (applied ?? { left: ttl, granted: ttl })
   }
 
-  noteApplied({ grant, revoke }: Command, offset: number): void {
+  markApplied({ grant, revoke }: KvCommand, offset: number): void {
     this.#end = Math.max(this.#end, offset + 1)
     const lease = (grant ?? revoke)?.lease
     if (lease !== undefined && this.#found.get(lease)?.offset === offset) this.#found.delete(lease)
   }
 
   /** Begins again, because the machine has got its state from a checkpoint. */
-  noteRestored(appliedEnd: number): void {
+  markRestored(appliedEnd: number): void {
     for (const [lease, { offset }] of this.#found) if (offset < appliedEnd) this.#found.delete(lease)
     this.#end = Math.max(this.#end, appliedEnd)
   }

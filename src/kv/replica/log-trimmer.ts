@@ -9,13 +9,13 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { LogCheckpointWriter } from '../machine/checkpoint.ts'
-import type { Machine } from '../machine/machine.ts'
+import type { KvMachine } from '../machine/kv-machine.ts'
 import { encodeState } from '../machine/machine-state.ts'
 import type { RegionLog } from './region-log.ts'
 
 export interface LogTrimmerOptions {
   log: RegionLog
-  machine: Machine
+  machine: KvMachine
   clock: Clock
   random: Random
   logger: Logger
@@ -45,7 +45,7 @@ export class LogTrimmer {
   }
 
   /** Notes that a command was applied. */
-  note(commandBytes: number, isEndOfCheckpoint: boolean): void {
+  onApplied(commandBytes: number, isEndOfCheckpoint: boolean): void {
     this.#grownBytes = isEndOfCheckpoint ? 0 : this.#grownBytes + commandBytes
   }
 

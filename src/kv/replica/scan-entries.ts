@@ -1,6 +1,6 @@
 /** Reads all entries of a replica in the background, for those who count them. */
 import { type Clock, nextTurn } from '../../base/clock.ts'
-import type { Entry } from '../../storage/engine.ts'
+import type { EngineEntry } from '../../storage/engine.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 
 /** Number of entries that are read before other work may go on. */
@@ -9,7 +9,7 @@ const CHUNK = 256
 export async function scanEntries(
   engine: EngineReader,
   clock: Clock,
-  visit: (entry: Entry) => void,
+  visit: (entry: EngineEntry) => void,
 ): Promise<void> {
   const scan = engine.scan({}, { fillsCache: false })
   try {

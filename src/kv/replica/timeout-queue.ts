@@ -7,11 +7,11 @@
  * outcomes of all commands.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 import { KvError } from '../errors.ts'
 
 /** A promise that rejects with TIMED_OUT unless the wait ends before. */
-export interface Wait<T> extends PromiseWithResolvers<T> {
+export interface TimedWait<T> extends PromiseWithResolvers<T> {
   /** Identifies the wait. It has 32 bits. */
   readonly number: number
   readonly deadline: number
@@ -21,7 +21,7 @@ export class TimeoutQueue<T> {
   readonly #clock: Clock
   readonly #timeoutMs: number
   /** The waits from the oldest one on that has not ended. Those that have ended are undefined. */
-  readonly #waits = new Queue<Wait<T> | undefined>()
+  readonly #waits = new FifoQueue<TimedWait<T> | undefined>()
   #firstNumber = 0
   /** Number of waits that have not ended. */
   size = 0
@@ -32,7 +32,7 @@ export class TimeoutQueue<T> {
     this.#timeoutMs = timeoutMs
   }
 
-  begin(): Wait<T> {
+  begin(): TimedWait<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
     const number = (this.#firstNumber + this.#waits.length) >>> 0
     const wait = { promise, resolve, reject, number, deadline: this.#clock.mono() + this.#timeoutMs }
@@ -43,7 +43,7 @@ export class TimeoutQueue<T> {
   }
 
   /** Ends a wait, and returns it, so that the caller can settle it. Undefined if it has ended before. */
-  end(number: number): Wait<T> | undefined {
+  end(number: number): TimedWait<T> | undefined {
     const wait = this.#waits.replace((number - this.#firstNumber) >>> 0, undefined)
     if (wait) this.size--
     while (this.#waits.length > 0 && !this.#waits.peek()) {

@@ -11,13 +11,13 @@
  * - Nothing is scanned or counted before the first write with an owner.
  */
 import type { Clock } from '../../base/clock.ts'
-import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
-import type { Entry, Operation } from '../../storage/engine.ts'
+import { isFairShare, OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
+import type { EngineEntry, EngineOperation } from '../../storage/engine.ts'
 import { chargeOfKey, FREE_ANSWER_BYTES } from '../machine/cost.ts'
 import { isHistoryKey, isLatestKey, keyOfHistory, keyOfLatest, userOfSessionKey } from '../mvcc/keys.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
 import { decodeVersion } from '../mvcc/view.ts'
-import type { Region } from './region.ts'
+import type { RegionReplica } from './region-replica.ts'
 import { scanEntries } from './scan-entries.ts'
 
 /** A user may write this fraction of the quota without waiting for the first scan. */
@@ -40,7 +40,7 @@ class Sums extends OwnerQuota {
 }
 
 export class UserShares {
-  readonly #region: Region
+  readonly #region: RegionReplica
   readonly #clock: Clock
   readonly #quota: number
   #stored = new Sums()
@@ -55,7 +55,7 @@ export class UserShares {
   /** No value is larger, whether it is stored or admitted. */
   #largestValue = 0
 
-  constructor(region: Region, clock: Clock, quota: number) {
+  constructor(region: RegionReplica, clock: Clock, quota: number) {
     this.#region = region
     this.#clock = clock
     this.#quota = quota
@@ -81,7 +81,7 @@ export class UserShares {
     if (!fits()) return undefined
     // If this scan fails, the next write tries again.
     if (this.#isStale && !this.#allows(owner, bytes + this.#quota * LOW_ROOM)) this.#scan().catch(() => {})
-    this.#noteValue(ownBytes)
+    this.#trackValue(ownBytes)
     this.#reserved.add(owner, bytes)
     return () => this.#reserved.add(owner, -bytes)
   }
@@ -116,7 +116,7 @@ export class UserShares {
 
   async #count(): Promise<void> {
     const { machine, cleaner } = this.#region
-    machine.onWritten = operations => this.#note(operations)
+    machine.onWritten = operations => this.#record(operations)
     const scanned = { replacements: machine.replacements, shape: this.#shape }
     await cleaner.run()
     const [sums, addedBefore] = [new Sums(), this.#addedBytes]
@@ -124,7 +124,7 @@ export class UserShares {
     await machine.atOnce(engine =>
       scanEntries(engine, this.#clock, entry => {
         addEntry(sums, entry)
-        this.#noteValue(entry.value.length)
+        this.#trackValue(entry.value.length)
       }),
     )
     this.#stored = sums
@@ -132,7 +132,7 @@ export class UserShares {
     this.#addedBytes -= addedBefore
   }
 
-  #note(operations: readonly Operation[]): void {
+  #record(operations: readonly EngineOperation[]): void {
     for (const operation of operations) {
       // An older version was charged when it was the latest.
       const charge = operation.type === 'put' && !isHistoryKey(operation.key) && chargeOf(operation)
@@ -140,17 +140,17 @@ export class UserShares {
       this.#stored.charge(charge)
       this.#next?.charge(charge)
       this.#addedBytes += charge.bytes
-      this.#noteValue(charge.bytes)
+      this.#trackValue(charge.bytes)
     }
   }
 
-  #noteValue(bytes: number): void {
+  #trackValue(bytes: number): void {
     this.#largestValue = Math.max(this.#largestValue, bytes)
   }
 }
 
 /** The total gets the real size of an entry, and the room that is kept for the deletion of a user's key. */
-function addEntry(sums: Sums, entry: Entry): void {
+function addEntry(sums: Sums, entry: EngineEntry): void {
   sums.add(undefined, entry.key.length + entry.value.length)
   const charge = chargeOf(entry)
   if (!charge?.owner) return
@@ -162,14 +162,14 @@ function addEntry(sums: Sums, entry: Entry): void {
 const EVENT_BYTES = 14
 
 interface Charge {
-  readonly owner: Owner
+  readonly owner: QuotaOwner
   readonly bytes: number
   readonly futureBytes: number
   readonly isAnswer?: boolean
 }
 
 /** Returns undefined unless an entry is a version or the answer of a session. */
-function chargeOf({ key, value }: Entry): Charge | undefined {
+function chargeOf({ key, value }: EngineEntry): Charge | undefined {
   const user = userOfSessionKey(key)
   if (user !== undefined)
     return { owner: user || undefined, bytes: key.length + value.length, futureBytes: 0, isAnswer: true }

@@ -1,13 +1,13 @@
 /** Where watches find past changes: in this broker's replica, or in the regions (`watch-lane`). */
-import { History, type ListedChange } from '../machine/history.ts'
-import type { ChangePlace } from '../mvcc/keys.ts'
+import { KvHistory, type ListedChange } from '../machine/history.ts'
+import type { ChangeRevision } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
-import type { Region } from '../replica/region.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 
-/** The changes of a store at one moment. `History` says more. */
+/** The changes of a store at one moment. `KvHistory` says more. */
 export interface ChangeReader {
   findFirstRevision(): Promise<number>
-  changes(from: ChangePlace, lastRevision: number): AsyncIterable<readonly ListedChange[]>
+  changes(from: ChangeRevision, lastRevision: number): AsyncIterable<readonly ListedChange[]>
   eventOf(change: ListedChange, needsPrevious: boolean): Promise<KvEvent> | KvEvent
   spend(work: number): Promise<void> | undefined
 }
@@ -27,7 +27,7 @@ export interface ChangeSource {
   open(): Promise<OpenChanges | undefined>
 }
 
-export function changesOf(region: Region): ChangeSource {
+export function changesOf(region: RegionReplica): ChangeSource {
   const { machine } = region
   return {
     get revision() {
@@ -42,7 +42,7 @@ export function changesOf(region: Region): ChangeSource {
         release()
         throw error
       })
-      if (!state.shard) return { history: new History(snapshot, state), revision: state.revision, release }
+      if (!state.shard) return { history: new KvHistory(snapshot, state), revision: state.revision, release }
       release()
       return undefined
     },

@@ -30,10 +30,10 @@ import { WaitQueue } from './wait-queue.ts'
  * - `ask`: call `ask`, because another broker grants the turns.
  * - `pass`: go to the log, and do not call `leave`.
  */
-export type Permission = 'try' | 'fail' | 'ask' | 'pass'
+export type ContentionStep = 'try' | 'fail' | 'ask' | 'pass'
 
 /** The parts of a version that conditions compare. A deleted key has only its revision. */
-export interface Version extends Pick<KeyValue, 'modRevision' | 'version'> {
+export interface ComparedVersion extends Pick<KeyValue, 'modRevision' | 'version'> {
   /** Undefined if the value is long. Then no transaction counts as late because of it. */
   readonly value: Buffer | undefined
 }
@@ -50,13 +50,13 @@ interface Attempt {
 }
 
 interface Waiting extends Attempt {
-  readonly answer: PromiseWithResolvers<Permission>
+  readonly answer: PromiseWithResolvers<ContentionStep>
 }
 
 interface Turn {
   readonly holder: Attempt
   /** The version that the holder learns. */
-  readonly version: Version | undefined
+  readonly version: ComparedVersion | undefined
   readonly since: number
   /** Whether the holder was in time, so that its broker is already writing. */
   readonly isWriting: boolean
@@ -89,7 +89,7 @@ export class ContendedKey {
   /** Returns whether this broker grants the turns. */
   readonly #isLeading: () => boolean
   /** The newest version that this broker has seen. */
-  #newest: Version | undefined
+  #newest: ComparedVersion | undefined
   /** When a transaction was last late. */
   #contendedAt: number
   /** Number of transactions for which this broker is asking the leader. */
@@ -127,23 +127,23 @@ export class ContendedKey {
   }
 
   /** Notes a new version. That ends the turn of a client that may have come back to another broker. */
-  change({ modRevision, version, value }: Version): void {
+  change({ modRevision, version, value }: ComparedVersion): void {
     // The value is a part of a command, which may be much larger.
     const copy = value && value.length <= VALUE_BYTES_MAX ? Buffer.from(value) : undefined
     this.#newest = { modRevision, version, value: copy }
     if (version % WINNERS === 0) this.#answerWinners()
     if (!this.#turn || (!this.#turn.holder.isDistant && this.#isReserving)) return
-    this.#noteReturn(this.#turn)
+    this.#recordReturn(this.#turn)
     this.#endTurn()
     this.#admitNext()
   }
 
-  get newest(): Version | undefined {
+  get newest(): ComparedVersion | undefined {
     return this.#newest
   }
 
   /** Like `change`, for a version that may be known already, or replaced. */
-  learn(version: Version): void {
+  learn(version: ComparedVersion): void {
     if (version.modRevision > (this.#newest?.modRevision ?? 0)) this.change(version)
   }
 
@@ -153,7 +153,7 @@ export class ContendedKey {
   }
 
   /** Returns what a transaction may do, or resolves with it when the transaction has waited. */
-  enter(condition: Compare, caller?: RpcCaller): Permission | Promise<Permission> {
+  enter(condition: Compare, caller?: RpcCaller): ContentionStep | Promise<ContentionStep> {
     const invited = this.#invited
     const isInvited = invited?.connection === caller?.connection && needs(condition, invited?.version)
     if (isInvited) {
@@ -170,7 +170,7 @@ export class ContendedKey {
     condition: Compare,
     caller: RpcCaller | undefined,
     askLeader: (waitedMs: number) => Promise<boolean>,
-  ): Promise<Permission> {
+  ): Promise<ContentionStep> {
     const since = this.#takePlace(caller)
     this.#asking++
     // Without a leader, there are no turns.
@@ -245,7 +245,10 @@ export class ContendedKey {
     else this.#keptPlaces.set(connection, [since])
   }
 
-  #arrive(arrival: Omit<Attempt, 'slownessMs'>, isInvited: boolean): Permission | Promise<Permission> {
+  #arrive(
+    arrival: Omit<Attempt, 'slownessMs'>,
+    isInvited: boolean,
+  ): ContentionStep | Promise<ContentionStep> {
     const { condition } = arrival
     const now = this.#clock.mono()
     const isInTime = !this.isLate(condition)
@@ -259,16 +262,16 @@ export class ContendedKey {
     const isHolder = isInvited && !turn.holder.isDistant
     const isFree = !this.#isReserving && !turn.isWriting && isInTime
     // If all clients are slow, the first one comes back during the turn of a later one.
-    if (isInTime && missed) this.#noteReturn(missed)
-    else if (isHolder) this.#noteReturn(turn)
+    if (isInTime && missed) this.#recordReturn(missed)
+    else if (isHolder) this.#recordReturn(turn)
     if (!isHolder && !isFree) return this.#wait(attempt)
     this.#unused = 0
     // The holder can be late again, because others can write without a condition. Then it keeps the turn.
     return this.#grant(attempt)
   }
 
-  #wait(attempt: Attempt): Promise<Permission> {
-    const answer = Promise.withResolvers<Permission>()
+  #wait(attempt: Attempt): Promise<ContentionStep> {
+    const answer = Promise.withResolvers<ContentionStep>()
     const { caller, isDistant, since } = attempt
     this.#waiting.add({ ...attempt, answer }, caller?.timeoutMs, () => {
       if (!isDistant) this.#keepPlace(caller, since)
@@ -278,7 +281,7 @@ export class ContendedKey {
   }
 
   /** Gives the key to a transaction. */
-  #grant(attempt: Attempt): Permission {
+  #grant(attempt: Attempt): ContentionStep {
     this.#endTurn()
     const isInTime = !this.isLate(attempt.condition)
     if (isInTime && !attempt.isDistant) {
@@ -306,7 +309,7 @@ export class ContendedKey {
     return found !== undefined
   }
 
-  #admitAll(permission: Permission): void {
+  #admitAll(permission: ContentionStep): void {
     for (const { answer } of this.#waiting.takeAll()) answer.resolve(permission)
   }
 
@@ -328,7 +331,7 @@ export class ContendedKey {
     this.#turn = undefined
   }
 
-  #noteReturn({ holder, since }: Turn): void {
+  #recordReturn({ holder, since }: Turn): void {
     this.#unused = 0
     const place = placeOf(holder)
     this.#usualMs[place] += (this.#clock.mono() - since - this.#usualMs[place]) / 8
@@ -357,7 +360,10 @@ export class ContendedKey {
 const placeOf = ({ isDistant }: Attempt) => (isDistant ? 'distant' : 'near')
 
 /** Returns whether a key has another version than a condition needs, and will not get that one again soon. */
-function isLate({ target, modRevision, version, value }: Compare, newest: Version | undefined): boolean {
+function isLate(
+  { target, modRevision, version, value }: Compare,
+  newest: ComparedVersion | undefined,
+): boolean {
   if (!newest) return false
   // The client may know a newer version than this broker.
   if (target === CompareTarget.MOD) return newest.modRevision > modRevision
@@ -366,7 +372,7 @@ function isLate({ target, modRevision, version, value }: Compare, newest: Versio
 }
 
 /** Returns whether a condition needs exactly this version. */
-function needs({ target, modRevision, version, value }: Compare, one: Version | undefined): boolean {
+function needs({ target, modRevision, version, value }: Compare, one: ComparedVersion | undefined): boolean {
   if (target === CompareTarget.MOD) return one?.modRevision === modRevision
   if (target === CompareTarget.VERSION) return one?.version === version
   return one?.value?.equals(value) === true

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import type { Outcome } from '../machine/machine.ts'
+import type { CommandOutcome } from '../machine/kv-machine.ts'
 import {
   Compare,
   CompareTarget,
@@ -12,7 +12,7 @@ import {
   RequestOp,
   TxnRequest,
 } from '../messages.ts'
-import { Contention, type TurnWanted } from './contention.ts'
+import { Contention, type TurnRequest } from './contention.ts'
 
 const key = Buffer.from('counter')
 const read = completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })
@@ -79,7 +79,7 @@ test('a transaction waits only if it competes for a contended key', async () => 
   const clock = new ManualClock()
   const contention = new Contention({ clock, isLeading: () => true, askForTurn: async () => true })
   const proposed: string[] = []
-  const run = (name: string, txn: Partial<TxnRequest>, outcome: Promise<Outcome>) => {
+  const run = (name: string, txn: Partial<TxnRequest>, outcome: Promise<CommandOutcome>) => {
     const propose = () => {
       proposed.push(name)
       return outcome
@@ -118,7 +118,7 @@ test.each([
   { keys: 5, bytes: 5_000, contended: 0 },
 ])('of $keys keys of $bytes bytes, $contended can be contended', async ({ keys, bytes, contended }) => {
   const asked = new Set<Buffer>()
-  const askForTurn = async ({ condition }: TurnWanted) => asked.add(condition.key).size > 0
+  const askForTurn = async ({ condition }: TurnRequest) => asked.add(condition.key).size > 0
   const contention = new Contention({ clock: new ManualClock(), isLeading: () => false, askForTurn })
   const fail = () => failed
   for (let number = 0; number < keys; number++) {
@@ -140,7 +140,7 @@ test('a follower releases the snapshot of a failure that its client never sees',
     const kv = completeMessage(KeyValue, { key, modRevision })
     contention.notice([{ type: 0, kv, prevKv: undefined }])
   }
-  const run = (modRevision: number, propose: () => Promise<Outcome>) =>
+  const run = (modRevision: number, propose: () => Promise<CommandOutcome>) =>
     contention.run(putIfLast(modRevision, 0), undefined, {
       propose,
       fail: () => failed,

@@ -9,24 +9,24 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
-import type { Outcome } from '../machine/machine.ts'
+import type { CommandOutcome } from '../machine/kv-machine.ts'
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from '../messages.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
-import { ContendedKey, type Permission } from './contended-key.ts'
-import type { Changes } from './watcher.ts'
+import { ContendedKey, type ContentionStep } from './contended-key.ts'
+import type { WatchChanges } from './watcher.ts'
 
 /** The ways to carry out a transaction. */
-export interface Ways {
+export interface TxnExecutors {
   /** Writes it to the log. */
-  readonly propose: () => Promise<Outcome>
+  readonly propose: () => Promise<CommandOutcome>
   /** Resolves when this broker has everything that the transaction must see. */
   readonly catchUp: () => Promise<void>
   /** Carries it out on what this broker has, if it fails as expected. */
-  readonly fail: () => Promise<Outcome>
+  readonly fail: () => Promise<CommandOutcome>
 }
 
 /** The question of another broker for a turn. */
-export interface TurnWanted {
+export interface TurnRequest {
   readonly condition: Compare
   readonly timeoutMs: number
   /** Time since the client's first attempt that had to give up waiting. */
@@ -38,9 +38,12 @@ export interface ContentionOptions {
   /** Whether this broker grants the turns. */
   readonly isLeading: () => boolean
   /** Returns the result of the leader's `waitForTurn`, once this broker has what the leader then had. */
-  readonly askForTurn: (question: TurnWanted) => Promise<boolean>
+  readonly askForTurn: (question: TurnRequest) => Promise<boolean>
   /** Returns the changes of a key if `notice` does not get them, because the store has regions. */
-  readonly watch?: (key: Buffer, signal: AbortSignal) => AsyncIterable<Pick<Changes, 'events'>> | undefined
+  readonly watch?: (
+    key: Buffer,
+    signal: AbortSignal,
+  ) => AsyncIterable<Pick<WatchChanges, 'events'>> | undefined
 }
 
 /** A key is contended after this many failures within this time. */
@@ -78,11 +81,11 @@ export class Contention {
   }
 
   /** Carries out a transaction when it is time for it. */
-  async run(txn: TxnRequest, caller: RpcCaller | undefined, ways: Ways): Promise<Outcome> {
+  async run(txn: TxnRequest, caller: RpcCaller | undefined, ways: TxnExecutors): Promise<CommandOutcome> {
     const condition = this.#keys.size === 0 ? undefined : this.#findContended(txn)
     if (!condition) {
       const outcome = await ways.propose()
-      if (outcome.txn?.succeeded === false) this.#noteFailure(txn)
+      if (outcome.txn?.succeeded === false) this.#recordFailure(txn)
       return outcome
     }
     const key = this.#keys.get(nameOf(condition.key))!
@@ -99,7 +102,7 @@ export class Contention {
   }
 
   /** Resolves with true when a transaction of another broker has its turn, or with false if it gets none. */
-  async waitForTurn({ condition, timeoutMs, waitedMs }: TurnWanted): Promise<boolean> {
+  async waitForTurn({ condition, timeoutMs, waitedMs }: TurnRequest): Promise<boolean> {
     const name = nameOf(condition.key)
     this.#add(name)
     return (
@@ -116,10 +119,10 @@ export class Contention {
   async #takeTurn(
     key: ContendedKey,
     condition: Compare,
-    entering: Permission | Promise<Permission>,
+    entering: ContentionStep | Promise<ContentionStep>,
     caller: RpcCaller | undefined,
-    { propose, catchUp, fail }: Ways,
-  ): Promise<Outcome> {
+    { propose, catchUp, fail }: TxnExecutors,
+  ): Promise<CommandOutcome> {
     // The question to the leader takes no time while the transaction waits.
     const current = entering === 'try' ? undefined : catchUp()
     current?.catch(() => {}) // it is awaited later, or not at all
@@ -152,7 +155,7 @@ export class Contention {
     return compare.find(one => isAboutVersion(one) && this.#keys.has(nameOf(one.key)) && changes(one))
   }
 
-  #noteFailure({ compare }: TxnRequest): void {
+  #recordFailure({ compare }: TxnRequest): void {
     const now = this.#options.clock.mono()
     for (const one of compare) {
       if (!isAboutVersion(one)) continue

@@ -1,6 +1,6 @@
 /** Grants the leases that clients ask for, with etcd's bounds for their time. */
 
-import type { Owner } from '../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
 import type { Random } from '../../base/random.ts'
 import { KvError } from '../errors.ts'
 import type { KvStore } from './kv-store.ts'
@@ -14,7 +14,7 @@ export async function grantLease(
   store: KvStore,
   random: Random,
   wanted: { readonly ttl: number; readonly id?: bigint },
-  owner?: Owner,
+  owner?: QuotaOwner,
 ): Promise<{ readonly id: bigint; readonly ttl: number }> {
   if (wanted.ttl > TTL_MAX) throw new KvError('LEASE_TTL_TOO_LARGE')
   const id = wanted.id || newLeaseId(random)

@@ -25,15 +25,15 @@ import {
   RequestOp,
   type TxnRequest,
 } from '../messages.ts'
-import { isIn, spanOf } from '../mvcc/keys.ts'
-import { type Item, type Items, readItems } from './items.ts'
+import { isInSpan, spanOf } from '../mvcc/keys.ts'
+import { type KvItem, type KvItemPage, readItems } from './items.ts'
 import type { KvStore } from './kv-store.ts'
 
-export const ISOLATION_LEVELS = ['serializable', 'snapshot'] as const
-export type IsolationLevel = (typeof ISOLATION_LEVELS)[number]
+export const KV_ISOLATION_LEVELS = ['serializable', 'snapshot'] as const
+export type KvIsolationLevel = (typeof KV_ISOLATION_LEVELS)[number]
 
 /** Some keys of a range. If `more` is set, the others begin at `rest`. */
-export interface Page extends Items {
+export interface TxnRangePage extends KvItemPage {
   readonly rest: Buffer
 }
 
@@ -54,7 +54,7 @@ export class InteractiveTransaction {
   readonly #restores: number
   /** Revision of the store that the transaction reads. */
   readonly revision: number
-  readonly isolation: IsolationLevel
+  readonly isolation: KvIsolationLevel
   /** Conditions for what was read, by a name that avoids repetition. */
   readonly #compares = new Map<string, Compare>()
   /** The new values by key, as a latin1 string. Undefined if the key is deleted. */
@@ -66,7 +66,7 @@ export class InteractiveTransaction {
    * Begins at the revision that the store has now. `requireRoom` throws if the transaction must not keep this
    * many more bytes.
    */
-  constructor(store: KvStore, isolation: IsolationLevel, requireRoom: (bytes: number) => void = () => {}) {
+  constructor(store: KvStore, isolation: KvIsolationLevel, requireRoom: (bytes: number) => void = () => {}) {
     this.#store = store
     this.#restores = store.region.machine.restores
     this.revision = store.revision
@@ -88,35 +88,35 @@ export class InteractiveTransaction {
     return this.#bytes
   }
 
-  async get(key: Buffer): Promise<Item | undefined> {
+  async get(key: Buffer): Promise<KvItem | undefined> {
     const name = key.toString('latin1')
     if (this.#writes.has(name)) {
       const written = this.#writes.get(name)
       return written && { key, value: written.value, revision: undefined }
     }
     const { items } = await this.#read({ key })
-    this.#note(isUnchanged(key, items[0]))
+    this.#record(isUnchanged(key, items[0]))
     return items[0]
   }
 
   /** Returns the first keys of a range. */
-  async list({ key, rangeEnd }: Range, limit: number): Promise<Page> {
+  async list({ key, rangeEnd }: Range, limit: number): Promise<TxnRangePage> {
     const span = spanOf(key, rangeEnd)
     const written = [...this.#writes]
       .map(([name, one]) => ({ key: Buffer.from(name, 'latin1'), value: one?.value }))
-      .filter(one => isIn(one.key, span))
+      .filter(one => isInSpan(one.key, span))
     // A key that the transaction has deleted makes room for another one.
     const { items, more } = await this.#read({ key, rangeEnd, limit: limit + written.length })
-    for (const item of items) this.#note(isUnchanged(item.key, item))
+    for (const item of items) this.#record(isUnchanged(item.key, item))
     const last = items.at(-1)
     const end = more && last ? successorOf(last.key) : rangeEnd
     this.#expectNothingNew({ key, rangeEnd: end })
-    const found = new Map<string, Item>(items.map(item => [item.key.toString('latin1'), item]))
+    const found = new Map<string, KvItem>(items.map(item => [item.key.toString('latin1'), item]))
     for (const { key, value } of written) {
       const name = key.toString('latin1')
       if (!value) found.delete(name)
       // Keys after the last one that was read belong to the next list.
-      else if (isIn(key, spanOf(span.from, end))) found.set(name, { key, value, revision: undefined })
+      else if (isInSpan(key, spanOf(span.from, end))) found.set(name, { key, value, revision: undefined })
     }
     const all = [...found.values()].sort((a, b) => a.key.compare(b.key))
     const next = all[limit]
@@ -157,7 +157,7 @@ export class InteractiveTransaction {
   }
 
   /** Reads on this broker. A new engine may not have the revision yet. */
-  #read(range: Partial<RangeRequest>): Promise<Items> {
+  #read(range: Partial<RangeRequest>): Promise<KvItemPage> {
     const { revision } = this
     return readItems(this.#store, { ...range, revision }, { level: 'local', minRevision: revision })
   }
@@ -166,11 +166,11 @@ export class InteractiveTransaction {
   #expectNothingNew(range: Range): void {
     const modRevision = this.revision + 1
     const compare = { ...range, target: CompareTarget.MOD, result: CompareResult.LESS, modRevision }
-    this.#note(completeMessage(Compare, compare))
+    this.#record(completeMessage(Compare, compare))
   }
 
   /** Notes that the transaction depends on something that it has read. */
-  #note(compare: Compare): void {
+  #record(compare: Compare): void {
     if (this.isolation === 'snapshot') return
     const { key, rangeEnd } = compare
     const name = `${key.length} ${key.toString('latin1')}${rangeEnd.toString('latin1')}`
@@ -189,7 +189,7 @@ export class InteractiveTransaction {
 }
 
 /** Returns the condition that a key is as it was read. `item` is undefined if the key did not exist. */
-function isUnchanged(key: Buffer, item: Item | undefined): Compare {
+function isUnchanged(key: Buffer, item: KvItem | undefined): Compare {
   const modRevision = item?.revision ?? 0
   return completeMessage(Compare, {
     key,

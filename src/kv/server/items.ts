@@ -1,18 +1,18 @@
 /** Reads keys in pages of limited size, for the HTTP API and for interactive transactions. */
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { RangeRequest } from '../messages.ts'
-import type { Reading } from '../replica/reads.ts'
+import type { ReadConsistency } from '../replica/read-barrier.ts'
 import type { KvStore } from './kv-store.ts'
 
-export interface Item {
+export interface KvItem {
   readonly key: Buffer
   readonly value: Buffer
   /** Revision of the last change. Undefined if the transaction that reads has changed the key itself. */
   readonly revision: number | undefined
 }
 
-export interface Items {
-  readonly items: readonly Item[]
+export interface KvItemPage {
+  readonly items: readonly KvItem[]
   /** Whether there are more keys than the limit, or than fit into a page. */
   readonly more: boolean
   /** Revision of the store at which the keys were read. */
@@ -25,8 +25,8 @@ const PAGE_BYTES = 4 << 20
 export async function readItems(
   store: KvStore,
   range: Partial<RangeRequest>,
-  reading: Reading,
-): Promise<Items> {
+  reading: ReadConsistency,
+): Promise<KvItemPage> {
   const { kvs = [], more = false, header } = await store.page(range, reading, PAGE_BYTES)
   const items = kvs.map(({ key, value, modRevision }) => ({
     key: key as Buffer,

@@ -19,20 +19,24 @@ import {
   int64,
   message,
 } from '../../protocol/protobuf/protobuf-message.ts'
-import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
+import {
+  collectMessage,
+  type StreamableMessage,
+  StreamedMessage,
+} from '../../protocol/protobuf/streamed-message.ts'
 import { isKvError, requireCaller } from '../errors.ts'
-import type { Limits } from '../limits.ts'
-import type { NewCommand } from '../machine/command.ts'
-import type { Outcome } from '../machine/machine.ts'
-import { untilGone } from '../machine/repeated-reads.ts'
+import type { KvLimits } from '../limits.ts'
+import type { NewKvCommand } from '../machine/command.ts'
+import type { CommandOutcome } from '../machine/kv-machine.ts'
 import {
   type HeaderOf,
-  type OperationKind,
+  type KvOperationKind,
+  KvResponder,
   type OperationResponse,
   type OutcomeResponder,
-  Responder,
-} from '../machine/responder.ts'
-import type { Session } from '../machine/sessions.ts'
+} from '../machine/kv-responder.ts'
+import { untilGone } from '../machine/repeated-reads.ts'
+import type { WriteSession } from '../machine/sessions.ts'
 import {
   Compare,
   DeleteRangeRequest,
@@ -48,32 +52,32 @@ import {
 } from '../messages.ts'
 import { checkTxn } from '../mvcc/check.ts'
 import { spanOf } from '../mvcc/keys.ts'
-import { checkRange, type RangePart, sizeOf } from '../mvcc/range.ts'
-import { requireRevision, type View } from '../mvcc/view.ts'
+import { checkRange, type RangePart, versionBytesOf } from '../mvcc/range.ts'
+import { type MvccView, requireRevision } from '../mvcc/view.ts'
 import type { RegionAdmin } from '../regions/region-admin.ts'
+import { afterCommit } from '../regions/region-router.ts'
 import type { Regions } from '../regions/regions.ts'
 import { type KeyListing, RoutedView } from '../regions/routed-reads.ts'
-import { afterCommit } from '../regions/router.ts'
 import type { Compactable } from '../replica/auto-compaction.ts'
-import type { Reading } from '../replica/reads.ts'
-import type { Region } from '../replica/region.ts'
+import type { ReadConsistency } from '../replica/read-barrier.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 import { Contention } from './contention.ts'
-import { RequestLimiter, type Writer } from './request-limiter.ts'
+import type { KvSpaceMonitor } from './kv-space-monitor.ts'
+import { RequestLimiter, type WriteCaller } from './request-limiter.ts'
 import { RoutedResponder } from './routed-responder.ts'
-import type { StoreSpace } from './store-space.ts'
 import { Watches } from './watches.ts'
 
 export interface KvStoreOptions {
   /** The replica of the whole store, or of its root once it is split. */
-  readonly region: Region
+  readonly region: RegionReplica
   readonly regions: Regions
-  readonly limits: Limits
-  readonly space: StoreSpace
+  readonly limits: KvLimits
+  readonly space: KvSpaceMonitor
   readonly clock: Clock
 }
 
 /** The client of a request. */
-export interface Call extends Writer {
+export interface KvCall extends WriteCaller {
   readonly headerOf: HeaderOf
 }
 
@@ -90,20 +94,20 @@ const TurnQuestion = { condition: message(10, Compare), timeoutMs: int64(11), wa
 const Turn = { revision: int64(1), newest: message(2, KeyValue) }
 
 export class KvStore {
-  readonly region: Region
+  readonly region: RegionReplica
   readonly watches: Watches
   readonly limiter: RequestLimiter
   readonly contention: Contention
-  readonly limits: Limits
-  readonly space: StoreSpace
+  readonly limits: KvLimits
+  readonly space: KvSpaceMonitor
   /** The parts of a store that is split. */
   readonly routing: Regions
-  readonly #responder: Responder
+  readonly #responder: KvResponder
   readonly #routed: RoutedResponder
   readonly #paging = new Semaphore(PAGES)
 
   constructor({ region, regions, limits, space, clock }: KvStoreOptions) {
-    this.#responder = new Responder(region.machine)
+    this.#responder = new KvResponder(region.machine)
     this.#routed = new RoutedResponder(regions)
     this.routing = regions
     this.region = region
@@ -177,7 +181,7 @@ export class KvStore {
   }
 
   /** Lets a reader see one revision of all keys. 0 means the newest that this broker knows. */
-  async read<T>(wanted: number, run: (view: View, newest: number) => Promise<T>): Promise<T> {
+  async read<T>(wanted: number, run: (view: MvccView, newest: number) => Promise<T>): Promise<T> {
     if (!this.routing.isSplit) return this.region.machine.read(wanted, run)
     const { router } = this.routing
     const now = await router.now()
@@ -188,16 +192,16 @@ export class KvStore {
   /** Reads keys. Without `reading`, the request says whether it must see every write. */
   async range(
     wanted: Partial<RangeRequest>,
-    reading?: Reading,
+    reading?: ReadConsistency,
     caller?: RpcCaller,
   ): Promise<EncodableMessage<typeof RangeResponse>> {
-    return collect(RangeResponse, await this.serveRange(wanted, reading, { caller, headerOf }))
+    return collectMessage(RangeResponse, await this.serveRange(wanted, reading, { caller, headerOf }))
   }
 
   /** Like `range`, but stops after about `bytesMax`. The response then has `more`, and no `count`. */
   async page(
     wanted: Partial<RangeRequest>,
-    reading: Reading | undefined,
+    reading: ReadConsistency | undefined,
     bytesMax: number,
   ): Promise<EncodableMessage<typeof RangeResponse>> {
     const response = await this.serveRange(wanted, reading, { headerOf })
@@ -206,21 +210,21 @@ export class KvStore {
       let bytes = 0
       for await (const part of response.parts() as AsyncIterable<Partial<RangePart>>) {
         if (bytes >= bytesMax && part.kvs?.length) return yield { more: true }
-        for (const version of part.kvs ?? []) bytes += sizeOf(version)
+        for (const version of part.kvs ?? []) bytes += versionBytesOf(version)
         yield part
       }
     }
     return this.#paging.run(() =>
-      collect(RangeResponse, new StreamedMessage(firstParts, () => response.release())),
+      collectMessage(RangeResponse, new StreamedMessage(firstParts, () => response.release())),
     )
   }
 
   /** Like `range`. Stops reading, and throws, when the client has gone. */
   async serveRange(
     wanted: Partial<RangeRequest>,
-    reading: Reading | undefined,
-    call: Call,
-  ): Promise<AnyMessage<typeof RangeResponse>> {
+    reading: ReadConsistency | undefined,
+    call: KvCall,
+  ): Promise<StreamableMessage<typeof RangeResponse>> {
     const request = completeMessage(RangeRequest, wanted)
     checkRange(request)
     if (reading?.level === 'log') return this.serveOperation('range', request, call)
@@ -241,31 +245,34 @@ export class KvStore {
     return this.limiter.run(0, read, call.owner)
   }
 
-  async put(wanted: Partial<PutRequest>, session?: Session): Promise<EncodableMessage<typeof PutResponse>> {
+  async put(
+    wanted: Partial<PutRequest>,
+    session?: WriteSession,
+  ): Promise<EncodableMessage<typeof PutResponse>> {
     const request = completeMessage(PutRequest, wanted)
-    return collect(PutResponse, await this.serveOperation('put', request, { session, headerOf }))
+    return collectMessage(PutResponse, await this.serveOperation('put', request, { session, headerOf }))
   }
 
   async deleteRange(
     wanted: Partial<DeleteRangeRequest>,
-    session?: Session,
+    session?: WriteSession,
   ): Promise<EncodableMessage<typeof DeleteRangeResponse>> {
     const request = completeMessage(DeleteRangeRequest, wanted)
-    return collect(
+    return collectMessage(
       DeleteRangeResponse,
       await this.serveOperation('deleteRange', request, { session, headerOf }),
     )
   }
 
   /** Carries out one operation, which is a transaction with nothing else. */
-  async serveOperation<Kind extends OperationKind>(
+  async serveOperation<Kind extends KvOperationKind>(
     kind: Kind,
     request: NonNullable<RequestOp[Kind]>,
-    call: Call,
+    call: KvCall,
   ): Promise<OperationResponse<Kind>> {
     const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) =>
+    const respond = (outcome: CommandOutcome) =>
       this.#responderOf(outcome).operation(kind, outcome, call.headerOf, call.caller)
     return this.limiter.transact(txn, call, respond)
   }
@@ -273,16 +280,17 @@ export class KvStore {
   /** Carries out a transaction. With a session, it is carried out once, even if it is sent again. */
   async transact(
     wanted: Partial<TxnRequest>,
-    session?: Session,
-    { caller, owner }: Omit<Writer, 'session'> = {},
+    session?: WriteSession,
+    { caller, owner }: Omit<WriteCaller, 'session'> = {},
   ): Promise<TxnResponse> {
     const txn = completeMessage(TxnRequest, wanted)
-    return collect(TxnResponse, await this.serveTxn(txn, { session, caller, owner, headerOf }))
+    return collectMessage(TxnResponse, await this.serveTxn(txn, { session, caller, owner, headerOf }))
   }
 
-  async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
+  async serveTxn(txn: TxnRequest, call: KvCall): Promise<StreamableMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) => this.#responderOf(outcome).txn(outcome, call.headerOf, call.caller)
+    const respond = (outcome: CommandOutcome) =>
+      this.#responderOf(outcome).txn(outcome, call.headerOf, call.caller)
     return this.limiter.transact(txn, call, respond)
   }
 
@@ -329,7 +337,7 @@ export class KvStore {
   }
 
   /** Carries out the command of a client, if the limits allow it. */
-  propose(command: NewCommand): Promise<Outcome> {
+  propose(command: NewKvCommand): Promise<CommandOutcome> {
     return this.limiter.propose(command)
   }
 
@@ -347,11 +355,15 @@ export class KvStore {
     await this.region.close()
   }
 
-  #responderOf({ isRouted }: Outcome): OutcomeResponder {
+  #responderOf({ isRouted }: CommandOutcome): OutcomeResponder {
     return isRouted ? this.#routed : this.#responder
   }
 
-  async #compact(revision: number, propose: (command: NewCommand) => Promise<Outcome>, isPhysical = false) {
+  async #compact(
+    revision: number,
+    propose: (command: NewKvCommand) => Promise<CommandOutcome>,
+    isPhysical = false,
+  ) {
     try {
       if (!this.routing.isSplit) return (await propose({ compact: { revision } })).revision
     } catch (error) {

@@ -6,7 +6,7 @@ import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.t
 import { allOf, keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { encodeCommand } from '../machine/command.ts'
-import { checkStore } from '../machine/store-check.ts'
+import { checkKv } from '../machine/kv-check.ts'
 import { CompareResult, CompareTarget, TxnRequest, TxnResponse } from '../messages.ts'
 
 const MEGABYTE = Buffer.alloc(1 << 20, 'x')
@@ -96,7 +96,7 @@ test('a store is consistent, and shows nothing new, between the parts of a trans
   const looks: Promise<unknown>[] = []
   machine.onPart = () => {
     const snapshot = one.engine.snapshot()
-    looks.push(checkStore({ ...one.engine, ...snapshot } as never, problem => problems.push(problem)))
+    looks.push(checkKv({ ...one.engine, ...snapshot } as never, problem => problems.push(problem)))
   }
   await one.transact({ success: [{ put }, { deleteRange: allOf() }] })
   expect(looks.length).toBeGreaterThan(1)

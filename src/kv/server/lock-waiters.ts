@@ -92,7 +92,7 @@ export class LockWaiters {
 
   async #readAll(name: Buffer): Promise<WaiterList> {
     const oldestFirst = { sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE }
-    const request = { ...allOf(name), ...oldestFirst, keysOnly: true }
+    const request = { ...waiterRangeOf(name), ...oldestFirst, keysOnly: true }
     const { kvs, header, more } = await this.#store.page(request, undefined, LIST_BYTES_MAX)
     if (more) throw new KvError('ANSWER_TOO_LARGE')
     const places = (kvs as readonly KeyValue[]).map(({ key, createRevision }) => ({
@@ -104,12 +104,12 @@ export class LockWaiters {
 }
 
 /** Returns the beginning of the keys of all participants. */
-export function beginningOf(name: Buffer): Buffer {
+export function waiterPrefixOf(name: Buffer): Buffer {
   return Buffer.concat([name, Buffer.from('/')])
 }
 
 /** Returns the range of the keys of all participants. */
-export function allOf(name: Buffer): { readonly key: Buffer; readonly rangeEnd: Buffer } {
-  const { from, to } = prefixRange(beginningOf(name))
+export function waiterRangeOf(name: Buffer): { readonly key: Buffer; readonly rangeEnd: Buffer } {
+  const { from, to } = prefixRange(waiterPrefixOf(name))
   return { key: from, rangeEnd: to }
 }

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
-import { Locks } from './locks.ts'
+import { KvLocks } from './locks.ts'
 
 const NAME = Buffer.from('lock')
 const NO_VALUE = Buffer.alloc(0)
@@ -8,7 +8,7 @@ const NO_VALUE = Buffer.alloc(0)
 async function openLocks() {
   const { region, clock } = await openMemoryRegion()
   const store = storeOf(region, clock)
-  const locks = new Locks(store)
+  const locks = new KvLocks(store)
   /** Lets the store work until a promise has settled. */
   const finish = async <T>(promise: Promise<T>): Promise<T> => {
     let isOver = false

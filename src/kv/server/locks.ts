@@ -6,8 +6,8 @@
  * clients of etcd do the same, so they can take part as well.
  */
 
-import type { Owner } from '../../base/owner-quota.ts'
-import { callerOf, type RpcCaller } from '../../base/rpc.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
+import { type RpcCaller, rpcCallerOf } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError } from '../errors.ts'
 import {
@@ -23,17 +23,17 @@ import {
   SortOrder,
   SortTarget,
 } from '../messages.ts'
-import { type Span, spanOf } from '../mvcc/keys.ts'
+import { type KvSpan, spanOf } from '../mvcc/keys.ts'
 import type { KvStore } from './kv-store.ts'
-import { allOf, beginningOf, type LockWaiter, LockWaiters } from './lock-waiters.ts'
+import { type LockWaiter, LockWaiters, waiterPrefixOf, waiterRangeOf } from './lock-waiters.ts'
 
 /** The participant that has the turn, as it was at a revision. */
-export interface Leader {
+export interface KvLockHolder {
   readonly revision: number
   readonly kv: KeyValue
 }
 
-export class Locks {
+export class KvLocks {
   readonly #store: KvStore
   readonly #places: LockWaiters
 
@@ -50,9 +50,9 @@ export class Locks {
     name: Buffer,
     lease: bigint,
     value: Buffer,
-    owner?: Owner,
+    owner?: QuotaOwner,
   ): Promise<{ place: LockWaiter; newest: number }> {
-    const key = Buffer.concat([beginningOf(name), Buffer.from(lease.toString(16))])
+    const key = Buffer.concat([waiterPrefixOf(name), Buffer.from(lease.toString(16))])
     const { succeeded, responses, header } = await this.#store.transact(
       {
         compare: [createdAt({ key, revision: 0 })],
@@ -71,7 +71,7 @@ export class Locks {
   }
 
   /** Replaces the value of a place. Returns the new revision. Throws NOT_LEADER if the place is lost. */
-  async update(place: LockWaiter, lease: bigint, value: Buffer, owner?: Owner): Promise<number> {
+  async update(place: LockWaiter, lease: bigint, value: Buffer, owner?: QuotaOwner): Promise<number> {
     const { succeeded, header } = await this.#store.transact(
       {
         compare: [createdAt(place)],
@@ -103,7 +103,7 @@ export class Locks {
     name: Buffer,
     place: LockWaiter,
     signal: AbortSignal,
-    owner?: Owner,
+    owner?: QuotaOwner,
   ): Promise<number | undefined> {
     try {
       return await this.#places.use(name, async read => {
@@ -127,16 +127,21 @@ export class Locks {
     name: Buffer,
     caller?: RpcCaller,
   ): Promise<{ readonly revision: number; readonly kv: KeyValue | undefined }> {
-    const oldest = { ...allOf(name), sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, limit: 1 }
+    const oldest = {
+      ...waiterRangeOf(name),
+      sortOrder: SortOrder.ASCEND,
+      sortTarget: SortTarget.CREATE,
+      limit: 1,
+    }
     const { kvs, header } = await this.#store.range(oldest, undefined, caller)
     return { revision: header!.revision!, kv: kvs![0] as KeyValue | undefined }
   }
 
   /** Yields who has the turn, and each change of its value, until the signal is aborted. */
-  async *observe(name: Buffer, signal: AbortSignal, owner?: Owner): AsyncIterable<Leader> {
-    const { key, rangeEnd } = allOf(name)
+  async *observe(name: Buffer, signal: AbortSignal, owner?: QuotaOwner): AsyncIterable<KvLockHolder> {
+    const { key, rangeEnd } = waiterRangeOf(name)
     while (!signal.aborted) {
-      const { revision, kv } = await this.findFirst(name, callerOf({ signal }))
+      const { revision, kv } = await this.findFirst(name, rpcCallerOf({ signal }))
       if (!kv) {
         // The first key that is put has the turn.
         await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal, owner)
@@ -148,7 +153,12 @@ export class Locks {
   }
 
   /** Yields the values that a key gets after a revision, until it is deleted. */
-  async *#valuesOf(key: Buffer, after: number, signal: AbortSignal, owner: Owner): AsyncIterable<Leader> {
+  async *#valuesOf(
+    key: Buffer,
+    after: number,
+    signal: AbortSignal,
+    owner: QuotaOwner,
+  ): AsyncIterable<KvLockHolder> {
     const span = spanOf(key, NO_BYTES)
     const options = { span, owner, startRevision: after + 1, isWanted: () => true }
     try {
@@ -168,7 +178,7 @@ export class Locks {
     keys: readonly Buffer[],
     after: number,
     signal: AbortSignal,
-    owner: Owner,
+    owner: QuotaOwner,
   ): Promise<number> {
     const [from, last] = keys.toSorted(Buffer.compare)
     const span = { from: from!, to: spanOf(last!, NO_BYTES).to! }
@@ -184,11 +194,11 @@ export class Locks {
    * change, or the one after `after` if the store has forgotten the changes since then.
    */
   async #next(
-    span: Span,
+    span: KvSpan,
     isWanted: (type: number, key: Buffer) => boolean,
     after: number,
     signal: AbortSignal,
-    owner: Owner,
+    owner: QuotaOwner,
   ): Promise<number> {
     const options = {
       span,

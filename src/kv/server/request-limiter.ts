@@ -2,7 +2,7 @@
  * Lets the requests of clients in, as far as the limits allow it.
  *
  * Commands wait for each other if they need more than the memory for requests, until their responses are
- * made. A large response takes no memory here, because it is streamed (see `Responder`).
+ * made. A large response takes no memory here, because it is streamed (see `KvResponder`).
  *
  * A command waits in its encoded form. Decoded, a transaction can take a hundred times the memory, and would
  * live long enough to reach the old generation of the garbage collector. So no caller awaits while it holds
@@ -11,30 +11,30 @@
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
 
-import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
-import { isKvError, KvError, requireCaller, Status } from '../errors.ts'
-import type { Limits } from '../limits.ts'
-import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
-import { chargeOfTxn, costOf, countsOf, mayHaveLargeAnswer } from '../machine/cost.ts'
-import type { Outcome } from '../machine/machine.ts'
-import type { Session } from '../machine/sessions.ts'
+import { isKvError, KvError, KvStatus, requireCaller } from '../errors.ts'
+import type { KvLimits } from '../limits.ts'
+import { decodeCommand, encodeCommand, type NewKvCommand } from '../machine/command.ts'
+import { chargeOfTxn, commandCostOf, countsOf, mayHaveLargeAnswer } from '../machine/cost.ts'
+import type { CommandOutcome } from '../machine/kv-machine.ts'
+import type { WriteSession } from '../machine/sessions.ts'
 import type { TxnRequest } from '../messages.ts'
-import { KEY_BYTES_MAX } from '../mvcc/range.ts'
+import { KV_KEY_BYTES_MAX } from '../mvcc/range.ts'
 import { RESULT_BYTES_MAX } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
-import type { Region } from '../replica/region.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 import type { Contention } from './contention.ts'
-import type { StoreSpace } from './store-space.ts'
+import type { KvSpaceMonitor } from './kv-space-monitor.ts'
 
 export interface RequestLimiterOptions {
-  readonly region: Region
-  readonly limits: Limits
-  readonly space: StoreSpace
+  readonly region: RegionReplica
+  readonly limits: KvLimits
+  readonly space: KvSpaceMonitor
   readonly contention: Contention
   /** Carries out a transaction if the store is split. */
-  readonly route: (encoded: Buffer, caller: RpcCaller | undefined) => Promise<Outcome>
+  readonly route: (encoded: Buffer, caller: RpcCaller | undefined) => Promise<CommandOutcome>
 }
 
 /** Memory for a comparison or an operation while it is decoded, and while its response is made. */
@@ -50,11 +50,11 @@ const QUOTA_BYTES_PER_LEASE = 256
 const EXCEEDS_SHARE = encodeCommand({ exceedsShare: true })
 
 /** The client of a write. */
-export interface Writer {
-  readonly session?: Session | undefined
+export interface WriteCaller {
+  readonly session?: WriteSession | undefined
   readonly caller?: RpcCaller | undefined
   /** The user towards whose share the write counts; see `ClientRights.keyOwner`. */
-  readonly owner?: Owner
+  readonly owner?: QuotaOwner
 }
 
 /** A command that the limits allow. */
@@ -66,7 +66,7 @@ interface Submission {
   readonly charge: { readonly owner: string; readonly bytes: number; readonly copies: number } | undefined
   /** Bytes of the memory for requests that it takes. */
   readonly weight: number
-  readonly owner: Owner
+  readonly owner: QuotaOwner
   readonly hasSession: boolean
   readonly isTxn: boolean
   /** Whether it is a transaction with comparisons, which may have to wait for its turn. */
@@ -102,31 +102,31 @@ export class RequestLimiter {
   }
 
   /** Carries out a command of a client that is no transaction. */
-  async propose(command: NewCommand): Promise<Outcome> {
+  async propose(command: NewKvCommand): Promise<CommandOutcome> {
     return this.#submit(this.#prepare(command), undefined, async outcome => outcome)
   }
 
   /** Carries out a transaction, which may have to wait for its turn, and lets `respond` make its response. */
   async transact<T>(
     txn: TxnRequest,
-    { session, caller, owner }: Writer,
-    respond: (outcome: Outcome) => Promise<T>,
+    { session, caller, owner }: WriteCaller,
+    respond: (outcome: CommandOutcome) => Promise<T>,
   ): Promise<T> {
     // The name is a part of an engine key.
-    if (session?.user && Buffer.byteLength(session.user) > KEY_BYTES_MAX)
+    if (session?.user && Buffer.byteLength(session.user) > KV_KEY_BYTES_MAX)
       throw new KvError('REQUEST_TOO_LARGE')
     return this.#submit(this.#prepare({ txn, session, owner }, txn), caller, respond)
   }
 
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
-  async run<T>(bytes: number, serve: () => Promise<T>, owner?: Owner): Promise<T> {
+  async run<T>(bytes: number, serve: () => Promise<T>, owner?: QuotaOwner): Promise<T> {
     const { limits } = this.#options
     if (!this.#requests.allows(owner, 1, limits.max.requests)) limits.refuse('requests', 'TOO_MANY_REQUESTS')
     this.#requests.add(owner, 1)
     if (owner && bytes > 0) await this.#memoryByOwner.acquire(owner, bytes)
     const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
     try {
-      if (waiting) limits.note('requestMemory')
+      if (waiting) limits.recordHit('requestMemory')
       if (waiting) await waiting
       return await serve()
     } finally {
@@ -136,7 +136,7 @@ export class RequestLimiter {
     }
   }
 
-  #prepare(command: NewCommand, txn?: TxnRequest): Submission {
+  #prepare(command: NewKvCommand, txn?: TxnRequest): Submission {
     const { region, limits } = this.#options
     const encoded = encodeCommand(command)
     const { max } = limits
@@ -153,7 +153,7 @@ export class RequestLimiter {
     const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, copiedBytesMax) : 0
     return {
       encoded,
-      cost: costOf(command),
+      cost: commandCostOf(command),
       charge:
         txn && command.owner ? this.#chargeOf(txn, command.owner, command.session !== undefined) : undefined,
       weight: encoded.length + items * ITEM_BYTES + copiedBytes,
@@ -174,11 +174,11 @@ export class RequestLimiter {
       : undefined
   }
 
-  /** Writes the command of a client to the log; see `Region.propose`. */
+  /** Writes the command of a client to the log; see `RegionReplica.propose`. */
   #submit<T>(
     submission: Submission,
     caller: RpcCaller | undefined,
-    respond: (outcome: Outcome) => Promise<T>,
+    respond: (outcome: CommandOutcome) => Promise<T>,
   ) {
     const { encoded, cost, charge, weight, owner, hasSession, competes, isTxn } = submission
     const { space, region } = this.#options
@@ -205,13 +205,16 @@ export class RequestLimiter {
   }
 
   /** Refuses a write that exceeds its user's share. A session that repeats one gets its first answer. */
-  #refuse({ encoded, hasSession }: Submission): Promise<Outcome> {
-    this.#options.limits.note('quota')
+  #refuse({ encoded, hasSession }: Submission): Promise<CommandOutcome> {
+    this.#options.limits.recordHit('quota')
     if (!hasSession) throw new KvError('NO_SPACE')
     return this.#propose(Buffer.concat([encoded, EXCEEDS_SHARE]), true)
   }
 
-  #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {
+  #compete(
+    { encoded, hasSession, txn: kept }: Submission,
+    caller: RpcCaller | undefined,
+  ): Promise<CommandOutcome> {
     const { region, contention } = this.#options
     const txn = kept ?? decodeCommand(encoded).txn!
     const propose = () => this.#propose(encoded, true, caller)
@@ -221,24 +224,24 @@ export class RequestLimiter {
     return contention.run(txn, caller, { propose, catchUp: () => region.whenCurrent(), fail })
   }
 
-  #propose(encoded: Buffer, isTxn: boolean, caller?: RpcCaller): Promise<Outcome> {
+  #propose(encoded: Buffer, isTxn: boolean, caller?: RpcCaller): Promise<CommandOutcome> {
     const { region } = this.#options
     if (isTxn && region.machine.shard) return this.#route(encoded, caller)
     return region.proposeEncoded(encoded).catch(error =>
       // The store was split while the command was on its way.
-      isTxn && isKvError(error, 'WRONG_REGION') ? this.#route(encoded, caller) : this.#noteFailure(error),
+      isTxn && isKvError(error, 'WRONG_REGION') ? this.#route(encoded, caller) : this.#recordFailure(error),
     )
   }
 
-  #route(encoded: Buffer, caller: RpcCaller | undefined): Promise<Outcome> {
+  #route(encoded: Buffer, caller: RpcCaller | undefined): Promise<CommandOutcome> {
     // A write that is dropped because its client has gone says nothing about the store.
     return this.#options
       .route(encoded, caller)
-      .catch(error => (caller?.hasGone ? Promise.reject(error) : this.#noteFailure(error)))
+      .catch(error => (caller?.hasGone ? Promise.reject(error) : this.#recordFailure(error)))
   }
 
-  #noteFailure(error: unknown): never {
-    if (error instanceof KvError && error.code === Status.UNAVAILABLE) this.#failed++
+  #recordFailure(error: unknown): never {
+    if (error instanceof KvError && error.code === KvStatus.UNAVAILABLE) this.#failed++
     throw error
   }
 }

@@ -4,8 +4,8 @@
  *
  * Invariant: a reading yields all changes, or throws. It throws if the snapshot is released.
  */
-import { CompactedError, sizeOf } from '../machine/history.ts'
-import { isIn, type Span } from '../mvcc/keys.ts'
+import { CompactedError, eventBytesOf } from '../machine/history.ts'
+import { isInSpan, type KvSpan } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import type { ChangeSource, OpenChanges } from './change-source.ts'
 
@@ -15,7 +15,7 @@ export interface NumberedEvent extends KvEvent {
 }
 
 interface Selection {
-  readonly span: Span
+  readonly span: KvSpan
   readonly isWanted: (event: KvEvent) => boolean
 }
 
@@ -67,11 +67,11 @@ export class StoredChanges {
       this.revision,
     )) {
       for (const change of changes) {
-        if (!isIn(change.key, span)) continue
+        if (!isInSpan(change.key, span)) continue
         const event = await this.#open.history.eventOf(change, needsPrevious)
         if (!isWanted(event)) continue
         part.push({ type: event.type, kv: event.kv, prevKv: event.prevKv, number: change.change })
-        bytes += sizeOf(event)
+        bytes += eventBytesOf(event)
         if (bytes < PART_BYTES) continue
         yield part
         part = []

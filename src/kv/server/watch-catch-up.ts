@@ -11,7 +11,7 @@ import { CompactedError, type ListedChange } from '../machine/history.ts'
 import { SpanIndex } from '../mvcc/span-index.ts'
 import type { ChangeReader, ChangeSource, OpenChanges } from './change-source.ts'
 import type { WatchFeed } from './watch-feed.ts'
-import { share, type Watcher, type WatchSource } from './watcher.ts'
+import { sharedChangeOf, type Watcher, type WatchSource } from './watcher.ts'
 
 /** Number of changes after which a step ends with the present revision. */
 const STEP_CHANGES = 2_048
@@ -68,7 +68,7 @@ export class WatchCatchUp implements WatchSource {
       try {
         this.#admit()
         open = this.#served.size > 0 ? await this.#source.open() : undefined
-        const from = open && this.#findStart(open.revision)
+        const from = open && this.#findRetentionStart(open.revision)
         if (from !== undefined) await this.#step(open!.history, from, open!.revision)
       } catch (error) {
         for (const watcher of this.#watchers) watcher.fail(error as Error)
@@ -108,7 +108,7 @@ export class WatchCatchUp implements WatchSource {
   }
 
   /** Returns the revision with which the next step begins, or undefined if there is nothing to read. */
-  #findStart(revision: number): number | undefined {
+  #findRetentionStart(revision: number): number | undefined {
     const isForLast = this.#steps++ % 2 === 0
     let start: number | undefined
     let lowest = Infinity
@@ -162,7 +162,7 @@ export class WatchCatchUp implements WatchSource {
     const needsIt = (watcher: Watcher) => watcher.nextRevision <= modRevision && this.#cohort.has(watcher)
     await history.spend(watchers.length / OFFERS_PER_ENTRY)
     if (!watchers.some(needsIt)) return
-    const change = share(await history.eventOf(listed, true))
+    const change = sharedChangeOf(await history.eventOf(listed, true))
     for (const watcher of watchers) {
       if (!needsIt(watcher) || watcher.offer(change)) continue
       watcher.leave(modRevision, true)

@@ -7,11 +7,11 @@
  * Invariant: a watcher of the feed is offered every change from its next revision on. If the feed has to skip
  * changes, all watchers leave it.
  */
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 import { SpanIndex } from '../mvcc/span-index.ts'
-import type { RevisionChanges } from '../replica/region.ts'
+import type { RevisionChanges } from '../replica/region-replica.ts'
 import type { ChangeSource } from './change-source.ts'
-import { type SharedChange, share, type Watcher, type WatchSource } from './watcher.ts'
+import { type SharedChange, sharedChangeOf, type Watcher, type WatchSource } from './watcher.ts'
 
 /** Number of offers in one turn of the event loop. */
 const TURN_OFFERS = 8_000
@@ -26,14 +26,14 @@ export class WatchFeed implements WatchSource {
   revision: number
   #index = new SpanIndex<Watcher>()
   /** The changes that are not offered yet. A number is the end of that revision. */
-  #waiting = new Queue<SharedChange | number>()
+  #waiting = new FifoQueue<SharedChange | number>()
   #waitingBytes = 0
   /** The last revision that has arrived completely, and the number of changes that have arrived since. */
   #arrived: { revision: number; changes: number }
   /** The last revision of which some changes were offered or skipped. */
   #begunRevision: number
   /** The watchers that were offered changes of the present revision. */
-  readonly #touched = new Queue<Watcher>()
+  readonly #touched = new FifoQueue<Watcher>()
   /** The watchers of the first waiting change that the last turn has left. */
   #unserved: readonly Watcher[] | undefined
   #work = 0
@@ -81,7 +81,7 @@ export class WatchFeed implements WatchSource {
       return
     }
     for (const event of events) {
-      const change = share(event)
+      const change = sharedChangeOf(event)
       this.#waiting.push(change)
       this.#waitingBytes += change.bytes
     }
@@ -100,7 +100,7 @@ export class WatchFeed implements WatchSource {
     this.revision = revision
     this.#begunRevision = begun.revision
     this.#arrived = { revision, changes: begun.changes }
-    if (this.#waiting.length > 0) this.#waiting = new Queue()
+    if (this.#waiting.length > 0) this.#waiting = new FifoQueue()
     this.#waitingBytes = 0
     this.#unserved = undefined
     if (this.#index.size > 0) {

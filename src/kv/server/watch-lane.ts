@@ -10,11 +10,11 @@
  */
 import { type Clock, pause } from '../../base/clock.ts'
 import { isKvError, KvError } from '../errors.ts'
-import type { Piece, RegionMap } from '../machine/region-map.ts'
-import type { ChangePlace, Span } from '../mvcc/keys.ts'
+import type { RegionMap, RegionPiece } from '../machine/region-map.ts'
+import type { ChangeRevision, KvSpan } from '../mvcc/keys.ts'
+import type { RegionRouter } from '../regions/region-router.ts'
 import { POLL_MS } from '../regions/region-server.ts'
-import { type PlacedEvent, RoutedView } from '../regions/routed-reads.ts'
-import type { Router } from '../regions/router.ts'
+import { type OrderedEvent, RoutedView } from '../regions/routed-reads.ts'
 import type { ChangeSource, OpenChanges } from './change-source.ts'
 import { WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'
@@ -31,8 +31,8 @@ export class WatchLane implements ChangeSource {
   readonly #onStalled: () => void
   /** The map with which the lane has last stalled. */
   #stalledWith: RegionMap | undefined
-  readonly #span: Span
-  readonly #router: Router
+  readonly #span: KvSpan
+  readonly #router: RegionRouter
   readonly #clock: Clock
   /** The revision up to which the lane shall read. */
   #wanted = 0
@@ -40,10 +40,10 @@ export class WatchLane implements ChangeSource {
   /** The regions to which a poll is under way. */
   readonly #polled = new Set<number>()
   /** The number of changes of a revision that the feed has, while more may follow. */
-  #partial: ChangePlace | undefined
+  #partial: ChangeRevision | undefined
 
   /** `onStalled` is called when a region does not answer, once for each map. */
-  constructor(span: Span, router: Router, clock: Clock, onStalled: () => void) {
+  constructor(span: KvSpan, router: RegionRouter, clock: Clock, onStalled: () => void) {
     this.#onStalled = onStalled
     this.#span = span
     this.#router = router
@@ -61,8 +61,8 @@ export class WatchLane implements ChangeSource {
   async open(): Promise<OpenChanges> {
     const history = {
       findFirstRevision: async () => (await this.#insist(() => this.#router.now())).firstRevision,
-      changes: (from: ChangePlace, revision: number) => this.#changes(from, revision),
-      eventOf: (change: object) => change as PlacedEvent,
+      changes: (from: ChangeRevision, revision: number) => this.#changes(from, revision),
+      eventOf: (change: object) => change as OrderedEvent,
       spend: () => undefined,
     }
     return { history, revision: this.revision, release: () => {} }
@@ -104,7 +104,7 @@ export class WatchLane implements ChangeSource {
     }
   }
 
-  #notice(revision: number, events: readonly PlacedEvent[]): void {
+  #notice(revision: number, events: readonly OrderedEvent[]): void {
     if (this.#partial?.modRevision !== revision) this.#complete(this.#partial?.modRevision)
     const firstChange = this.#partial?.change ?? 0
     this.feed.notice({ revision, previous: this.revision, events, firstChange, isLast: false })
@@ -116,12 +116,12 @@ export class WatchLane implements ChangeSource {
     const [previous, firstChange] = [this.revision, this.#partial?.change ?? 0]
     this.#partial = undefined
     this.revision = revision
-    this.#router.note(revision)
+    this.#router.observe(revision)
     this.feed.notice({ revision, previous, events: [], firstChange, isLast: true })
   }
 
   /** Yields changes like `RoutedView`, but waits for regions that are down. */
-  async *#changes(from: ChangePlace, revision: number): AsyncIterable<readonly PlacedEvent[]> {
+  async *#changes(from: ChangeRevision, revision: number): AsyncIterable<readonly OrderedEvent[]> {
     const view = new RoutedView(this.#router, { revision, caller: this })
     for (let next = from; ; ) {
       try {
@@ -166,7 +166,7 @@ export class WatchLane implements ChangeSource {
       if (!this.#polled.has(piece.region)) void this.#poll(piece)
   }
 
-  async #poll({ region, span }: Piece): Promise<void> {
+  async #poll({ region, span }: RegionPiece): Promise<void> {
     const router = this.#router
     this.#polled.add(region)
     const mapped = router.lastMap

@@ -9,18 +9,18 @@
  *   there is no room for even one revision, the reader gets that one from the engine, part by part.
  */
 
-import type { Owner } from '../../base/owner-quota.ts'
-import type { Limits } from '../limits.ts'
-import { sizeOf } from '../machine/history.ts'
+import type { QuotaOwner } from '../../base/owner-quota.ts'
+import type { KvLimits } from '../limits.ts'
+import { eventBytesOf } from '../machine/history.ts'
 import type { ReadScheduler } from '../machine/read-scheduler.ts'
-import type { Span } from '../mvcc/keys.ts'
+import type { KvSpan } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import type { ChangeSource } from './change-source.ts'
 import { StoredChanges } from './stored-changes.ts'
 
 export interface WatchOptions {
-  readonly owner?: Owner
-  readonly span: Span
+  readonly owner?: QuotaOwner
+  readonly span: KvSpan
   /** First revision whose changes are wanted. 0 means those after the call. */
   readonly startRevision: number
   /** Returns whether a change is wanted. */
@@ -28,13 +28,13 @@ export interface WatchOptions {
 }
 
 /** Changes of whole revisions. The watch has no others up to `revision`. */
-export interface Changes {
+export interface WatchChanges {
   readonly revision: number
   readonly events: readonly KvEvent[]
 }
 
 /** Changes that are in memory, with their size. */
-export interface HeldChanges extends Changes {
+export interface HeldChanges extends WatchChanges {
   readonly bytes: number
 }
 
@@ -75,32 +75,32 @@ const PIECE_BYTES = 1 << 20
 /** Memory for each watcher that holds a change. */
 const HOLDER_BYTES = 16
 /** Work for an answer besides its changes, as a number of encoded bytes. */
-export const ANSWER_PRICE = 1_024
+export const RESPONSE_COST_BYTES = 1_024
 /** Work for beginning to read a revision from the engine. The rest is paid while it is read. */
 const STORED_PRICE = 128 << 10
 
 const NO_CHANGES: readonly SharedChange[] = []
 
-export function share(event: KvEvent): SharedChange {
-  return { event, bytes: sizeOf(event), holders: 0 }
+export function sharedChangeOf(event: KvEvent): SharedChange {
+  return { event, bytes: eventBytesOf(event), holders: 0 }
 }
 
 /** Counts the changes that all watchers hold. */
 export class WatchMemory {
-  readonly #limits: Limits
+  readonly #limits: KvLimits
   bytes = 0
   /** Number of changes that watchers hold. A change counts once for each of them. */
   count = 0
   #lastEvents: readonly KvEvent[] = []
 
-  constructor(limits: Limits) {
+  constructor(limits: KvLimits) {
     this.#limits = limits
   }
 
   /** Returns whether one more watcher may hold a change, and counts a hit of the limit if not. */
   hasRoomFor(change: SharedChange): boolean {
     if (this.bytes + priceOf(change) <= this.#limits.max.watchMemory) return true
-    this.#limits.note('watchMemory')
+    this.#limits.recordHit('watchMemory')
     return false
   }
 
@@ -133,8 +133,8 @@ function priceOf({ bytes, holders }: SharedChange): number {
 }
 
 export class Watcher {
-  readonly span: Span
-  readonly owner: Owner
+  readonly span: KvSpan
+  readonly owner: QuotaOwner
   readonly #options: WatchOptions
   readonly #context: WatcherContext
   readonly #onReady: () => void
@@ -234,7 +234,7 @@ export class Watcher {
    */
   async take(upTo = Infinity): Promise<HeldChanges | StoredChanges | undefined> {
     const price = this.#isNextStored ? STORED_PRICE : Math.min(this.#pendingBytes, PIECE_BYTES)
-    const waiting = this.#context.turns.encode(ANSWER_PRICE + price)
+    const waiting = this.#context.turns.encode(RESPONSE_COST_BYTES + price)
     if (waiting) await waiting
     if (!this.hasNews(upTo)) return undefined
     if (this.#failure) throw this.#failure

@@ -5,8 +5,8 @@ import { describe, expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
 import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
-import { type Changes, Watcher } from './watcher.ts'
+import { isInSpan, type KvSpan, spanOf } from '../mvcc/keys.ts'
+import { type WatchChanges, Watcher } from './watcher.ts'
 import { Watches } from './watches.ts'
 
 async function openWatches(limits = storeLimits()) {
@@ -21,7 +21,7 @@ async function openWatches(limits = storeLimits()) {
     return clock.settle().then(() => done.then(() => revision + 1))
   }
   /** Collects changes as `key=value@revision` until there are `count`. */
-  const collect = async (changes: AsyncIterable<Changes>, count: number) => {
+  const collect = async (changes: AsyncIterable<WatchChanges>, count: number) => {
     const seen: string[] = []
     for await (const { events } of changes) {
       seen.push(...events.map(({ kv }) => `${kv.key}=${kv.value}@${kv.modRevision}`))
@@ -220,14 +220,14 @@ test.each([1, 2, 3])(
       storeLimits({ watchMemory: [0, 50_000, 1e9][seed % 3]! }),
     )
     const all: { key: Buffer; text: string; revision: number }[] = []
-    const textOf = ({ type, kv, prevKv }: Changes['events'][number]) =>
+    const textOf = ({ type, kv, prevKv }: WatchChanges['events'][number]) =>
       `${type} ${kv.key}@${kv.modRevision} ${prevKv?.modRevision}`
     region.observe({
       onChanges: ({ revision, events }) => {
         for (const one of events) all.push({ key: one.kv.key, text: textOf(one), revision })
       },
     })
-    const readers: { span: Span; startRevision: number; seen: string[] }[] = []
+    const readers: { span: KvSpan; startRevision: number; seen: string[] }[] = []
     const read = async () => {
       const from = random.below(1_500)
       const span = { from: keyOf(from), to: keyOf(from + 1 + random.below(random.below(2) ? 10 : 1_500)) }
@@ -254,7 +254,7 @@ test.each([1, 2, 3])(
       await written
     }
     for (const { span, startRevision, seen } of readers) {
-      const wanted = all.filter(({ key, revision }) => revision >= startRevision && isIn(key, span))
+      const wanted = all.filter(({ key, revision }) => revision >= startRevision && isInSpan(key, span))
       while (seen.length < wanted.length) await region.pause()
       expect(seen.join()).toBe(wanted.map(({ text }) => text).join())
     }

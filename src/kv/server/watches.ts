@@ -17,23 +17,23 @@
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { onAbort } from '../../base/connection-fault.ts'
-import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import { KvError } from '../errors.ts'
-import type { Limits } from '../limits.ts'
+import type { KvLimits } from '../limits.ts'
 import { ReadScheduler } from '../machine/read-scheduler.ts'
-import type { Span } from '../mvcc/keys.ts'
-import { namesOf } from '../mvcc/span-set.ts'
+import type { KvSpan } from '../mvcc/keys.ts'
+import { spanNamesOf } from '../mvcc/span-set.ts'
 import { hullOf } from '../mvcc/spans.ts'
-import type { Router } from '../regions/router.ts'
-import type { Region } from '../replica/region.ts'
+import type { RegionRouter } from '../regions/region-router.ts'
+import type { RegionReplica } from '../replica/region-replica.ts'
 import { changesOf } from './change-source.ts'
 import { StoredChanges } from './stored-changes.ts'
 import { TURN_WATCHERS, WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'
 import { WatchLane } from './watch-lane.ts'
 import {
-  ANSWER_PRICE,
-  type Changes,
+  RESPONSE_COST_BYTES,
+  type WatchChanges,
   Watcher,
   type WatcherContext,
   WatchMemory,
@@ -47,13 +47,13 @@ const SPAN_BYTES_MAX = 32 << 20
 const PROGRESS_MS = 1_000
 
 export class Watches {
-  readonly #routing: { readonly router: Router; readonly clock: Clock } | undefined
+  readonly #routing: { readonly router: RegionRouter; readonly clock: Clock } | undefined
   /** The lanes by their spans, and the lane of each watcher. Both are empty until the store is split. */
   readonly #lanes = new LongKeyMap<WatchLane>()
   readonly #laneOf = new Map<Watcher, readonly [name: string, WatchLane]>()
   #isSplit: boolean
   #compactedRevision = 0
-  readonly #limits: Limits
+  readonly #limits: KvLimits
   readonly #watchers = new Set<Watcher>()
   readonly #feed: WatchFeed
   readonly #context: WatcherContext
@@ -61,7 +61,11 @@ export class Watches {
   readonly #spanBytes = new OwnerQuota()
   #isClosed = false
 
-  constructor(region: Region, limits: Limits, routing?: { readonly router: Router; readonly clock: Clock }) {
+  constructor(
+    region: RegionReplica,
+    limits: KvLimits,
+    routing?: { readonly router: RegionRouter; readonly clock: Clock },
+  ) {
     const { machine } = region
     const source = changesOf(region)
     const feed = new WatchFeed(source, () => catchUp.run())
@@ -140,24 +144,24 @@ export class Watches {
   }
 
   /** Returns the error for the next watcher if there are too many, or if their keys are too long. */
-  findRefusal(owner?: Owner): KvError | undefined {
+  validateCapacity(owner?: QuotaOwner): KvError | undefined {
     if (
       this.#counts.allows(owner, 1, this.#limits.max.watchers) &&
       this.#spanBytes.allows(owner, 1, SPAN_BYTES_MAX)
     )
       return undefined
-    this.#limits.note('watchers')
+    this.#limits.recordHit('watchers')
     return new KvError('TOO_MANY_REQUESTS')
   }
 
   /** Returns a promise if an answer without changes must wait for a later turn of the event loop. */
   whenAnswerable(): Promise<void> | undefined {
-    return this.#context.turns.encode(ANSWER_PRICE)
+    return this.#context.turns.encode(RESPONSE_COST_BYTES)
   }
 
   /** Begins a watch, which the caller must close. Throws if there are too many, or the store has stopped. */
   open(options: WatchOptions, onReady: () => void): Watcher {
-    const refusal = this.#isClosed ? new KvError('STOPPED') : this.findRefusal(options.owner)
+    const refusal = this.#isClosed ? new KvError('STOPPED') : this.validateCapacity(options.owner)
     if (refusal) throw refusal
     const watcher = new Watcher(options, this.#context, onReady)
     this.#watchers.add(watcher)
@@ -171,7 +175,7 @@ export class Watches {
    * Begins a watch for a reader in this process, like `open`. It ends when the signal is aborted. A large
    * revision comes in several parts. Reading throws COMPACTED if some of the wanted changes are forgotten.
    */
-  watch(options: WatchOptions, signal: AbortSignal): AsyncIterable<Changes> {
+  watch(options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchChanges> {
     let ready = Promise.withResolvers<void>()
     const watcher = this.open(options, () => ready.resolve())
     const end = () => {
@@ -181,7 +185,7 @@ export class Watches {
     }
     const stopListening = onAbort(signal, end)
     if (signal.aborted) end()
-    async function* follow(): AsyncIterable<Changes> {
+    async function* follow(): AsyncIterable<WatchChanges> {
       try {
         while (!signal.aborted) {
           await ready.promise
@@ -224,9 +228,9 @@ export class Watches {
   }
 
   /** Returns the whole regions of a watcher's keys, so that many watchers share a lane, and their name. */
-  #regionsOf({ span: own }: Watcher): [name: string, Span] {
+  #regionsOf({ span: own }: Watcher): [name: string, KvSpan] {
     const span = hullOf([own, ...this.#routing!.router.lastMap.ownersOf(own).map(one => one.span)])
-    return [namesOf(span).join('\u0101'), span]
+    return [spanNamesOf(span).join('\u0101'), span]
   }
 
   /** Takes those watchers out of a stalled lane that need fewer regions since a split. */
@@ -265,6 +269,6 @@ export class Watches {
   }
 }
 
-function sizeOfSpan({ from, to }: Span): number {
+function sizeOfSpan({ from, to }: KvSpan): number {
   return from.length + (to?.length ?? 0)
 }

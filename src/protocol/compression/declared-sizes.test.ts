@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { afterEach, expect, test, vi } from 'vitest'
-import { Compression, compress, decompress, decompressAside, decompressIfSmall } from '../compression.ts'
+import { Compression, compress, decompress, decompressAsync, decompressIfSmall } from '../compression.ts'
 
 const require = createRequire(import.meta.url)
 const lz4 = require('lz4-napi')
@@ -29,7 +29,7 @@ test.each([
   const library = vi.spyOn(lz4, 'decompressFrameSync')
   expect(decompress(Compression.lz4, frame).equals(content)).toBe(true)
   expect(library.mock.calls.map(([given]) => (given as Buffer)[5])).toEqual([code])
-  expect((await decompressAside(Compression.lz4, frame)).equals(content)).toBe(true)
+  expect((await decompressAsync(Compression.lz4, frame)).equals(content)).toBe(true)
   expect(frame.equals(goFrame(content))).toBe(true)
 })
 
@@ -88,7 +88,7 @@ test('zstd: no frame of one byte gets a window of 128 MiB', () => {
 })
 
 test.each(['gzip', 'zstd'] as const)('%s: a tiny input with a large output goes to a thread', async name => {
-  const output = decompressAside(Compression[name], compress(Compression[name], Buffer.alloc(1 << 20)))
+  const output = decompressAsync(Compression[name], compress(Compression[name], Buffer.alloc(1 << 20)))
   expect((await Promise.race([output, 'pending'])) === 'pending').toBe(true)
   expect(await output).toHaveLength(1 << 20)
 })

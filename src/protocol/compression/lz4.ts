@@ -45,7 +45,7 @@ export function compressLz4(bytes: Buffer): Buffer {
   return joinFrames(blocksOf(bytes).map(block => library().compressFrameSync(block)))
 }
 
-export async function compressLz4Aside(bytes: Buffer): Promise<Buffer> {
+export async function compressLz4Async(bytes: Buffer): Promise<Buffer> {
   const frames: Buffer[] = []
   for (const block of blocksOf(bytes)) frames.push(await library().compressFrame(block))
   return joinFrames(frames)
@@ -72,7 +72,7 @@ export function decompressLz4(bytes: Buffer, outputBytesMax: number): Buffer {
   return library().decompressFrameSync(checkedFrame(bytes, outputBytesMax))
 }
 
-export async function decompressLz4Aside(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
+export async function decompressLz4Async(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
   return library().decompressFrame(checkedFrame(bytes, outputBytesMax))
 }
 
@@ -92,7 +92,7 @@ function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
   // Most frames declare the smallest size, and would fit even if every block were full.
   if (declared === SMALLEST_BLOCKS && largestBlock(bytes, fullBlockBytes, outputBytesMax) !== undefined)
     return bytes
-  const largest = largestBlock(bytes, inflatedBlockBytes, outputBytesMax)
+  const largest = largestBlock(bytes, decompressedBlockBytes, outputBytesMax)
   if (largest === undefined)
     throw new OutputTooLarge(`lz4 expands to more than the ${outputBytesMax} bytes allowed`)
   let fitting = SMALLEST_BLOCKS
@@ -103,7 +103,7 @@ function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
 /** Returns the size of the largest block, or undefined if all blocks together exceed the limit. */
 function largestBlock(
   frame: Buffer,
-  measure: typeof inflatedBlockBytes,
+  measure: typeof decompressedBlockBytes,
   outputBytesMax: number,
 ): number | undefined {
   const flags = frame[4]!
@@ -143,7 +143,7 @@ function blockBytesOf(blockSize: number): number {
  * Adds up the lengths in a compressed block. Each sequence is a token with two lengths, literals, and the
  * offset of a match. A length of 15 continues in further bytes. The last sequence has no match.
  */
-function inflatedBlockBytes(frame: Buffer, start: number, end: number): number {
+function decompressedBlockBytes(frame: Buffer, start: number, end: number): number {
   let total = 0
   for (let at = start; at < end; ) {
     const token = frame[at++]!

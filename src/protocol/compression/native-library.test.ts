@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createTopic, produce, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { Compression, decompress, decompressAside } from '../compression.ts'
+import { Compression, decompress, decompressAsync } from '../compression.ts'
 import { ErrorCode } from '../errors.ts'
 import { buildBatch, withRecords } from '../record.ts'
 import { BATCH_HEADER_BYTES } from '../record-batch.ts'
@@ -26,7 +26,7 @@ test.each(['lz4', 'snappy'] as const)(
 test('without a library, decompressing in another thread fails with the same error', async () => {
   const block = Buffer.concat([Buffer.from([0x80, 0x40]), Buffer.alloc(8192)])
   expect(() => decompress(Compression.snappy, block)).toThrow('does not load')
-  await expect(decompressAside(Compression.snappy, block)).rejects.toThrow('does not load')
+  await expect(decompressAsync(Compression.snappy, block)).rejects.toThrow('does not load')
 })
 
 function ofOneRecord(compression: 'none' | 'zstd'): Buffer {

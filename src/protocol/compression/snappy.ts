@@ -26,7 +26,7 @@ const RATIO_MAX = 64 / 3
  * Blocks with fewer bytes than this are decompressed synchronously, because passing them to another thread
  * takes longer.
  */
-const ASIDE_BYTES_MIN = 4096
+const ASYNC_BYTES_MIN = 4096
 /**
  * After this number of small blocks, one block is decompressed in another thread, so that the event loop can
  * do other work.
@@ -44,7 +44,7 @@ export function compressSnappy(bytes: Buffer): Buffer {
   return frameOf(partsOf(bytes).map(part => library().compressSync(part)))
 }
 
-export async function compressSnappyAside(bytes: Buffer): Promise<Buffer> {
+export async function compressSnappyAsync(bytes: Buffer): Promise<Buffer> {
   const blocks: Buffer[] = []
   for (const part of partsOf(bytes)) blocks.push(await library().compress(part))
   return frameOf(blocks)
@@ -83,15 +83,15 @@ export function decompressSnappy(bytes: Buffer, outputBytesMax: number): Buffer 
   return output
 }
 
-export async function decompressSnappyAside(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
+export async function decompressSnappyAsync(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
   const { onlyBlock, outputBytes } = measure(bytes, outputBytesMax)
   if (onlyBlock) return library().uncompress(onlyBlock)
   const output = Buffer.allocUnsafeSlow(outputBytes)
   let at = 0
   for (const blocks = new Blocks(bytes); blocks.next(); ) {
     const block = blocks.current
-    const isAside = block.length >= ASIDE_BYTES_MIN || blocks.count % SMALL_BLOCKS_MAX === 1
-    const part = isAside ? await library().uncompress(block) : library().uncompressSync(block)
+    const isAsync = block.length >= ASYNC_BYTES_MIN || blocks.count % SMALL_BLOCKS_MAX === 1
+    const part = isAsync ? await library().uncompress(block) : library().uncompressSync(block)
     at += part.copy(output, at)
   }
   return output

@@ -156,7 +156,7 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
     settings: arrayOf({ name: string, value: string }).nullable().default(null).tagged(12),
     /** Where the node's remote store is. Empty if it has none, and null for an earlier build. */
     store: string.nullable().default(null).tagged(13),
-    /** Set by the controller if that is not the store of the cluster; see `cluster-store`. */
+    /** Set by the controller if that is not the store of the cluster; see `cluster-object-store`. */
     lacksStore: bool.default(false).tagged(14),
     // Stored records may have tag 6, which must get no new meaning.
   },
@@ -361,40 +361,40 @@ export const CertificateMetadataValue = message('CertificateMetadataValue', {
   fields: { json: bytes },
 })
 
-export const StoreRoleMetadataKey = message('StoreRoleMetadataKey', {
+export const KvRoleMetadataKey = message('KvRoleMetadataKey', {
   versions: [0, 0],
   flexibleSince: 1,
   fields: { name: string },
 })
 
 /** The permissions of a role in the key-value store. */
-export const StoreRoleMetadataValue = message('StoreRoleMetadataValue', {
+export const KvRoleMetadataValue = message('KvRoleMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { permissions: arrayOf({ kind: int8, key: bytes, rangeEnd: bytes }) },
 })
 
-export const StoreUserMetadataKey = message('StoreUserMetadataKey', {
+export const KvUserMetadataKey = message('KvUserMetadataKey', {
   versions: [0, 0],
   flexibleSince: 1,
   fields: { name: string },
 })
 
 /** The roles that a user has in the key-value store. The password is a credential for SCRAM. */
-export const StoreUserMetadataValue = message('StoreUserMetadataValue', {
+export const KvUserMetadataValue = message('KvUserMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { roles: arrayOf(string) },
 })
 
-export const StoreLoginMetadataKey = message('StoreLoginMetadataKey', {
+export const KvLoginMetadataKey = message('KvLoginMetadataKey', {
   versions: [0, 0],
   flexibleSince: 1,
   fields: {},
 })
 
 /** Whether clients of the key-value store must log in. */
-export const StoreLoginMetadataValue = message('StoreLoginMetadataValue', {
+export const KvLoginMetadataValue = message('KvLoginMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { isEnabled: bool },

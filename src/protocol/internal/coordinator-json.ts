@@ -1,9 +1,9 @@
 /** Converts the records of the coordinators' topics to JSON that people can read. */
-import { type Json, messageToJson } from '../json.ts'
+import { type MessageJson, messageToJson } from '../json.ts'
 import { DecodeError } from '../reader.ts'
 import {
+  type CoordinatorRecordTypes,
   groupRecords,
-  type RecordTypes,
   readRecordKey,
   readRecordValue,
   shareStateRecords,
@@ -11,7 +11,10 @@ import {
 } from './coordinator-records.ts'
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from './topic-names.ts'
 
-export const RECORD_TYPES_BY_TOPIC: ReadonlyMap<string, RecordTypes> = new Map<string, RecordTypes>([
+export const RECORD_TYPES_BY_TOPIC: ReadonlyMap<string, CoordinatorRecordTypes> = new Map<
+  string,
+  CoordinatorRecordTypes
+>([
   [GROUP_TOPIC, groupRecords],
   [TRANSACTION_TOPIC, transactionRecords],
   [SHARE_STATE_TOPIC, shareStateRecords],
@@ -19,10 +22,10 @@ export const RECORD_TYPES_BY_TOPIC: ReadonlyMap<string, RecordTypes> = new Map<s
 
 /** Returns the type, key and value of a record, or undefined if this version cannot decode them. */
 export function coordinatorRecordJson(
-  types: RecordTypes,
+  types: CoordinatorRecordTypes,
   key: Buffer | null,
   value: Buffer | null,
-): { type: string; key: Json; value: Json } | undefined {
+): { type: string; key: MessageJson; value: MessageJson } | undefined {
   try {
     const read = key && readRecordKey(types, key)
     if (!read) return undefined

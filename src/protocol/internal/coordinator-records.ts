@@ -19,21 +19,21 @@ import * as streams from './streams-group-records.ts'
 import * as transaction from './transaction-records.ts'
 
 /** A type of record, with the number at the start of its keys, and the schemas of its keys and values. */
-export interface RecordType<Key extends Fields = Fields, Value extends Fields = Fields> {
+export interface CoordinatorRecordType<Key extends Fields = Fields, Value extends Fields = Fields> {
   readonly number: number
   readonly key: Message<Key>
   readonly value: Message<Value>
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: accepts all types of records
-type AnyRecordType = RecordType<any, any>
-export type RecordTypes = Readonly<Record<string, AnyRecordType>>
+type AnyRecordType = CoordinatorRecordType<any, any>
+export type CoordinatorRecordTypes = Readonly<Record<string, AnyRecordType>>
 
 function recordType<Key extends Fields, Value extends Fields>(
   number: number,
   key: Message<Key>,
   value: Message<Value>,
-): RecordType<Key, Value> {
+): CoordinatorRecordType<Key, Value> {
   return { number, key, value }
 }
 
@@ -125,30 +125,34 @@ export const groupRecords = {
     streams.StreamsGroupCurrentMemberAssignmentValue,
   ),
   streamsGroupTopology: recordType(23, streams.StreamsGroupTopologyKey, streams.StreamsGroupTopologyValue),
-} as const satisfies RecordTypes
+} as const satisfies CoordinatorRecordTypes
 
 /** The types of records in `__transaction_state`. */
 export const transactionRecords = {
   transactionLog: recordType(0, transaction.TransactionLogKey, transaction.TransactionLogValue),
-} as const satisfies RecordTypes
+} as const satisfies CoordinatorRecordTypes
 
 /** The types of records in `__share_group_state`. */
 export const shareStateRecords = {
   shareSnapshot: recordType(0, shareState.ShareSnapshotKey, shareState.ShareSnapshotValue),
   shareUpdate: recordType(1, shareState.ShareUpdateKey, shareState.ShareUpdateValue),
-} as const satisfies RecordTypes
+} as const satisfies CoordinatorRecordTypes
 
 /** A decoded key, with the name of its record type, such as `offsetCommit`. */
-export type RecordKey<T extends RecordTypes> = {
+export type CoordinatorRecordKey<T extends CoordinatorRecordTypes> = {
   [Name in keyof T & string]: { type: Name; key: Decoded<T[Name]['key']['fields']> }
 }[keyof T & string]
 
 /** Decodes a key. Returns null if `types` does not contain the type of the record. */
-export function readRecordKey<T extends RecordTypes>(types: T, bytes: Buffer): RecordKey<T> | null {
+export function readRecordKey<T extends CoordinatorRecordTypes>(
+  types: T,
+  bytes: Buffer,
+): CoordinatorRecordKey<T> | null {
   const reader = new Reader(bytes)
   const number = reader.int16('record key type')
   for (const [name, type] of Object.entries(types)) {
-    if (type.number === number) return { type: name, key: decodeFrom(reader, type.key, 0) } as RecordKey<T>
+    if (type.number === number)
+      return { type: name, key: decodeFrom(reader, type.key, 0) } as CoordinatorRecordKey<T>
   }
   return null
 }
@@ -163,7 +167,7 @@ function recordReader(bytes: Buffer): Reader {
 
 /** Decodes a value. Throws a `DecodeError` if its version is not supported. */
 export function readRecordValue<Key extends Fields, Value extends Fields>(
-  type: RecordType<Key, Value>,
+  type: CoordinatorRecordType<Key, Value>,
   bytes: Buffer,
 ): Decoded<Value> {
   const reader = recordReader(bytes)
@@ -177,7 +181,7 @@ export function readRecordValue<Key extends Fields, Value extends Fields>(
 
 /** Encodes a key. The result has its own memory, so the caller may keep it. */
 export function encodeRecordKey<Key extends Fields, Value extends Fields>(
-  type: RecordType<Key, Value>,
+  type: CoordinatorRecordType<Key, Value>,
   key: Encodable<Key>,
 ): Buffer {
   return withPrefix(type.number, type.key, 0, key)
@@ -188,7 +192,7 @@ export function encodeRecordKey<Key extends Fields, Value extends Fields>(
  * it.
  */
 export function encodeRecordValue<Key extends Fields, Value extends Fields>(
-  type: RecordType<Key, Value>,
+  type: CoordinatorRecordType<Key, Value>,
   value: Encodable<Value>,
   version: number = type.value.versions[1],
 ): Buffer {

@@ -28,6 +28,6 @@ export function mayGrowWithVoters(topic: string): boolean {
 }
 
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */
-export function isStateOfBrokers(topic: string): boolean {
+export function isSystemTopic(topic: string): boolean {
   return topic.startsWith('__') || topic === SCHEMAS_TOPIC
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Json, JsonParser } from '../../base/json/json-parser.ts'
-import { messageFromJson, messageToJson } from './json-message.ts'
+import { protobufFromJson, protobufToJson } from './json-message.ts'
 import {
   bool,
   bytes,
@@ -27,7 +27,7 @@ const Thing = {
   rest: encoded(8, { fields: () => Inner }),
 }
 
-const read = (text: string) => messageFromJson(Thing, new JsonParser(text).next() as Json)
+const read = (text: string) => protobufFromJson(Thing, new JsonParser(text).next() as Json)
 
 test('names come in snake_case and in camelCase', () => {
   expect(read('{"item_count": 5, "rawBytes": "YQ=="}')).toMatchObject({
@@ -46,7 +46,8 @@ test('all digits of an id are kept, as a number and as a string', () => {
 
 test('an integer must fit its type, and keeps all digits also with an exponent', () => {
   const Ids = { signed: id64(1), unsigned: unsignedId64(2) }
-  const echo = (text: string) => messageToJson(Ids, messageFromJson(Ids, new JsonParser(text).next() as Json))
+  const echo = (text: string) =>
+    protobufToJson(Ids, protobufFromJson(Ids, new JsonParser(text).next() as Json))
   expect(echo('{"signed": -9.223372036854775807e18, "unsigned": 18446744073709551615}')).toEqual({
     signed: '-9223372036854775807',
     unsigned: '18446744073709551615',
@@ -93,10 +94,10 @@ test('null and unknown fields are ignored', () => {
 })
 
 test('defaults are not written, but empty messages are', () => {
-  expect(messageToJson(Thing, { itemCount: 0, isOn: false, rawBytes: Buffer.alloc(0), names: [] })).toEqual(
+  expect(protobufToJson(Thing, { itemCount: 0, isOn: false, rawBytes: Buffer.alloc(0), names: [] })).toEqual(
     {},
   )
-  expect(messageToJson(Thing, { inner: {}, rest: Buffer.alloc(0) })).toEqual({ inner: {}, rest: {} })
+  expect(protobufToJson(Thing, { inner: {}, rest: Buffer.alloc(0) })).toEqual({ inner: {}, rest: {} })
 })
 
 test('what is written has the names and types of the specification', () => {
@@ -120,6 +121,6 @@ test('what is written has the names and types of the specification', () => {
     names: ['', 'b'],
     rest: { ID: '1' },
   }
-  expect(messageToJson(Thing, thing)).toEqual(json)
+  expect(protobufToJson(Thing, thing)).toEqual(json)
   expect(read(JSON.stringify(json))).toEqual(thing)
 })

@@ -44,7 +44,7 @@ function namesOf(fields: ProtobufFields): ReadonlyMap<string, Names> {
 }
 
 /** Returns a message as `decodeMessage` does. Throws `JsonError` if a value has the wrong type. */
-export function messageFromJson<F extends ProtobufFields>(fields: F, json: Json): DecodedMessage<F> {
+export function protobufFromJson<F extends ProtobufFields>(fields: F, json: Json): DecodedMessage<F> {
   return completeMessage(fields, readMembers(fields, json) as Partial<DecodedMessage<F>>)
 }
 
@@ -96,10 +96,10 @@ function readValue({ kind, fields, json: options }: ProtobufField, json: Json, n
       if (typeof json !== 'string' || !isBase64(json)) throw refuse()
       return Buffer.from(json, 'base64')
     case 'message':
-      return messageFromJson(fields!, json)
+      return protobufFromJson(fields!, json)
     case 'encoded': {
       const inner = withoutEncodedFields(innerOf(options?.fields))
-      return encodeMessage(inner, messageFromJson(inner, json))
+      return encodeMessage(inner, protobufFromJson(inner, json))
     }
   }
 }
@@ -144,7 +144,7 @@ function isBase64(text: string): boolean {
 }
 
 /** Returns a message as an object for `JSON.stringify`. */
-export function messageToJson<F extends ProtobufFields>(
+export function protobufToJson<F extends ProtobufFields>(
   fields: F,
   message: EncodableMessage<F>,
 ): Record<string, unknown> {
@@ -179,10 +179,10 @@ function writeValue({ kind, fields, json: options }: ProtobufField, value: unkno
     case 'bytes':
       return Buffer.from(value as Uint8Array).toString('base64')
     case 'message':
-      return messageToJson(fields!, value as EncodableMessage<ProtobufFields>)
+      return protobufToJson(fields!, value as EncodableMessage<ProtobufFields>)
     case 'encoded': {
       const inner = innerOf(options?.fields)
-      return messageToJson(inner, decodeStored(inner, Buffer.from(value as Uint8Array)))
+      return protobufToJson(inner, decodeStored(inner, Buffer.from(value as Uint8Array)))
     }
   }
 }

@@ -20,7 +20,7 @@ import { ProtobufWriter } from './protobuf-writer.ts'
 type Kind = 'int64' | 'id64' | 'unsignedId64' | 'bool' | 'bytes' | 'string' | 'encoded' | 'message'
 
 /** Properties of a field that only the JSON form of a message needs. */
-export interface JsonOptions {
+export interface JsonFieldOptions {
   /** Name of the field in the `.proto` file, unless it is the name here in snake_case. */
   readonly name?: string
   /** Whether the integer is a `uint32`, which is a number in JSON. Larger types are strings. */
@@ -37,7 +37,7 @@ export interface ProtobufField<Read = unknown, Write = unknown> {
   readonly kind: Kind
   readonly isRepeated: boolean
   readonly fields: ProtobufFields | undefined
-  readonly json: JsonOptions | undefined
+  readonly json: JsonFieldOptions | undefined
   /** The encoded field for each value, if the values are shared by many messages. */
   readonly encodings?: WeakMap<object, Buffer>
   // These properties exist only for the type checker, not at run time.
@@ -56,7 +56,7 @@ export type EncodableMessage<F extends ProtobufFields> = {
 
 const field =
   <Read, Write = Read>(kind: Kind) =>
-  (number: number, json?: JsonOptions): ProtobufField<Read, Write> => ({
+  (number: number, json?: JsonFieldOptions): ProtobufField<Read, Write> => ({
     number,
     kind,
     isRepeated: false,
@@ -77,7 +77,7 @@ export const encoded = field<Buffer | undefined, Uint8Array>('encoded')
 export function message<F extends ProtobufFields>(
   number: number,
   fields: F,
-  json?: JsonOptions,
+  json?: JsonFieldOptions,
 ): ProtobufField<DecodedMessage<F> | undefined, EncodableMessage<F>> {
   return { number, kind: 'message', isRepeated: false, fields, json }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { bytesOf } from '../../base/rpc.ts'
-import { messageToJson } from './json-message.ts'
+import { collectRpcMessage } from '../../base/rpc.ts'
+import { protobufToJson } from './json-message.ts'
 import {
   bytes,
   decodeMessage,
@@ -12,7 +12,7 @@ import {
   repeated,
 } from './protobuf-message.ts'
 import {
-  collect,
+  collectMessage,
   encodeStreamed,
   PART_BYTES,
   StreamedMessage,
@@ -59,19 +59,19 @@ function bookOf() {
 
 test('the parts of nested messages have the same bytes as the whole message', async () => {
   const { book, whole } = bookOf()
-  expect(await bytesOf(encodeStreamed(Book, book))).toEqual(encodeMessage(Book, whole))
+  expect(await collectRpcMessage(encodeStreamed(Book, book))).toEqual(encodeMessage(Book, whole))
 })
 
 test('the pieces of JSON are the same text as that of the whole message', async () => {
   const { book, whole } = bookOf()
   let text = ''
   for await (const piece of streamJson(Book, book)) text += piece
-  expect(text).toBe(JSON.stringify(messageToJson(Book, whole)))
+  expect(text).toBe(JSON.stringify(protobufToJson(Book, whole)))
 })
 
 test('a caller in this process can collect the whole message', async () => {
   const { book, whole } = bookOf()
-  expect(encodeMessage(Book, await collect(Book, book))).toEqual(encodeMessage(Book, whole))
+  expect(encodeMessage(Book, await collectMessage(Book, book))).toEqual(encodeMessage(Book, whole))
 })
 
 test.each([
@@ -81,8 +81,10 @@ test.each([
   const { page, counts } = pageOf(Array.from({ length: parts }, () => Buffer.alloc(PART_BYTES)))
   const encoding = encodeStreamed(Page, page)
   expect(
-    decodeMessage(Page, await bytesOf({ ...encoding, measure: () => encoding.measure(4 * PART_BYTES) }))
-      .lines,
+    decodeMessage(
+      Page,
+      await collectRpcMessage({ ...encoding, measure: () => encoding.measure(4 * PART_BYTES) }),
+    ).lines,
   ).toHaveLength(parts)
   page.release()
   expect(counts).toEqual({ readings, releases: 1 })

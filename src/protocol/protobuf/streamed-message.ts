@@ -16,7 +16,7 @@
  */
 import type { StreamedBytes } from '../../base/rpc.ts'
 import { SENT_BYTES_MAX } from '../../base/rpc.ts'
-import { fieldNameOf, messageToJson } from './json-message.ts'
+import { fieldNameOf, protobufToJson } from './json-message.ts'
 import {
   bytesHeadOf,
   type EncodableMessage,
@@ -61,7 +61,7 @@ export class StreamedMessage<F extends ProtobufFields = ProtobufFields> {
 }
 
 /** A message that is in memory, or streamed. */
-export type AnyMessage<F extends ProtobufFields> = EncodableMessage<F> | StreamedMessage<F>
+export type StreamableMessage<F extends ProtobufFields> = EncodableMessage<F> | StreamedMessage<F>
 
 const sharedParts = new WeakMap<object, Buffer | undefined>()
 
@@ -138,7 +138,7 @@ export function encodeStreamed<F extends ProtobufFields>(
 }
 
 /**
- * Yields the pieces of the text that `messageToJson` and `JSON.stringify` would make of the whole message.
+ * Yields the pieces of the text that `protobufToJson` and `JSON.stringify` would make of the whole message.
  */
 export async function* streamJson(fields: ProtobufFields, message: AnyStreamed): AsyncIterable<string> {
   let separator = '{'
@@ -158,7 +158,7 @@ export async function* streamJson(fields: ProtobufFields, message: AnyStreamed):
       yield* streamJson(fieldsOf(field), part[1])
       continue
     }
-    for (const [name, value] of Object.entries(messageToJson(fields, part))) {
+    for (const [name, value] of Object.entries(protobufToJson(fields, part))) {
       const text = JSON.stringify(value)
       yield Array.isArray(value) ? begin(name, true) + text.slice(1, -1) : begin(name, false) + text
     }
@@ -167,9 +167,9 @@ export async function* streamJson(fields: ProtobufFields, message: AnyStreamed):
 }
 
 /** Reads a whole message into memory, for a caller in this process, and releases it. */
-export async function collect<F extends ProtobufFields>(
+export async function collectMessage<F extends ProtobufFields>(
   fields: F,
-  message: AnyMessage<F>,
+  message: StreamableMessage<F>,
 ): Promise<EncodableMessage<F>> {
   if (!(message instanceof StreamedMessage)) return message
   try {

@@ -18,10 +18,10 @@ export interface MetricPoint {
   /** Kind of the metric. A `delta` contains only the change since the client's previous report. */
   readonly kind: 'gauge' | 'counter' | 'delta'
   readonly value: number
-  readonly attributes: readonly Attribute[]
+  readonly attributes: readonly MetricAttribute[]
 }
 
-export type Attribute = readonly [key: string, value: string]
+export type MetricAttribute = readonly [key: string, value: string]
 
 export interface PointLimits {
   /** Largest number of data points to read. Further data points are ignored. */
@@ -64,7 +64,7 @@ function* fieldsOf(reader: ProtobufReader): Iterable<readonly [number, ProtobufR
 }
 
 function readResourceMetrics(message: ProtobufReader, limits: PointLimits, points: MetricPoint[]): void {
-  const attributes: Attribute[] = []
+  const attributes: MetricAttribute[] = []
   const scopes: ProtobufReader[] = []
   for (const [tag, reader] of fieldsOf(message)) {
     if (tag === field(1, BYTES)) readAttributes(reader.message(), 1, attributes, limits)
@@ -81,7 +81,7 @@ function readResourceMetrics(message: ProtobufReader, limits: PointLimits, point
 
 function readMetric(
   message: ProtobufReader,
-  shared: readonly Attribute[],
+  shared: readonly MetricAttribute[],
   limits: PointLimits,
   points: MetricPoint[],
 ): void {
@@ -100,7 +100,7 @@ function readPoints(
   message: ProtobufReader,
   name: string,
   isSum: boolean,
-  shared: readonly Attribute[],
+  shared: readonly MetricAttribute[],
   limits: PointLimits,
   points: MetricPoint[],
 ): void {
@@ -128,7 +128,7 @@ function readPoints(
  */
 function readPoint(
   message: ProtobufReader,
-  attributes: Attribute[],
+  attributes: MetricAttribute[],
   limits: PointLimits,
 ): number | undefined {
   let value: number | undefined
@@ -144,7 +144,7 @@ function readPoint(
 function readAttributes(
   message: ProtobufReader,
   number: number,
-  attributes: Attribute[],
+  attributes: MetricAttribute[],
   limits: PointLimits,
 ): void {
   for (const [tag, reader] of fieldsOf(message)) {
@@ -153,7 +153,7 @@ function readAttributes(
   }
 }
 
-function readAttribute(message: ProtobufReader, attributes: Attribute[], limits: PointLimits): void {
+function readAttribute(message: ProtobufReader, attributes: MetricAttribute[], limits: PointLimits): void {
   let key = ''
   let value: string | undefined
   for (const [tag, reader] of fieldsOf(message)) {

@@ -7,14 +7,15 @@ import { byEffort } from '../../../test/support/harness/effort.ts'
 import { broken } from '../../../test/support/harness/mutations.ts'
 import { forEachSeed, isRepetition } from '../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../base/random.ts'
-import { Budget, SchemaError } from '../format.ts'
+import { SchemaBudget, SchemaError } from '../format.ts'
 import { avro } from './avro.ts'
-import type { Type } from './model.ts'
+import type { AvroType } from './model.ts'
 
 const SEEDS = byEffort({ quick: 60, ci: 500, long: 30_000 })
 const options = { timeout: byEffort({ quick: 10_000, ci: 60_000, long: 1_200_000 }) }
 
-const parse = (text: string) => unlessRefused(() => avro.parse({ text, dependencies: [] }, new Budget()))
+const parse = (text: string) =>
+  unlessRefused(() => avro.parse({ text, dependencies: [] }, new SchemaBudget()))
 
 /** Returns undefined if avsc refuses the schema. Its rules are stricter than Confluent's. */
 function avscOf(text: string): avsc.Type | undefined {
@@ -26,8 +27,8 @@ function avscOf(text: string): avsc.Type | undefined {
 }
 
 /** Returns a random value in the form that avsc takes. Throws a `SchemaError` if the value does not end. */
-function randomValue(type: Type, random: Random, depth = 0): unknown {
-  const inner = (type: Type) => randomValue(type, random, depth + 1)
+function randomValue(type: AvroType, random: Random, depth = 0): unknown {
+  const inner = (type: AvroType) => randomValue(type, random, depth + 1)
   const text = () => ['', 'a', 'int', 'é€😀', 'A', 'NaN'][random.below(6)]!
   const count = depth < 5 ? random.below(3) : 0
   if (depth > 12) throw new SchemaError('the value does not end')
@@ -101,17 +102,19 @@ function sampleOf(random: Random) {
 test('reads and writes the same payloads as avsc', options, () =>
   forEachSample(({ writer, theirWriter, payloads }) => {
     for (const payload of payloads) {
-      writer.check(payload, [], new Budget())
+      writer.check(payload, [], new SchemaBudget())
       const theirs = theirWriter.fromBuffer(payload)
-      expect(writer.decode(payload, [], new Budget())).toEqual(plain(theirs))
-      expect(writer.encode(writer.toJson(payload, [], new Budget()), [], new Budget())).toEqual(payload)
+      expect(writer.decode(payload, [], new SchemaBudget())).toEqual(plain(theirs))
+      expect(writer.encode(writer.toJson(payload, [], new SchemaBudget()), [], new SchemaBudget())).toEqual(
+        payload,
+      )
     }
   }),
 )
 
 test('calls a pair compatible only if avsc can read the values of the writer', options, () =>
   forEachSample(({ writer, reader, theirWriter, theirReader, payloads }) => {
-    if (avro.differences(reader, writer, 'reader', new Budget()).length > 0) return false
+    if (avro.differences(reader, writer, 'reader', new SchemaBudget()).length > 0) return false
     const resolver = theirReader.createResolver(theirWriter, { ignoreNamespaces: true })
     try {
       for (const payload of payloads) theirReader.fromBuffer(payload, resolver)
@@ -128,16 +131,19 @@ test('refuses a damaged payload in all three walks, or in none', options, () =>
   forEachSample(({ random, writer, payloads }) => {
     for (const intact of payloads) {
       const payload = broken(intact, random, () => payloads[0]!)
-      const json = unlessRefused(() => writer.toJson(payload, [], new Budget()))
-      const value = unlessRefused(() => writer.decode(payload, [], new Budget()))
-      const isValid = unlessRefused(() => writer.check(payload, [], new Budget()) ?? true) ?? false
+      const json = unlessRefused(() => writer.toJson(payload, [], new SchemaBudget()))
+      const value = unlessRefused(() => writer.decode(payload, [], new SchemaBudget()))
+      const isValid = unlessRefused(() => writer.check(payload, [], new SchemaBudget()) ?? true) ?? false
       expect([json !== undefined, value !== undefined]).toEqual([isValid, isValid])
-      if (json) expect(writer.decode(writer.encode(json, [], new Budget()), [], new Budget())).toEqual(value)
-      const text = Buffer.from(writer.toJson(intact, [], new Budget()))
+      if (json)
+        expect(writer.decode(writer.encode(json, [], new SchemaBudget()), [], new SchemaBudget())).toEqual(
+          value,
+        )
+      const text = Buffer.from(writer.toJson(intact, [], new SchemaBudget()))
       const encoded = unlessRefused(() =>
-        writer.encode(String(broken(text, random, () => text)), [], new Budget()),
+        writer.encode(String(broken(text, random, () => text)), [], new SchemaBudget()),
       )
-      if (encoded) writer.check(encoded, [], new Budget())
+      if (encoded) writer.check(encoded, [], new SchemaBudget())
     }
   }),
 )
@@ -146,7 +152,7 @@ test('throws only a SchemaError for a damaged schema, and can use one that it ta
   forEachSeed(SEEDS, seed => {
     const random = new SeededRandom(seed)
     const { older, newer } = pairOf(random)
-    const other = unlessRefused(() => avro.parse(older, new Budget()))
+    const other = unlessRefused(() => avro.parse(older, new SchemaBudget()))
     // Changes of bytes test the syntax. Words that change places keep it, and reach the rules of Avro.
     const words = newer.text.match(/"\w*"/g) ?? ['']
     const swap = (word: string) => (random.below(words.length) ? word : words[random.below(words.length)]!)
@@ -156,14 +162,14 @@ test('throws only a SchemaError for a damaged schema, and can use one that it ta
           ? String(broken(Buffer.from(newer.text), random, () => Buffer.from(older.text)))
           : newer.text.replace(/"\w*"/g, swap)
       const schema = unlessRefused(() =>
-        avro.parse({ ...newer, text }, new Budget(), round % 2 ? 'new' : 'stored'),
+        avro.parse({ ...newer, text }, new SchemaBudget(), round % 2 ? 'new' : 'stored'),
       )
       if (!schema) continue
       for (const printed of [schema.canonical(), schema.identity(), unlessRefused(() => schema.normalized())])
         JSON.parse(printed ?? 'null')
-      if (other) avro.differences(schema, other, 'reader', new Budget())
-      unlessRefused(() => schema.toJson(Buffer.alloc(random.below(8)), [], new Budget()))
-      unlessRefused(() => schema.encode('{}', [], new Budget()))
+      if (other) avro.differences(schema, other, 'reader', new SchemaBudget())
+      unlessRefused(() => schema.toJson(Buffer.alloc(random.below(8)), [], new SchemaBudget()))
+      unlessRefused(() => schema.encode('{}', [], new SchemaBudget()))
     }
   }),
 )

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
-import { Budget, type Checks, SchemaError } from '../format.ts'
+import { SchemaBudget, SchemaError, type SchemaStrictness } from '../format.ts'
 import { avro } from './avro.ts'
 
 const textOf = (schema: unknown) => (typeof schema === 'string' ? schema : JSON.stringify(schema))
 const record = (name: string, ...fields: object[]) => ({ type: 'record', name, fields })
 const withField = (type: unknown, more = {}) => record('Order', { name: 'note', type, ...more })
 
-function parse(schema: unknown, dependencies: unknown[] = [], checks?: Checks) {
+function parse(schema: unknown, dependencies: unknown[] = [], checks?: SchemaStrictness) {
   const named = dependencies.map((one, index) => ({ name: `r${index}`, text: textOf(one) }))
-  return avro.parse({ text: textOf(schema), dependencies: named }, new Budget(), checks)
+  return avro.parse({ text: textOf(schema), dependencies: named }, new SchemaBudget(), checks)
 }
 
 describe('a schema', () => {
@@ -89,7 +89,7 @@ describe('a schema', () => {
 test('an enum with a default reads symbols that it does not know', () => {
   const writer = parse({ type: 'enum', name: 'Kind', symbols: ['A', 'B'] })
   const reader = parse({ type: 'enum', name: 'Kind', symbols: ['A'], default: 'A' })
-  expect(avro.differences(reader, writer, 'reader', new Budget())).toEqual([])
+  expect(avro.differences(reader, writer, 'reader', new SchemaBudget())).toEqual([])
 })
 
 describe('a difference says what to change in the new schema:', () => {
@@ -157,7 +157,7 @@ describe('a difference says what to change in the new schema:', () => {
   ])('$where', ({ reader, writer, where, backward, forward }) => {
     const [kind, path] = where.split(' ')
     const differences = (newer: 'reader' | 'writer') =>
-      avro.differences(parse(reader), parse(writer), newer, new Budget())
+      avro.differences(parse(reader), parse(writer), newer, new SchemaBudget())
     expect(differences('reader')).toEqual([{ kind, path, advice: expect.stringContaining(backward) }])
     expect(differences('writer')).toEqual([{ kind, path, advice: expect.stringContaining(forward) }])
   })
@@ -165,7 +165,7 @@ describe('a difference says what to change in the new schema:', () => {
 
 describe('a payload', () => {
   const bytesOf = (hex: string) => Buffer.from(hex.replaceAll(' ', ''), 'hex')
-  const encode = (schema: unknown, json: string) => parse(schema).encode(json, [], new Budget())
+  const encode = (schema: unknown, json: string) => parse(schema).encode(json, [], new SchemaBudget())
   const longs = { type: 'array', items: 'long' }
   const strings = { type: 'map', values: 'string' }
 
@@ -191,14 +191,14 @@ describe('a payload', () => {
     [strings, '02 12 5f5f70726f746f5f5f 00 00', JSON.parse('{"__proto__":""}'), '{"__proto__":""}'],
   ])('of %j with the bytes %s has a value, and JSON that leads back to it', (schema, hex, value, json) => {
     const [parsed, payload] = [parse(schema), bytesOf(hex)]
-    parsed.check(payload, [], new Budget())
-    expect(parsed.decode(payload, [], new Budget())).toStrictEqual(value)
-    expect(parsed.toJson(payload, [], new Budget())).toBe(json)
+    parsed.check(payload, [], new SchemaBudget())
+    expect(parsed.decode(payload, [], new SchemaBudget())).toStrictEqual(value)
+    expect(parsed.toJson(payload, [], new SchemaBudget())).toBe(json)
     expect(encode(schema, json)).toEqual(payload)
   })
 
   test('may have several blocks, with and without their sizes', () => {
-    expect(parse(longs).decode(bytesOf('03 04 02 04 02 06 00'), [], new Budget())).toEqual([1, 2, 3])
+    expect(parse(longs).decode(bytesOf('03 04 02 04 02 06 00'), [], new SchemaBudget())).toEqual([1, 2, 3])
   })
 
   test.each<[schema: unknown, hex: string, message: string]>([
@@ -216,7 +216,7 @@ describe('a payload', () => {
     [{ type: 'array', items: 'null' }, '80 da c4 09 00', '10000000 items are too many for 5 bytes'],
   ])('of %j with the bytes %s is refused', (schema, hex, message) => {
     for (const method of ['check', 'decode', 'toJson'] as const)
-      expect(() => parse(schema)[method](bytesOf(hex), [], new Budget())).toThrow(message)
+      expect(() => parse(schema)[method](bytesOf(hex), [], new SchemaBudget())).toThrow(message)
   })
 
   test("is made from Avro's JSON encoding too", () => {
@@ -228,7 +228,12 @@ describe('a payload', () => {
       type: 'array',
       items: ['null', 'string', { type: 'bytes', logicalType: 'decimal', precision: 4 }],
     }
-    const json = parse(schema).toJson(bytesOf('06 00 02 02 61 04 02 41 00'), [], new Budget(), 'standard')
+    const json = parse(schema).toJson(
+      bytesOf('06 00 02 02 61 04 02 41 00'),
+      [],
+      new SchemaBudget(),
+      'standard',
+    )
     expect(json).toBe('[null,{"string":"a"},{"bytes":"A"}]')
   })
 

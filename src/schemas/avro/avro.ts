@@ -5,49 +5,54 @@
  */
 import { type Json, JsonError, JsonParser, printJson } from '../../base/json/json-parser.ts'
 import {
-  Budget,
-  type Checks,
-  type Format,
   type JsonStyle,
   type MessageIndexes,
   type Schema,
+  SchemaBudget,
   SchemaError,
+  type SchemaFormat,
   SchemaLimitError,
   type SchemaLimits,
   type SchemaSource,
+  type SchemaStrictness,
 } from '../format.ts'
-import { Decoder } from './decode.ts'
-import { encode } from './encode.ts'
-import { isNamed, labelOf, quote, type Type } from './model.ts'
-import { normalize } from './normalize.ts'
-import { Parser } from './parse.ts'
-import { print } from './print.ts'
-import { resolve } from './resolution.ts'
+import { AvroDecoder } from './decode.ts'
+import { encodeAvro } from './encode.ts'
+import { type AvroType, isNamedType, labelOf, quoteName } from './model.ts'
+import { normalizeAvro } from './normalize.ts'
+import { AvroParser } from './parse.ts'
+import { printAvro } from './print.ts'
+import { compareAvro } from './resolution.ts'
 
 type Source = Omit<SchemaSource, 'type'>
 
-export const avro: Format<AvroSchema> = {
+export const avro: SchemaFormat<AvroSchema> = {
   parse: (source, budget, checks = 'new') => new AvroSchema(source, budget, checks),
-  differences: (reader, writer, newer, budget) => resolve(reader.root, writer.root, newer, budget),
+  differences: (reader, writer, newer, budget) => compareAvro(reader.root, writer.root, newer, budget),
 }
 
 class AvroSchema implements Schema {
-  readonly root: Type
+  readonly root: AvroType
   /** The names of the dependencies' outermost types. A stored text repeats the types inside those. */
   readonly #imported: readonly string[]
   readonly #source: Source
-  readonly #checks: Checks
+  readonly #checks: SchemaStrictness
   readonly #limits: SchemaLimits
 
   /** Parses the text of `source`, or `json` in its place. */
-  constructor(source: Source, budget: Budget, checks: Checks, json = readJson(source.text, budget)) {
-    const parser = new Parser(budget, checks !== 'new')
+  constructor(
+    source: Source,
+    budget: SchemaBudget,
+    checks: SchemaStrictness,
+    json = readJson(source.text, budget),
+  ) {
+    const parser = new AvroParser(budget, checks !== 'new')
     this.#imported = source.dependencies.map(({ name, text }) => {
       try {
         return labelOf(parser.parse(readJson(text, budget)))
       } catch (error) {
         if (!(error instanceof SchemaError) || error instanceof SchemaLimitError) throw error
-        throw new SchemaError(`the reference ${quote(name)} is invalid: ${error.message}`)
+        throw new SchemaError(`the reference ${quoteName(name)} is invalid: ${error.message}`)
       }
     })
     this.root = parser.parse(json)
@@ -59,52 +64,52 @@ class AvroSchema implements Schema {
   }
 
   canonical(): string {
-    return print(this.root, 'stored', this.#imported)
+    return printAvro(this.root, 'stored', this.#imported)
   }
 
   normalized(): string {
-    const json = normalize(this.root, this.#imported)
-    return new AvroSchema(this.#source, new Budget(this.#limits), this.#checks, json).canonical()
+    const json = normalizeAvro(this.root, this.#imported)
+    return new AvroSchema(this.#source, new SchemaBudget(this.#limits), this.#checks, json).canonical()
   }
 
   /** Includes the referenced types, so a client that sends them inline finds the schema with references. */
   identity(): string {
-    return print(this.root, 'identity')
+    return printAvro(this.root, 'identity')
   }
 
   formatted(format: string): string | undefined {
-    return format === 'resolved' ? print(this.root, 'stored') : undefined
+    return format === 'resolved' ? printAvro(this.root, 'stored') : undefined
   }
 
   recordName(_: MessageIndexes): string | undefined {
     return this.root.kind === 'record' ? this.root.name.full : undefined
   }
 
-  check(payload: Buffer, _: MessageIndexes, budget: Budget): void {
+  check(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): void {
     this.#read(payload, budget, 'check')
   }
 
-  decode(payload: Buffer, _: MessageIndexes, budget: Budget): unknown {
+  decode(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): unknown {
     return this.#read(payload, budget, 'value')
   }
 
-  toJson(payload: Buffer, _: MessageIndexes, budget: Budget, style?: JsonStyle): string {
+  toJson(payload: Buffer, _: MessageIndexes, budget: SchemaBudget, style?: JsonStyle): string {
     return printJson(this.#read(payload, budget, 'json', style) as Json)
   }
 
-  encode(json: string, _: MessageIndexes, budget: Budget): Buffer {
-    return encode(this.root, readJson(json, budget), budget)
+  encode(json: string, _: MessageIndexes, budget: SchemaBudget): Buffer {
+    return encodeAvro(this.root, readJson(json, budget), budget)
   }
 
-  #read(payload: Buffer, budget: Budget, walk: 'check' | 'value' | 'json', style?: JsonStyle): unknown {
-    const decoder = new Decoder(payload, budget, style)
+  #read(payload: Buffer, budget: SchemaBudget, walk: 'check' | 'value' | 'json', style?: JsonStyle): unknown {
+    const decoder = new AvroDecoder(payload, budget, style)
     const result = decoder[walk](this.root, 0)
     decoder.requireEnd()
     return result
   }
 }
 
-function readJson(text: string, budget: Budget): Json {
+function readJson(text: string, budget: SchemaBudget): Json {
   budget.spend(text.length >> 2)
   const valuesMax = budget.limits.stepsMax
   const parser = new JsonParser(text, { valuesMax, allowsComments: true, allowsDuplicates: true })
@@ -120,9 +125,9 @@ function readJson(text: string, budget: Budget): Json {
 }
 
 /** Walks the types like the printer, which defines each at its first use. So a flat text may become deep. */
-function requirePrintable(type: Type, defined: Set<string>, depth: number, budget: Budget): void {
+function requirePrintable(type: AvroType, defined: Set<string>, depth: number, budget: SchemaBudget): void {
   budget.requireDepth(depth)
-  if (isNamed(type)) {
+  if (isNamedType(type)) {
     if (defined.has(type.name.full)) return
     defined.add(type.name.full)
   }

@@ -6,9 +6,9 @@
  * unions need no backtracking. The encoder and the decoder share this rule.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import type { Budget } from '../format.ts'
+import type { SchemaBudget } from '../format.ts'
 import { decimalBytes } from './decimal.ts'
-import { labelOf, type Type, type Union } from './model.ts'
+import { type AvroType, type AvroUnion, labelOf } from './model.ts'
 import { isInt, isLong } from './numbers.ts'
 
 const NOT_FINITE = new Set<Json>(['NaN', 'Infinity', '-Infinity'])
@@ -16,14 +16,14 @@ const NOT_FINITE = new Set<Json>(['NaN', 'Infinity', '-Infinity'])
 const BYTES = /^[\0-\xff]*$/
 
 /** Returns the index of the branch that a value names as a wrapper, or -1. */
-export function wrappedBranch(union: Union, value: Json, budget: Budget): number {
+export function wrappedBranch(union: AvroUnion, value: Json, budget: SchemaBudget): number {
   if (!isJsonObject(value) || value.size !== 1) return -1
   budget.spend(union.branches.length >> 3)
   return union.branches.findIndex(branch => value.has(labelOf(branch)))
 }
 
 /** Returns the index of the first branch that a plain value fits, or -1. */
-export function plainBranch(union: Union, value: Json, budget: Budget): number {
+export function plainBranch(union: AvroUnion, value: Json, budget: SchemaBudget): number {
   const text = value instanceof JsonNumber ? value.text : value
   const steps = 1 + (typeof text === 'string' ? text.length >> 8 : 0)
   return union.branches.findIndex((branch, index) => {
@@ -41,7 +41,7 @@ export function plainBranch(union: Union, value: Json, budget: Budget): number {
 }
 
 /** Returns whether a value fits a type, without a look at its items or fields. */
-export function fits(type: Type, value: Json): boolean {
+export function fits(type: AvroType, value: Json): boolean {
   switch (type.kind) {
     case 'null':
       return value === null

@@ -4,16 +4,16 @@
  * Every method throws a `SchemaError` if the bytes are invalid, and trusts no length or count.
  */
 import { SchemaError } from '../format.ts'
-import { type Field, quote } from './model.ts'
+import { type AvroField, quoteName } from './model.ts'
 
 /** The items that a payload may have beyond one for each byte. Only null and empty types take no byte. */
 const EMPTY_ITEMS_MAX = 10_000
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-export class Cursor {
+export class AvroCursor {
   /** The field that was begun last, for messages. */
-  field: Field | undefined
+  field: AvroField | undefined
   readonly #bytes: Buffer
   #position = 0
   #items = 0
@@ -131,7 +131,7 @@ export class Cursor {
   }
 
   #fail(problem: string): never {
-    const field = this.field ? `, in the field ${quote(this.field.name)}` : ''
+    const field = this.field ? `, in the field ${quoteName(this.field.name)}` : ''
     throw new SchemaError(`${problem} (at byte ${this.#position}${field})`)
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Budget } from '../format.ts'
+import { SchemaBudget } from '../format.ts'
 import { avro } from './avro.ts'
 
 const decimal = (precision: number, scale: number) => ({
@@ -9,7 +9,8 @@ const decimal = (precision: number, scale: number) => ({
   scale,
 })
 const fixed = { ...decimal(9, 2), type: 'fixed', name: 'Amount', size: 4 }
-const schemaOf = (type: unknown) => avro.parse({ text: JSON.stringify(type), dependencies: [] }, new Budget())
+const schemaOf = (type: unknown) =>
+  avro.parse({ text: JSON.stringify(type), dependencies: [] }, new SchemaBudget())
 
 test.each([
   [decimal(10, 2), '0fda', '40.58'],
@@ -25,12 +26,13 @@ test.each([
   [decimal(2_000_000_000, 2_000_000_000), '41', '"A"'],
 ])('%j: the bytes %s are %s in JSON, and back', (type, hex, json) => {
   const schema = schemaOf(type)
-  expect(schema.toJson(Buffer.from(hex, 'hex'), [], new Budget())).toBe(json)
-  expect(schema.encode(json, [], new Budget()).toString('hex')).toBe(hex)
+  expect(schema.toJson(Buffer.from(hex, 'hex'), [], new SchemaBudget())).toBe(json)
+  expect(schema.encode(json, [], new SchemaBudget()).toString('hex')).toBe(hex)
 })
 
 test('a decimal is filled up to its scale, but never rounded', () => {
-  const encode = (json: string) => schemaOf(decimal(4, 2)).encode(json, [], new Budget()).toString('hex')
+  const encode = (json: string) =>
+    schemaOf(decimal(4, 2)).encode(json, [], new SchemaBudget()).toString('hex')
   expect(['1', '1.0', '1.000', '"d"'].map(encode)).toEqual(['64', '64', '64', '64'])
   for (const json of ['1.005', '100', '1e9'])
     expect(() => encode(json)).toThrow('at most 2 digits before its point and 2 after it')
@@ -50,24 +52,26 @@ test.each([
   [['null', decimal(18, 2)], '{"bytes":"12.50"}'],
   [{ type: 'bytes', logicalType: 'big-decimal' }, '"12.50"'],
 ])('%j refuses %s, whose bytes would be another number', (type, json) => {
-  expect(() => schemaOf(type).encode(json, [], new Budget())).toThrow('a string means the bytes of a decimal')
+  expect(() => schemaOf(type).encode(json, [], new SchemaBudget())).toThrow(
+    'a string means the bytes of a decimal',
+  )
 })
 
 test.each(['2', '12', '12.50', '\x0012'])('the bytes %j of a decimal survive standard JSON', text => {
   const schema = schemaOf(['null', decimal(18, 2)])
   const payload = Buffer.from([2, 2 * text.length, ...Buffer.from(text)])
-  const json = schema.toJson(payload, [], new Budget(), 'standard')
+  const json = schema.toJson(payload, [], new SchemaBudget(), 'standard')
   expect(JSON.parse(json)).toEqual({ bytes: `\0${text}` })
-  expect(schema.encode(json, [], new Budget())).toEqual(payload)
+  expect(schema.encode(json, [], new SchemaBudget())).toEqual(payload)
 })
 
 test('bytes that exceed the precision are shown as they are', () => {
-  expect(schemaOf(decimal(2, 0)).toJson(Buffer.from('{'), [], new Budget())).toBe('"{"')
+  expect(schemaOf(decimal(2, 0)).toJson(Buffer.from('{'), [], new SchemaBudget())).toBe('"{"')
 })
 
 test.each([
   ['float', '1e39'],
   ['double', '-1e400'],
 ])('a %s refuses %s, which would become infinite', (type, json) => {
-  expect(() => schemaOf(type).encode(json, [], new Budget())).toThrow(`in the range of a ${type}`)
+  expect(() => schemaOf(type).encode(json, [], new SchemaBudget())).toThrow(`in the range of a ${type}`)
 })

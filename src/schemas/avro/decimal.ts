@@ -10,7 +10,7 @@
  */
 import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
 import { logicalKeys } from './logical.ts'
-import type { Type } from './model.ts'
+import type { AvroType } from './model.ts'
 import { doubleOf } from './numbers.ts'
 
 /** The time to convert an integer grows faster than its length. */
@@ -18,7 +18,7 @@ const PRECISION_MAX = 100
 const NUMERAL = /^[-+]?(\d+([.,]\d+)?|\.\d+)(e[-+]?\d+)?$/i
 
 /** Returns undefined if the bytes are no value of a decimal type. */
-export function decimalJson(type: Type, bytes: Buffer): JsonNumber | undefined {
+export function decimalJson(type: AvroType, bytes: Buffer): JsonNumber | undefined {
   const digitsOfType = digitsOf(type)
   if (!digitsOfType || bytes.length === 0 || bytes.length > PRECISION_MAX) return undefined
   const { precision, scale } = digitsOfType
@@ -31,7 +31,7 @@ export function decimalJson(type: Type, bytes: Buffer): JsonNumber | undefined {
 }
 
 /** Returns the bytes as characters, or undefined unless a decimal type holds the value exactly. */
-export function decimalBytes(type: Type, value: Json): string | undefined {
+export function decimalBytes(type: AvroType, value: Json): string | undefined {
   const digitsOfType = value instanceof JsonNumber && value.text.length <= 2 * PRECISION_MAX && digitsOf(type)
   if (!digitsOfType) return undefined
   const { precision, scale } = digitsOfType
@@ -50,7 +50,7 @@ export function decimalBytes(type: Type, value: Json): string | undefined {
  * Returns whether a string for a decimal type is most likely not meant as bytes, which is how Avro's JSON
  * encoding reads it: `"12.50"` would become 2112952865.76.
  */
-export function isMistakenForBytes(type: Type, text: string): boolean {
+export function isMistakenForBytes(type: AvroType, text: string): boolean {
   if (type.kind !== 'bytes' && type.kind !== 'fixed') return false
   const logicalType = type.properties.get('logicalType')
   if (logicalType !== 'decimal' && logicalType !== 'big-decimal') return false
@@ -60,26 +60,26 @@ export function isMistakenForBytes(type: Type, text: string): boolean {
 }
 
 /** Returns the string in JSON for some bytes of any type. */
-export function padNumeral(type: Type, bytes: string): string {
+export function padNumeral(type: AvroType, bytes: string): string {
   return spellsNumeral(type, bytes) ? `\0${bytes}` : bytes
 }
 
 /** The reverse of `padNumeral`. */
-export function unpadNumeral(type: Type, text: string): string {
+export function unpadNumeral(type: AvroType, text: string): string {
   return text.startsWith('\0') && spellsNumeral(type, text) ? text.slice(1) : text
 }
 
-function spellsNumeral(type: Type, text: string): boolean {
+function spellsNumeral(type: AvroType, text: string): boolean {
   return allowsPadding(type) && NUMERAL.test(text.replace(/^\0+/, ''))
 }
 
-function allowsPadding(type: Type): boolean {
+function allowsPadding(type: AvroType): boolean {
   return (
     type.kind === 'bytes' && type.properties.get('logicalType') === 'decimal' && logicalKeys(type).length > 0
   )
 }
 
-export function digitsOf(type: Type): { precision: number; scale: number } | undefined {
+export function digitsOf(type: AvroType): { precision: number; scale: number } | undefined {
   if (type.kind === 'union' || type.properties.get('logicalType') !== 'decimal') return undefined
   if (logicalKeys(type).length === 0 || (type.kind === 'fixed' && type.size > PRECISION_MAX)) return undefined
   const numberOf = (key: string) =>

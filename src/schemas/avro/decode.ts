@@ -4,25 +4,25 @@
  * The three walks accept the same payloads. Each value takes a step from the budget, also one without bytes.
  */
 import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import type { Budget, JsonStyle } from '../format.ts'
+import type { JsonStyle, SchemaBudget } from '../format.ts'
 import { plainBranch, wrappedBranch } from './branches.ts'
-import { Cursor } from './cursor.ts'
+import { AvroCursor } from './cursor.ts'
 import { decimalJson, padNumeral } from './decimal.ts'
-import { labelOf, type Type } from './model.ts'
+import { type AvroType, labelOf } from './model.ts'
 import { shortestFloat } from './numbers.ts'
 
-export class Decoder extends Cursor {
-  readonly #budget: Budget
+export class AvroDecoder extends AvroCursor {
+  readonly #budget: SchemaBudget
   readonly #isStandard: boolean
 
-  constructor(payload: Buffer, budget: Budget, style?: JsonStyle) {
+  constructor(payload: Buffer, budget: SchemaBudget, style?: JsonStyle) {
     super(payload)
     this.#isStandard = style === 'standard'
     this.#budget = budget
   }
 
   /** Checks a value without creating it. Hot path: the broker calls this for each record. */
-  check(declared: Type, depth: number): void {
+  check(declared: AvroType, depth: number): void {
     const type = this.#begin(declared, depth)
     switch (type.kind) {
       case 'string':
@@ -50,7 +50,7 @@ export class Decoder extends Cursor {
     }
   }
 
-  value(declared: Type, depth: number): unknown {
+  value(declared: AvroType, depth: number): unknown {
     const type = this.#begin(declared, depth)
     switch (type.kind) {
       case 'bytes':
@@ -79,7 +79,7 @@ export class Decoder extends Cursor {
     }
   }
 
-  json(declared: Type, depth: number): Json {
+  json(declared: AvroType, depth: number): Json {
     const type = this.#begin(declared, depth)
     const value = this.#plainJson(type, declared, depth)
     if (declared.kind !== 'union') return value
@@ -90,7 +90,7 @@ export class Decoder extends Cursor {
     return isClear ? value : new Map([[this.#printed(labelOf(type)), value]])
   }
 
-  #plainJson(type: Type, declared: Type, depth: number): Json {
+  #plainJson(type: AvroType, declared: AvroType, depth: number): Json {
     switch (type.kind) {
       case 'bytes':
       case 'fixed': {
@@ -130,19 +130,19 @@ export class Decoder extends Cursor {
   }
 
   /** Counts a value, and returns its type: for a union, the branch that the payload names. */
-  #begin(type: Type, depth: number): Type {
+  #begin(type: AvroType, depth: number): AvroType {
     this.#budget.spend()
     this.#budget.requireDepth(depth)
     return type.kind === 'union' ? this.choice(type.branches, 'branch') : type
   }
 
   /** Returns the size of bytes or a fixed. Confluent's serializers omit it for the schema `"bytes"`. */
-  #sizeOf(type: Type, declared: Type, depth: number): number {
+  #sizeOf(type: AvroType, declared: AvroType, depth: number): number {
     if (type.kind === 'fixed') return type.size
     return depth === 0 && declared.kind === 'bytes' ? this.remaining : this.length()
   }
 
-  #scalar(type: Type): null | boolean | number | bigint | string {
+  #scalar(type: AvroType): null | boolean | number | bigint | string {
     switch (type.kind) {
       case 'int':
         return this.int()

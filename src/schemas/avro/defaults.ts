@@ -5,18 +5,18 @@
  * an enum or a fixed, a record may have unknown fields, and any branch of a union will do.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import type { Budget } from '../format.ts'
-import type { RecordType, Type } from './model.ts'
+import type { SchemaBudget } from '../format.ts'
+import type { AvroRecord, AvroType } from './model.ts'
 import { isInt, isLong } from './numbers.ts'
 
 /** Returns whether `value` fits `type`. Calls `onRecord` before it checks an object against a record. */
 export function isValidDefault(
-  type: Type,
+  type: AvroType,
   value: Json,
-  budget: Budget,
-  onRecord?: (record: RecordType) => void,
+  budget: SchemaBudget,
+  onRecord?: (record: AvroRecord) => void,
 ): boolean {
-  const fits = (type: Type, value: Json | undefined, depth: number): boolean => {
+  const fits = (type: AvroType, value: Json | undefined, depth: number): boolean => {
     budget.spend(value instanceof JsonNumber ? 1 + (value.text.length >> 6) : 1)
     budget.requireDepth(depth)
     switch (type.kind) {

@@ -5,17 +5,17 @@
  * Only floats and doubles are rounded.
  */
 import { type Json, JsonNumber, type JsonObject, printJson } from '../../base/json/json-parser.ts'
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 import { fits, plainBranch, wrappedBranch } from './branches.ts'
 import { decimalBytes, digitsOf, isMistakenForBytes, unpadNumeral } from './decimal.ts'
 import { isValidDefault } from './defaults.ts'
-import { describe, labelOf, quote, type RecordType, type Type, type Union } from './model.ts'
+import { type AvroRecord, type AvroType, type AvroUnion, describeType, labelOf, quoteName } from './model.ts'
 import { doubleOf } from './numbers.ts'
 
 const CHOICES_SHOWN = 10
-const KEY: Type = { kind: 'string', properties: new Map() }
+const KEY: AvroType = { kind: 'string', properties: new Map() }
 
-export function encode(type: Type, value: Json, budget: Budget): Buffer {
+export function encodeAvro(type: AvroType, value: Json, budget: SchemaBudget): Buffer {
   const encoder = new Encoder(budget)
   encoder.write(type, value, false)
   // Confluent's serializers omit the length if the whole schema is `"bytes"`.
@@ -25,12 +25,12 @@ export function encode(type: Type, value: Json, budget: Budget): Buffer {
 }
 
 class Encoder {
-  readonly #budget: Budget
+  readonly #budget: SchemaBudget
   readonly #path: (string | number)[] = []
   #bytes = Buffer.alloc(256)
   #length = 0
 
-  constructor(budget: Budget) {
+  constructor(budget: SchemaBudget) {
     this.#budget = budget
   }
 
@@ -39,7 +39,7 @@ class Encoder {
   }
 
   /** Writes a value. One that `isDefault` comes from the schema, where unions have no wrappers. */
-  write(type: Type, value: Json, isDefault: boolean): void {
+  write(type: AvroType, value: Json, isDefault: boolean): void {
     const text = value instanceof JsonNumber ? value.text : value
     this.#budget.spend(1 + (typeof text === 'string' ? text.length >> 5 : 0))
     this.#budget.requireDepth(this.#path.length)
@@ -48,7 +48,7 @@ class Encoder {
     else this.#refuse(value, expectationOf(type))
   }
 
-  #fitting(type: Type, value: Json, isDefault: boolean): void {
+  #fitting(type: AvroType, value: Json, isDefault: boolean): void {
     switch (type.kind) {
       case 'boolean':
         this.#byte(value ? 1 : 0)
@@ -73,7 +73,7 @@ class Encoder {
       case 'fixed':
         if (!isDefault && typeof value === 'string' && isMistakenForBytes(type, value))
           this.#fail(
-            `is ${quote(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
+            `is ${quoteName(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
           )
         this.#text(decimalBytes(type, value) ?? unpadNumeral(type, value as string), type.kind)
         break
@@ -96,25 +96,25 @@ class Encoder {
     }
   }
 
-  #record(type: RecordType, value: JsonObject, isDefault: boolean): void {
+  #record(type: AvroRecord, value: JsonObject, isDefault: boolean): void {
     const unknown = isDefault ? undefined : value.keys().find(key => !type.fieldsByName.has(key))
     if (unknown !== undefined)
-      this.#fail(`has the field ${quote(unknown)}, which the ${describe(type)} lacks`)
+      this.#fail(`has the field ${quoteName(unknown)}, which the ${describeType(type)} lacks`)
     for (const field of type.fields) {
       const given = value.get(field.name)
       if (given !== undefined) this.#member(field.name, field.type, given, isDefault)
       else if (field.default !== undefined) this.#member(field.name, field.type, field.default, true)
-      else this.#fail(`lacks the field ${quote(field.name)}, which has no default`)
+      else this.#fail(`lacks the field ${quoteName(field.name)}, which has no default`)
     }
   }
 
-  #member(key: string | number, type: Type, value: Json, isDefault: boolean): void {
+  #member(key: string | number, type: AvroType, value: Json, isDefault: boolean): void {
     this.#path.push(key)
     this.write(type, value, isDefault)
     this.#path.pop()
   }
 
-  #union(union: Union, value: Json, isDefault: boolean): void {
+  #union(union: AvroUnion, value: Json, isDefault: boolean): void {
     const { branches } = union
     this.#budget.spend(branches.length >> 3)
     const wrapped = isDefault ? -1 : wrappedBranch(union, value, this.#budget)
@@ -157,18 +157,18 @@ class Encoder {
   }
 
   #refuse(value: Json, expected: string): never {
-    this.#fail(`must be ${expected}, but is ${quote(printJson(value))}`)
+    this.#fail(`must be ${expected}, but is ${quoteName(printJson(value))}`)
   }
 
   #fail(problem: string): never {
     const path = this.#path.map(key => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')
-    throw new SchemaError(`${path ? quote(path.replace(/^\./, '')) : 'the value'} ${problem}`)
+    throw new SchemaError(`${path ? quoteName(path.replace(/^\./, '')) : 'the value'} ${problem}`)
   }
 }
 
-function expectationOf(type: Type): string {
+function expectationOf(type: AvroType): string {
   if (type.kind === 'enum') return `one of ${listOf(type.symbols)}`
-  if (type.kind !== 'bytes' && type.kind !== 'fixed') return `of the type ${describe(type)}`
+  if (type.kind !== 'bytes' && type.kind !== 'fixed') return `of the type ${describeType(type)}`
   const digits = digitsOf(type)
   if (digits)
     return `a number with at most ${digits.precision - digits.scale} digits before its point and ${digits.scale} after it`
@@ -176,5 +176,5 @@ function expectationOf(type: Type): string {
 }
 
 function listOf(names: readonly string[]): string {
-  return names.slice(0, CHOICES_SHOWN).map(quote).join(', ') + (names.length > CHOICES_SHOWN ? ', …' : '')
+  return names.slice(0, CHOICES_SHOWN).map(quoteName).join(', ') + (names.length > CHOICES_SHOWN ? ', …' : '')
 }

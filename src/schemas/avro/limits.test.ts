@@ -1,6 +1,6 @@
 /** Tests that large schemas take steps in proportion to their size, and that hostile ones hit a limit. */
 import { describe, expect, test } from 'vitest'
-import { Budget, DEFAULT_LIMITS, SchemaLimitError } from '../format.ts'
+import { DEFAULT_SCHEMA_LIMITS, SchemaBudget, SchemaLimitError } from '../format.ts'
 import { avro } from './avro.ts'
 
 const times = <T>(count: number, make: (index: number) => T) =>
@@ -10,10 +10,10 @@ const record = (name: string, types: unknown[], more = {}) => ({
   name,
   fields: types.map((type, index) => ({ name: `f${index}`, type, ...more })),
 })
-const small = () => new Budget({ ...DEFAULT_LIMITS, stepsMax: 20_000 })
+const small = () => new SchemaBudget({ ...DEFAULT_SCHEMA_LIMITS, stepsMax: 20_000 })
 
 /** Parses the last schema, with the others as its dependencies. */
-function parse(schemas: unknown[], budget = new Budget()) {
+function parse(schemas: unknown[], budget = new SchemaBudget()) {
   const all = schemas.map((schema, index) => ({ name: `r${index}`, text: JSON.stringify(schema) }))
   return avro.parse({ text: all.at(-1)!.text, dependencies: all.slice(0, -1) }, budget)
 }
@@ -33,7 +33,7 @@ describe('the steps to parse and compare grow linearly with', () => {
     ['the levels of a diamond', (size, leaf) => [diamond(size, leaf)]],
   ])('%s', (_, schemasOf) => {
     const stepsAt = (size: number) => {
-      const budget = new Budget()
+      const budget = new SchemaBudget()
       const [reader, writer] = ['int', 'string'].map(leaf => parse(schemasOf(size, leaf), budget))
       expect(avro.differences(reader!, writer!, 'reader', budget)).toHaveLength(1)
       return budget.steps
@@ -44,14 +44,14 @@ describe('the steps to parse and compare grow linearly with', () => {
 
 test('reports at most 100 differences', () => {
   const reader = parse([record('A', Array(500).fill('int'))])
-  expect(avro.differences(reader, parse([record('A', [])]), 'reader', new Budget())).toHaveLength(100)
+  expect(avro.differences(reader, parse([record('A', [])]), 'reader', new SchemaBudget())).toHaveLength(100)
 })
 
 test('takes a schema of 1 MiB with the default limits', { tags: ['system'] }, () => {
   const events = times(6_500, at => record(`com.example.Event${at}`, [['null', 'string'], 'long', 'int']))
   const schema = parse([events])
   expect(schema.normalized().length).toBeGreaterThan(2 ** 20)
-  expect(avro.differences(schema, parse([events.toReversed()]), 'reader', new Budget())).toEqual([])
+  expect(avro.differences(schema, parse([events.toReversed()]), 'reader', new SchemaBudget())).toEqual([])
 })
 
 describe('a limit stops', () => {
@@ -86,7 +86,7 @@ describe('a limit stops', () => {
   })
 
   test.each(walks)('%s of a value that is nested too deeply', walk => {
-    expect(() => list[walk](Buffer.alloc(100_000, 2), [], new Budget())).toThrow('nested deeper')
+    expect(() => list[walk](Buffer.alloc(100_000, 2), [], new SchemaBudget())).toThrow('nested deeper')
   })
 
   test('JSON that is nested too deeply', () => {

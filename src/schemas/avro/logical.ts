@@ -5,10 +5,10 @@
  * payloads nor compatibility, and an invalid one is just a property.
  */
 import type { Json } from '../../base/json/json-parser.ts'
-import type { Type, Union } from './model.ts'
+import type { AvroType, AvroUnion } from './model.ts'
 import { doubleOf, isInt } from './numbers.ts'
 
-type Annotated = Exclude<Type, Union>
+type Annotated = Exclude<AvroType, AvroUnion>
 
 /** The types that each simple logical type may annotate. A number is the size of a fixed. */
 const LOGICAL_TYPES = new Map<Json, readonly (string | number)[]>([

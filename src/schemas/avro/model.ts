@@ -8,66 +8,66 @@ import type { Json, JsonObject } from '../../base/json/json-parser.ts'
 
 export const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
 
-export type Type = Primitive | Collection | Union | NamedType
-export type NamedType = RecordType | EnumType | FixedType
+export type AvroType = AvroPrimitive | AvroCollection | AvroUnion | AvroNamedType
+export type AvroNamedType = AvroRecord | AvroEnum | AvroFixed
 
 interface Annotated {
   /** The attributes to which the specification assigns no structure, such as `logicalType`. */
   readonly properties: JsonObject
 }
 
-export interface Primitive extends Annotated {
+export interface AvroPrimitive extends Annotated {
   readonly kind: (typeof PRIMITIVES)[number]
 }
 
-export interface Collection extends Annotated {
+export interface AvroCollection extends Annotated {
   readonly kind: 'array' | 'map'
-  element: Type
+  element: AvroType
 }
 
-export interface Union {
+export interface AvroUnion {
   readonly kind: 'union'
-  branches: readonly Type[]
+  branches: readonly AvroType[]
 }
 
-export interface Name {
+export interface AvroName {
   readonly short: string
   /** Empty for the null namespace. */
   readonly namespace: string
   readonly full: string
 }
 
-export interface Named extends Annotated {
-  readonly name: Name
-  readonly aliases: readonly Name[]
+export interface AvroNamed extends Annotated {
+  readonly name: AvroName
+  readonly aliases: readonly AvroName[]
   readonly doc: string | undefined
 }
 
-export interface RecordType extends Named {
+export interface AvroRecord extends AvroNamed {
   readonly kind: 'record'
   /** Whether the schema calls it `error`, as Avro's protocols do. */
   readonly isError: boolean
-  readonly fields: readonly Field[]
-  readonly fieldsByName: ReadonlyMap<string, Field>
+  readonly fields: readonly AvroField[]
+  readonly fieldsByName: ReadonlyMap<string, AvroField>
 }
 
-export interface Field extends Annotated {
+export interface AvroField extends Annotated {
   readonly name: string
-  type: Type
+  type: AvroType
   readonly doc: string | undefined
   readonly default: Json | undefined
   readonly order: string
   readonly aliases: readonly string[]
 }
 
-export interface EnumType extends Named {
+export interface AvroEnum extends AvroNamed {
   readonly kind: 'enum'
   readonly symbols: readonly string[]
   readonly ordinals: ReadonlyMap<string, number>
   readonly default: string | undefined
 }
 
-export interface FixedType extends Named {
+export interface AvroFixed extends AvroNamed {
   readonly kind: 'fixed'
   readonly size: number
 }
@@ -75,21 +75,21 @@ export interface FixedType extends Named {
 /** The attribute that has the type of a collection's elements. */
 export const ELEMENT_KEYS = { array: 'items', map: 'values' } as const
 
-export function isNamed(type: Type): type is NamedType {
+export function isNamedType(type: AvroType): type is AvroNamedType {
   return type.kind === 'record' || type.kind === 'enum' || type.kind === 'fixed'
 }
 
 /** Returns the name that tells the branches of a union apart. */
-export function labelOf(type: Type): string {
-  return isNamed(type) ? type.name.full : type.kind
+export function labelOf(type: AvroType): string {
+  return isNamedType(type) ? type.name.full : type.kind
 }
 
 /** Returns a name for a message. A long one is cut, so that a hundred messages stay small. */
-export function quote(name: string): string {
+export function quoteName(name: string): string {
   return `\`${name.length > 120 ? `${name.slice(0, 120)}…` : name}\``
 }
 
 /** Returns a type for a message, such as "string" or "record `shop.Order`". */
-export function describe(type: Type): string {
-  return isNamed(type) ? `${type.kind} ${quote(type.name.full)}` : type.kind
+export function describeType(type: AvroType): string {
+  return isNamedType(type) ? `${type.kind} ${quoteName(type.name.full)}` : type.kind
 }

@@ -14,19 +14,26 @@ import {
 } from '../../base/json/json-parser.ts'
 import { SchemaError } from '../format.ts'
 import { logicalKeys } from './logical.ts'
-import { ELEMENT_KEYS, type Field, isNamed, type NamedType, quote, type Type } from './model.ts'
+import {
+  type AvroField,
+  type AvroNamedType,
+  type AvroType,
+  ELEMENT_KEYS,
+  isNamedType,
+  quoteName,
+} from './model.ts'
 import { doubleOf, hasHugeInteger, isInteger, javaDouble, shortestFloat } from './numbers.ts'
 import { sortKeys } from './print.ts'
 
 type Attributes = (readonly [key: string, value: Json | undefined])[]
 
 /** Returns the normal form of a type. Throws a `SchemaError` where Confluent's registry fails too. */
-export function normalize(root: Type, imported: Iterable<string>): Json {
+export function normalizeAvro(root: AvroType, imported: Iterable<string>): Json {
   const defined = new Set(imported)
-  const typeOf = (type: Type): Json => {
+  const typeOf = (type: AvroType): Json => {
     if (type.kind === 'union') return type.branches.map(typeOf)
     const attributes: Attributes = [['type', type.kind]]
-    if (isNamed(type)) {
+    if (isNamedType(type)) {
       if (defined.has(type.name.full)) return type.name.full
       defined.add(type.name.full)
       attributes.push(...namedAttributes(type))
@@ -37,9 +44,11 @@ export function normalize(root: Type, imported: Iterable<string>): Json {
     for (const key of logicalKeys(type)) attributes.push([key, type.properties.get(key)])
     return objectOf(attributes, type.properties)
   }
-  const fieldOf = (field: Field): Json => {
+  const fieldOf = (field: AvroField): Json => {
     if (field.type.kind === 'union' && field.type.branches.length === 0)
-      throw new SchemaError(`the field ${quote(field.name)} cannot be normalized: add a branch to its union`)
+      throw new SchemaError(
+        `the field ${quoteName(field.name)} cannot be normalized: add a branch to its union`,
+      )
     const attributes: Attributes = [
       ['name', field.name],
       ['type', typeOf(field.type)],
@@ -62,7 +71,7 @@ function objectOf(attributes: Attributes, properties: JsonObject): JsonObject {
   return object
 }
 
-function namedAttributes(type: NamedType): Attributes {
+function namedAttributes(type: AvroNamedType): Attributes {
   const aliases = type.aliases.map(({ namespace, full }) =>
     type.name.namespace && !namespace ? `.${full}` : full,
   )
@@ -77,13 +86,13 @@ function namedAttributes(type: NamedType): Attributes {
 }
 
 /** Returns a default as a value of `declared`, or undefined if it is none. Without a type, it stays. */
-function convert(value: Json, declared: Type | undefined, field: Field): Json | undefined {
+function convert(value: Json, declared: AvroType | undefined, field: AvroField): Json | undefined {
   const type = declared?.kind === 'union' ? declared.branches[0] : declared
   const fail = (): never => {
     const remedy = 'make it fit the first branch of each union, and remove unknown fields'
-    throw new SchemaError(`the default of the field ${quote(field.name)} cannot be normalized: ${remedy}`)
+    throw new SchemaError(`the default of the field ${quoteName(field.name)} cannot be normalized: ${remedy}`)
   }
-  const inner = (member: Json, type: Type | undefined) => {
+  const inner = (member: Json, type: AvroType | undefined) => {
     const converted = convert(member, type, field)
     return converted === undefined ? fail() : converted
   }

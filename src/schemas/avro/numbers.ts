@@ -57,9 +57,10 @@ export function shortestFloat(value: number): number {
 }
 
 /** Returns a value in which all numbers have Java's spelling. */
-export function respell(value: Json): Json {
-  if (isJsonArray(value)) return value.map(respell)
-  if (isJsonObject(value)) return new Map(Array.from(value, ([key, member]) => [key, respell(member)]))
+export function withJavaNumbers(value: Json): Json {
+  if (isJsonArray(value)) return value.map(withJavaNumbers)
+  if (isJsonObject(value))
+    return new Map(Array.from(value, ([key, member]) => [key, withJavaNumbers(member)]))
   if (!(value instanceof JsonNumber)) return value
   if (!INTEGER.test(value.text)) return javaDouble(doubleOf(value))
   return value.text === '-0' ? new JsonNumber('0') : value

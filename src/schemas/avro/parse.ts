@@ -6,33 +6,35 @@
  * shape is the same.
  */
 import { isJsonArray, isJsonObject, type Json, type JsonObject } from '../../base/json/json-parser.ts'
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 import { isValidDefault } from './defaults.ts'
 import { logicalKeys } from './logical.ts'
 import {
-  type Collection,
-  describe,
+  type AvroCollection,
+  type AvroEnum,
+  type AvroField,
+  type AvroFixed,
+  type AvroName,
+  type AvroNamed,
+  type AvroNamedType,
+  type AvroPrimitive,
+  type AvroRecord,
+  type AvroType,
+  type AvroUnion,
+  describeType,
   ELEMENT_KEYS,
-  type EnumType,
-  type Field,
-  type FixedType,
   labelOf,
-  type Name,
-  type Named,
-  type NamedType,
   PRIMITIVES,
-  type Primitive,
-  quote,
-  type RecordType,
-  type Type,
-  type Union,
+  quoteName,
 } from './model.ts'
-import { hasHugeInteger, isInt, javaDouble, respell } from './numbers.ts'
-import { print } from './print.ts'
+import { hasHugeInteger, isInt, javaDouble, withJavaNumbers } from './numbers.ts'
+import { printAvro } from './print.ts'
 
 const NO_PROPERTIES: JsonObject = new Map()
 const NO_ALIASES: readonly never[] = []
-const BARE = new Map<string, Primitive>(PRIMITIVES.map(kind => [kind, { kind, properties: NO_PROPERTIES }]))
+const BARE = new Map<string, AvroPrimitive>(
+  PRIMITIVES.map(kind => [kind, { kind, properties: NO_PROPERTIES }]),
+)
 
 /** The attributes that are no properties. One that means nothing for its type is dropped. */
 const TYPE_KEYS = new Set('type name namespace doc aliases fields symbols size items values'.split(' '))
@@ -49,28 +51,28 @@ const NAME_LENGTH_MAX = 4_096
 const FIXED_BYTES_MAX = 2 ** 31 - 9
 
 /** Parses a schema after those on which it depends. All of them share one set of names. */
-export class Parser {
-  readonly #budget: Budget
+export class AvroParser {
+  readonly #budget: SchemaBudget
   readonly #isLenient: boolean
   /** The types whose definitions have ended, by full name. */
-  readonly #defined = new Map<string, NamedType>()
+  readonly #defined = new Map<string, AvroNamedType>()
   /** The full names of the records whose definitions have begun but not ended. */
   readonly #open = new Set<string>()
   /** The full name for which each placeholder waits. */
-  readonly #placeholders = new Map<Type, string>()
+  readonly #placeholders = new Map<AvroType, string>()
   /** The work that must wait until all names are defined, and the places to which it belongs. */
   readonly #links: (() => void)[] = []
   readonly #checks: (() => void)[] = []
   /** The field or the named type that is being read, for messages. */
-  #place: { readonly owner: Name; readonly field?: string } | undefined
+  #place: { readonly owner: AvroName; readonly field?: string } | undefined
 
   /** A lenient parser takes any default, namespace and alias, and all letters, as older registries did. */
-  constructor(budget: Budget, isLenient: boolean) {
+  constructor(budget: SchemaBudget, isLenient: boolean) {
     this.#budget = budget
     this.#isLenient = isLenient
   }
 
-  parse(json: Json): Type {
+  parse(json: Json): AvroType {
     const root = this.#type(json, '', 0)
     if (this.#placeholders.size > 0) for (const action of [...this.#links, ...this.#checks]) action()
     this.#place = undefined
@@ -80,7 +82,7 @@ export class Parser {
     return 'name' in resolved ? this.#defined.get(resolved.name.full)! : resolved
   }
 
-  #type(json: Json | undefined, namespace: string, depth: number): Type {
+  #type(json: Json | undefined, namespace: string, depth: number): AvroType {
     this.#budget.spend()
     this.#budget.requireDepth(depth)
     if (typeof json === 'string') return BARE.get(json) ?? this.#use(json, namespace)
@@ -108,7 +110,7 @@ export class Parser {
     }
   }
 
-  #use(text: string, namespace: string): Type {
+  #use(text: string, namespace: string): AvroType {
     const { full } = this.#name(text, namespace)
     // Unlike a definition, a use with a leading dot does not mean the null namespace.
     const wanted = text.startsWith('.') ? text : full
@@ -117,7 +119,7 @@ export class Parser {
     // No two placeholders have the same name, so a definition that has one cannot be repeated.
     const name = this.#name(`?${this.#placeholders.size}`, '')
     const named = { name, aliases: NO_ALIASES, doc: undefined, properties: NO_PROPERTIES }
-    const placeholder: Type = {
+    const placeholder: AvroType = {
       kind: 'record',
       ...named,
       isError: false,
@@ -128,11 +130,11 @@ export class Parser {
     return placeholder
   }
 
-  #resolve(type: Type): Type {
+  #resolve(type: AvroType): AvroType {
     const name = this.#placeholders.get(type)
     if (name === undefined) return type
     const remedy = 'define it, or add a reference to the schema that does'
-    return this.#defined.get(name) ?? this.#fail(`the type ${quote(name)} is unknown: ${remedy}`)
+    return this.#defined.get(name) ?? this.#fail(`the type ${quoteName(name)} is unknown: ${remedy}`)
   }
 
   #later(actions: (() => void)[], action: () => void): void {
@@ -143,9 +145,12 @@ export class Parser {
     })
   }
 
-  #union(json: readonly Json[], namespace: string, depth: number): Union {
+  #union(json: readonly Json[], namespace: string, depth: number): AvroUnion {
     if (json.some(isJsonArray)) this.#fail('a union is directly inside a union: merge their branches')
-    const union: Union = { kind: 'union', branches: json.map(branch => this.#type(branch, namespace, depth)) }
+    const union: AvroUnion = {
+      kind: 'union',
+      branches: json.map(branch => this.#type(branch, namespace, depth)),
+    }
     const link = () => {
       union.branches = union.branches.map(branch => this.#resolve(branch))
       this.#indexOf(union.branches, labelOf, 'the union has the branch')
@@ -155,7 +160,12 @@ export class Parser {
     return union
   }
 
-  #collection(json: JsonObject, kind: Collection['kind'], namespace: string, depth: number): Collection {
+  #collection(
+    json: JsonObject,
+    kind: AvroCollection['kind'],
+    namespace: string,
+    depth: number,
+  ): AvroCollection {
     if (!json.has(ELEMENT_KEYS[kind])) this.#fail(`the ${kind} needs "${ELEMENT_KEYS[kind]}"`)
     const element = this.#type(json.get(ELEMENT_KEYS[kind]), namespace, depth + 1)
     const collection = this.#copied({ kind, element, properties: propertiesOf(json, TYPE_KEYS) })
@@ -164,7 +174,12 @@ export class Parser {
     return collection
   }
 
-  #define(json: JsonObject, outer: string, keys: Set<string>, read: (named: Named) => NamedType): NamedType {
+  #define(
+    json: JsonObject,
+    outer: string,
+    keys: Set<string>,
+    read: (named: AvroNamed) => AvroNamedType,
+  ): AvroNamedType {
     const name = this.#name(this.#required(json, 'name'), textOf(json, 'namespace') ?? outer)
     const place = this.#place
     this.#place = { owner: name }
@@ -184,13 +199,13 @@ export class Parser {
     })
     const first = this.#defined.get(name.full)
     if (!first) this.#defined.set(name.full, type)
-    else if (print(first, 'shape') !== print(type, 'shape'))
+    else if (printAvro(first, 'shape') !== printAvro(type, 'shape'))
       this.#fail('the name is defined twice: rename one type, or use the first one by its name')
     this.#place = place
     return type
   }
 
-  #record(json: JsonObject, named: Named, depth: number): RecordType {
+  #record(json: JsonObject, named: AvroNamed, depth: number): AvroRecord {
     const place = this.#place
     this.#open.add(named.name.full)
     const fields = this.#list(json, 'fields').map(field => {
@@ -204,7 +219,7 @@ export class Parser {
     return this.#copied({ kind: 'record', ...named, isError, fields, fieldsByName })
   }
 
-  #field(json: Json, owner: Name, depth: number): Field {
+  #field(json: Json, owner: AvroName, depth: number): AvroField {
     if (!isJsonObject(json)) this.#fail('a field must be an object with "name" and "type"')
     const name = this.#identifier(this.#required(json, 'name'), 'field name')
     this.#place = { owner, field: name }
@@ -212,7 +227,7 @@ export class Parser {
     const order = textOf(json, 'order')
     if (json.has('order') && !ORDER.test(order ?? ''))
       this.#fail('"order" must be ascending, descending or ignore')
-    const field: Field = {
+    const field: AvroField = {
       name,
       type,
       doc: textOf(json, 'doc'),
@@ -230,31 +245,31 @@ export class Parser {
     return field
   }
 
-  #checkDefault({ type, default: value }: Field): void {
-    const refuseOpen = (record: Type) => {
+  #checkDefault({ type, default: value }: AvroField): void {
+    const refuseOpen = (record: AvroType) => {
       if (this.#open.has(this.#placeholders.get(record) ?? ''))
         this.#fail('the default has a value of a record that encloses the field: choose another default')
     }
     if (isValidDefault(type, value!, this.#budget, refuseOpen)) return
     const awaited = this.#placeholders.get(type)
-    if (awaited) this.#fail(`the field has a default, so define the type ${quote(awaited)} before it`)
+    if (awaited) this.#fail(`the field has a default, so define the type ${quoteName(awaited)} before it`)
     if (value === null)
       this.#fail('the default is null: make the type a union with "null", or change the default')
-    const expected = type.kind === 'union' ? 'any branch of the union' : `the type ${describe(type)}`
+    const expected = type.kind === 'union' ? 'any branch of the union' : `the type ${describeType(type)}`
     this.#fail(`the default does not fit ${expected}`)
   }
 
-  #enum(json: JsonObject, named: Named): EnumType {
+  #enum(json: JsonObject, named: AvroNamed): AvroEnum {
     const symbols = this.#strings(json, 'symbols').map(symbol => this.#identifier(symbol, 'symbol'))
     const ordinals = new Map(symbols.map((symbol, ordinal) => [symbol, ordinal]))
     if (ordinals.size < symbols.length) this.#indexOf(symbols, symbol => symbol, 'it has the symbol')
     const fallback = textOf(json, 'default')
     if (fallback !== undefined && !ordinals.has(fallback))
-      this.#fail(`the default ${quote(fallback)} is none of its symbols`)
+      this.#fail(`the default ${quoteName(fallback)} is none of its symbols`)
     return { kind: 'enum', ...named, symbols, ordinals, default: fallback }
   }
 
-  #fixed(json: JsonObject, named: Named): FixedType {
+  #fixed(json: JsonObject, named: AvroNamed): AvroFixed {
     const number = json.get('size')
     const size = isInt(number) ? Number(number.text) : -1
     if (size < 0 || size > FIXED_BYTES_MAX)
@@ -262,20 +277,24 @@ export class Parser {
     return { kind: 'fixed', ...named, size }
   }
 
-  #name(text: string, outer: string): Name {
+  #name(text: string, outer: string): AvroName {
     const dot = text.lastIndexOf('.')
     const short = text.slice(dot + 1)
     const namespace = dot < 0 ? outer : text.slice(0, dot)
     // A text may inherit a long namespace many times, and some printed forms repeat it each time.
     this.#budget.spend(1 + (namespace.length >> 4))
     if (namespace.length + short.length > NAME_LENGTH_MAX)
-      this.#fail(`the name ${quote(short)} and its namespace have more than ${NAME_LENGTH_MAX} characters`)
+      this.#fail(
+        `the name ${quoteName(short)} and its namespace have more than ${NAME_LENGTH_MAX} characters`,
+      )
     return { short, namespace, full: namespace ? `${namespace}.${short}` : short }
   }
 
   #identifier(text: string, what: string): string {
     if (IDENTIFIER.test(text) || (this.#isLenient && LENIENT_IDENTIFIER.test(text))) return text
-    this.#fail(`${quote(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`)
+    this.#fail(
+      `${quoteName(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`,
+    )
   }
 
   #aliases(json: JsonObject): readonly string[] {
@@ -283,7 +302,7 @@ export class Parser {
   }
 
   /** Returns a record or a collection as Java copies it: logical type first, and no huge integers. */
-  #copied<Copied extends RecordType | Collection>(type: Copied): Copied {
+  #copied<Copied extends AvroRecord | AvroCollection>(type: Copied): Copied {
     if (type.properties.size === 0) return type
     if (hasHugeInteger(type.properties))
       this.#fail('a property has an integer of more than 64 bits: write it as a string')
@@ -309,7 +328,7 @@ export class Parser {
   #indexOf<Item>(items: readonly Item[], keyOf: (item: Item) => string, what: string): Map<string, Item> {
     const index = new Map<string, Item>()
     for (const item of items) {
-      if (index.has(keyOf(item))) this.#fail(`${what} ${quote(keyOf(item))} twice`)
+      if (index.has(keyOf(item))) this.#fail(`${what} ${quoteName(keyOf(item))} twice`)
       index.set(keyOf(item), item)
     }
     return index
@@ -319,7 +338,7 @@ export class Parser {
     if (!this.#place) throw new SchemaError(problem)
     const { owner, field } = this.#place
     throw new SchemaError(
-      `in ${field ? `the field ${quote(field)} of ` : ''}${quote(owner.full)}, ${problem}`,
+      `in ${field ? `the field ${quoteName(field)} of ` : ''}${quoteName(owner.full)}, ${problem}`,
     )
   }
 }
@@ -334,14 +353,14 @@ function propertiesOf(json: JsonObject, reserved: Set<string>): JsonObject {
   for (const key of json.keys()) {
     if (reserved.has(key)) continue
     properties ??= new Map()
-    properties.set(key, respell(json.get(key)!))
+    properties.set(key, withJavaNumbers(json.get(key)!))
   }
   return properties ?? NO_PROPERTIES
 }
 
-function defaultOf(field: JsonObject, { kind }: Type): Json | undefined {
+function defaultOf(field: JsonObject, { kind }: AvroType): Json | undefined {
   const value = field.get('default')
-  if (typeof value !== 'string') return value === undefined ? undefined : respell(value)
+  if (typeof value !== 'string') return value === undefined ? undefined : withJavaNumbers(value)
   const match = (kind === 'float' || kind === 'double') && QUOTED_DOUBLE.exec(value.trim())
   return match ? javaDouble(Number(match[1] ?? match[2])) : value
 }

@@ -9,17 +9,17 @@ import {
   isJsonObject,
   type Json,
   type JsonObject,
-  joined,
+  joinWithCommas,
   printJson,
 } from '../../base/json/json-parser.ts'
 import {
+  type AvroField,
+  type AvroName,
+  type AvroNamedType,
+  type AvroType,
   ELEMENT_KEYS,
-  type Field,
-  isNamed,
-  type Name,
-  type NamedType,
+  isNamedType,
   PRIMITIVES,
-  type Type,
 } from './model.ts'
 
 /**
@@ -31,7 +31,7 @@ type Form = 'stored' | 'identity' | 'shape'
 const KEYWORDS = new Set([...PRIMITIVES, 'record', 'enum', 'fixed', 'array', 'map', 'union'])
 
 /** Returns the text of a type. It only names the types in `imported`, which other schemas define. */
-export function print(type: Type, form: Form, imported: Iterable<string> = []): string {
+export function printAvro(type: AvroType, form: Form, imported: Iterable<string> = []): string {
   const text = new Printer(form, imported).type(type, '')
   // Java writes the escapes of control characters in upper case.
   return text.replace(/\\(?:\\|u00([01][a-f]))/g, (all, digits?: string) =>
@@ -56,9 +56,10 @@ class Printer {
     this.#defined = new Set(imported)
   }
 
-  type(type: Type, namespace: string): string {
-    if (type.kind === 'union') return `[${joined(type.branches, branch => this.type(branch, namespace))}]`
-    if (isNamed(type)) return this.#named(type, namespace)
+  type(type: AvroType, namespace: string): string {
+    if (type.kind === 'union')
+      return `[${joinWithCommas(type.branches, branch => this.type(branch, namespace))}]`
+    if (isNamedType(type)) return this.#named(type, namespace)
     const properties = this.#properties(type.properties)
     if (type.kind !== 'array' && type.kind !== 'map')
       return properties ? `{"type":"${type.kind}"${properties}}` : `"${type.kind}"`
@@ -66,7 +67,7 @@ class Printer {
     return `{"type":"${type.kind}","${ELEMENT_KEYS[type.kind]}":${element}${properties}}`
   }
 
-  #named(type: NamedType, outer: string): string {
+  #named(type: AvroNamedType, outer: string): string {
     const { short, namespace, full } = type.name
     if (this.#defined.has(full) || (this.#form === 'shape' && this.#defined.size > 0))
       return JSON.stringify(this.#relative(type.name, outer))
@@ -74,36 +75,36 @@ class Printer {
     const isError = type.kind === 'record' && type.isError && this.#form === 'stored'
     let text = `{"type":"${isError ? 'error' : type.kind}","name":"${short}"`
     if (namespace !== outer) text += attribute('namespace', namespace)
-    text += this.#note('doc', type.doc)
+    text += this.#annotation('doc', type.doc)
     if (type.kind === 'record')
-      text += `,"fields":[${joined(type.fields, field => this.#field(field, namespace))}]`
+      text += `,"fields":[${joinWithCommas(type.fields, field => this.#field(field, namespace))}]`
     else if (type.kind === 'fixed') text += `,"size":${type.size}`
-    else text += attribute('symbols', type.symbols) + this.#note('default', type.default)
+    else text += attribute('symbols', type.symbols) + this.#annotation('default', type.default)
     const aliases = type.aliases.map(alias => this.#relative(alias, namespace))
     return `${text}${this.#properties(type.properties)}${this.#aliases(aliases)}}`
   }
 
-  #field(field: Field, namespace: string): string {
+  #field(field: AvroField, namespace: string): string {
     let text = `{"name":"${field.name}","type":${this.type(field.type, namespace)}`
-    text += this.#note('doc', field.doc)
+    text += this.#annotation('doc', field.doc)
     if (field.default !== undefined) text += attribute('default', this.#ordered(field.default))
     if (field.order !== 'ascending') text += attribute('order', field.order)
     return `${text}${this.#aliases(field.aliases)}${this.#properties(field.properties)}}`
   }
 
-  #relative(name: Name, namespace: string): string {
+  #relative(name: AvroName, namespace: string): string {
     // A stored text spells `X` of the null namespace like `X` of the current one. The other forms must not.
     if (this.#form !== 'stored') return `${name.namespace}.${name.short}`
     return name.namespace === namespace && !KEYWORDS.has(name.short) ? name.short : name.full
   }
 
-  #note(key: string, value: Json | undefined): string {
+  #annotation(key: string, value: Json | undefined): string {
     return value === undefined || this.#form === 'shape' ? '' : attribute(key, value)
   }
 
   #aliases(aliases: readonly string[]): string {
     if (aliases.length === 0) return ''
-    return this.#note('aliases', this.#form === 'stored' ? aliases : aliases.toSorted())
+    return this.#annotation('aliases', this.#form === 'stored' ? aliases : aliases.toSorted())
   }
 
   #properties(properties: JsonObject): string {

@@ -5,33 +5,33 @@
  * ends recursion. Kinds are those of Confluent's registry. Where it only says that a union lacks a branch,
  * the path and the advice here name the cause inside that branch.
  */
-import type { Budget, Difference } from '../format.ts'
+import type { SchemaBudget, SchemaDifference } from '../format.ts'
 import {
-  describe,
+  type AvroEnum,
+  type AvroField,
+  type AvroNamedType,
+  type AvroRecord,
+  type AvroType,
+  type AvroUnion,
+  describeType,
   ELEMENT_KEYS,
-  type EnumType,
-  type Field,
-  isNamed,
-  type NamedType,
-  quote,
-  type RecordType,
-  type Type,
-  type Union,
+  isNamedType,
+  quoteName,
 } from './model.ts'
 
-type Differences = readonly Difference[]
+type Differences = readonly SchemaDifference[]
 
 const NONE: Differences = []
 const DIFFERENCES_MAX = 100
 const SYMBOLS_SHOWN = 10
 
 /** Returns why `reader` cannot read what `writer` writes. The advice says how to change the `newer` one. */
-export function resolve(
-  reader: Type,
-  writer: Type,
+export function compareAvro(
+  reader: AvroType,
+  writer: AvroType,
   newer: 'reader' | 'writer',
-  budget: Budget,
-): Difference[] {
+  budget: SchemaBudget,
+): SchemaDifference[] {
   const resolution = new Resolution(newer === 'reader', budget)
   const differences = resolution.compare(reader, writer, 0)
   return resolution.ambiguity ? [resolution.ambiguity] : differences.slice(0, DIFFERENCES_MAX)
@@ -39,21 +39,21 @@ export function resolve(
 
 class Resolution {
   /** A field that matches several fields of the writer. It fails the whole comparison, even in a union. */
-  ambiguity: Difference | undefined
+  ambiguity: SchemaDifference | undefined
   readonly #isReaderNew: boolean
-  readonly #budget: Budget
-  readonly #results = new Map<NamedType, Map<NamedType, Differences>>()
-  readonly #indexes = new Map<Union, Map<string, Type[]>>()
+  readonly #budget: SchemaBudget
+  readonly #results = new Map<AvroNamedType, Map<AvroNamedType, Differences>>()
+  readonly #indexes = new Map<AvroUnion, Map<string, AvroType[]>>()
   readonly #path: (string | number)[] = []
   /** The reader's field that is being compared. */
-  #field: Field | undefined
+  #field: AvroField | undefined
 
-  constructor(isReaderNew: boolean, budget: Budget) {
+  constructor(isReaderNew: boolean, budget: SchemaBudget) {
     this.#isReaderNew = isReaderNew
     this.#budget = budget
   }
 
-  compare(reader: Type, writer: Type, depth: number): Differences {
+  compare(reader: AvroType, writer: AvroType, depth: number): Differences {
     this.#budget.spend()
     this.#budget.requireDepth(depth)
     if (writer.kind === 'union')
@@ -61,7 +61,7 @@ class Resolution {
     if (reader.kind === 'union') return this.#anyBranch(reader, writer, depth)
     if (reader.kind !== writer.kind)
       return isPromotion(reader, writer) ? NONE : this.#mismatch(reader, writer)
-    if (isNamed(reader)) return this.#once(reader, writer as NamedType, depth)
+    if (isNamedType(reader)) return this.#once(reader, writer as AvroNamedType, depth)
     if (reader.kind !== 'array' && reader.kind !== 'map') return NONE
     this.#path.push(ELEMENT_KEYS[reader.kind])
     const differences = this.compare(reader.element, (writer as typeof reader).element, depth + 1)
@@ -71,7 +71,7 @@ class Resolution {
 
   /** Returns the differences of all items, with the index of each item in their paths. */
   #each<Item>(items: readonly Item[], compare: (item: Item) => Differences): Differences {
-    let all: Set<Difference> | undefined
+    let all: Set<SchemaDifference> | undefined
     for (let index = 0; index < items.length && (all?.size ?? 0) < DIFFERENCES_MAX; index++) {
       this.#path.push(index)
       const differences = compare(items[index]!)
@@ -84,20 +84,20 @@ class Resolution {
     return all ? [...all] : NONE
   }
 
-  #anyBranch(reader: Union, writer: Type, depth: number): Differences {
-    if (!isNamed(writer)) {
+  #anyBranch(reader: AvroUnion, writer: AvroType, depth: number): Differences {
+    if (!isNamedType(writer)) {
       this.#budget.spend(reader.branches.length >> 3)
       if (reader.branches.some(branch => isPromotion(branch, writer))) return NONE
     }
-    let cause: Difference | undefined
-    for (const branch of isNamed(writer) ? this.#namesakes(reader, writer) : reader.branches) {
+    let cause: SchemaDifference | undefined
+    for (const branch of isNamedType(writer) ? this.#namesakes(reader, writer) : reader.branches) {
       if (branch.kind !== writer.kind) continue
       const differences = this.compare(branch, writer, depth)
       if (differences.length === 0) return NONE
       cause ??= differences[0]
     }
     if (cause) return [{ ...cause, kind: 'MISSING_UNION_BRANCH' }]
-    const type = describe(writer)
+    const type = describeType(writer)
     return this.#found(
       'MISSING_UNION_BRANCH',
       `${this.#place()} can no longer be ${type}, which old data may have: add ${type} to its union`,
@@ -106,12 +106,12 @@ class Resolution {
   }
 
   /** Returns the branches whose names match, the exact one first. Large unions need the index. */
-  #namesakes(union: Union, { name }: NamedType): readonly Type[] {
+  #namesakes(union: AvroUnion, { name }: AvroNamedType): readonly AvroType[] {
     let index = this.#indexes.get(union)
     if (!index) {
       index = new Map()
       this.#indexes.set(union, index)
-      for (const branch of union.branches.filter(isNamed)) {
+      for (const branch of union.branches.filter(isNamedType)) {
         this.#budget.spend(2 + branch.aliases.length)
         for (const key of [branch.name.full, `*.${branch.name.short}`, ...aliasesOf(branch)])
           if (!index.get(key)?.push(branch)) index.set(key, [branch])
@@ -122,7 +122,7 @@ class Resolution {
     return namesakes
   }
 
-  #once(reader: NamedType, writer: NamedType, depth: number): Differences {
+  #once(reader: AvroNamedType, writer: AvroNamedType, depth: number): Differences {
     let results = this.#results.get(reader)
     if (!results) {
       results = new Map()
@@ -138,47 +138,47 @@ class Resolution {
     return differences
   }
 
-  #names(reader: NamedType, writer: NamedType): Differences {
+  #names(reader: AvroNamedType, writer: AvroNamedType): Differences {
     this.#budget.spend(1 + reader.aliases.length)
     if (reader.name.short === writer.name.short || aliasesOf(reader).includes(writer.name.full)) return NONE
-    const [ofReader, ofWriter] = [quote(reader.name.full), quote(writer.name.full)]
+    const [ofReader, ofWriter] = [quoteName(reader.name.full), quoteName(writer.name.full)]
     const canAlias = writer.name.namespace || !reader.name.namespace
     return this.#found(
       'NAME_MISMATCH',
-      `the ${describe(writer)} is now called ${ofReader}: keep the name` +
+      `the ${describeType(writer)} is now called ${ofReader}: keep the name` +
         (canAlias ? `, or add ${ofWriter} to its aliases` : ''),
-      `the ${describe(reader)} is now called ${ofWriter}, which old readers do not know: keep the name`,
+      `the ${describeType(reader)} is now called ${ofWriter}, which old readers do not know: keep the name`,
       'name',
     )
   }
 
-  #contents(reader: NamedType, writer: NamedType, depth: number): Differences {
-    if (reader.kind === 'enum') return this.#symbols(reader, writer as EnumType)
-    if (reader.kind === 'record') return this.#fields(reader, writer as RecordType, depth)
+  #contents(reader: AvroNamedType, writer: AvroNamedType, depth: number): Differences {
+    if (reader.kind === 'enum') return this.#symbols(reader, writer as AvroEnum)
+    if (reader.kind === 'record') return this.#fields(reader, writer as AvroRecord, depth)
     const { size } = writer as typeof reader
     if (size === reader.size) return NONE
     const advice = (before: number, now: number) =>
-      `the size of the ${describe(reader)} has changed from ${before} to ${now}: keep it at ${before}`
+      `the size of the ${describeType(reader)} has changed from ${before} to ${now}: keep it at ${before}`
     return this.#found('FIXED_SIZE_MISMATCH', advice(size, reader.size), advice(reader.size, size), 'size')
   }
 
-  #symbols(reader: EnumType, writer: EnumType): Differences {
+  #symbols(reader: AvroEnum, writer: AvroEnum): Differences {
     if (reader.default !== undefined) return NONE
     this.#budget.spend(writer.symbols.length)
     const missing = writer.symbols.filter(symbol => !reader.ordinals.has(symbol))
     if (missing.length === 0) return NONE
     const more = missing.length > SYMBOLS_SHOWN ? ` and ${missing.length - SYMBOLS_SHOWN} more` : ''
-    const list = missing.slice(0, SYMBOLS_SHOWN).map(quote).join(', ') + more
+    const list = missing.slice(0, SYMBOLS_SHOWN).map(quoteName).join(', ') + more
     return this.#found(
       'MISSING_ENUM_SYMBOLS',
-      `the ${describe(reader)} lacks symbols that old data may have: keep ${list}, or add a default to the enum`,
-      `the ${describe(writer)} has symbols that old readers do not know: remove ${list}, ` +
+      `the ${describeType(reader)} lacks symbols that old data may have: keep ${list}, or add a default to the enum`,
+      `the ${describeType(writer)} has symbols that old readers do not know: remove ${list}, ` +
         'or first register a version in which the enum has a default',
       'symbols',
     )
   }
 
-  #fields(reader: RecordType, writer: RecordType, depth: number): Differences {
+  #fields(reader: AvroRecord, writer: AvroRecord, depth: number): Differences {
     const outer = this.#field
     this.#path.push('fields')
     const differences = this.#each(reader.fields, field => {
@@ -196,17 +196,17 @@ class Resolution {
   }
 
   /** Returns the writer's field that has the name of a reader's field, or one of its aliases. */
-  #sourceOf(field: Field, writer: RecordType): Field | undefined {
+  #sourceOf(field: AvroField, writer: AvroRecord): AvroField | undefined {
     this.#budget.spend(1 + field.aliases.length)
     let source = writer.fieldsByName.get(field.name)
     for (const alias of field.aliases) {
       const other = writer.fieldsByName.get(alias)
       if (source && other && !this.ambiguity) {
-        const problem = `${this.#place()} matches both ${quote(source.name)} and ${quote(alias)}`
+        const problem = `${this.#place()} matches both ${quoteName(source.name)} and ${quoteName(alias)}`
         this.ambiguity = this.#found(
           'INCOMPATIBLE',
-          `${problem} of the old schema: remove its alias ${quote(alias)}`,
-          `in the old schema, ${problem} of the new one, because of an alias: rename ${quote(alias)}`,
+          `${problem} of the old schema: remove its alias ${quoteName(alias)}`,
+          `in the old schema, ${problem} of the new one, because of an alias: rename ${quoteName(alias)}`,
         )[0]
       }
       source ??= other
@@ -214,10 +214,10 @@ class Resolution {
     return source
   }
 
-  #missing(field: Field, reader: RecordType): Differences {
+  #missing(field: AvroField, reader: AvroRecord): Differences {
     // An enum's own default does not help here, but Confluent reports such a field under another kind.
     const hasEnumDefault = field.type.kind === 'enum' && field.type.default !== undefined
-    const place = `${this.#place()} of ${quote(reader.name.full)}`
+    const place = `${this.#place()} of ${quoteName(reader.name.full)}`
     return this.#found(
       hasEnumDefault ? 'TYPE_MISMATCH' : 'READER_FIELD_MISSING_DEFAULT_VALUE',
       `add a default to ${place}, because old data lacks this field`,
@@ -225,8 +225,8 @@ class Resolution {
     )
   }
 
-  #mismatch(reader: Type, writer: Type): Differences {
-    const [place, ofReader, ofWriter] = [this.#place(), describe(reader), describe(writer)]
+  #mismatch(reader: AvroType, writer: AvroType): Differences {
+    const [place, ofReader, ofWriter] = [this.#place(), describeType(reader), describeType(writer)]
     return this.#found(
       'TYPE_MISMATCH',
       `${place} is now ${ofReader}, but old data may have ${ofWriter}: keep the type, or use a union of both`,
@@ -235,7 +235,7 @@ class Resolution {
   }
 
   #place(): string {
-    const owner = this.#field ? `the field ${quote(this.#field.name)}` : 'the schema'
+    const owner = this.#field ? `the field ${quoteName(this.#field.name)}` : 'the schema'
     const last = this.#path.findLast(step => typeof step === 'string')
     if (last === 'items') return `an item in ${owner}`
     return last === 'values' ? `a value in ${owner}` : owner
@@ -249,12 +249,12 @@ class Resolution {
 }
 
 /** Returns the full names of the aliases that count. In Java, none can leave a namespace for the null one. */
-function aliasesOf({ name, aliases }: NamedType): string[] {
+function aliasesOf({ name, aliases }: AvroNamedType): string[] {
   return aliases.filter(alias => alias.namespace || !name.namespace).map(alias => alias.full)
 }
 
 /** Returns whether a primitive type can read another one. */
-function isPromotion({ kind: reader }: Type, { kind: writer }: Type): boolean {
+function isPromotion({ kind: reader }: AvroType, { kind: writer }: AvroType): boolean {
   if (reader === 'double') return writer === 'float' || writer === 'long' || writer === 'int'
   if (reader === 'float') return writer === 'long' || writer === 'int'
   if (reader === 'long') return writer === 'int'

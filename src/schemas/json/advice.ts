@@ -6,20 +6,20 @@
  * dependencies.
  */
 import { isJsonObject } from '../../base/json/json-parser.ts'
-import type { Difference } from '../format.ts'
-import { cite, print } from './json-text.ts'
+import type { SchemaDifference } from '../format.ts'
+import { cite, printJsonSchema } from './json-text.ts'
 import { pointerOf } from './references.ts'
-import { isSplit, type Shape } from './shapes.ts'
+import { isSplit, type SchemaShape } from './shapes.ts'
 
-export interface Finding {
+export interface ComparisonFinding {
   readonly kind: string
-  readonly reader: Shape
-  readonly writer: Shape
+  readonly reader: SchemaShape
+  readonly writer: SchemaShape
   readonly keyword: string | undefined
   /** The property, position or value that it is about. */
   readonly name: string | undefined
   /** The finding inside a member of a combinator that has led to this one. */
-  readonly cause: Finding | undefined
+  readonly cause: ComparisonFinding | undefined
 }
 
 /** The first row whose pattern matches the kind applies. The words in capitals are replaced. */
@@ -96,7 +96,7 @@ const ADVICE: readonly [kind: RegExp, toReader: string, toWriter: string][] = [
   ],
 ]
 
-export function differenceOf(finding: Finding, newer: 'reader' | 'writer'): Difference {
+export function describeFinding(finding: ComparisonFinding, newer: 'reader' | 'writer'): SchemaDifference {
   let root = finding
   while (root.cause) root = root.cause
   const { keyword, name } = root
@@ -109,7 +109,7 @@ export function differenceOf(finding: Finding, newer: 'reader' | 'writer'): Diff
   return { kind: finding.kind, path: pointerOf(place), advice: adviceOf(root, newer) }
 }
 
-function adviceOf(finding: Finding, newer: 'reader' | 'writer'): string {
+function adviceOf(finding: ComparisonFinding, newer: 'reader' | 'writer'): string {
   const { kind, keyword = '', name = '' } = finding
   const [now, before] =
     newer === 'reader' ? [finding.reader, finding.writer] : [finding.writer, finding.reader]
@@ -139,16 +139,16 @@ function adviceOf(finding: Finding, newer: 'reader' | 'writer'): string {
 }
 
 /** Returns a keyword with its value, if the schema has it. */
-function settingOf({ schema }: Shape, keyword: string): string | undefined {
+function settingOf({ schema }: SchemaShape, keyword: string): string | undefined {
   const { json, document } = schema.place
   const name = keyword === 'additionalItems' && document.draft === 2020 ? 'items' : keyword
   const value = isJsonObject(json) ? json.get(name) : undefined
   if (value === undefined) return undefined
   const isLarge = Array.isArray(value) || isJsonObject(value)
-  return cite(`"${name}": ${isLarge ? '…' : print(value, 'as sent')}`)
+  return cite(`"${name}": ${isLarge ? '…' : printJsonSchema(value, 'as sent')}`)
 }
 
-function formOf(shape: Shape): string {
+function formOf(shape: SchemaShape): string {
   const { kind, keywords, members } = shape
   if (isSplit(shape)) return members!.map(formOf).join(' with ')
   if (keywords.type !== undefined) return `the type ${cite([keywords.type].flat().join(' or '))}`

@@ -8,16 +8,16 @@
  * multiplied. A schema that is met inside itself is assumed to be compatible.
  */
 import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import type { Budget } from '../format.ts'
-import type { Finding } from './advice.ts'
-import { CHARACTERS_PER_STEP, print } from './json-text.ts'
+import type { SchemaBudget } from '../format.ts'
+import type { ComparisonFinding } from './advice.ts'
+import { CHARACTERS_PER_STEP, printJsonSchema } from './json-text.ts'
 import { findUnmatched } from './matching.ts'
-import { Patterns } from './patterns.ts'
-import { annotationOf, distinctMembersOf, type Shape, shapeOf } from './shapes.ts'
-import type { Keywords, Limit, Subschema } from './subschemas.ts'
+import { CompiledPatterns } from './patterns.ts'
+import { annotationOf, distinctMembersOf, type SchemaShape, schemaShapeOf } from './shapes.ts'
+import type { Keywords, LimitKeyword, Subschema } from './subschemas.ts'
 
 const FINDINGS_MAX = 100
-const NONE: readonly Finding[] = []
+const NONE: readonly ComparisonFinding[] = []
 /**
  * The kinds that the policy LENIENT allows. It assumes that records have only the properties of their schema.
  */
@@ -26,25 +26,25 @@ const LENIENT =
 
 /** Two shapes that are being compared, and what was found so far. */
 class Pair {
-  readonly reader: Shape
-  readonly writer: Shape
-  findings: Set<Finding> | undefined
+  readonly reader: SchemaShape
+  readonly writer: SchemaShape
+  findings: Set<ComparisonFinding> | undefined
   /** Whether a comparison further down has assumed that this one finds nothing. */
   isAssumed = false
   readonly #isLenient: boolean
 
-  constructor(reader: Shape, writer: Shape, isLenient: boolean) {
+  constructor(reader: SchemaShape, writer: SchemaShape, isLenient: boolean) {
     this.#isLenient = isLenient
     this.reader = reader
     this.writer = writer
   }
 
-  report(kind: string, keyword?: string, name?: string, cause?: Finding): void {
+  report(kind: string, keyword?: string, name?: string, cause?: ComparisonFinding): void {
     if (this.#isLenient && LENIENT.test(kind)) return
     this.adopt([{ kind, reader: this.reader, writer: this.writer, keyword, name, cause }])
   }
 
-  adopt(findings: readonly Finding[]): void {
+  adopt(findings: readonly ComparisonFinding[]): void {
     for (const finding of findings) {
       this.findings ??= new Set()
       if (this.findings.size === FINDINGS_MAX) return
@@ -53,29 +53,33 @@ class Pair {
   }
 }
 
-export class Comparison {
-  readonly #budget: Budget
+export class JsonSchemaComparison {
+  readonly #budget: SchemaBudget
   readonly #isLenient: boolean
-  readonly #patterns = new Patterns()
+  readonly #patterns = new CompiledPatterns()
   /** The findings of finished pairs, by the writer's shape and then by the reader's. */
-  readonly #known = new Map<Shape, Map<Shape, readonly Finding[]>>()
+  readonly #known = new Map<SchemaShape, Map<SchemaShape, readonly ComparisonFinding[]>>()
   /** The finished pairs without findings, the newest last. */
   readonly #compatible: Pair[] = []
   /** The unfinished pairs, by the writer's shape. Confluent notices a recursion by the writer alone. */
-  readonly #open = new Map<Shape, Pair>()
+  readonly #open = new Map<SchemaShape, Pair>()
   #depth = 0
 
-  constructor(budget: Budget, isLenient: boolean) {
+  constructor(budget: SchemaBudget, isLenient: boolean) {
     this.#budget = budget
     this.#isLenient = isLenient
   }
 
-  compare(reader: Subschema, writer: Subschema): readonly Finding[] {
-    return this.#shapes(shapeOf(reader), shapeOf(writer))
+  compare(reader: Subschema, writer: Subschema): readonly ComparisonFinding[] {
+    return this.#shapes(schemaShapeOf(reader), schemaShapeOf(writer))
   }
 
   /** `unwrapped` has the combinators that have led here while the other side remained the same. */
-  #shapes(readerOrLink: Shape, writerOrLink: Shape, unwrapped?: readonly Shape[]): readonly Finding[] {
+  #shapes(
+    readerOrLink: SchemaShape,
+    writerOrLink: SchemaShape,
+    unwrapped?: readonly SchemaShape[],
+  ): readonly ComparisonFinding[] {
     this.#budget.spend()
     const pair = new Pair(follow(readerOrLink), follow(writerOrLink), this.#isLenient)
     const { reader, writer } = pair
@@ -112,7 +116,7 @@ export class Comparison {
   /**
    * Compares shapes of different kinds. A member of the reader's union, or of the writer's `allOf`, may fit.
    */
-  #unlike(pair: Pair, unwrapped: readonly Shape[]): void {
+  #unlike(pair: Pair, unwrapped: readonly SchemaShape[]): void {
     const { reader, writer } = pair
     if (reader.kind === 'any' || writer.kind === 'none') return
     if (annotationOf(reader, 'connect.type') === 'bytes' && annotationOf(writer, 'connect.type') === 'bytes')
@@ -120,7 +124,7 @@ export class Comparison {
     const outer = reader.members ? reader : writer
     const { members = [] } = outer
     const suffices = members.length === 1 || (outer.kind === 'allOf') === (outer === writer)
-    let cause: Finding | undefined
+    let cause: ComparisonFinding | undefined
     const trail = [...unwrapped, outer]
     for (const member of suffices && !unwrapped.includes(outer) ? members : []) {
       const [finding] =
@@ -164,7 +168,7 @@ export class Comparison {
   }
 
   #textOf(value: Json): string {
-    const text = print(value, 'sorted')
+    const text = printJsonSchema(value, 'sorted')
     this.#budget.spend(Math.ceil(text.length / CHARACTERS_PER_STEP))
     return text
   }
@@ -186,7 +190,7 @@ export class Comparison {
     if (readers.size > writers.size && reader.kind === 'allOf') pair.report('PRODUCT_TYPE_EXTENDED')
     if (readers.size < writers.size && writer.kind !== 'allOf') pair.report('SUM_TYPE_NARROWED')
     const [few, many] = readers.size < writers.size ? [readers, writers] : [writers, readers]
-    const compare = (one: Shape, other: Shape) =>
+    const compare = (one: SchemaShape, other: SchemaShape) =>
       few === readers ? this.#shapes(one, other) : this.#shapes(other, one)
     const unmatched = findUnmatched(few, many, (one, other) => compare(one, other).length === 0, this.#budget)
     if (!unmatched) return
@@ -238,7 +242,7 @@ export class Comparison {
     if (rule !== 'open') {
       if (isMissed) report('REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL')
       if (rule !== 'closed') this.#cover(pair, 'PROPERTY_ADDED', name, schema, rule)
-    } else if (shapeOf(schema).kind !== 'any') {
+    } else if (schemaShapeOf(schema).kind !== 'any') {
       const required = isMissed ? 'REQUIRED_PROPERTY' : 'REQUIRED_PROPERTY_WITH_DEFAULT'
       report(`${isRequired ? required : 'OPTIONAL_PROPERTY'}_ADDED_TO_OPEN_CONTENT_MODEL`)
     }
@@ -265,7 +269,7 @@ export class Comparison {
       else if (sent) this.#onlyOfWriter(pair, 'ITEM', name, sent, read.rule)
       else if (typeof written.rule === 'object')
         this.#cover(pair, 'ITEM_ADDED', name, accepted!, written.rule)
-      else if (written.rule === 'open' && shapeOf(accepted!).kind !== 'any')
+      else if (written.rule === 'open' && schemaShapeOf(accepted!).kind !== 'any')
         pair.report('ITEM_ADDED_TO_OPEN_CONTENT_MODEL', undefined, name)
     }
     this.#additional(pair, 'additionalItems', read.rest, written.rest)
@@ -307,18 +311,18 @@ export class Comparison {
     const [reader, writer] = [pair.reader.keywords[keyword], pair.writer.keywords[keyword]]
     if (!reader || writer?.place.json === false) return
     if (reader.place.json === false) pair.report(kindOf(keyword, 'REMOVED'), keyword)
-    else if (!writer || (shapeOf(writer).kind === 'any' && shapeOf(reader).kind !== 'any'))
+    else if (!writer || (schemaShapeOf(writer).kind === 'any' && schemaShapeOf(reader).kind !== 'any'))
       pair.report(kindOf(keyword, 'NARROWED'), keyword)
     else pair.adopt(this.compare(reader, writer))
   }
 }
 
 /** Follows one reference. Confluent follows no second one, and takes any two references to be compatible. */
-function follow(shape: Shape): Shape {
-  return shape.kind === '$ref' ? shapeOf(shape.keywords.$ref!) : shape
+function follow(shape: SchemaShape): SchemaShape {
+  return shape.kind === '$ref' ? schemaShapeOf(shape.keywords.$ref!) : shape
 }
 
-function isBranch({ kind, members }: Shape): boolean {
+function isBranch({ kind, members }: SchemaShape): boolean {
   return members !== undefined || kind === 'object' || kind === 'array' || kind === 'not' || kind === 'enum'
 }
 
@@ -327,12 +331,12 @@ type Rule = 'open' | 'closed' | Subschema
 
 function ruleOf(additional: Subschema | undefined, unevaluated: Subschema | undefined): Rule {
   const rest = additional && additional.place.json !== true ? additional : unevaluated
-  if (!rest || (rest === unevaluated && shapeOf(rest).kind === 'any')) return 'open'
+  if (!rest || (rest === unevaluated && schemaShapeOf(rest).kind === 'any')) return 'open'
   return rest.place.json === false ? 'closed' : rest
 }
 
 /** Returns the schemas of an array's first items and of the rest, or else the schema of each item. */
-function itemsOf({ keywords, schema }: Shape) {
+function itemsOf({ keywords, schema }: SchemaShape) {
   const { items, prefixItems: first = [], additionalItems, unevaluatedItems } = keywords
   const isRest =
     schema.place.document.draft === 2020 &&
@@ -343,7 +347,7 @@ function itemsOf({ keywords, schema }: Shape) {
 }
 
 function hasDefault(schema: Subschema): boolean {
-  const shape = shapeOf(schema)
+  const shape = schemaShapeOf(schema)
   const value = shape.kind === '$ref' ? undefined : annotationOf(shape, 'default')
   return value !== undefined && (value !== null || schema.place.document.draft !== 2020)
 }
@@ -358,7 +362,7 @@ function compareNumbers(pair: Pair): void {
 
 function changeOfDivisor(read: JsonNumber, written: JsonNumber | undefined): string | undefined {
   if (!written) return 'ADDED'
-  if (print(read, 'sorted') === print(written, 'sorted')) return undefined
+  if (printJsonSchema(read, 'sorted') === printJsonSchema(written, 'sorted')) return undefined
   // Confluent divides integers, and fails if the divisor is then 0.
   const convert = int32Of(written) === 0 ? ({ text }: JsonNumber) => Number(text) : int32Of
   const [accepted, sent] = [convert(read), convert(written)]
@@ -377,7 +381,7 @@ export function isMultiple(value: number, divisor: number): boolean {
   return Math.abs(quotient - Math.round(quotient)) <= 2 * Number.EPSILON * Math.abs(quotient)
 }
 
-function compareLimits(pair: Pair, ...limits: Limit[]): void {
+function compareLimits(pair: Pair, ...limits: LimitKeyword[]): void {
   for (const limit of limits) {
     const accepted = limitOf(pair.reader, limit)
     if (accepted === undefined) continue
@@ -393,7 +397,7 @@ function compareLimits(pair: Pair, ...limits: Limit[]): void {
   }
 }
 
-function limitOf(shape: Shape, limit: Limit): number | undefined {
+function limitOf(shape: SchemaShape, limit: LimitKeyword): number | undefined {
   const value = limit.endsWith('Contains') ? limitOfContains(shape, limit) : shape.keywords[limit]
   // The exclusive limits of draft 4 are booleans, which Confluent overlooks.
   if (!(value instanceof JsonNumber)) return undefined
@@ -401,7 +405,7 @@ function limitOf(shape: Shape, limit: Limit): number | undefined {
 }
 
 /** Confluent also compares these limits in drafts that do not have them. */
-function limitOfContains(shape: Shape, limit: Limit): Json | undefined {
+function limitOfContains(shape: SchemaShape, limit: LimitKeyword): Json | undefined {
   const { keywords, place } = shape.schema
   if (place.document.draft !== 2020) return annotationOf(shape, limit)
   return (

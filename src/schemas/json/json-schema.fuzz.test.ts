@@ -8,7 +8,7 @@ import { byEffort } from '../../../test/support/harness/effort.ts'
 import { broken } from '../../../test/support/harness/mutations.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { pick, type Random, SeededRandom } from '../../base/random.ts'
-import { Budget, SchemaError, SchemaLimitError } from '../format.ts'
+import { SchemaBudget, SchemaError, SchemaLimitError } from '../format.ts'
 import { jsonSchema } from './json-schema.ts'
 
 const SEEDS = byEffort({ quick: 12, ci: 300, long: 30_000 })
@@ -28,25 +28,27 @@ test('only a SchemaError comes out of broken schemas and payloads', options, () 
   forEachSeed(SEEDS, seed => {
     const random = new SeededRandom(seed)
     const { older, newer } = pairOf(random)
-    const stored = unlessRefused(() => jsonSchema.parse(older, new Budget(), 'stored'))
+    const stored = unlessRefused(() => jsonSchema.parse(older, new SchemaBudget(), 'stored'))
     for (let round = 0; round < 10; round++) {
       const text =
         round === 0
           ? newer.text
           : broken(Buffer.from(newer.text), random, () => Buffer.from(older.text)).toString()
       const checks = round % 2 ? 'new' : 'stored'
-      const schema = unlessRefused(() => jsonSchema.parse({ ...newer, text }, new Budget(), checks))
+      const schema = unlessRefused(() => jsonSchema.parse({ ...newer, text }, new SchemaBudget(), checks))
       if (!schema) continue
-      const again = jsonSchema.parse({ ...newer, text: schema.canonical() }, new Budget(), checks)
+      const again = jsonSchema.parse({ ...newer, text: schema.canonical() }, new SchemaBudget(), checks)
       expect(again.canonical()).toBe(schema.canonical())
-      if (stored) jsonSchema.differences(schema, stored, 'reader', new Budget())
-      if (stored) jsonSchema.differences(stored, schema, 'writer', new Budget())
+      if (stored) jsonSchema.differences(schema, stored, 'reader', new SchemaBudget())
+      if (stored) jsonSchema.differences(stored, schema, 'writer', new SchemaBudget())
       const payload = Buffer.from(JSON.stringify(randomValue(random)))
       for (const bytes of [payload, broken(payload, random, () => payload)]) {
-        const json = unlessRefused(() => schema.toJson(bytes, [], new Budget()))
+        const json = unlessRefused(() => schema.toJson(bytes, [], new SchemaBudget()))
         if (json === undefined) continue
-        const encoded = schema.encode(json, [], new Budget())
-        expect(schema.decode(encoded, [], new Budget())).toEqual(schema.decode(bytes, [], new Budget()))
+        const encoded = schema.encode(json, [], new SchemaBudget())
+        expect(schema.decode(encoded, [], new SchemaBudget())).toEqual(
+          schema.decode(bytes, [], new SchemaBudget()),
+        )
       }
     }
   }),
@@ -55,8 +57,8 @@ test('only a SchemaError comes out of broken schemas and payloads', options, () 
 test('a schema is compatible with itself', options, () =>
   forEachSeed(SEEDS, seed => {
     const { newer } = pairOf(new SeededRandom(seed))
-    const [one, other] = [0, 1].map(() => unlessRefused(() => jsonSchema.parse(newer, new Budget())))
-    if (one) expect(jsonSchema.differences(one, other!, 'reader', new Budget())).toEqual([])
+    const [one, other] = [0, 1].map(() => unlessRefused(() => jsonSchema.parse(newer, new SchemaBudget())))
+    if (one) expect(jsonSchema.differences(one, other!, 'reader', new SchemaBudget())).toEqual([])
   }),
 )
 
@@ -73,7 +75,7 @@ test('a payload is valid exactly if ajv alone finds it valid', options, () =>
   forEachSeed(SEEDS, seed => {
     const random = new SeededRandom(seed)
     const { text } = pairOf(random).older
-    const schema = unlessRefused(() => jsonSchema.parse({ text, dependencies: [] }, new Budget()))
+    const schema = unlessRefused(() => jsonSchema.parse({ text, dependencies: [] }, new SchemaBudget()))
     const canonical = schema?.canonical() ?? ''
     const isModern = canonical.includes('draft/20')
     if (
@@ -100,7 +102,7 @@ test('a payload is valid exactly if ajv alone finds it valid', options, () =>
       const json = JSON.stringify(value)
       let fault: unknown
       try {
-        schema.encode(json, [], new Budget())
+        schema.encode(json, [], new SchemaBudget())
       } catch (error) {
         if (!(error instanceof SchemaError)) throw error
         fault = error

@@ -1,29 +1,29 @@
 import { describe, expect, test } from 'vitest'
-import { Budget, type Checks, SchemaError } from '../format.ts'
+import { SchemaBudget, SchemaError, type SchemaStrictness } from '../format.ts'
 import { jsonSchema } from './json-schema.ts'
 
 const DRAFT_4 = { $schema: 'http://json-schema.org/draft-04/schema#' }
 const MODERN = { $schema: 'https://json-schema.org/draft/2020-12/schema' }
 const STRING = { type: 'string' }
 
-function parse(schema: unknown, others: Record<string, unknown> = {}, checks?: Checks) {
+function parse(schema: unknown, others: Record<string, unknown> = {}, checks?: SchemaStrictness) {
   const dependencies = Object.entries(others).map(([name, other]) => ({ name, text: JSON.stringify(other) }))
   const text = typeof schema === 'string' ? schema : JSON.stringify(schema)
-  return jsonSchema.parse({ text, dependencies }, new Budget(), checks)
+  return jsonSchema.parse({ text, dependencies }, new SchemaBudget(), checks)
 }
 
 /** Returns the reasons against a new version, as `path: advice`. */
 function reasons(older: unknown, newer: unknown, level = 'BACKWARD', isLenient = false): string[] {
   const differences =
     level === 'BACKWARD'
-      ? jsonSchema.differences(parse(newer), parse(older), 'reader', new Budget(), isLenient)
-      : jsonSchema.differences(parse(older), parse(newer), 'writer', new Budget(), isLenient)
+      ? jsonSchema.differences(parse(newer), parse(older), 'reader', new SchemaBudget(), isLenient)
+      : jsonSchema.differences(parse(older), parse(newer), 'writer', new SchemaBudget(), isLenient)
   return differences.map(({ path, advice }) => `${path}: ${advice}`)
 }
 
 function faultOf(schema: ReturnType<typeof parse>, payload: string | Buffer): string | undefined {
   try {
-    schema.check(Buffer.from(payload), [], new Budget())
+    schema.check(Buffer.from(payload), [], new SchemaBudget())
     return undefined
   } catch (error) {
     if (error instanceof SchemaError) return error.message
@@ -290,10 +290,10 @@ describe('a payload', () => {
   test('keeps its digits as JSON, and has a bigint for an unsafe integer as a value', () => {
     const text = '{"10":9223372036854775807,"2":[0.10,1e21,7],"__proto__":{}}'
     const schema = parse({ type: 'object' })
-    const payload = schema.encode(text.replaceAll(',', ',\n'), [], new Budget())
+    const payload = schema.encode(text.replaceAll(',', ',\n'), [], new SchemaBudget())
     expect(payload.toString()).toBe(text)
-    expect(schema.toJson(Buffer.from(` ${text}\n`), [], new Budget())).toBe(text)
-    expect(Object.entries(schema.decode(payload, [], new Budget()) as object)).toEqual([
+    expect(schema.toJson(Buffer.from(` ${text}\n`), [], new SchemaBudget())).toBe(text)
+    expect(Object.entries(schema.decode(payload, [], new SchemaBudget()) as object)).toEqual([
       ['2', [0.1, 1e21, 7]],
       ['10', 9223372036854775807n],
       ['__proto__', {}],
@@ -301,7 +301,7 @@ describe('a payload', () => {
   })
 
   test('that does not fit is neither encoded nor decoded', () => {
-    expect(() => parse(STRING).encode('1', [], new Budget())).toThrow('must be string')
-    expect(() => parse(STRING).decode(Buffer.from('1'), [], new Budget())).toThrow('must be string')
+    expect(() => parse(STRING).encode('1', [], new SchemaBudget())).toThrow('must be string')
+    expect(() => parse(STRING).decode(Buffer.from('1'), [], new SchemaBudget())).toThrow('must be string')
   })
 })

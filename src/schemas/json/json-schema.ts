@@ -6,18 +6,24 @@
  */
 import { isError } from '../../base/built-ins.ts'
 import { isJsonArray, isJsonObject, type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
-import { type Budget, type Format, type MessageIndexes, type Schema, SchemaError } from '../format.ts'
-import { differenceOf } from './advice.ts'
-import { Comparison } from './comparison.ts'
-import { CHARACTERS_PER_STEP, print, readPayload, readSchema } from './json-text.ts'
+import {
+  type MessageIndexes,
+  type Schema,
+  type SchemaBudget,
+  SchemaError,
+  type SchemaFormat,
+} from '../format.ts'
+import { describeFinding } from './advice.ts'
+import { JsonSchemaComparison } from './comparison.ts'
+import { CHARACTERS_PER_STEP, printJsonSchema, readJsonPayload, readSchema } from './json-text.ts'
 
 import { readSubschemas, type Subschema } from './subschemas.ts'
-import { Validator } from './validator.ts'
+import { JsonSchemaValidator } from './validator.ts'
 
 class JsonSchema implements Schema {
   readonly root: Subschema
   readonly #json: Json
-  #validator: Validator | undefined
+  #validator: JsonSchemaValidator | undefined
 
   constructor(json: Json, root: Subschema) {
     this.#json = json
@@ -25,11 +31,11 @@ class JsonSchema implements Schema {
   }
 
   canonical(): string {
-    return print(this.#json, 'as sent')
+    return printJsonSchema(this.#json, 'as sent')
   }
 
   normalized(): string {
-    return print(this.#json, 'sorted')
+    return printJsonSchema(this.#json, 'sorted')
   }
 
   identity(): string {
@@ -45,29 +51,29 @@ class JsonSchema implements Schema {
     return typeof title === 'string' ? title : undefined
   }
 
-  check(payload: Buffer, _: MessageIndexes, budget: Budget): void {
+  check(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): void {
     this.#validate(textOf(payload), budget)
   }
 
-  decode(payload: Buffer, _: MessageIndexes, budget: Budget): unknown {
+  decode(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): unknown {
     return plain(this.#read(textOf(payload), budget), budget)
   }
 
-  toJson(payload: Buffer, _: MessageIndexes, budget: Budget): string {
+  toJson(payload: Buffer, _: MessageIndexes, budget: SchemaBudget): string {
     return printJson(this.#read(textOf(payload), budget))
   }
 
-  encode(json: string, _: MessageIndexes, budget: Budget): Buffer {
+  encode(json: string, _: MessageIndexes, budget: SchemaBudget): Buffer {
     return Buffer.from(printJson(this.#read(json, budget)))
   }
 
-  #read(text: string, budget: Budget): Json {
-    const json = readPayload(text, budget)
+  #read(text: string, budget: SchemaBudget): Json {
+    const json = readJsonPayload(text, budget)
     this.#validate(text, budget)
     return json
   }
 
-  #validate(text: string, budget: Budget): void {
+  #validate(text: string, budget: SchemaBudget): void {
     budget.spend(Math.ceil(text.length / CHARACTERS_PER_STEP))
     let value: unknown
     try {
@@ -75,7 +81,7 @@ class JsonSchema implements Schema {
     } catch (error) {
       throw new SchemaError(`it is not JSON: ${(error as Error).message}`, { cause: error })
     }
-    this.#validator ??= new Validator(this.root)
+    this.#validator ??= new JsonSchemaValidator(this.root)
     withinStack(budget, () => this.#validator!.check(value, budget))
   }
 }
@@ -91,7 +97,7 @@ function textOf(payload: Buffer): string {
 }
 
 /** Returns what `JSON.parse` would, but with a bigint for an integer that a number cannot hold. */
-function plain(json: Json, budget: Budget): unknown {
+function plain(json: Json, budget: SchemaBudget): unknown {
   if (isJsonArray(json)) return json.map(element => plain(element, budget))
   if (isJsonObject(json))
     return Object.fromEntries(Array.from(json, ([name, member]) => [name, plain(member, budget)]))
@@ -104,7 +110,7 @@ function plain(json: Json, budget: Budget): unknown {
 }
 
 /** Reports a full stack as too much depth. With a high `depthMax`, chains of references can fill it first. */
-function withinStack<T>(budget: Budget, action: () => T): T {
+function withinStack<T>(budget: SchemaBudget, action: () => T): T {
   try {
     return action()
   } catch (error) {
@@ -113,7 +119,7 @@ function withinStack<T>(budget: Budget, action: () => T): T {
   }
 }
 
-export const jsonSchema: Format<JsonSchema> = {
+export const jsonSchema: SchemaFormat<JsonSchema> = {
   parse({ text, dependencies }, budget, checks) {
     const json = readSchema(text, budget)
     return new JsonSchema(json, readSubschemas(json, dependencies, budget, checks === 'stored'))
@@ -121,8 +127,8 @@ export const jsonSchema: Format<JsonSchema> = {
 
   differences(reader, writer, newer, budget, isLenient = false) {
     const findings = withinStack(budget, () =>
-      new Comparison(budget, isLenient).compare(reader.root, writer.root),
+      new JsonSchemaComparison(budget, isLenient).compare(reader.root, writer.root),
     )
-    return findings.map(finding => differenceOf(finding, newer))
+    return findings.map(finding => describeFinding(finding, newer))
   },
 }

@@ -10,26 +10,26 @@ import {
   JsonError,
   JsonNumber,
   JsonParser,
-  parseJson,
+  parseLosslessJson,
 } from '../../base/json/json-parser.ts'
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 
 /** Characters that are read or printed in the time of one step. */
 export const CHARACTERS_PER_STEP = 16
 
 /** Returns the first value of a schema's text. Confluent ignores what follows it. */
-export function readSchema(text: string, budget: Budget): Json {
+export function readSchema(text: string, budget: SchemaBudget): Json {
   // A level of a schema takes two levels of JSON: the keyword `properties`, and the name of the property.
   const json = within(text, budget, 2, options => new JsonParser(text, options).next())
   if (json === undefined) throw new SchemaError('it is empty')
   return json
 }
 
-export function readPayload(text: string, budget: Budget): Json {
-  return within(text, budget, 1, options => parseJson(text, options))
+export function readJsonPayload(text: string, budget: SchemaBudget): Json {
+  return within(text, budget, 1, options => parseLosslessJson(text, options))
 }
 
-function within<T>(text: string, budget: Budget, levels: number, parse: (options: object) => T): T {
+function within<T>(text: string, budget: SchemaBudget, levels: number, parse: (options: object) => T): T {
   const { depthMax, stepsMax } = budget.limits
   budget.spend(Math.ceil(text.length / CHARACTERS_PER_STEP))
   try {
@@ -43,18 +43,18 @@ function within<T>(text: string, budget: Budget, levels: number, parse: (options
 }
 
 /** Returns the stored text of a value. With sorted keys, equal values have the same text. */
-export function print(json: Json, keys: 'as sent' | 'sorted'): string {
+export function printJsonSchema(json: Json, keys: 'as sent' | 'sorted'): string {
   if (typeof json === 'string') return quote(json)
   if (json === null || typeof json === 'boolean') return String(json)
   if (json instanceof JsonNumber) return spell(json)
   // `join` would copy the text again at each level.
   let text = ''
   if (isJsonArray(json)) {
-    for (const element of json) text += `${text && ','}${print(element, keys)}`
+    for (const element of json) text += `${text && ','}${printJsonSchema(element, keys)}`
     return `[${text}]`
   }
   for (const name of keys === 'sorted' ? [...json.keys()].sort() : json.keys())
-    text += `${text && ','}${quote(name)}:${print(json.get(name)!, keys)}`
+    text += `${text && ','}${quote(name)}:${printJsonSchema(json.get(name)!, keys)}`
   return `{${text}}`
 }
 

@@ -1,6 +1,6 @@
 /** Tests that the work on hostile schemas and payloads is linear, or ends at a limit. It counts steps. */
 import { expect, test } from 'vitest'
-import { Budget, DEFAULT_LIMITS, SchemaLimitError } from '../format.ts'
+import { DEFAULT_SCHEMA_LIMITS, SchemaBudget, SchemaLimitError } from '../format.ts'
 import { jsonSchema } from './json-schema.ts'
 
 const listOf = <T>(length: number, make: (index: number) => T) =>
@@ -8,7 +8,7 @@ const listOf = <T>(length: number, make: (index: number) => T) =>
 const named = (count: number, make: (index: number) => unknown) =>
   Object.fromEntries(listOf(count, index => [`n${index}`, make(index)]))
 const link = (index: number) => ({ $ref: `#/definitions/n${index}` })
-const small = () => new Budget({ ...DEFAULT_LIMITS, stepsMax: 50_000 })
+const small = () => new SchemaBudget({ ...DEFAULT_SCHEMA_LIMITS, stepsMax: 50_000 })
 
 /** Returns a schema with definitions of which each refers to the next. */
 function chain(length: number, wrap: (next: object) => object, last: object = { type: 'null' }) {
@@ -18,23 +18,23 @@ function chain(length: number, wrap: (next: object) => object, last: object = { 
   }
 }
 
-function parse(schema: unknown, budget = new Budget()) {
+function parse(schema: unknown, budget = new SchemaBudget()) {
   const text = typeof schema === 'string' ? schema : JSON.stringify(schema)
   return jsonSchema.parse({ text, dependencies: [] }, budget)
 }
 
-function compare(reader: unknown, writer: unknown, budget = new Budget()) {
+function compare(reader: unknown, writer: unknown, budget = new SchemaBudget()) {
   return jsonSchema.differences(parse(reader), parse(writer), 'reader', budget)
 }
 
-function check(schema: unknown, value: unknown, budget = new Budget()): void {
+function check(schema: unknown, value: unknown, budget = new SchemaBudget()): void {
   parse(schema).check(Buffer.from(JSON.stringify(value)), [], budget)
 }
 
 const diamond = (next: object) => ({ anyOf: [{ items: next }, { items: next, title: 'other' }] })
 const event = (index: number) => ({ properties: { kind: { const: index } } })
 
-test.each<[string, (size: number, budget: Budget) => unknown]>([
+test.each<[string, (size: number, budget: SchemaBudget) => unknown]>([
   [
     'reading a chain of references',
     (size, budget) =>
@@ -89,7 +89,7 @@ test.each<[string, (size: number, budget: Budget) => unknown]>([
   ],
 ])('%s takes linear steps', (_, work) => {
   const [once, twice] = [20, 40].map(size => {
-    const budget = new Budget()
+    const budget = new SchemaBudget()
     work(size, budget)
     return budget.steps
   })
@@ -102,7 +102,7 @@ const modern = { $schema: 'https://json-schema.org/draft/2020-12/schema' }
 
 const long = 'k'.repeat(250_000)
 
-type Case = [string, keyof typeof DEFAULT_LIMITS, (budget: Budget) => unknown]
+type Case = [string, keyof typeof DEFAULT_SCHEMA_LIMITS, (budget: SchemaBudget) => unknown]
 
 test.each<Case>([
   ['a deep schema', 'depthMax', budget => parse(`${'{"not":'.repeat(300)}{}${'}'.repeat(300)}`, budget)],
@@ -195,19 +195,19 @@ test.each<Case>([
 
 test('the keywords below a long name do not each pay for it', () => {
   const schema = { properties: { [long]: { allOf: listOf(60, minimum => ({ minimum })) } } }
-  const budget = new Budget()
+  const budget = new SchemaBudget()
   expect(() => check(schema, { [long]: 58 }, budget)).toThrow('must be >= 59')
   expect(budget.steps).toBeLessThan(2 * long.length)
 })
 
 test('a stack that is full before the limit of depth is reported as that limit', () => {
-  const budget = new Budget({ depthMax: 1e9, stepsMax: 1e9 })
+  const budget = new SchemaBudget({ depthMax: 1e9, stepsMax: 1e9 })
   expect(() => check({ $ref: '#' }, null, budget)).toThrow(SchemaLimitError)
 })
 
 test('a schema still checks payloads after one has reached a limit', () => {
   const schema = parse({ type: 'array', items: { $ref: '#' } })
-  const run = (text: string) => () => schema.check(Buffer.from(text), [], new Budget())
+  const run = (text: string) => () => schema.check(Buffer.from(text), [], new SchemaBudget())
   expect(run('['.repeat(300) + ']'.repeat(300))).toThrow(SchemaLimitError)
   expect(run('[[[]]]')).not.toThrow()
   expect(run('[[1]]')).toThrow('`[0][0]` must be array')
@@ -231,9 +231,9 @@ test('a schema of 1 MiB is read, compared and used within the default limits', {
 test('the steps for a value of a recursive `oneOf` grow with its size, even if the discriminator comes last', () => {
   const branch = (type: string) => ({ properties: { args: { items: { $ref: '#' } }, type: { const: type } } })
   const text = JSON.stringify({ oneOf: ['a', 'b', 'c', 'd', 'e'].map(branch) })
-  const schema = jsonSchema.parse({ text, dependencies: [] }, new Budget())
+  const schema = jsonSchema.parse({ text, dependencies: [] }, new SchemaBudget())
   const stepsFor = (depth: number) => {
-    const budget = new Budget()
+    const budget = new SchemaBudget()
     schema.check(Buffer.from(`${'{"args":['.repeat(depth)}${'],"type":"e"}'.repeat(depth)}`), [], budget)
     return budget.steps
   }

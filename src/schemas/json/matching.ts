@@ -3,7 +3,7 @@
  * graph, by augmenting paths. It asks for an edge only when it needs one, so members that have kept their key
  * or their order take linear time.
  */
-import type { Budget } from '../format.ts'
+import type { SchemaBudget } from '../format.ts'
 
 /**
  * Returns nothing if each of `lefts` can have one of `rights` for itself. Otherwise returns one that cannot,
@@ -13,7 +13,7 @@ export function findUnmatched<T>(
   lefts: ReadonlyMap<string, T>,
   rights: ReadonlyMap<string, T>,
   fits: (left: T, right: T) => boolean,
-  budget: Budget,
+  budget: SchemaBudget,
 ): { left: T; free: T[] } | undefined {
   budget.spend(rights.size)
   const free = new Set(rights.values())

@@ -6,7 +6,7 @@
  */
 import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
 import { CompiledCache } from '../compiled-cache.ts'
-import type { Budget } from '../format.ts'
+import type { SchemaBudget } from '../format.ts'
 import { cite } from './json-text.ts'
 
 /** A quoted text, an escape, or any other character. */
@@ -20,7 +20,7 @@ const PROPERTY =
   /^\\[pP](?:[CLMNPSZ]|\{(?:[CLMNPSZ][a-zC]?|(?:Is|In|java|\w+=).+|Lower|Upper|ASCII|Alpha|Digit|Alnum|Punct|Graph|Print|Blank|Cntrl|X?Digit|Space|L1|LD|all)\})$/
 
 /** Returns why Java refuses a pattern, if it does. */
-export function faultOfPattern(pattern: string, budget: Budget): string | undefined {
+export function validatePattern(pattern: string, budget: SchemaBudget): string | undefined {
   budget.spend(Math.ceil(pattern.length / 4))
   let position = 0
   let [groups, classes] = [0, 0]
@@ -74,18 +74,18 @@ function codeOf(token: string): number | undefined {
 const BYTES_PER_STEP = 64
 
 /** The compiled patterns of a schema. */
-export class Patterns {
+export class CompiledPatterns {
   readonly #compiled = new CompiledCache<string, LinearPattern | undefined>(BYTES_PER_STEP)
 
   /** Returns whether a part of the text matches, or undefined if RE2 cannot run the pattern. */
-  search(source: string, text: string, budget: Budget): boolean | undefined {
+  search(source: string, text: string, budget: SchemaBudget): boolean | undefined {
     const pattern = this.#compiled.get(source, budget, () => compile(source, budget))
     budget.spend(1 + (source.length >> 6) + Math.ceil(((pattern?.steps ?? 0) * text.length) / 16))
     return pattern?.occursIn(text)
   }
 }
 
-function compile(source: string, budget: Budget): LinearPattern | undefined {
+function compile(source: string, budget: SchemaBudget): LinearPattern | undefined {
   budget.spend(source.length >> 2)
   try {
     // RE2 spells a code point as `\x{20ac}`.

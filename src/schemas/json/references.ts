@@ -6,25 +6,25 @@
  * in slightly different ways, and the draft of the main schema decides for all its dependencies.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import { type Budget, type Dependency, SchemaError } from '../format.ts'
+import { type SchemaBudget, type SchemaDependency, SchemaError } from '../format.ts'
 import { CHARACTERS_PER_STEP, cite, readSchema } from './json-text.ts'
 
 /** Confluent makes no difference between 2019-09 and 2020-12. */
-export type Draft = 4 | 6 | 7 | 2020
+export type JsonSchemaDraft = 4 | 6 | 7 | 2020
 
 interface Document {
-  readonly draft: Draft
+  readonly draft: JsonSchemaDraft
   /** The values that have an id or an anchor, by its URI. The root is also at `#`. */
-  readonly named: Map<string, Place>
+  readonly named: Map<string, SchemaLocation>
 }
 
 /** A value in a document. */
-export interface Place {
+export interface SchemaLocation {
   readonly json: Json
   readonly document: Document
   /** The URI against which its references are resolved. It is empty if the schema has no id. */
   readonly base: string
-  readonly parent: Place | undefined
+  readonly parent: SchemaLocation | undefined
   /** Its key or index in the parent. A root has the name of its document, which the main schema lacks. */
   readonly key: string
 }
@@ -34,24 +34,24 @@ const DIALECT =
 const ILLEGAL_IN_URI = /[\s"<>\\^`{|}\u0000-\u001f]|%(?![\da-f]{2})|#[^#]*#/i
 
 /** Returns a place as a JSON pointer, such as `#/properties/id` or `address.json#/required`. */
-export function pointerOf({ parent, key }: Place): string {
+export function pointerOf({ parent, key }: SchemaLocation): string {
   if (!parent) return `${key}#`
   return `${pointerOf(parent)}/${key.slice(0, 200).replaceAll('~', '~0').replaceAll('/', '~1')}`
 }
 
-export function refuse(place: Place, problem: string): never {
+export function failAt(place: SchemaLocation, problem: string): never {
   throw new SchemaError(`${pointerOf(place)} ${problem}`)
 }
 
-export class Documents {
-  readonly root: Place
-  readonly #budget: Budget
+export class SchemaDocuments {
+  readonly root: SchemaLocation
+  readonly #budget: SchemaBudget
   readonly #isModern: boolean
   /** The dependencies by their URIs. A dependency is parsed when the first reference to it is followed. */
-  readonly #dependencies = new Map<string, Dependency>()
-  readonly #opened = new Map<string, Place>()
+  readonly #dependencies = new Map<string, SchemaDependency>()
+  readonly #opened = new Map<string, SchemaLocation>()
 
-  constructor(json: Json, dependencies: readonly Dependency[], budget: Budget) {
+  constructor(json: Json, dependencies: readonly SchemaDependency[], budget: SchemaBudget) {
     const draft = draftOf(json) ?? 7
     this.#budget = budget
     this.#isModern = draft === 2020
@@ -64,16 +64,16 @@ export class Documents {
   }
 
   /** Returns the place of a member of an object or a list. */
-  child(parent: Place, key: string, json: Json): Place {
+  child(parent: SchemaLocation, key: string, json: Json): SchemaLocation {
     this.#budget.spend()
     const { document } = parent
     return { json, document, base: this.#baseOf(json, parent.base, document.draft), parent, key }
   }
 
   /** Returns the place to which the value of a `$ref` refers. */
-  follow(place: Place): Place {
+  follow(place: SchemaLocation): SchemaLocation {
     const reference = place.json as string
-    if (ILLEGAL_IN_URI.test(reference)) refuse(place, 'is no URI: write special characters as in `%20`')
+    if (ILLEGAL_IN_URI.test(reference)) failAt(place, 'is no URI: write special characters as in `%20`')
     const isName = this.#isModern && this.#dependencies.has(reference.split('#')[0]!)
     const uri = isName ? reference : this.#resolve(place.base, reference)
     const [address = '', fragment = ''] = uri.split('#')
@@ -85,16 +85,16 @@ export class Documents {
       (isLocal && !this.#isModern ? undefined : named.get(address)) ??
       (isLocal ? named.get('#') : this.#dependency(address, draft))
     if (!start)
-      refuse(
+      failAt(
         place,
         `refers to ${cite(address)}, which is never fetched: register it, and add it to \`references\``,
       )
     const anchored = this.#isModern ? start.document.named.get(`${start.base}#${fragment}`) : undefined
     const target = anchored ?? this.#descend(start, fragment)
-    return target ?? refuse(place, `refers to ${cite(reference)}, which does not exist`)
+    return target ?? failAt(place, `refers to ${cite(reference)}, which does not exist`)
   }
 
-  #dependency(uri: string, draft: Draft): Place | undefined {
+  #dependency(uri: string, draft: JsonSchemaDraft): SchemaLocation | undefined {
     const dependency = this.#dependencies.get(uri)
     if (!dependency || this.#opened.has(uri)) return this.#opened.get(uri)
     const json = readSchema(dependency.text, this.#budget)
@@ -109,9 +109,9 @@ export class Documents {
     return root
   }
 
-  #open(sent: Json, name: string, uri: string, draft: Draft): Place {
+  #open(sent: Json, name: string, uri: string, draft: JsonSchemaDraft): SchemaLocation {
     const json = withDefs(sent)
-    const document = { draft, named: new Map<string, Place>() }
+    const document = { draft, named: new Map<string, SchemaLocation>() }
     const root = { json, document, base: this.#baseOf(json, uri, draft), parent: undefined, key: name }
     document.named.set('#', root)
     this.#index(root)
@@ -119,10 +119,10 @@ export class Documents {
   }
 
   /** Notes the ids and anchors in a value. */
-  #index(place: Place): void {
+  #index(place: SchemaLocation): void {
     const { json, document, base } = place
     if (json instanceof JsonNumber && (json.text.length > 1_000 || /e[+-]?0*[1-9]\d{9}/i.test(json.text)))
-      refuse(place, 'has too many digits')
+      failAt(place, 'has too many digits')
     if (!isJsonObject(json) && !isJsonArray(json)) return
     if (isJsonObject(json)) {
       const uris = idOf(json, document.draft) === undefined ? [] : [base]
@@ -132,8 +132,8 @@ export class Documents {
         const other = document.named.get(uri)
         if (!other) document.named.set(uri, place)
         else if (this.#isModern && other.json === json)
-          refuse(place, 'has an id or an anchor, so it must be in `$defs` and not in `definitions`')
-        else if (this.#isModern) refuse(place, `has the same id or anchor as ${pointerOf(other)}`)
+          failAt(place, 'has an id or an anchor, so it must be in `$defs` and not in `definitions`')
+        else if (this.#isModern) failAt(place, `has the same id or anchor as ${pointerOf(other)}`)
       }
     }
     for (const [key, member] of json.entries()) {
@@ -143,7 +143,7 @@ export class Documents {
     }
   }
 
-  #descend(start: Place, pointer: string): Place | undefined {
+  #descend(start: SchemaLocation, pointer: string): SchemaLocation | undefined {
     const [first, ...segments] = pointer.split('/')
     // Up to draft 7, Confluent takes an unknown anchor for the root.
     if (first !== '' && this.#isModern) return undefined
@@ -158,7 +158,7 @@ export class Documents {
     return place
   }
 
-  #baseOf(json: Json, outer: string, draft: Draft): string {
+  #baseOf(json: Json, outer: string, draft: JsonSchemaDraft): string {
     const id = idOf(json, draft)
     if (id === undefined) return outer
     if (ILLEGAL_IN_URI.test(id)) throw new SchemaError(`the id ${cite(id)} is no URI`)
@@ -183,16 +183,16 @@ export class Documents {
   }
 }
 
-function draftOf(json: Json): Draft | undefined {
+function draftOf(json: Json): JsonSchemaDraft | undefined {
   const dialect = isJsonObject(json) ? json.get('$schema') : undefined
   if (dialect === undefined || dialect === null) return undefined
   if (typeof dialect !== 'string') throw new SchemaError('#/$schema must be a string')
   const match = DIALECT.exec(dialect)
   if (!match) return undefined
-  return match[1] ? (Number(match[1]) as Draft) : match[2] ? 4 : 2020
+  return match[1] ? (Number(match[1]) as JsonSchemaDraft) : match[2] ? 4 : 2020
 }
 
-function idOf(json: Json, draft: Draft): string | undefined {
+function idOf(json: Json, draft: JsonSchemaDraft): string | undefined {
   const id = isJsonObject(json) ? json.get(draft === 4 ? 'id' : '$id') : undefined
   return typeof id === 'string' ? id : undefined
 }

@@ -8,8 +8,8 @@
  */
 import { isJsonObject, type Json, type JsonObject } from '../../base/json/json-parser.ts'
 import { CompiledCache } from '../compiled-cache.ts'
-import type { Budget } from '../format.ts'
-import { CHARACTERS_PER_STEP, print } from './json-text.ts'
+import type { SchemaBudget } from '../format.ts'
+import { CHARACTERS_PER_STEP, printJsonSchema } from './json-text.ts'
 import { isModernKeyword, type Keywords, type Subschema } from './subschemas.ts'
 
 type Combinator = 'allOf' | 'anyOf' | 'oneOf'
@@ -27,17 +27,17 @@ type Kind =
   | 'if'
   | '$ref'
 
-export interface Shape {
+export interface SchemaShape {
   readonly kind: Kind
   readonly schema: Subschema
   /** The keywords of the schema that belong to this shape. */
   readonly keywords: Keywords
   /** The schemas that a combinator combines. Other kinds have none. */
-  readonly members?: readonly Shape[]
+  readonly members?: readonly SchemaShape[]
   /** Whether it describes the whole schema, and not one of its parts. */
   isWhole?: boolean
   /** The result of `distinctMembersOf`, once it is known. */
-  distinctMembers?: CompiledCache<'members', ReadonlyMap<string, Shape>>
+  distinctMembers?: CompiledCache<'members', ReadonlyMap<string, SchemaShape>>
 }
 
 const KEYWORDS: Partial<Record<Kind, string>> = {
@@ -58,9 +58,9 @@ const kinds = new Map(
 /** Confluent reads these keywords after all others. */
 const LAST = ['properties', 'patternProperties', 'unevaluatedItems', 'unevaluatedProperties']
 
-const shapes = new WeakMap<Subschema, Shape>()
+const shapes = new WeakMap<Subschema, SchemaShape>()
 
-export function shapeOf(schema: Subschema): Shape {
+export function schemaShapeOf(schema: Subschema): SchemaShape {
   let shape = shapes.get(schema)
   if (shape) return shape
   const { json, document } = schema.place
@@ -84,7 +84,7 @@ function hasExtras(json: Json): boolean {
 }
 
 /** Splits a schema up to draft 7. Each keyword goes to every part of its kind. */
-function classicParts(schema: Subschema): Shape[] {
+function classicParts(schema: Subschema): SchemaShape[] {
   const parts = schema.keywords.type === undefined ? [] : [typePart(schema)]
   const takers = [...(parts[0]?.members ?? parts)]
   for (const name of Object.keys(schema.keywords)) {
@@ -103,11 +103,11 @@ function classicParts(schema: Subschema): Shape[] {
  * Splits a schema of a later draft. A keyword goes to the first part of its kind. It goes into a list of
  * types only while that list is the only part, and no annotation has come between them.
  */
-function modernParts(schema: Subschema): Shape[] {
+function modernParts(schema: Subschema): SchemaShape[] {
   const { keywords } = schema
   const names = Object.keys(keywords) as (keyof Keywords)[]
   if (Array.isArray(keywords.type)) sortByBucket(names, (schema.place.json as JsonObject).size)
-  let parts: Shape[] = []
+  let parts: SchemaShape[] = []
   let isAlone = true
   for (const name of [...names.filter(name => !LAST.includes(name)), ...LAST] as typeof names) {
     const value = keywords[name]
@@ -143,9 +143,9 @@ function sortByBucket(names: string[], size: number): void {
   names.sort((one, other) => bucketOf(one) - bucketOf(other))
 }
 
-function typePart(schema: Subschema): Shape {
+function typePart(schema: Subschema): SchemaShape {
   const type = schema.keywords.type!
-  const single = (type: string): Shape => ({
+  const single = (type: string): SchemaShape => ({
     kind: (type === 'integer' ? 'number' : type) as Kind,
     schema,
     keywords: { type },
@@ -155,37 +155,40 @@ function typePart(schema: Subschema): Shape {
     : { kind: 'anyOf', schema, keywords: { type }, members: type.map(single) }
 }
 
-function newPart(schema: Subschema, kind: Kind): Shape {
+function newPart(schema: Subschema, kind: Kind): SchemaShape {
   if (kind !== 'allOf' && kind !== 'anyOf' && kind !== 'oneOf') return { kind, schema, keywords: {} }
   // In later drafts, the parts of a member become members themselves, even of a `oneOf`.
   const spreads = schema.place.document.draft === 2020
-  const members = schema.keywords[kind]!.map(shapeOf).flatMap(member =>
+  const members = schema.keywords[kind]!.map(schemaShapeOf).flatMap(member =>
     spreads && isSplit(member) ? member.members! : member,
   )
   return { kind, schema, keywords: {}, members }
 }
 
-function give({ keywords, schema }: Shape, name: string): void {
+function give({ keywords, schema }: SchemaShape, name: string): void {
   Object.assign(keywords, { [name]: schema.keywords[name as keyof Keywords] })
 }
 
 /** Returns whether a shape is the `allOf` of a schema's parts, and not one that the author wrote. */
-export function isSplit({ kind, keywords }: Shape): boolean {
+export function isSplit({ kind, keywords }: SchemaShape): boolean {
   return kind === 'allOf' && !keywords.allOf
 }
 
 /** Returns the value of a keyword that only describes a schema. Its parts have none. */
-export function annotationOf({ schema, isWhole }: Shape, name: string): Json | undefined {
+export function annotationOf({ schema, isWhole }: SchemaShape, name: string): Json | undefined {
   const { json } = schema.place
   return isWhole && isJsonObject(json) ? json.get(name) : undefined
 }
 
 /** Returns the members of a combinator by a key. Members that are written in the same way count once. */
-export function distinctMembersOf(shape: Shape, budget: Budget): ReadonlyMap<string, Shape> {
+export function distinctMembersOf(
+  shape: SchemaShape,
+  budget: SchemaBudget,
+): ReadonlyMap<string, SchemaShape> {
   // Each level of nested combinators keeps the text of all that is inside it.
   shape.distinctMembers ??= new CompiledCache(2 * CHARACTERS_PER_STEP)
   return shape.distinctMembers.get('members', budget, () => {
-    const members = new Map<string, Shape>()
+    const members = new Map<string, SchemaShape>()
     for (const [kind, group] of Map.groupBy(shape.members!, ({ kind }) => kind))
       for (const member of group)
         members.set(group.length === 1 ? kind : kind + textOf(member, budget), member)
@@ -193,7 +196,7 @@ export function distinctMembersOf(shape: Shape, budget: Budget): ReadonlyMap<str
   })
 }
 
-function textOf({ kind, schema, keywords, isWhole }: Shape, budget: Budget): string {
+function textOf({ kind, schema, keywords, isWhole }: SchemaShape, budget: SchemaBudget): string {
   const { json, document } = schema.place
   if (!isJsonObject(json)) return String(json)
   const isOwn = (name: string) => {
@@ -209,7 +212,7 @@ function textOf({ kind, schema, keywords, isWhole }: Shape, budget: Budget): str
   }
   const own = new Map([...json].filter(([name]) => isOwn(name)))
   if (!isWhole && keywords.type !== undefined) own.set('type', keywords.type)
-  const text = print(own, 'sorted')
+  const text = printJsonSchema(own, 'sorted')
   budget.spend(5 + json.size + Math.ceil(text.length / CHARACTERS_PER_STEP))
   return text
 }

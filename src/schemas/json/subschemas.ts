@@ -6,20 +6,20 @@
  * out. References are followed from a queue, so a long chain of them needs no deep stack.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import { type Budget, type Dependency, SchemaError, SchemaLimitError } from '../format.ts'
-import { cite, print } from './json-text.ts'
-import { faultOfPattern } from './patterns.ts'
-import { Documents, type Draft, type Place, refuse } from './references.ts'
+import { type SchemaBudget, type SchemaDependency, SchemaError, SchemaLimitError } from '../format.ts'
+import { cite, printJsonSchema } from './json-text.ts'
+import { validatePattern } from './patterns.ts'
+import { failAt, type JsonSchemaDraft, SchemaDocuments, type SchemaLocation } from './references.ts'
 
 export interface Subschema {
-  readonly place: Place
+  readonly place: SchemaLocation
   /** The schemas `true` and `false` have none. */
   readonly keywords: Keywords
 }
 
 type Bound = `${'min' | 'max'}${'Length' | 'Items' | 'Properties' | 'Contains' | 'imum'}`
 type ExclusiveBound = 'exclusiveMinimum' | 'exclusiveMaximum'
-export type Limit = Bound | ExclusiveBound
+export type LimitKeyword = Bound | ExclusiveBound
 
 /**
  * The keywords of all drafts. A list in `items` becomes `prefixItems`, and `dependencies` is split in two.
@@ -62,7 +62,12 @@ type Syntax =
   | 'dependencies'
 
 /** The keywords, with the syntax of their values, and the first and last draft that has them. */
-const VOCABULARY: readonly [keywords: string, syntax: Syntax, first?: Draft, last?: Draft][] = [
+const VOCABULARY: readonly [
+  keywords: string,
+  syntax: Syntax,
+  first?: JsonSchemaDraft,
+  last?: JsonSchemaDraft,
+][] = [
   ['title description format', 'string'],
   ['default', 'any'],
   ['type', 'type'],
@@ -123,15 +128,15 @@ export function isModernKeyword(name: string): boolean {
  */
 export function readSubschemas(
   json: Json,
-  dependencies: readonly Dependency[],
-  budget: Budget,
+  dependencies: readonly SchemaDependency[],
+  budget: SchemaBudget,
   skipsFaults: boolean,
 ): Subschema {
   try {
-    return new Reader(new Documents(json, dependencies, budget), budget, skipsFaults).read()
+    return new Reader(new SchemaDocuments(json, dependencies, budget), budget, skipsFaults).read()
   } catch (error) {
     if (!skipsFaults || !isFault(error)) throw error
-    return { place: new Documents(true, [], budget).root, keywords: {} }
+    return { place: new SchemaDocuments(true, [], budget).root, keywords: {} }
   }
 }
 
@@ -140,14 +145,14 @@ function isFault(error: unknown): boolean {
 }
 
 class Reader {
-  readonly #documents: Documents
-  readonly #budget: Budget
+  readonly #documents: SchemaDocuments
+  readonly #budget: SchemaBudget
   readonly #skipsFaults: boolean
   /** The targets of references. Each gets its keywords after the schema that refers to it. */
   readonly #targets = new Map<Json, Subschema>()
   #depth = 0
 
-  constructor(documents: Documents, budget: Budget, skipsFaults: boolean) {
+  constructor(documents: SchemaDocuments, budget: SchemaBudget, skipsFaults: boolean) {
     this.#documents = documents
     this.#budget = budget
     this.#skipsFaults = skipsFaults
@@ -164,11 +169,11 @@ class Reader {
     return root
   }
 
-  #schema(place: Place): Subschema {
+  #schema(place: SchemaLocation): Subschema {
     return this.#fill({ place, keywords: {} })
   }
 
-  #target(place: Place): Subschema {
+  #target(place: SchemaLocation): Subschema {
     if (!isJsonObject(place.json)) return this.#schema(place)
     if (!this.#targets.has(place.json)) this.#targets.set(place.json, { place, keywords: {} })
     return this.#targets.get(place.json)!
@@ -178,7 +183,7 @@ class Reader {
     const { place } = schema
     const { json, document } = place
     if (typeof json === 'boolean') return schema
-    if (!isJsonObject(json)) refuse(place, 'must be a schema: an object, `true` or `false`')
+    if (!isJsonObject(json)) failAt(place, 'must be a schema: an object, `true` or `false`')
     this.#budget.requireDepth(++this.#depth)
     this.#budget.spend(json.size)
     const isModern = document.draft === 2020
@@ -205,20 +210,20 @@ class Reader {
     return schema
   }
 
-  #value(place: Place, syntax: Exclude<Syntax, 'dependencies'>): unknown {
+  #value(place: SchemaLocation, syntax: Exclude<Syntax, 'dependencies'>): unknown {
     const { json, key, document } = place
     switch (syntax) {
       case 'any':
         return json
       case 'boolean':
-        return typeof json === 'boolean' ? json : refuse(place, 'must be `true` or `false`')
+        return typeof json === 'boolean' ? json : failAt(place, 'must be `true` or `false`')
       case 'string':
         return stringAt(place)
       case 'number':
       case 'count':
         return numberAt(place, syntax)
       case 'list':
-        return isJsonArray(json) ? json : refuse(place, 'must be a list')
+        return isJsonArray(json) ? json : failAt(place, 'must be a list')
       case 'names':
         return this.#names(place)
       case 'type':
@@ -230,9 +235,9 @@ class Reader {
         return this.#target(this.#documents.follow(place))
       case 'schema':
         if (key === 'items' && isJsonArray(json))
-          refuse(place, 'must be one schema: put a list into `prefixItems`')
+          failAt(place, 'must be one schema: put a list into `prefixItems`')
         if (key === 'items' && document.draft === 4 && !isJsonObject(json))
-          refuse(place, 'must be an object or a list')
+          failAt(place, 'must be an object or a list')
         return this.#schema(place)
       case 'schemas':
         return this.#list(place).map(element => this.#schema(element))
@@ -245,7 +250,7 @@ class Reader {
     }
   }
 
-  #schemasByName(place: Place): Map<string, Subschema> {
+  #schemasByName(place: SchemaLocation): Map<string, Subschema> {
     const { draft } = place.document
     const id = draft === 2020 || place.key !== 'properties' ? undefined : draft === 4 ? 'id' : '$id'
     const schemas = new Map<string, Subschema>()
@@ -257,7 +262,7 @@ class Reader {
     return schemas
   }
 
-  #dependencies(place: Place): Keywords {
+  #dependencies(place: SchemaLocation): Keywords {
     const dependentRequired = new Map<string, Set<string>>()
     const dependentSchemas = new Map<string, Subschema>()
     for (const member of this.#members(place)) {
@@ -268,44 +273,44 @@ class Reader {
     return { dependentRequired, dependentSchemas }
   }
 
-  #pattern(place: Place, pattern: string): string {
-    const fault = faultOfPattern(pattern, this.#budget)
-    return fault === undefined ? pattern : refuse(place, `is no regular expression of Java: ${fault}`)
+  #pattern(place: SchemaLocation, pattern: string): string {
+    const fault = validatePattern(pattern, this.#budget)
+    return fault === undefined ? pattern : failAt(place, `is no regular expression of Java: ${fault}`)
   }
 
-  #names(place: Place): Set<string> {
+  #names(place: SchemaLocation): Set<string> {
     return new Set(this.#list(place).map(stringAt))
   }
 
-  #list(place: Place): Place[] {
-    if (!isJsonArray(place.json)) refuse(place, 'must be a list')
+  #list(place: SchemaLocation): SchemaLocation[] {
+    if (!isJsonArray(place.json)) failAt(place, 'must be a list')
     return place.json.map((element, index) => this.#documents.child(place, String(index), element))
   }
 
-  #members(place: Place): Place[] {
-    if (!isJsonObject(place.json)) refuse(place, 'must be an object')
+  #members(place: SchemaLocation): SchemaLocation[] {
+    if (!isJsonObject(place.json)) failAt(place, 'must be an object')
     return Array.from(place.json, ([name, member]) => this.#documents.child(place, name, member))
   }
 }
 
-function stringAt(place: Place): string {
-  return typeof place.json === 'string' ? place.json : refuse(place, 'must be a string')
+function stringAt(place: SchemaLocation): string {
+  return typeof place.json === 'string' ? place.json : failAt(place, 'must be a string')
 }
 
-function typeAt(place: Place): string {
+function typeAt(place: SchemaLocation): string {
   const type = stringAt(place)
   return TYPES.includes(type)
     ? type
-    : refuse(place, `is ${cite(type)}, but must be one of ${TYPES.join(', ')}`)
+    : failAt(place, `is ${cite(type)}, but must be one of ${TYPES.join(', ')}`)
 }
 
-function numberAt(place: Place, syntax: 'number' | 'count'): JsonNumber {
+function numberAt(place: SchemaLocation, syntax: 'number' | 'count'): JsonNumber {
   const { json, key, document } = place
-  if (!(json instanceof JsonNumber)) refuse(place, 'must be a number')
+  if (!(json instanceof JsonNumber)) failAt(place, 'must be a number')
   if (document.draft === 2020) return json
   const value = Number(json.text)
-  if (syntax === 'count' && print(json, 'as sent') !== String(value | 0))
-    refuse(place, 'must be an integer of 32 bits, without a fraction')
-  if (key === 'multipleOf' && value === 0) refuse(place, 'must not be 0')
+  if (syntax === 'count' && printJsonSchema(json, 'as sent') !== String(value | 0))
+    failAt(place, 'must be an integer of 32 bits, without a fraction')
+  if (key === 'multipleOf' && value === 0) failAt(place, 'must not be 0')
   return json
 }

@@ -14,10 +14,10 @@ import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
 
 import { type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import { CompiledCache } from '../compiled-cache.ts'
-import { Budget, SchemaError } from '../format.ts'
+import { SchemaBudget, SchemaError } from '../format.ts'
 import { isMultiple } from './comparison.ts'
 import { CHARACTERS_PER_STEP, cite } from './json-text.ts'
-import { Patterns } from './patterns.ts'
+import { CompiledPatterns } from './patterns.ts'
 import { type Keywords, type Subschema, syntaxOf } from './subschemas.ts'
 
 /** The place in a value that does not fit, such as `.items[2].price`, and the reason. */
@@ -65,14 +65,14 @@ const UNTRACKED = {
   unevaluatedItems: ['$dynamicRef', '$recursiveRef', 'contains', 'anyOf', 'oneOf', 'if'],
 }
 
-export class Validator {
+export class JsonSchemaValidator {
   readonly #root: Subschema
 
-  readonly #patterns = new Patterns()
+  readonly #patterns = new CompiledPatterns()
   readonly #units = new CompiledCache<Subschema, Check>(BYTES_PER_STEP)
   /** An instance keeps all that it has compiled, so it must be dropped with the units. */
   readonly #ajv = new CompiledCache<'ajv', Ajv2020>(BYTES_PER_STEP)
-  #budget = new Budget()
+  #budget = new SchemaBudget()
   readonly #verdicts = new Map<Subschema, Map<object, Fault | undefined>>()
   #depth = 0
   /** The subschemas of the unit that is being translated. */
@@ -87,7 +87,7 @@ export class Validator {
   }
 
   /** Throws a `SchemaError` unless a value from `JSON.parse` fits the schema. */
-  check(value: unknown, budget: Budget): void {
+  check(value: unknown, budget: SchemaBudget): void {
     this.#budget = budget
     let fault = this.#attempt(value, true)
     // Inside `not` or `oneOf`, it is the match that can make a valid value fail.

@@ -5,7 +5,7 @@
  * numbers of their fields, which is all that comparisons and payloads need. They are parsed on first use.
  */
 import * as wkt from '@bufbuild/protobuf/wkt'
-import { Budget } from '../format.ts'
+import { SchemaBudget } from '../format.ts'
 import { descriptorToText } from './descriptor-to-text.ts'
 import { parseProto } from './parser.ts'
 import { SymbolTable } from './symbol-table.ts'
@@ -115,13 +115,13 @@ export function isBuiltIn(path: string): boolean {
 
 /** Returns all built-in files by their paths. Each one comes after those that it needs. */
 export function builtInFiles(): ReadonlyMap<string, ProtoFile> {
-  files ??= new Map(Array.from(texts, ([path, text]) => [path, parseProto(text(), new Budget())]))
+  files ??= new Map(Array.from(texts, ([path, text]) => [path, parseProto(text(), new SchemaBudget())]))
   return files
 }
 
 /** Returns the symbols of the built-in files, unless the package shows that they do not have the name. */
 export function builtInSymbols(fullName: string): SymbolTable | undefined {
   if (!fullName.startsWith('google.') && !fullName.startsWith('confluent.')) return undefined
-  symbols ??= new SymbolTable([...builtInFiles().values()], new Budget(), () => undefined)
+  symbols ??= new SymbolTable([...builtInFiles().values()], new SchemaBudget(), () => undefined)
   return symbols
 }

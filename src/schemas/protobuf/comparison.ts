@@ -5,9 +5,16 @@
  * services are never compared. An imported message counts only if a field uses it. Each pair of these is
  * compared once, from a queue, so neither diamonds nor long chains of messages cost more than their size.
  */
-import type { Budget, Difference } from '../format.ts'
+import type { SchemaBudget, SchemaDifference } from '../format.ts'
 import { isMapEntry, type SymbolTable, type TypeDeclaration } from './symbol-table.ts'
-import { type Field, type Message, type Oneof, type ProtoFile, qualify, SCALARS } from './syntax-tree.ts'
+import {
+  type ProtoField,
+  type ProtoFile,
+  type ProtoMessage,
+  type ProtoOneof,
+  qualify,
+  SCALARS,
+} from './syntax-tree.ts'
 
 export interface LinkedFile {
   readonly file: ProtoFile
@@ -42,12 +49,12 @@ interface FieldType {
   readonly family: string | undefined
 }
 
-export function compare(
+export function compareProto(
   reader: LinkedFile,
   writer: LinkedFile,
   newer: 'reader' | 'writer',
-  budget: Budget,
-): Difference[] {
+  budget: SchemaBudget,
+): SchemaDifference[] {
   return new Comparison(reader, writer, newer === 'reader', budget).run()
 }
 
@@ -55,26 +62,26 @@ class Comparison {
   readonly #reader: LinkedFile
   readonly #writer: LinkedFile
   readonly #isReaderNew: boolean
-  readonly #budget: Budget
-  readonly #differences: Difference[] = []
+  readonly #budget: SchemaBudget
+  readonly #differences: SchemaDifference[] = []
   /** The number of differences, including those beyond `DIFFERENCES_MAX`. */
   #count = 0
   /** The writer's messages that are being compared. Confluent's registry skips their fields if they recur. */
-  readonly #open = new Set<Message>()
+  readonly #open = new Set<ProtoMessage>()
   /** The pairs so far, by the writer's and then by the reader's message. */
   readonly #visited = new Map<TypeDeclaration, Map<TypeDeclaration, Pair>>()
   /** The pairs of imported messages that wait, while one of them is compared. */
   readonly #queue: Pair[] = []
   #current: Pair | undefined
 
-  constructor(reader: LinkedFile, writer: LinkedFile, isReaderNew: boolean, budget: Budget) {
+  constructor(reader: LinkedFile, writer: LinkedFile, isReaderNew: boolean, budget: SchemaBudget) {
     this.#reader = reader
     this.#writer = writer
     this.#isReaderNew = isReaderNew
     this.#budget = budget
   }
 
-  run(): Difference[] {
+  run(): SchemaDifference[] {
     const [reader, writer] = [this.#reader.file, this.#writer.file]
     const place = { name: '', readerScope: reader.package, writerScope: writer.package }
     if (reader.package !== writer.package) {
@@ -90,7 +97,7 @@ class Comparison {
     return this.#differences
   }
 
-  #nested(readers: Message[], writers: Message[], outer: Place): void {
+  #nested(readers: ProtoMessage[], writers: ProtoMessage[], outer: Place): void {
     if (writers.length === 0) return
     const readersByName = this.#index(readers, 'name')
     for (const [name, writer] of this.#index(writers, 'name')) {
@@ -106,7 +113,7 @@ class Comparison {
     }
   }
 
-  #message(reader: Message, writer: Message, place: Place, isOpen = this.#open.has(writer)): void {
+  #message(reader: ProtoMessage, writer: ProtoMessage, place: Place, isOpen = this.#open.has(writer)): void {
     if (!isOpen) {
       this.#open.add(writer)
       this.#fields(reader, writer, place)
@@ -115,7 +122,7 @@ class Comparison {
     if (!isOpen) this.#open.delete(writer)
   }
 
-  #fields(reader: Message, writer: Message, place: Place): void {
+  #fields(reader: ProtoMessage, writer: ProtoMessage, place: Place): void {
     const [readerFields, writerFields] = [
       this.#index(reader.fields, 'number'),
       this.#index(writer.fields, 'number'),
@@ -132,7 +139,7 @@ class Comparison {
         this.#required('REQUIRED_FIELD_ADDED', field, this.#isReaderNew, place)
   }
 
-  #required(kind: string, field: Field, isNew: boolean, place: Place): void {
+  #required(kind: string, field: ProtoField, isNew: boolean, place: Place): void {
     const advice = isNew
       ? `make the new field ${describe(field, place)} optional, because the old schema does not have it`
       : `keep the required field ${describe(field, place)}`
@@ -140,7 +147,12 @@ class Comparison {
   }
 
   /** Compares oneofs. Takes the fields that the reader has in one out of `writerFields`, uncompared. */
-  #oneofs(readers: Oneof[], writers: Oneof[], writerFields: Map<number, Field>, place: Place): void {
+  #oneofs(
+    readers: ProtoOneof[],
+    writers: ProtoOneof[],
+    writerFields: Map<number, ProtoField>,
+    place: Place,
+  ): void {
     const inOneofs = this.#index(
       writers.flatMap(({ fields }) => fields),
       'number',
@@ -179,7 +191,7 @@ class Comparison {
     }
   }
 
-  #field(reader: Field, writer: Field, place: Place, oneof: string): void {
+  #field(reader: ProtoField, writer: ProtoField, place: Place, oneof: string): void {
     const isSameScalar =
       reader.type === writer.type && SCALARS.has(reader.type) && reader.keyType === writer.keyType
     if (isSameScalar && reader.label === writer.label) return
@@ -211,7 +223,7 @@ class Comparison {
     }
   }
 
-  #typeOf({ keyType, type }: Field, { symbols }: LinkedFile, scope: string): FieldType {
+  #typeOf({ keyType, type }: ProtoField, { symbols }: LinkedFile, scope: string): FieldType {
     const find = (name: string) => (SCALARS.has(name) ? undefined : symbols.type(name, scope, this.#budget))
     let declaration = find(type)
     if (!keyType && declaration?.entry) {
@@ -232,7 +244,8 @@ class Comparison {
     const pairs = this.#visited.get(writer)
     const earlier = pairs?.get(reader)
     if (earlier && !earlier.isOpen) return true
-    const isOpen = this.#open.has(writer.node as Message) || (pairs !== undefined && this.#isOnPath(writer))
+    const isOpen =
+      this.#open.has(writer.node as ProtoMessage) || (pairs !== undefined && this.#isOnPath(writer))
     if (earlier && isOpen) return true
     const pair = { reader, writer, isOpen, parent: this.#current }
     this.#visited.set(writer, (pairs ?? new Map()).set(reader, pair))
@@ -242,7 +255,7 @@ class Comparison {
     for (this.#current of this.#queue) {
       const { reader, writer, isOpen } = this.#current
       const place = { name: localName(reader), readerScope: reader.fullName, writerScope: writer.fullName }
-      this.#message(reader.node as Message, writer.node as Message, place, isOpen)
+      this.#message(reader.node as ProtoMessage, writer.node as ProtoMessage, place, isOpen)
     }
     this.#current = undefined
     this.#queue.length = 0
@@ -286,6 +299,6 @@ function localName({ fullName, file }: TypeDeclaration): string {
   return file.package ? fullName.slice(file.package.length + 1) : fullName
 }
 
-function describe(field: Field, place: Place): string {
+function describe(field: ProtoField, place: Place): string {
   return `\`${place.name}.${field.name}\` (number ${field.number})`
 }

@@ -10,21 +10,21 @@
  */
 import { create, type MessageInitShape } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 import { optionsToDescriptor } from './descriptor-options.ts'
 import type { SymbolTable, TypeDeclaration } from './symbol-table.ts'
 import {
-  type Enum,
-  type Field,
-  type Group,
-  type Message,
   optionText,
+  type ProtoEnum,
+  type ProtoField,
   type ProtoFile,
+  type ProtoGroup,
+  type ProtoMessage,
+  type ProtoRange,
+  type ProtoReserved,
+  type ProtoService,
   qualify,
-  type Range,
-  type Reserved,
   SCALARS,
-  type Service,
 } from './syntax-tree.ts'
 
 type FieldInit = MessageInitShape<typeof wkt.FieldDescriptorProtoSchema>
@@ -39,10 +39,10 @@ export class DescriptorBuilder {
   readonly usedFiles = new Set<ProtoFile>()
   readonly #symbols: SymbolTable
   readonly #isProtoc: boolean
-  readonly #budget: Budget
+  readonly #budget: SchemaBudget
   #isProto3 = false
 
-  constructor(symbols: SymbolTable, dialect: 'confluent' | 'protoc', budget: Budget) {
+  constructor(symbols: SymbolTable, dialect: 'confluent' | 'protoc', budget: SchemaBudget) {
     this.#symbols = symbols
     this.#isProtoc = dialect === 'protoc'
     this.#budget = budget
@@ -67,7 +67,7 @@ export class DescriptorBuilder {
     })
   }
 
-  #message(message: Message, outer: string): MessageInit {
+  #message(message: ProtoMessage, outer: string): MessageInit {
     const { oneofs, extensions, reserved, options } = message
     const ranges = extensions.flatMap(one => one.ranges)
     this.#budget.spend(10 + 2 * (oneofs.length + options.length) + ranges.length + reserved.flat().length)
@@ -79,7 +79,7 @@ export class DescriptorBuilder {
       name,
       options: optionsToDescriptor(wkt.OneofOptionsSchema, options) ?? noOptions,
     }))
-    const members = ({ fields, groups }: Pick<Message, 'fields' | 'groups'>, oneofIndex?: number) => [
+    const members = ({ fields, groups }: Pick<ProtoMessage, 'fields' | 'groups'>, oneofIndex?: number) => [
       ...fields.map(field => {
         const init = field.keyType ? this.#map(field, scope, nestedType) : this.#field(field, scope)
         if (oneofIndex !== undefined) return { ...init, label: OPTIONAL, oneofIndex }
@@ -108,7 +108,7 @@ export class DescriptorBuilder {
     } as MessageInit
   }
 
-  #field({ label, type, name, number, options }: Field, scope: string): FieldInit {
+  #field({ label, type, name, number, options }: ProtoField, scope: string): FieldInit {
     this.#budget.spend(4 + 4 * options.length + ((scope.length + name.length) >> 5))
     return {
       name,
@@ -122,7 +122,7 @@ export class DescriptorBuilder {
   }
 
   /** Returns the field for a map, and adds its entry message to `nested`. */
-  #map(field: Field, scope: string, nested: MessageInit[]): FieldInit {
+  #map(field: ProtoField, scope: string, nested: MessageInit[]): FieldInit {
     const name = `${this.#isProtoc ? camelCase(`_${field.name}`) : confluentEntryName(field.name)}Entry`
     const member = (name: string, number: number, type: string) =>
       this.#field({ label: undefined, keyType: undefined, type, name, number, options: [] }, scope)
@@ -134,14 +134,14 @@ export class DescriptorBuilder {
   }
 
   /** Returns the field for a group, and adds its message to `nested`. */
-  #group({ label, name, number, fields }: Group, scope: string, nested: MessageInit[]): FieldInit {
+  #group({ label, name, number, fields }: ProtoGroup, scope: string, nested: MessageInit[]): FieldInit {
     const message = { name, field: fields.map(field => this.#field(field, scope)) } as MessageInit
     nested.push(message)
     const field = { label, keyType: undefined, type: 'bytes', name: name.toLowerCase(), number, options: [] }
     return { ...this.#field(field, scope), type: Type.GROUP, typeName: `.${scope}.${name}` }
   }
 
-  #extensions(parent: ProtoFile | Message, scope: string): FieldInit[] {
+  #extensions(parent: ProtoFile | ProtoMessage, scope: string): FieldInit[] {
     return parent.extends.flatMap(({ extendee, fields }) =>
       fields.map(
         field =>
@@ -154,7 +154,12 @@ export class DescriptorBuilder {
     )
   }
 
-  #enum({ name, values, reserved, options }: Enum): MessageInitShape<typeof wkt.EnumDescriptorProtoSchema> {
+  #enum({
+    name,
+    values,
+    reserved,
+    options,
+  }: ProtoEnum): MessageInitShape<typeof wkt.EnumDescriptorProtoSchema> {
     this.#budget.spend(5 + 2 * values.length + reserved.flat().length)
     return {
       name,
@@ -167,7 +172,7 @@ export class DescriptorBuilder {
     }
   }
 
-  #service(service: Service, scope: string): MessageInitShape<typeof wkt.ServiceDescriptorProtoSchema> {
+  #service(service: ProtoService, scope: string): MessageInitShape<typeof wkt.ServiceDescriptorProtoSchema> {
     this.#budget.spend(2 + 2 * service.methods.length)
     const streaming = (isStream: boolean) => (this.#isProtoc ? isStream || undefined : isStream)
     return {
@@ -196,11 +201,11 @@ export class DescriptorBuilder {
 }
 
 /** The end of a range is its last number in an enum, and the next one in a message. `gap` is 0 or 1. */
-function boundsOf({ first, last }: Range, gap: number): { start: number; end: number } {
+function boundsOf({ first, last }: ProtoRange, gap: number): { start: number; end: number } {
   return { start: first, end: ((last ?? first) + gap) | 0 }
 }
 
-function reservedOf(statements: Reserved[][], gap: number) {
+function reservedOf(statements: ProtoReserved[][], gap: number) {
   const items = statements.flat()
   return {
     reservedRange: items.flatMap(item => (typeof item === 'string' ? [] : boundsOf(item, gap))),

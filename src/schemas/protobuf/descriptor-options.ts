@@ -9,8 +9,8 @@ import { isReflectMessage, type ReflectList, type ReflectMessage, reflect } from
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { ProtobufReader } from '../../protocol/protobuf/protobuf-reader.ts'
 import { mergeOptions } from './option-normalizer.ts'
-import { quote } from './printer.ts'
-import { itemsOf, type Option, type OptionValue } from './syntax-tree.ts'
+import { quoteProto } from './printer.ts'
+import { type OptionValue, optionItemsOf, type ProtoOption } from './syntax-tree.ts'
 
 /** The fields of each message of options, in the order of the text. Messages that are not here keep all. */
 const KEPT: Record<string, string> = {
@@ -76,7 +76,7 @@ export function optionsToText<Desc extends DescMessage>(
 function membersToText(message: ReflectMessage, sign: string): string[] {
   const print = (field: DescField, value: unknown) => {
     if (isReflectMessage(value)) return `{ ${membersToText(value, ':').join(' ')} }`
-    return typeof value === 'string' ? quote(value) : (field.enum?.value[value as number]?.name ?? value)
+    return typeof value === 'string' ? quoteProto(value) : (field.enum?.value[value as number]?.name ?? value)
   }
   return fieldsOf(message.desc)
     .filter(field => message.isSet(field))
@@ -90,11 +90,11 @@ function membersToText(message: ReflectMessage, sign: string): string[] {
 function metaToText(bytes: Buffer): string {
   const [docs, params, tags, rules] = readParts(bytes, META_FIELDS)
   const textsOf = (part: Buffer, names: string[]) => readParts(part, names).map(all => `${all.at(-1) ?? ''}`)
-  const member = (name: string, text: string) => (text ? `${name}: ${quote(text)} ` : '')
+  const member = (name: string, text: string) => (text ? `${name}: ${quoteProto(text)} ` : '')
   const list = (name: string, items: string[]) => (items.length > 0 ? `${name}: [${items}] ` : '')
   const entries = new Map(params!.map(part => textsOf(part, PARAM_FIELDS) as [string, string]))
   const paramTexts = Array.from(entries, ([key, value]) => {
-    const members = [`key: ${quote(key)}`, `value: ${quote(value)}`]
+    const members = [`key: ${quoteProto(key)}`, `value: ${quoteProto(value)}`]
     // The parameters of a decimal have the other order in Confluent's text.
     return `{ ${key === 'precision' || key === 'scale' ? members.reverse() : members} }`
   })
@@ -105,7 +105,7 @@ function metaToText(bytes: Buffer): string {
         .join(''),
     )
     .flatMap(members => (members ? [`{ ${members} }`] : []))
-  const tagTexts = tags!.map(tag => quote(`${tag}`))
+  const tagTexts = tags!.map(tag => quoteProto(`${tag}`))
   return (
     member('doc', `${docs!.at(-1) ?? ''}`) +
     list('params', paramTexts) +
@@ -131,7 +131,7 @@ function readParts(bytes: Buffer, names: string[]): Buffer[][] {
 /** Returns the options for a descriptor, or undefined if it has none. Values that do not fit are left out. */
 export function optionsToDescriptor<Desc extends DescMessage>(
   schema: Desc,
-  options: readonly Option[],
+  options: readonly ProtoOption[],
 ): MessageShape<Desc> | undefined {
   if (options.length === 0) return undefined
   const byName = Map.groupBy(options, ({ name }) => name.replace(/^\./, ''))
@@ -166,7 +166,7 @@ function toMessage(
 
 function toValue(field: DescField, value: OptionValue): unknown {
   if (value.kind === 'message')
-    return field.message && toMessage(field.message, ({ name }) => itemsOf(value.members.get(name)))
+    return field.message && toMessage(field.message, ({ name }) => optionItemsOf(value.members.get(name)))
   if (value.kind === 'list' || field.message) return undefined
   if (field.enum) return field.enum.values.find(({ name }) => name === value.text)?.number
   if (field.scalar === ScalarType.BOOL) return value.text.toLowerCase() === 'true'
@@ -178,7 +178,7 @@ function writeParts(value: OptionValue, names: string[]): Uint8Array {
   const writer = new BinaryWriter()
   for (const [index, name] of names.entries()) {
     const inner = name === 'params' ? PARAM_FIELDS : name === 'rules' ? RULE_FIELDS : undefined
-    for (const item of itemsOf(value.kind === 'message' ? value.members.get(name) : undefined)) {
+    for (const item of optionItemsOf(value.kind === 'message' ? value.members.get(name) : undefined)) {
       const bytes = inner ? writeParts(item, inner) : Buffer.from('text' in item ? item.text : '')
       const isDefault = bytes.length === 0 && name !== 'tags' && names !== PARAM_FIELDS
       if (!isDefault) writer.tag(index + 1, WireType.LengthDelimited).bytes(bytes)

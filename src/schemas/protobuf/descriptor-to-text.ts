@@ -8,7 +8,7 @@ import { isFieldSet } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
 import { optionsToText } from './descriptor-options.ts'
 import { NO_EDITIONS } from './parser.ts'
-import { quote } from './printer.ts'
+import { quoteProto } from './printer.ts'
 
 const FIELD = wkt.FieldDescriptorProtoSchema.field
 
@@ -19,9 +19,9 @@ export function descriptorToText(file: wkt.FileDescriptorProto): string {
   const [publics, weaks] = [new Set(file.publicDependency), new Set(file.weakDependency)]
   const importKind = (index: number) => (publics.has(index) ? 'public' : weaks.has(index) ? 'weak' : '')
   return [
-    file.syntax && `syntax = ${quote(file.syntax)};`,
+    file.syntax && `syntax = ${quoteProto(file.syntax)};`,
     file.package && `package ${file.package};`,
-    ...file.dependency.map((path, index) => `import ${importKind(index)} ${quote(path)};`),
+    ...file.dependency.map((path, index) => `import ${importKind(index)} ${quoteProto(path)};`),
     ...statements(optionsToText(wkt.FileOptionsSchema, file.options)),
     ...file.messageType.map(message => messageText(message, isProto3)),
     ...file.enumType.map(enumText),
@@ -41,7 +41,7 @@ function messageText(message: wkt.DescriptorProto, isProto3: boolean): string {
   }
   return block(`message ${message.name}`, [
     ...message.reservedRange.map(({ start, end }) => `reserved ${rangeText(start, end - 1)};`),
-    ...message.reservedName.map(name => `reserved ${quote(name)};`),
+    ...message.reservedName.map(name => `reserved ${quoteProto(name)};`),
     ...statements(optionsToText(wkt.MessageOptionsSchema, message.options)),
     ...fields,
     ...message.oneofDecl.flatMap(({ name, options }, index) => {
@@ -68,8 +68,8 @@ function labelOf(field: wkt.FieldDescriptorProto, isProto3: boolean): string {
 function fieldText(field: wkt.FieldDescriptorProto, label: string, isProto3: boolean): string {
   const options = optionsToText(wkt.FieldOptionsSchema, field.options)
   if (!isProto3 && isFieldSet(field, FIELD.defaultValue))
-    options.push(`default = ${quote(field.defaultValue)}`)
-  if (isFieldSet(field, FIELD.jsonName)) options.push(`json_name = ${quote(field.jsonName)}`)
+    options.push(`default = ${quoteProto(field.defaultValue)}`)
+  if (isFieldSet(field, FIELD.jsonName)) options.push(`json_name = ${quoteProto(field.jsonName)}`)
   const type = field.typeName || wkt.FieldDescriptorProto_Type[field.type].toLowerCase()
   return `${label} ${type} ${field.name} = ${field.number}${bracketed(options)};`
 }
@@ -88,7 +88,7 @@ function extendTexts(fields: wkt.FieldDescriptorProto[], isProto3: boolean): str
 function enumText(node: wkt.EnumDescriptorProto): string {
   return block(`enum ${node.name}`, [
     ...node.reservedRange.map(({ start, end }) => `reserved ${rangeText(start, end)};`),
-    ...node.reservedName.map(name => `reserved ${quote(name)};`),
+    ...node.reservedName.map(name => `reserved ${quoteProto(name)};`),
     ...statements(optionsToText(wkt.EnumOptionsSchema, node.options)),
     ...node.value.map(
       ({ name, number, options }) =>

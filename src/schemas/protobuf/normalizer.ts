@@ -4,27 +4,27 @@
  *
  * This is also where a file is checked: it is valid if its names can be resolved.
  */
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 import { compareText, OptionNormalizer } from './option-normalizer.ts'
 import { isMapEntry, type SymbolTable, type TypeDeclaration } from './symbol-table.ts'
 import {
-  type Enum,
-  type Extend,
-  type Field,
-  type Group,
   isMapKey,
-  type Message,
   type MethodType,
+  type ProtoEnum,
+  type ProtoExtend,
+  type ProtoField,
   type ProtoFile,
+  type ProtoGroup,
+  type ProtoMessage,
+  type ProtoRange,
+  type ProtoReserved,
+  type ProtoService,
   qualify,
-  type Range,
-  type Reserved,
   SCALARS,
-  type Service,
 } from './syntax-tree.ts'
 
 /** Throws a `SchemaError` if the file uses a type that `symbols` does not have. */
-export function normalize(file: ProtoFile, symbols: SymbolTable, budget: Budget): ProtoFile {
+export function normalizeProto(file: ProtoFile, symbols: SymbolTable, budget: SchemaBudget): ProtoFile {
   const scope = new Scope(file.package, symbols, budget)
   return {
     syntax: file.syntax === 'proto3' ? 'proto3' : undefined,
@@ -40,18 +40,20 @@ export function normalize(file: ProtoFile, symbols: SymbolTable, budget: Budget)
 class Scope {
   readonly #name: string
   readonly #symbols: SymbolTable
-  readonly #budget: Budget
+  readonly #budget: SchemaBudget
   readonly #options: OptionNormalizer
 
-  constructor(name: string, symbols: SymbolTable, budget: Budget) {
+  constructor(name: string, symbols: SymbolTable, budget: SchemaBudget) {
     this.#name = name
     this.#symbols = symbols
     this.#budget = budget
     this.#options = new OptionNormalizer(name, symbols, budget)
   }
 
-  declarations(parent: ProtoFile | Message): Pick<Message, 'options' | 'messages' | 'enums' | 'extends'> {
-    const inside = ({ name }: Message | Enum) =>
+  declarations(
+    parent: ProtoFile | ProtoMessage,
+  ): Pick<ProtoMessage, 'options' | 'messages' | 'enums' | 'extends'> {
+    const inside = ({ name }: ProtoMessage | ProtoEnum) =>
       new Scope(qualify(this.#name, name), this.#symbols, this.#budget)
     return {
       options: this.#options.normalize(parent.options),
@@ -61,7 +63,7 @@ class Scope {
     }
   }
 
-  service({ name, options, methods }: Service): Service {
+  service({ name, options, methods }: ProtoService): ProtoService {
     const typeOf = ({ type, isStream }: MethodType) => ({
       type: `.${this.#resolve(type, name).fullName}`,
       isStream,
@@ -78,7 +80,7 @@ class Scope {
     }
   }
 
-  #message(message: Message): Message {
+  #message(message: ProtoMessage): ProtoMessage {
     const oneofs = message.oneofs
       .filter(({ fields }) => fields.length > 0)
       .map(({ name, options, fields, groups }) => ({
@@ -102,7 +104,7 @@ class Scope {
     }
   }
 
-  #enum(node: Enum): Enum {
+  #enum(node: ProtoEnum): ProtoEnum {
     const values = node.values.map(value => ({ ...value, options: this.#options.normalize(value.options) }))
     return {
       ...node,
@@ -112,7 +114,7 @@ class Scope {
     }
   }
 
-  #extends(list: Extend[]): Extend[] {
+  #extends(list: ProtoExtend[]): ProtoExtend[] {
     if (list.length === 0) return list
     const filled = list.filter(({ fields }) => fields.length > 0)
     const groups = Map.groupBy(filled, ({ extendee, fields }) => this.#resolve(extendee, fields[0]!.name))
@@ -122,15 +124,15 @@ class Scope {
     }))
   }
 
-  #groups(groups: Group[]): Group[] {
+  #groups(groups: ProtoGroup[]): ProtoGroup[] {
     return groups.map(group => ({ ...group, fields: this.#fields(group.fields) })).sort(byNumber)
   }
 
-  #fields(fields: Field[]): Field[] {
+  #fields(fields: ProtoField[]): ProtoField[] {
     return fields.map(field => this.#field(field)).sort(byNumber)
   }
 
-  #field({ label, keyType, type, name, number, options }: Field): Field {
+  #field({ label, keyType, type, name, number, options }: ProtoField): ProtoField {
     if (!keyType && !SCALARS.has(type)) {
       const { fullName, entry } = this.#resolve(type, name)
       if (entry && !(isMapKey(entry.keyType) && entry.type))
@@ -162,12 +164,12 @@ function byNumber(a: { number: number }, b: { number: number }): number {
   return a.number - b.number
 }
 
-function shortest({ first, last }: Range): Range {
+function shortest({ first, last }: ProtoRange): ProtoRange {
   return { first, last: last === first ? undefined : last }
 }
 
 /** Returns one statement for each item: numbers first, then names. */
-function normalizeReserved(statements: Reserved[][]): Reserved[][] {
+function normalizeReserved(statements: ProtoReserved[][]): ProtoReserved[][] {
   if (statements.length === 0) return statements
   const items = statements.flat()
   const ranges = items.filter(item => typeof item !== 'string')

@@ -2,9 +2,9 @@
  * Rewrites options into the form of `normalize=true`, in which `(a).b = 1, (a).c = 0x10` is the same as
  * `(pkg.a) = { c: 16, b: 1 }`. The values of options are never checked against their types.
  */
-import type { Budget } from '../format.ts'
+import type { SchemaBudget } from '../format.ts'
 import type { SymbolTable } from './symbol-table.ts'
-import { itemsOf, type Option, type OptionValue } from './syntax-tree.ts'
+import { type OptionValue, optionItemsOf, type ProtoOption } from './syntax-tree.ts'
 
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
@@ -14,7 +14,7 @@ export function compareText(a: string, b: string): number {
  * Returns the one value that several options with the same name have together. The members of messages are
  * merged, and any other value replaces what came before it.
  */
-export function mergeOptions(options: readonly Option[]): OptionValue {
+export function mergeOptions(options: readonly ProtoOption[]): OptionValue {
   const values = options.map(nestedValue)
   const start = values.findLastIndex(({ kind }) => kind !== 'message') + 1
   if (start >= values.length - 1) return values.at(-1)!
@@ -23,7 +23,7 @@ export function mergeOptions(options: readonly Option[]): OptionValue {
   for (const [name, group] of Map.groupBy(all, ([name]) => name)) {
     const distinct = new Map<string, OptionValue>()
     if (group.length > 1)
-      for (const item of group.flatMap(([, value]) => itemsOf(value))) distinct.set(keyOf(item), item)
+      for (const item of group.flatMap(([, value]) => optionItemsOf(value))) distinct.set(keyOf(item), item)
     members.set(name, group.length > 1 ? { kind: 'list', items: [...distinct.values()] } : group[0]![1])
   }
   return { kind: 'message', members }
@@ -32,15 +32,15 @@ export function mergeOptions(options: readonly Option[]): OptionValue {
 export class OptionNormalizer {
   readonly #scope: string
   readonly #symbols: SymbolTable
-  readonly #budget: Budget
+  readonly #budget: SchemaBudget
 
-  constructor(scope: string, symbols: SymbolTable, budget: Budget) {
+  constructor(scope: string, symbols: SymbolTable, budget: SchemaBudget) {
     this.#scope = scope
     this.#symbols = symbols
     this.#budget = budget
   }
 
-  normalize(options: Option[]): Option[] {
+  normalize(options: ProtoOption[]): ProtoOption[] {
     if (options.length === 0) return options
     const mergeable = new Set<string>()
     const resolved = options.map(option => {
@@ -82,14 +82,14 @@ export class OptionNormalizer {
       const found =
         written.startsWith('[') && this.#symbols.extension(written.slice(1, -1), this.#scope, this.#budget)
       const name = found ? `[${found.fullName}]` : written
-      if (itemsOf(member).length > 0 && !members.has(name)) members.set(name, this.#value(member))
+      if (optionItemsOf(member).length > 0 && !members.has(name)) members.set(name, this.#value(member))
     }
     return { kind: 'message', members: new Map(sortedMembers(members)) }
   }
 }
 
 /** Returns the value of `(a).b.c = 1` as `{ b: { c: 1 } }`. */
-function nestedValue({ path, value }: Option): OptionValue {
+function nestedValue({ path, value }: ProtoOption): OptionValue {
   return path.reduceRight<OptionValue>(
     (inner, name) => ({ kind: 'message', members: new Map([[name.replace(/[()]/g, ''), inner]]) }),
     value,
@@ -114,7 +114,7 @@ const DIGITS_MAX = 400
 let threeDecimals: Intl.NumberFormat | undefined
 
 /** Returns a number in decimal digits. As in Confluent's registry, it is rounded to three decimal places. */
-function normalizeNumber(text: string, budget: Budget): string {
+function normalizeNumber(text: string, budget: SchemaBudget): string {
   if (text.length > DIGITS_MAX || /^[1-9]\d*$/.test(text)) return text
   const [, sign, hex, octal, digits] = INTEGER.exec(text) ?? []
   if (sign !== undefined) return `${BigInt(digits ?? (hex ? `0x${hex}` : `0o${octal}`)) * (sign ? -1n : 1n)}`

@@ -6,50 +6,50 @@
  * - It takes a step for each statement and each value, and more where they are nested deeply. So the budget
  *   also bounds the printed text, with its indentation.
  */
-import type { Budget } from '../format.ts'
-import { isWord, Scanner } from './scanner.ts'
+import type { SchemaBudget } from '../format.ts'
+import { isWord, ProtoScanner } from './scanner.ts'
 import {
-  type Enum,
-  type Extend,
   FIELD_NUMBER_MAX,
-  type Field,
-  type Group,
   isMapKey,
-  itemsOf,
-  type Label,
-  type Message,
   type MethodType,
-  type Oneof,
-  type Option,
   type OptionValue,
+  optionItemsOf,
+  type ProtoEnum,
+  type ProtoExtend,
+  type ProtoField,
   type ProtoFile,
-  type Range,
-  type Reserved,
+  type ProtoGroup,
+  type ProtoLabel,
+  type ProtoMessage,
+  type ProtoOneof,
+  type ProtoOption,
+  type ProtoRange,
+  type ProtoReserved,
+  type ProtoService,
   SCALARS,
-  type Service,
 } from './syntax-tree.ts'
 
 export const NO_EDITIONS = 'editions are not supported; use the syntax proto2 or proto3'
 
 /** Throws a `SchemaError` with the line and the column of the first fault. */
-export function parseProto(text: string, budget: Budget): ProtoFile {
+export function parseProto(text: string, budget: SchemaBudget): ProtoFile {
   return new Parser(text, budget).file()
 }
 
 class Parser {
-  readonly #scanner: Scanner
-  readonly #budget: Budget
+  readonly #scanner: ProtoScanner
+  readonly #budget: SchemaBudget
   #syntax: ProtoFile['syntax']
   #depth = 0
 
-  constructor(text: string, budget: Budget) {
-    this.#scanner = new Scanner(text)
+  constructor(text: string, budget: SchemaBudget) {
+    this.#scanner = new ProtoScanner(text)
     this.#budget = budget
     budget.spend(text.length >> 4)
   }
 
   file(): ProtoFile {
-    const scanner: Scanner = this.#scanner
+    const scanner: ProtoScanner = this.#scanner
     const lists = { imports: [], publicImports: [], options: [], extends: [], services: [] }
     const file: ProtoFile = { syntax: undefined, package: '', messages: [], enums: [], ...lists }
     const [types, services] = [new Set<string>(), new Set<string>()]
@@ -89,8 +89,8 @@ class Parser {
     else if (first !== 'weak') file.imports.push(path)
   }
 
-  #message(name = this.#scanner.word('the name of the message')): Message {
-    const message: Message = {
+  #message(name = this.#scanner.word('the name of the message')): ProtoMessage {
+    const message: ProtoMessage = {
       kind: 'message',
       name,
       reserved: [],
@@ -116,7 +116,7 @@ class Parser {
     return message
   }
 
-  #extensions(): Message['extensions'][number] {
+  #extensions(): ProtoMessage['extensions'][number] {
     const ranges = this.#separated(() => this.#range())
     const [steps, start] = [this.#budget.steps, this.#scanner.position]
     const options = this.#optionList()
@@ -125,9 +125,9 @@ class Parser {
     return this.#ended({ ranges, options })
   }
 
-  #oneof(): Oneof {
+  #oneof(): ProtoOneof {
     const name = this.#scanner.word('the name of the oneof')
-    const oneof: Oneof = { name, options: [], fields: [], groups: [] }
+    const oneof: ProtoOneof = { name, options: [], fields: [], groups: [] }
     const member = (word: string) => {
       if (word === 'option') oneof.options.push(this.#optionStatement())
       else if (word === 'group') oneof.groups.push(this.#group(undefined))
@@ -137,23 +137,23 @@ class Parser {
     return oneof
   }
 
-  #extend(): Extend {
-    const extend: Extend = { extendee: this.#scanner.word('the name of a message'), fields: [] }
+  #extend(): ProtoExtend {
+    const extend: ProtoExtend = { extendee: this.#scanner.word('the name of a message'), fields: [] }
     // Confluent's registry forgets the groups of an extension.
     this.#block('a field', word => this.#labeledField(word, extend.fields, []))
     return extend
   }
 
-  #group(label: Label | undefined): Group {
+  #group(label: ProtoLabel | undefined): ProtoGroup {
     const name = this.#scanner.word('the name of the group')
     this.#scanner.expect('=')
-    const group: Group = { label, name, number: this.#scanner.integer(), fields: [] }
+    const group: ProtoGroup = { label, name, number: this.#scanner.integer(), fields: [] }
     this.#block('a field', word => this.#labeledField(word, group.fields, undefined), false)
     return group
   }
 
-  #labeledField(word: string, fields: Field[], groups: Group[] | undefined): void {
-    const scanner: Scanner = this.#scanner
+  #labeledField(word: string, fields: ProtoField[], groups: ProtoGroup[] | undefined): void {
+    const scanner: ProtoScanner = this.#scanner
     const label = word === 'optional' || word === 'required' || word === 'repeated' ? word : undefined
     const isProto3 = this.#syntax === 'proto3'
     if (isProto3 && label === 'required') scanner.fail('proto3 has no required fields; remove "required"')
@@ -166,8 +166,8 @@ class Parser {
     else scanner.fail('a group cannot contain a group; use a message')
   }
 
-  #field(label: Label | undefined, type: string): Field {
-    const scanner: Scanner = this.#scanner
+  #field(label: ProtoLabel | undefined, type: string): ProtoField {
+    const scanner: ProtoScanner = this.#scanner
     let keyType: string | undefined
     if (type === 'map') {
       scanner.expect('<')
@@ -186,7 +186,7 @@ class Parser {
   }
 
   /** Moves `default` and `json_name` to the end. The type of the field decides how a default is printed. */
-  #fieldOptions(type: string): Option[] {
+  #fieldOptions(type: string): ProtoOption[] {
     const written = this.#optionList()
     if (written.length === 0) return written
     const options = written.filter(({ name }) => name !== 'default' && name !== 'json_name')
@@ -204,8 +204,8 @@ class Parser {
     return options
   }
 
-  #enum(name = this.#scanner.word('the name of the enum')): Enum {
-    const node: Enum = { kind: 'enum', name, reserved: [], options: [], values: [] }
+  #enum(name = this.#scanner.word('the name of the enum')): ProtoEnum {
+    const node: ProtoEnum = { kind: 'enum', name, reserved: [], options: [], values: [] }
     this.#block('a value', word => {
       if (word === 'option') node.options.push(this.#optionStatement())
       else if (word === 'reserved') node.reserved.push(this.#reserved())
@@ -221,16 +221,16 @@ class Parser {
     return node
   }
 
-  #service(name: string): Service {
-    const scanner: Scanner = this.#scanner
-    const service: Service = { name, options: [], methods: [] }
+  #service(name: string): ProtoService {
+    const scanner: ProtoScanner = this.#scanner
+    const service: ProtoService = { name, options: [], methods: [] }
     const option = (word: string) =>
       word === 'option' ? this.#optionStatement() : scanner.fail('a service has only "rpc" and "option"')
     this.#block('"rpc"', word => {
       if (word !== 'rpc') return void service.options.push(option(word))
       const [name, input] = [scanner.word('the name of the method'), this.#methodType()]
       scanner.keyword('returns')
-      const [output, options] = [this.#methodType(), [] as Option[]]
+      const [output, options] = [this.#methodType(), [] as ProtoOption[]]
       if (!scanner.accept(';')) this.#block('"option"', word => options.push(option(word)))
       service.methods.push({ name, input, output, options })
     })
@@ -245,14 +245,14 @@ class Parser {
     return { type, isStream: word === 'stream' }
   }
 
-  #reserved(): Reserved[] {
+  #reserved(): ProtoReserved[] {
     const item = () => (this.#scanner.isAtString ? this.#plain(this.#scanner.string()) : this.#range())
     const items = this.#ended(this.#separated(item))
     this.#scanner.endLine()
     return items
   }
 
-  #range(): Range {
+  #range(): ProtoRange {
     const first = this.#scanner.integer()
     if (this.#scanner.peek() !== 't') return { first, last: undefined }
     this.#scanner.keyword('to')
@@ -261,18 +261,18 @@ class Parser {
     return { first, last: word === 'max' ? FIELD_NUMBER_MAX : this.#scanner.integer(word) }
   }
 
-  #optionStatement(): Option {
+  #optionStatement(): ProtoOption {
     return this.#ended(this.#option())
   }
 
-  #optionList(): Option[] {
+  #optionList(): ProtoOption[] {
     if (!this.#scanner.accept('[')) return []
     const options = this.#separated(() => this.#option())
     this.#scanner.expect(']')
     return options
   }
 
-  #option(): Option {
+  #option(): ProtoOption {
     const written = this.#optionName('(', ')')
     const isCustom = written.startsWith('(')
     const path: string[] = []
@@ -330,8 +330,8 @@ class Parser {
       const [value, earlier] = [this.#value(), members.get(name)]
       if (earlier === undefined) members.set(name, value)
       else {
-        const items = itemsOf(earlier)
-        for (const item of itemsOf(value)) items.push(item)
+        const items = optionItemsOf(earlier)
+        for (const item of optionItemsOf(value)) items.push(item)
         members.set(name, { kind: 'list', items })
       }
       if (!this.#scanner.accept(',')) this.#scanner.accept(';')

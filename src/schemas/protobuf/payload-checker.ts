@@ -9,7 +9,7 @@ import { isUtf8 } from 'node:buffer'
 import type { DescExtension, DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { WireType } from '@bufbuild/protobuf/wire'
 import { FieldDescriptorProto_Label, FieldDescriptorProto_Type as Type } from '@bufbuild/protobuf/wkt'
-import { type Budget, SchemaError } from '../format.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 
 /** The facts about a message that the check needs. */
 interface Layout {
@@ -48,7 +48,7 @@ export class PayloadChecker {
   readonly #extensions: Map<DescMessage, DescExtension[]>
   #bytes: Buffer = Buffer.alloc(0)
   #position = 0
-  #budget!: Budget
+  #budget!: SchemaBudget
   #isForDecoding = false
 
   constructor(registry: Registry) {
@@ -61,7 +61,7 @@ export class PayloadChecker {
    * Throws a `SchemaError` unless the payload is a message of the type. With `isForDecoding`, it also takes
    * the steps that the library will need, and looks into each `Any`, which the library unpacks.
    */
-  check(payload: Buffer, type: DescMessage, budget: Budget, isForDecoding: boolean): void {
+  check(payload: Buffer, type: DescMessage, budget: SchemaBudget, isForDecoding: boolean): void {
     const idle = this.#bytes
     this.#bytes = payload
     this.#position = 0

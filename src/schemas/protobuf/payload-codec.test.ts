@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { Budget, type Schema, SchemaError } from '../format.ts'
+import { type Schema, SchemaBudget, SchemaError } from '../format.ts'
 import { protobuf } from './protobuf.ts'
 
-const parse = (text: string) => protobuf.parse({ text, dependencies: [] }, new Budget())
+const parse = (text: string) => protobuf.parse({ text, dependencies: [] }, new SchemaBudget())
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex')
-const decode = (schema: Schema, bytes: string) => schema.decode(hex(bytes), [0], new Budget())
-const encode = (schema: Schema, json: string) => schema.encode(json, [0], new Budget())
+const decode = (schema: Schema, bytes: string) => schema.decode(hex(bytes), [0], new SchemaBudget())
+const encode = (schema: Schema, json: string) => schema.encode(json, [0], new SchemaBudget())
 
 const order = parse(`syntax = "proto3"; import "google/type/date.proto";
   message Order {
@@ -33,7 +33,9 @@ describe('a payload', () => {
     const extra = { '@type': 'type.googleapis.com/google.type.Date', year: 2030, month: 1, day: 2 }
     const card = { currencyCode: 'EUR', units: '5', nanos: 0 }
     const value = { ...EMPTY, note: 'é', sizes: [1, 2], parts: { a: { ...EMPTY, cash: 'NaN' } }, extra, card }
-    expect(JSON.parse(order.toJson(encode(order, JSON.stringify(value)), [0], new Budget()))).toEqual(value)
+    expect(JSON.parse(order.toJson(encode(order, JSON.stringify(value)), [0], new SchemaBudget()))).toEqual(
+      value,
+    )
   })
 
   test('may have groups and extensions', () => {
@@ -49,7 +51,7 @@ describe('a payload', () => {
     ['an Any of an unknown type', order, '42050a032f7879'],
     ['any bytes in a string of proto2', legacy, '0801 1201ff'],
   ])('may have %s', (_, schema, bytes) => {
-    expect(() => schema.check(hex(bytes), [0], new Budget())).not.toThrow()
+    expect(() => schema.check(hex(bytes), [0], new SchemaBudget())).not.toThrow()
   })
 
   test.each([
@@ -69,7 +71,7 @@ describe('a payload', () => {
     [legacy, '0801 1b1c', 'the required field `M.Line.ok` is missing'],
     [legacy, '0801 5200', 'the required field `M.id` is missing'],
   ])('%#: is refused by the check and by the decoder', (schema, bytes, message) => {
-    expect(() => schema.check(hex(bytes), [0], new Budget())).toThrow(message)
+    expect(() => schema.check(hex(bytes), [0], new SchemaBudget())).toThrow(message)
     expect(() => decode(schema, bytes)).toThrow(message)
   })
 
@@ -79,14 +81,16 @@ describe('a payload', () => {
   })
 
   test('needs the indexes of a message', () => {
-    expect(() => order.check(hex(''), [0, 0], new Budget())).toThrow('no message with the indexes [0, 0]')
+    expect(() => order.check(hex(''), [0, 0], new SchemaBudget())).toThrow(
+      'no message with the indexes [0, 0]',
+    )
   })
 
   test('can have the names of the properties of all objects', () => {
     const schema = parse(`syntax = "proto3";
       message M { map<string, M> constructor = 1; int32 a = 2 [json_name = "__proto__"]; }`)
     const json = '{"constructor":{"__proto__":{"constructor":{},"__proto__":2}},"__proto__":1}'
-    expect(schema.toJson(encode(schema, json), [0], new Budget())).toBe(json)
+    expect(schema.toJson(encode(schema, json), [0], new SchemaBudget())).toBe(json)
   })
 })
 

@@ -16,8 +16,14 @@ import {
   toJson,
 } from '@bufbuild/protobuf'
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
-import { isJsonArray, isJsonObject, type Json, JsonNumber, parseJson } from '../../base/json/json-parser.ts'
-import { type Budget, SchemaError } from '../format.ts'
+import {
+  isJsonArray,
+  isJsonObject,
+  type Json,
+  JsonNumber,
+  parseLosslessJson,
+} from '../../base/json/json-parser.ts'
+import { type SchemaBudget, SchemaError } from '../format.ts'
 import { builtInFiles, isBuiltIn } from './built-in-files.ts'
 import { DescriptorBuilder } from './descriptor-builder.ts'
 import { PayloadChecker } from './payload-checker.ts'
@@ -36,7 +42,7 @@ export class PayloadCodec {
   readonly #objectSteps: number
 
   /** `files` are the schema and its dependencies, each after those that it needs. */
-  constructor(files: ProtoFile[], symbols: SymbolTable, budget: Budget) {
+  constructor(files: ProtoFile[], symbols: SymbolTable, budget: SchemaBudget) {
     const builder = new DescriptorBuilder(symbols, 'protoc', budget)
     const build = (file: ProtoFile) => builder.build(file, 'schema', () => false)
     const descriptors = files.map(build)
@@ -56,11 +62,11 @@ export class PayloadCodec {
     this.#objectSteps = 2 + (sizes.reduce((a, b) => Math.max(a, b), 0) >> 3)
   }
 
-  check(payload: Buffer, typeName: string, budget: Budget): void {
+  check(payload: Buffer, typeName: string, budget: SchemaBudget): void {
     this.#checker.check(payload, this.#type(typeName), budget, false)
   }
 
-  decode(payload: Buffer, typeName: string, budget: Budget): JsonValue {
+  decode(payload: Buffer, typeName: string, budget: SchemaBudget): JsonValue {
     const type = this.#type(typeName)
     this.#checker.check(payload, type, budget, true)
     return this.#guarded(() => {
@@ -69,12 +75,15 @@ export class PayloadCodec {
     })
   }
 
-  encode(json: string, typeName: string, budget: Budget): Buffer {
+  encode(json: string, typeName: string, budget: SchemaBudget): Buffer {
     const type = this.#type(typeName)
     const { depthMax, stepsMax } = budget.limits
     return this.#guarded(() => {
       // A list in a message adds a level in JSON, but none in the payload.
-      const value = this.#plain(parseJson(json, { valuesMax: stepsMax, depthMax: 2 * depthMax }), budget)
+      const value = this.#plain(
+        parseLosslessJson(json, { valuesMax: stepsMax, depthMax: 2 * depthMax }),
+        budget,
+      )
       const bytes = toBinary(
         type,
         fromJson(type, value, { registry: this.#registry, recursionLimit: depthMax }),
@@ -83,7 +92,7 @@ export class PayloadCodec {
     })
   }
 
-  #plain(value: Json, budget: Budget): JsonValue {
+  #plain(value: Json, budget: SchemaBudget): JsonValue {
     budget.spend(isJsonObject(value) ? this.#objectSteps : 1)
     if (isJsonArray(value)) return value.map(item => this.#plain(item, budget))
     if (isJsonObject(value))

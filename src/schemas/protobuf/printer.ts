@@ -4,25 +4,25 @@
  */
 import { ESCAPES } from './scanner.ts'
 import {
-  type Enum,
-  type Extend,
   FIELD_NUMBER_MAX,
-  type Field,
-  type Group,
-  type Message,
   type MethodType,
-  type Oneof,
-  type Option,
   type OptionValue,
+  type ProtoEnum,
+  type ProtoExtend,
+  type ProtoField,
   type ProtoFile,
-  type Reserved,
-  type Service,
+  type ProtoGroup,
+  type ProtoMessage,
+  type ProtoOneof,
+  type ProtoOption,
+  type ProtoReserved,
+  type ProtoService,
 } from './syntax-tree.ts'
 
 const LETTERS = new Map(Array.from(ESCAPES, ([letter, char]) => [char, letter]))
 
 /** Returns a string in quotes, with escape sequences. */
-export function quote(text: string): string {
+export function quoteProto(text: string): string {
   return `"${text.replace(/[\x07-\r\\'"]/g, char => `\\${LETTERS.get(char) ?? char}`)}"`
 }
 
@@ -60,12 +60,12 @@ class Printer {
     return this.#parts.join('')
   }
 
-  #types({ messages, enums }: ProtoFile | Message): void {
+  #types({ messages, enums }: ProtoFile | ProtoMessage): void {
     for (const message of messages) this.#message(message)
     for (const node of enums) this.#enum(node)
   }
 
-  #message(message: Message): void {
+  #message(message: ProtoMessage): void {
     const extensions = () => {
       for (const { ranges, options } of this.#omitsExtensions ? [] : message.extensions)
         this.#line(`extensions ${ranges.map(printReserved).join(', ')}${this.#optionList(options)};`)
@@ -82,7 +82,7 @@ class Printer {
     ])
   }
 
-  #enum(node: Enum): void {
+  #enum(node: ProtoEnum): void {
     const body = () => {
       this.#reserved(node.reserved)
       this.#options(node.options)
@@ -92,7 +92,7 @@ class Printer {
     this.#block(`enum ${node.name}`, [body])
   }
 
-  #oneofs(oneofs: Oneof[]): void {
+  #oneofs(oneofs: ProtoOneof[]): void {
     for (const { name, options, fields, groups } of oneofs)
       this.#block(`oneof ${name}`, [
         () => this.#options(options),
@@ -101,17 +101,17 @@ class Printer {
       ])
   }
 
-  #groups(groups: Group[]): void {
+  #groups(groups: ProtoGroup[]): void {
     for (const { label, name, number, fields } of groups)
       this.#block(`${label ? `${label} ` : ''}group ${name} = ${number}`, [() => this.#fields(fields)])
   }
 
-  #extends(list: Extend[]): void {
+  #extends(list: ProtoExtend[]): void {
     for (const { extendee, fields } of this.#omitsExtensions ? [] : list)
       this.#block(`extend ${extendee}`, [() => this.#fields(fields)])
   }
 
-  #services(services: Service[]): void {
+  #services(services: ProtoService[]): void {
     const typeOf = ({ type, isStream }: MethodType) => `(${isStream ? 'stream ' : ''}${type})`
     for (const service of services) {
       const methods = () => {
@@ -125,27 +125,27 @@ class Printer {
     }
   }
 
-  #fields(fields: Field[]): void {
+  #fields(fields: ProtoField[]): void {
     for (const { label, keyType, type, name, number, options } of fields) {
       const head = (label ? `${label} ` : '') + (keyType ? `map<${keyType}, ${type}>` : type)
       this.#line(`${head} ${name} = ${number}${this.#optionList(options)};`)
     }
   }
 
-  #reserved(statements: Reserved[][]): void {
+  #reserved(statements: ProtoReserved[][]): void {
     for (const items of statements) this.#line(`reserved ${items.map(printReserved).join(', ')};`)
   }
 
-  #options(options: Option[]): void {
+  #options(options: ProtoOption[]): void {
     for (const option of this.#shown(options)) this.#line(`option ${printOption(option, this.#indent)};`)
   }
 
-  #optionList(options: Option[]): string {
+  #optionList(options: ProtoOption[]): string {
     const shown = this.#shown(options)
     return shown.length === 0 ? '' : ` ${printShortList(shown, this.#indent, printOption)}`
   }
 
-  #shown(options: Option[]): Option[] {
+  #shown(options: ProtoOption[]): ProtoOption[] {
     if (!this.#omitsExtensions) return options
     return options.filter(({ name, isCustom }) => !isCustom || name.startsWith('confluent.'))
   }
@@ -175,13 +175,13 @@ class Printer {
   }
 }
 
-function printReserved(item: Reserved): string {
+function printReserved(item: ProtoReserved): string {
   if (typeof item === 'string') return `"${item}"`
   const { first, last } = item
   return last === undefined ? `${first}` : `${first} to ${last < FIELD_NUMBER_MAX ? last : 'max'}`
 }
 
-function printOption({ name, isCustom, path, value }: Option, indent: string): string {
+function printOption({ name, isCustom, path, value }: ProtoOption, indent: string): string {
   const text =
     value.kind === 'list' ? printShortList(value.items, indent, printValue) : printValue(value, indent)
   return `${[isCustom ? `(${name})` : name, ...path].join('.')} = ${text}`
@@ -189,7 +189,7 @@ function printOption({ name, isCustom, path, value }: Option, indent: string): s
 
 function printValue(value: OptionValue, indent: string): string {
   if (value.kind === 'list') return `[${printLines(value.items, indent, printValue)}]`
-  if (value.kind !== 'message') return value.kind === 'string' ? quote(value.text) : value.text
+  if (value.kind !== 'message') return value.kind === 'string' ? quoteProto(value.text) : value.text
   return `{${printLines([...value.members], indent, ([name, one], inner) => `${name}: ${printValue(one, inner)}`)}}`
 }
 

@@ -7,14 +7,14 @@ import { byEffort } from '../../../test/support/harness/effort.ts'
 import { broken } from '../../../test/support/harness/mutations.ts'
 import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { Budget, type Dependency, SchemaLimitError } from '../format.ts'
+import { SchemaBudget, type SchemaDependency, SchemaLimitError } from '../format.ts'
 import { protobuf } from './protobuf.ts'
 
 const PROTO3 = 'syntax = "proto3";'
 const SEEDS = byEffort({ quick: 15, ci: 300, long: 50_000 })
 const timeout = byEffort({ quick: 10_000, ci: 60_000, long: 3_600_000 })
 
-const parse = (text: string, dependencies: readonly Dependency[] = [], budget = new Budget()) =>
+const parse = (text: string, dependencies: readonly SchemaDependency[] = [], budget = new SchemaBudget()) =>
   protobuf.parse({ text, dependencies }, budget)
 const repeat = (count: number, make: (n: number) => string) =>
   Array.from({ length: count }, (_, index) => make(index + 1)).join('')
@@ -28,15 +28,15 @@ test('a damaged text or descriptor is refused, or all its forms can be read agai
     for (let round = 0; round < 5; round++) {
       const bytes = broken(Buffer.from(older.text, encoding), random, () => Buffer.from(newer.text))
       const source = { ...older, text: round === 0 ? older.text : bytes.toString(encoding) }
-      const schema = unlessRefused(() => protobuf.parse(source, new Budget(), 'stored'))
+      const schema = unlessRefused(() => protobuf.parse(source, new SchemaBudget(), 'stored'))
       if (schema === undefined) continue
-      const again = (text: string) => protobuf.parse({ ...older, text }, new Budget(), 'stored')
+      const again = (text: string) => protobuf.parse({ ...older, text }, new SchemaBudget(), 'stored')
       expect(again(schema.canonical()).canonical()).toBe(schema.canonical())
       again(schema.formatted('ignore_extensions')!)
       again(unlessRefused(() => schema.normalized()) ?? '')
       fromBinary(FileDescriptorProtoSchema, Buffer.from(schema.formatted('serialized')!, 'base64'))
-      if (original) protobuf.differences(schema, original, 'reader', new Budget())
-      unlessRefused(() => schema.toJson(random.bytes(random.below(4)), [0], new Budget()))
+      if (original) protobuf.differences(schema, original, 'reader', new SchemaBudget())
+      unlessRefused(() => schema.toJson(random.bytes(random.below(4)), [0], new SchemaBudget()))
     }
   }),
 )
@@ -60,18 +60,18 @@ test('a damaged payload is refused, or the library can decode it and keeps its v
   const valid = schema.encode(
     JSON.stringify({ d: [inner, { d: [inner] }], e: { 3: inner }, h: 'Y' }),
     [0],
-    new Budget(),
+    new SchemaBudget(),
   )
-  const toJson = (payload: Buffer) => schema.toJson(payload, [0], new Budget())
+  const toJson = (payload: Buffer) => schema.toJson(payload, [0], new SchemaBudget())
   return forEachSeed(
     SEEDS,
     seed => {
       const random = new SeededRandom(seed)
       for (let round = 0; round < 50; round++) {
         const payload = broken(valid, random, () => valid)
-        if (!unlessRefused(() => [schema.check(payload, [0], new Budget())])) continue
+        if (!unlessRefused(() => [schema.check(payload, [0], new SchemaBudget())])) continue
         const json = toJson(payload)
-        expect(toJson(schema.encode(json, [0], new Budget()))).toBe(json)
+        expect(toJson(schema.encode(json, [0], new SchemaBudget()))).toBe(json)
       }
     },
     [239317216],
@@ -80,13 +80,13 @@ test('a damaged payload is refused, or the library can decode it and keeps its v
 
 describe('the steps grow with the size for', () => {
   const EXTENSION = 'message T {} extend google.protobuf.FileOptions { optional T a = 5000; }'
-  const compare = (text: string, library: string, budget: Budget) => {
+  const compare = (text: string, library: string, budget: SchemaBudget) => {
     const version = () => parse(`${PROTO3} ${text}`, [{ name: 'lib', text: `${PROTO3} ${library}` }], budget)
     expect(protobuf.differences(version(), version(), 'reader', budget)).toEqual([])
   }
   const ROOT = 'message M { L1 a = 1; }'
 
-  test.each<[string, (size: number, budget: Budget) => unknown]>([
+  test.each<[string, (size: number, budget: SchemaBudget) => unknown]>([
     [
       'fields',
       (size, budget) => compare(`message M { ${repeat(size, n => `M f${n} = ${n};`)} }`, '', budget),
@@ -124,7 +124,7 @@ describe('the steps grow with the size for', () => {
       },
     ],
   ])('%s', (_, run) => {
-    const [small, large] = [new Budget(), new Budget()]
+    const [small, large] = [new SchemaBudget(), new SchemaBudget()]
     run(200, small)
     run(2_000, large)
     expect(large.steps / small.steps).toBeGreaterThan(8)
@@ -133,7 +133,7 @@ describe('the steps grow with the size for', () => {
 })
 
 describe('a limit stops', () => {
-  const budget = () => new Budget({ depthMax: 50, stepsMax: 20_000 })
+  const budget = () => new SchemaBudget({ depthMax: 50, stepsMax: 20_000 })
 
   test.each([
     ['nested messages', 'message M {'.repeat(51)],
@@ -157,7 +157,7 @@ describe('a limit stops', () => {
 
   test('the list of differences at 100', () => {
     const [older, newer] = [parse(repeat(500, n => `message M${n} {}`)), parse('')]
-    expect(protobuf.differences(newer, older, 'reader', new Budget())).toHaveLength(100)
+    expect(protobuf.differences(newer, older, 'reader', new SchemaBudget())).toHaveLength(100)
   })
 
   const wide = parse(`${PROTO3} message M { repeated M a = 1; google.protobuf.Any b = 2;
@@ -182,9 +182,9 @@ describe('a limit stops', () => {
 test('a chain of messages that is too long for the library is refused each time', { tags: 'system' }, () => {
   const schema = parse(`${PROTO3} ${repeat(20_000, n => `message M${n} { M${(n % 20_000) + 1} a = 1; }`)}`)
   const payload = Buffer.from('0a00', 'hex')
-  schema.check(payload, [0], new Budget())
+  schema.check(payload, [0], new SchemaBudget())
   for (const _ of [1, 2])
-    expect(() => schema.decode(payload, [0], new Budget())).toThrow('chain that is too long')
+    expect(() => schema.decode(payload, [0], new SchemaBudget())).toThrow('chain that is too long')
 })
 
 test('a dense schema of 1 MiB is within the default limits', { tags: 'system' }, () => {
@@ -192,7 +192,7 @@ test('a dense schema of 1 MiB is within the default limits', { tags: 'system' },
   const text = `${PROTO3} package com.acme.shop.v1; ${repeat(2_300, n => `message M${n} { ${fields} }`)}`
   expect(text.length).toBeGreaterThan(2 ** 20)
   const schema = parse(text)
-  expect(protobuf.differences(parse(schema.normalized()), schema, 'reader', new Budget())).toEqual([])
+  expect(protobuf.differences(parse(schema.normalized()), schema, 'reader', new SchemaBudget())).toEqual([])
   expect(schema.formatted('serialized')).toBeDefined()
-  expect(schema.decode(Buffer.from('0a00', 'hex'), [0], new Budget())).toHaveProperty('f1.f2', {})
+  expect(schema.decode(Buffer.from('0a00', 'hex'), [0], new SchemaBudget())).toHaveProperty('f1.f2', {})
 })

@@ -1,14 +1,14 @@
 import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { describe, expect, test } from 'vitest'
-import { Budget, type Checks, SchemaError } from '../format.ts'
+import { SchemaBudget, SchemaError, type SchemaStrictness } from '../format.ts'
 import { importsOf, messageIndexesOf, protobuf } from './protobuf.ts'
 
 const PROTO3 = 'syntax = "proto3";'
 
-function parse(text: string, files: Record<string, string> = {}, checks?: Checks) {
+function parse(text: string, files: Record<string, string> = {}, checks?: SchemaStrictness) {
   const dependencies = Object.entries(files).map(([name, text]) => ({ name, text }))
-  return protobuf.parse({ text, dependencies }, new Budget(), checks)
+  return protobuf.parse({ text, dependencies }, new SchemaBudget(), checks)
 }
 
 describe('a text', () => {
@@ -93,7 +93,7 @@ describe('a descriptor', () => {
 
   test('can be a dependency', () => {
     const schema = parse(`${PROTO3} message M { shop.Order a = 1; }`, { 'order.proto': fromPython })
-    expect(schema.decode(Buffer.from('0a021007', 'hex'), [0], new Budget())).toEqual({
+    expect(schema.decode(Buffer.from('0a021007', 'hex'), [0], new SchemaBudget())).toEqual({
       a: { byName: {}, n: 7 },
     })
   })
@@ -128,7 +128,9 @@ describe('the advice', () => {
   const advice = (older: string, newer: string, side: 'reader' | 'writer') => {
     const [a, b] = [parse(newer), parse(older)]
     const [reader, writer] = side === 'reader' ? [a, b] : [b, a]
-    return protobuf.differences(reader, writer, side, new Budget()).map(one => `${one.path}: ${one.advice}`)
+    return protobuf
+      .differences(reader, writer, side, new SchemaBudget())
+      .map(one => `${one.path}: ${one.advice}`)
   }
   const message = (body: string) => `message M { ${body} }`
   const [separate, together] = [
@@ -180,7 +182,12 @@ describe('the advice', () => {
       parse(`${PROTO3} message M { lib.N n = 1; }`, {
         lib: `${PROTO3} package lib; message N { ${type} a = 1; }`,
       })
-    const differences = protobuf.differences(version('string'), version('int32'), 'reader', new Budget())
+    const differences = protobuf.differences(
+      version('string'),
+      version('int32'),
+      'reader',
+      new SchemaBudget(),
+    )
     expect(differences.map(({ advice }) => advice)).toEqual([
       expect.stringContaining('change the type of `N.a` (number 1) back to `int32`'),
       'undo the changes in the imported type `lib.N`, or give `M.n` (number 1) a new number',

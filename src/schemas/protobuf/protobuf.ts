@@ -9,36 +9,36 @@ import { fromBinary, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { CompiledCache } from '../compiled-cache.ts'
 import {
-  Budget,
-  type Format,
   type MessageIndexes,
   type Schema,
+  SchemaBudget,
   SchemaError,
+  type SchemaFormat,
   SchemaLimitError,
   type SchemaLimits,
 } from '../format.ts'
 import { builtInFiles, builtInSymbols, isBuiltIn } from './built-in-files.ts'
-import { compare, type LinkedFile } from './comparison.ts'
+import { compareProto, type LinkedFile } from './comparison.ts'
 import { DescriptorBuilder } from './descriptor-builder.ts'
 import { descriptorToText } from './descriptor-to-text.ts'
-import { normalize } from './normalizer.ts'
+import { normalizeProto } from './normalizer.ts'
 import { parseProto } from './parser.ts'
 import { PayloadCodec } from './payload-codec.ts'
 import { printProto } from './printer.ts'
 import { SymbolTable } from './symbol-table.ts'
-import { type Message, type ProtoFile, qualify } from './syntax-tree.ts'
+import { type ProtoFile, type ProtoMessage, qualify } from './syntax-tree.ts'
 
-export const protobuf: Format<ProtobufSchema> = {
+export const protobuf: SchemaFormat<ProtobufSchema> = {
   parse({ text, dependencies }, budget, checks) {
     const files = dependencies.map(({ name, text }) => {
       return [name, explained(`in the reference "${name}"`, () => readFile(text, budget))] as const
     })
     const schema = new ProtobufSchema(readFile(text, budget), new Map(files), budget)
     // A file is valid if it can be normalized, because this resolves its names.
-    if (checks !== 'stored') normalize(schema.file, schema.symbols, budget)
+    if (checks !== 'stored') normalizeProto(schema.file, schema.symbols, budget)
     return schema
   },
-  differences: compare,
+  differences: compareProto,
 }
 
 /**
@@ -49,7 +49,7 @@ export const protobuf: Format<ProtobufSchema> = {
  * importsOf('import "google/type/date.proto"; import "shop/item.proto";') // ['shop/item.proto']
  */
 export function importsOf(text: string): string[] {
-  const { imports, publicImports } = readFile(text, new Budget())
+  const { imports, publicImports } = readFile(text, new SchemaBudget())
   return [...new Set([...imports, ...publicImports])].filter(path => !isBuiltIn(path))
 }
 
@@ -61,7 +61,7 @@ export function importsOf(text: string): string[] {
  * messageIndexesOf('package shop; message A {} message B { message C {} }', 'shop.B.C') // [1, 0]
  */
 export function messageIndexesOf(text: string, name: string): MessageIndexes | undefined {
-  const file = readFile(text, new Budget())
+  const file = readFile(text, new SchemaBudget())
   const find = (path: string) => {
     let { messages } = file
     const indexes = path.split('.').map(part => {
@@ -85,7 +85,7 @@ class ProtobufSchema implements Schema, LinkedFile {
   readonly #limits: SchemaLimits
   readonly #codec = new CompiledCache<'codec', PayloadCodec>(CODEC_BYTES_PER_STEP)
 
-  constructor(file: ProtoFile, dependencies: ReadonlyMap<string, ProtoFile>, budget: Budget) {
+  constructor(file: ProtoFile, dependencies: ReadonlyMap<string, ProtoFile>, budget: SchemaBudget) {
     this.file = file
     this.symbols = new SymbolTable([...dependencies.values(), file], budget, builtInSymbols)
     this.#dependencies = dependencies
@@ -97,7 +97,7 @@ class ProtobufSchema implements Schema, LinkedFile {
   }
 
   normalized(): string {
-    return printProto(normalize(this.file, this.symbols, new Budget(this.#limits)))
+    return printProto(normalizeProto(this.file, this.symbols, new SchemaBudget(this.#limits)))
   }
 
   identity(): string {
@@ -107,7 +107,7 @@ class ProtobufSchema implements Schema, LinkedFile {
   formatted(format: string): string | undefined {
     if (format.toLowerCase() === 'ignore_extensions') return printProto(this.file, true)
     if (format.toLowerCase() !== 'serialized') return undefined
-    const builder = new DescriptorBuilder(this.symbols, 'confluent', new Budget(this.#limits))
+    const builder = new DescriptorBuilder(this.symbols, 'confluent', new SchemaBudget(this.#limits))
     const descriptor = builder.build(
       this.file,
       'default',
@@ -122,9 +122,9 @@ class ProtobufSchema implements Schema, LinkedFile {
       const first = file.messages[0] ?? file.enums[0]
       return first && qualify(file.package, first.name)
     }
-    let [name, parent]: [string, ProtoFile | Message] = [file.package, file]
+    let [name, parent]: [string, ProtoFile | ProtoMessage] = [file.package, file]
     for (const index of indexes) {
-      const message: Message | undefined = parent.messages[index]
+      const message: ProtoMessage | undefined = parent.messages[index]
       if (message === undefined) return undefined
       name = qualify(name, message.name)
       parent = message
@@ -132,19 +132,19 @@ class ProtobufSchema implements Schema, LinkedFile {
     return name
   }
 
-  check(payload: Buffer, indexes: MessageIndexes, budget: Budget): void {
+  check(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget): void {
     this.#codecFor(budget).check(payload, this.#typeName(indexes), budget)
   }
 
-  decode(payload: Buffer, indexes: MessageIndexes, budget: Budget): unknown {
+  decode(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget): unknown {
     return this.#codecFor(budget).decode(payload, this.#typeName(indexes), budget)
   }
 
-  toJson(payload: Buffer, indexes: MessageIndexes, budget: Budget): string {
+  toJson(payload: Buffer, indexes: MessageIndexes, budget: SchemaBudget): string {
     return JSON.stringify(this.decode(payload, indexes, budget))
   }
 
-  encode(json: string, indexes: MessageIndexes, budget: Budget): Buffer {
+  encode(json: string, indexes: MessageIndexes, budget: SchemaBudget): Buffer {
     return this.#codecFor(budget).encode(json, this.#typeName(indexes), budget)
   }
 
@@ -163,7 +163,7 @@ class ProtobufSchema implements Schema, LinkedFile {
     throw new SchemaError(`the schema has no message with the indexes [${indexes.slice(0, 20).join(', ')}]`)
   }
 
-  #codecFor(budget: Budget): PayloadCodec {
+  #codecFor(budget: SchemaBudget): PayloadCodec {
     const make = () => new PayloadCodec([...this.#dependencies.values(), this.file], this.symbols, budget)
     const codec = this.#codec.get('codec', budget, make)
     if (!codec.isBroken) return codec
@@ -172,7 +172,7 @@ class ProtobufSchema implements Schema, LinkedFile {
   }
 }
 
-function readFile(text: string, budget: Budget): ProtoFile {
+function readFile(text: string, budget: SchemaBudget): ProtoFile {
   // A file in text has a brace or a semicolon, unless it is only a comment.
   if (!/^[A-Za-z\d+][A-Za-z\d+/]*={0,2}$/.test(text)) return parseProto(text, budget)
   budget.spend(text.length)

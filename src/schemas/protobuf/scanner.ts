@@ -20,7 +20,7 @@ export function isWord(text: string): boolean {
   return /^[\w.-]+$/.test(text)
 }
 
-export class Scanner {
+export class ProtoScanner {
   readonly #text: string
   #position = 0
   /** The position of the last token that was looked at. Errors name it. */

@@ -4,35 +4,46 @@
  * The rules are those of Confluent's registry, and laxer than those of `protoc`: a name is tried as a whole
  * in each scope from the innermost one outwards, and all known files count, also those that are not imported.
  */
-import type { Budget } from '../format.ts'
-import { type Enum, type Field, type Message, optionText, type ProtoFile, qualify } from './syntax-tree.ts'
+import type { SchemaBudget } from '../format.ts'
+import {
+  optionText,
+  type ProtoEnum,
+  type ProtoField,
+  type ProtoFile,
+  type ProtoMessage,
+  qualify,
+} from './syntax-tree.ts'
 
-export interface Declaration<Node = Message | Enum> {
+export interface ProtoDeclaration<Node = ProtoMessage | ProtoEnum> {
   /** The name with its package, and without a leading dot. */
   readonly fullName: string
   readonly file: ProtoFile
   readonly node: Node
 }
 
-export interface TypeDeclaration extends Declaration {
+export interface TypeDeclaration extends ProtoDeclaration {
   /** The types of `key` and `value`, if this is a message with the option `map_entry`. */
   readonly entry: { readonly keyType: string; readonly type: string } | undefined
 }
 
-export function isMapEntry(message: Message): boolean {
+export function isMapEntry(message: ProtoMessage): boolean {
   return optionText(message.options, 'map_entry')?.toLowerCase() === 'true'
 }
 
 export class SymbolTable {
   readonly #types = new Map<string, TypeDeclaration>()
-  readonly #extensions = new Map<string, Declaration<Field>>()
+  readonly #extensions = new Map<string, ProtoDeclaration<ProtoField>>()
   readonly #fallback: (fullName: string) => SymbolTable | undefined
 
   /**
    * If two files declare a name, the later one wins. `fallback` returns the table to ask for a name that none
    * of them declares.
    */
-  constructor(files: ProtoFile[], budget: Budget, fallback: (fullName: string) => SymbolTable | undefined) {
+  constructor(
+    files: ProtoFile[],
+    budget: SchemaBudget,
+    fallback: (fullName: string) => SymbolTable | undefined,
+  ) {
     this.#fallback = fallback
     for (const file of files) {
       budget.requireDepth(file.package.split('.').length)
@@ -40,18 +51,18 @@ export class SymbolTable {
     }
   }
 
-  type(name: string, scope: string, budget: Budget): TypeDeclaration | undefined {
+  type(name: string, scope: string, budget: SchemaBudget): TypeDeclaration | undefined {
     return this.#resolve(name, scope, budget, (table, fullName) => table.#types.get(fullName))
   }
 
-  extension(name: string, scope: string, budget: Budget): Declaration<Field> | undefined {
+  extension(name: string, scope: string, budget: SchemaBudget): ProtoDeclaration<ProtoField> | undefined {
     return this.#resolve(name, scope, budget, (table, fullName) => table.#extensions.get(fullName))
   }
 
   #resolve<T>(
     name: string,
     scope: string,
-    budget: Budget,
+    budget: SchemaBudget,
     find: (table: SymbolTable, fullName: string) => T | undefined,
   ): T | undefined {
     const isAbsolute = name.startsWith('.')
@@ -65,7 +76,7 @@ export class SymbolTable {
     }
   }
 
-  #declare(parent: ProtoFile | Message, file: ProtoFile, scope: string, budget: Budget): void {
+  #declare(parent: ProtoFile | ProtoMessage, file: ProtoFile, scope: string, budget: SchemaBudget): void {
     const nameOf = (node: { name: string }) => spendOn(qualify(scope, node.name), budget)
     for (const node of parent.extends.flatMap(({ fields }) => fields)) {
       const fullName = nameOf(node)
@@ -80,7 +91,7 @@ export class SymbolTable {
   }
 }
 
-function entryOf(message: Message): TypeDeclaration['entry'] {
+function entryOf(message: ProtoMessage): TypeDeclaration['entry'] {
   if (!isMapEntry(message)) return undefined
   const typeOf = (name: string) => message.fields.find(field => field.name === name)?.type ?? ''
   return { keyType: typeOf('key'), type: typeOf('value') }
@@ -90,7 +101,7 @@ function entryOf(message: Message): TypeDeclaration['entry'] {
  * Takes steps by the length of a name. A short name in the text can mean a long one, which is hashed and
  * printed. V8 hashes no string of more than 16,383 characters, so each one is compared with all the others.
  */
-function spendOn(fullName: string, budget: Budget): string {
+function spendOn(fullName: string, budget: SchemaBudget): string {
   budget.spend(fullName.length > 16_000 ? fullName.length : 1 + (fullName.length >> 5))
   return fullName
 }

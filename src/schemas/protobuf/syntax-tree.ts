@@ -9,73 +9,73 @@ export interface ProtoFile {
   package: string
   imports: string[]
   publicImports: string[]
-  options: Option[]
-  messages: Message[]
-  enums: Enum[]
-  extends: Extend[]
-  services: Service[]
+  options: ProtoOption[]
+  messages: ProtoMessage[]
+  enums: ProtoEnum[]
+  extends: ProtoExtend[]
+  services: ProtoService[]
 }
 
-export interface Message {
+export interface ProtoMessage {
   kind: 'message'
   name: string
   /** One list for each statement. */
-  reserved: Reserved[][]
-  options: Option[]
+  reserved: ProtoReserved[][]
+  options: ProtoOption[]
   /** The fields outside of oneofs. */
-  fields: Field[]
-  oneofs: Oneof[]
-  groups: Group[]
-  extensions: { ranges: Range[]; options: Option[] }[]
-  extends: Extend[]
-  messages: Message[]
-  enums: Enum[]
+  fields: ProtoField[]
+  oneofs: ProtoOneof[]
+  groups: ProtoGroup[]
+  extensions: { ranges: ProtoRange[]; options: ProtoOption[] }[]
+  extends: ProtoExtend[]
+  messages: ProtoMessage[]
+  enums: ProtoEnum[]
 }
 
-export type Label = 'optional' | 'required' | 'repeated'
+export type ProtoLabel = 'optional' | 'required' | 'repeated'
 
-export interface Field {
-  label: Label | undefined
+export interface ProtoField {
+  label: ProtoLabel | undefined
   /** The type of the keys, if the field is a map. `type` is then that of the values. */
   keyType: string | undefined
   type: string
   name: string
   number: number
   /** `default` and `json_name` are the last ones, in this order. */
-  options: Option[]
+  options: ProtoOption[]
 }
 
-export interface Oneof {
+export interface ProtoOneof {
   name: string
-  options: Option[]
-  fields: Field[]
-  groups: Group[]
+  options: ProtoOption[]
+  fields: ProtoField[]
+  groups: ProtoGroup[]
 }
 
-export interface Group {
-  label: Label | undefined
+export interface ProtoGroup {
+  label: ProtoLabel | undefined
   name: string
   number: number
-  fields: Field[]
+  fields: ProtoField[]
 }
 
-export interface Enum {
+export interface ProtoEnum {
   kind: 'enum'
   name: string
-  reserved: Reserved[][]
-  options: Option[]
-  values: { name: string; number: number; options: Option[] }[]
+  reserved: ProtoReserved[][]
+  options: ProtoOption[]
+  values: { name: string; number: number; options: ProtoOption[] }[]
 }
 
-export interface Extend {
+export interface ProtoExtend {
   extendee: string
-  fields: Field[]
+  fields: ProtoField[]
 }
 
-export interface Service {
+export interface ProtoService {
   name: string
-  options: Option[]
-  methods: { name: string; input: MethodType; output: MethodType; options: Option[] }[]
+  options: ProtoOption[]
+  methods: { name: string; input: MethodType; output: MethodType; options: ProtoOption[] }[]
 }
 
 export interface MethodType {
@@ -84,15 +84,15 @@ export interface MethodType {
 }
 
 /** Numbers from `first` to `last`, both included. A single number has no `last`. */
-export interface Range {
+export interface ProtoRange {
   first: number
   last: number | undefined
 }
 
-export type Reserved = Range | string
+export type ProtoReserved = ProtoRange | string
 
 /** `(a.b).c.(d) = 1` has the name `a.b`, is custom, and has the path `['c', '(d)']`. */
-export interface Option {
+export interface ProtoOption {
   name: string
   isCustom: boolean
   path: string[]
@@ -128,13 +128,13 @@ export function isMapKey(type: string): boolean {
 }
 
 /** Returns the value of the last option with a name, unless it is a list or a message. */
-export function optionText(options: readonly Option[], name: string): string | undefined {
+export function optionText(options: readonly ProtoOption[], name: string): string | undefined {
   const value = options.findLast(option => option.name === name)?.value
   return value && 'text' in value ? value.text : undefined
 }
 
 /** Returns the items of a list, or else the value as the only item. */
-export function itemsOf(value: OptionValue | undefined): OptionValue[] {
+export function optionItemsOf(value: OptionValue | undefined): OptionValue[] {
   if (value === undefined) return []
   return value.kind === 'list' ? value.items : [value]
 }

@@ -12,7 +12,7 @@ import { KeyStoreError, KeyStorePasswordError } from './key-store-error.ts'
 import { type KeyStoreContent, readPkcs12 } from './pkcs12.ts'
 
 /** A private key with its certificates, which prove a name. The texts are in the PEM format. */
-export interface Identity {
+export interface KeyStoreIdentity {
   readonly key: string
   /** The certificate, followed by those that lead to its authority. */
   readonly certificate: string
@@ -30,14 +30,22 @@ const JCEKS_START = 'cececece'
 const SEQUENCE_START = 0x30
 
 /** Returns the key and its certificates from a file. `keyPassword` decrypts a key that has its own. */
-export function readIdentity(file: Buffer, password: string | null, keyPassword: string | null): Identity {
+export function readIdentity(
+  file: Buffer,
+  password: string | null,
+  keyPassword: string | null,
+): KeyStoreIdentity {
   if (isJks(file)) return identityOf(readBinary(() => readJksKey(file, password, keyPassword)))
   if (isPem(file)) return identityOf(readPem(file.toString(), keyPassword ?? password))
   return identityOf(readStore(file, password ?? keyPassword, keyPassword))
 }
 
 /** Returns the key and its certificates from two texts in the PEM format. */
-export function parseIdentity(key: string, certificates: string, keyPassword: string | null): Identity {
+export function parseIdentity(
+  key: string,
+  certificates: string,
+  keyPassword: string | null,
+): KeyStoreIdentity {
   return identityOf(readPem(`${key}\n${certificates}`, keyPassword))
 }
 
@@ -105,7 +113,7 @@ export function certificatesIn(text: string): Crypto.X509Certificate[] {
   }
 }
 
-function identityOf({ key, certificates }: KeyStoreContent): Identity {
+function identityOf({ key, certificates }: KeyStoreContent): KeyStoreIdentity {
   if (!key) throw new KeyStoreError('it has no private key')
   if (certificates.length === 0) throw new KeyStoreError('it has no certificate')
   const own = certificates.find(one => one.checkPrivateKey(key))

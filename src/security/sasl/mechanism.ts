@@ -12,24 +12,24 @@ export interface Login extends UserIdentity {
 }
 
 /** An answer to a message of the client. With `login`, the client has logged in. */
-export interface LoginStep {
+export interface SaslStep {
   readonly response: Buffer
   readonly login?: Login
 }
 
 /** One attempt to log in, which can take several messages. */
-export interface LoginExchange {
+export interface SaslExchange {
   /** The user whose password the last message has tried, rightly or not. A token is too long to guess. */
   readonly triedUser?: string | undefined
   /** Takes in a message of the client. Throws a `LoginError` if the login has failed. */
-  take(message: Buffer): Promise<LoginStep>
+  take(message: Buffer): Promise<SaslStep>
 }
 
 export interface SaslMechanism {
   /** The name on the wire, such as `SCRAM-SHA-256`. */
   readonly name: string
   /** Begins the login of a client. `signal` is aborted when the client has left. */
-  begin(signal: AbortSignal): LoginExchange
+  begin(signal: AbortSignal): SaslExchange
 }
 
 /** Thrown if a login has failed. The message is for the client, and must not help to guess a password. */

@@ -7,10 +7,10 @@
 import {
   type Login,
   LoginError,
-  type LoginExchange,
-  type LoginStep,
   OTHER_USER,
+  type SaslExchange,
   type SaslMechanism,
+  type SaslStep,
 } from './mechanism.ts'
 
 /** Returns who logs in with a token, and until when. Throws a `TokenError` if the token is not accepted. */
@@ -46,10 +46,10 @@ export class OAuthBearer implements SaslMechanism {
     }
   }
 
-  begin(): LoginExchange {
+  begin(): SaslExchange {
     let isRefused = false
     return {
-      take: async (message: Buffer): Promise<LoginStep> => {
+      take: async (message: Buffer): Promise<SaslStep> => {
         if (isRefused) throw new LoginError(REFUSAL)
         const { token, authorizationId } = readFirstMessage(message)
         const login = await this.check(token)

@@ -2,7 +2,7 @@
  * The mechanism PLAIN (RFC 4616). The client sends its name and password as they are, so it needs TLS to keep
  * them secret.
  */
-import { type Login, LoginError, type LoginExchange, OTHER_USER, type SaslMechanism } from './mechanism.ts'
+import { type Login, LoginError, OTHER_USER, type SaslExchange, type SaslMechanism } from './mechanism.ts'
 
 /**
  * Returns who logs in, or undefined if there is no such user or the password is wrong. May reject if `signal`
@@ -17,7 +17,7 @@ export type CheckPassword = (
 /** No name or password is longer. */
 const MESSAGE_BYTES_MAX = 16 << 10
 
-export class Plain implements SaslMechanism {
+export class SaslPlain implements SaslMechanism {
   readonly name = 'PLAIN'
   readonly #check: CheckPassword
 
@@ -25,7 +25,7 @@ export class Plain implements SaslMechanism {
     this.#check = check
   }
 
-  begin(signal: AbortSignal): LoginExchange {
+  begin(signal: AbortSignal): SaslExchange {
     let triedUser: string | undefined
     return {
       get triedUser() {

@@ -17,10 +17,10 @@ import { type HashName, hash, hmac, isSameSecret } from '../hashes.ts'
 import {
   type Login,
   LoginError,
-  type LoginExchange,
-  type LoginStep,
   OTHER_USER,
+  type SaslExchange,
   type SaslMechanism,
+  type SaslStep,
 } from './mechanism.ts'
 
 /** A user or delegation token that can log in, with what belongs to its password. */
@@ -61,7 +61,7 @@ export class Scram implements SaslMechanism {
     return this.#options.name
   }
 
-  begin(): LoginExchange {
+  begin(): SaslExchange {
     return new ScramExchange(this.#options)
   }
 }
@@ -85,7 +85,7 @@ interface Challenge {
   readonly text: string
 }
 
-class ScramExchange implements LoginExchange {
+class ScramExchange implements SaslExchange {
   readonly #options: ScramOptions
   #challenge: Challenge | undefined
   triedUser: string | undefined
@@ -94,7 +94,7 @@ class ScramExchange implements LoginExchange {
     this.#options = options
   }
 
-  async take(message: Buffer): Promise<LoginStep> {
+  async take(message: Buffer): Promise<SaslStep> {
     const text = message.length <= MESSAGE_BYTES_MAX ? message.toString('utf8') : ''
     const step = this.#challenge ? this.#finish(this.#challenge, text) : await this.#begin(text)
     if (step) return step
@@ -105,7 +105,7 @@ class ScramExchange implements LoginExchange {
   }
 
   /** Answers the first message. Returns undefined if it is invalid. */
-  async #begin(message: string): Promise<LoginStep | undefined> {
+  async #begin(message: string): Promise<SaslStep | undefined> {
     const first = parseFirst(message)
     if (!first) return undefined
     const { accounts, random } = this.#options
@@ -118,7 +118,7 @@ class ScramExchange implements LoginExchange {
   }
 
   /** Answers the second message. Returns undefined if it is invalid, or does not prove the password. */
-  #finish({ first, account, credential, nonce, text }: Challenge, message: string): LoginStep | undefined {
+  #finish({ first, account, credential, nonce, text }: Challenge, message: string): SaslStep | undefined {
     const end = message.lastIndexOf(',p=')
     const unproved = message.slice(0, end)
     const [binding, repeated] = unproved.split(',')

@@ -1,17 +1,17 @@
-/** Gives all errors of the services' own JSON APIs one form, `Failure`. */
+/** Gives all errors of the services' own JSON APIs one form, `ApiFailure`. */
 
 import { isError } from '../../base/built-ins.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../base/http/http.ts'
 import { logBug } from '../../base/logger.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
-import { KvError, Status } from '../../kv/errors.ts'
+import { KvError, KvStatus } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { json, statusOf } from '../router.ts'
+import { httpStatusOfError, jsonResponse } from '../router.ts'
 import type { ServiceHost } from '../service.ts'
 
 /** The body of each response that is no success, and the last line of a stream that fails. */
-export interface Failure {
+export interface ApiFailure {
   /** A constant for programs, such as `TOPIC_AUTHORIZATION_FAILED`. */
   readonly error: string
   /** A sentence for people. */
@@ -19,13 +19,13 @@ export interface Failure {
 }
 
 /** Returns the error with which a route refuses a request. A route may also throw a `KafkaError`. */
-export function refusal(
+export function apiError(
   status: number,
   error: string,
   message: string,
   headers?: HttpResponse['headers'],
 ): HttpError {
-  return new HttpError(json(status, { error, message } satisfies Failure, headers))
+  return new HttpError(jsonResponse(status, { error, message } satisfies ApiFailure, headers))
 }
 
 /** The errors for the statuses with which the server and its authentication refuse a request. */
@@ -38,16 +38,16 @@ const ERRORS: Readonly<Record<number, string>> = {
 }
 
 const STORE_STATUSES: Readonly<Record<number, number>> = {
-  [Status.RESOURCE_EXHAUSTED]: 429,
-  [Status.UNAVAILABLE]: 503,
-  [Status.DATA_LOSS]: 503,
+  [KvStatus.RESOURCE_EXHAUSTED]: 429,
+  [KvStatus.UNAVAILABLE]: 503,
+  [KvStatus.DATA_LOSS]: 503,
 }
 
 /** Returns what the caller learns of an error. The message of a bug may have secrets, and is only logged. */
-export function failureOf(
+export function apiFailureOf(
   error: unknown,
   { name: service, logger }: Pick<ServiceHost, 'name' | 'logger'>,
-): Failure & { status: number } {
+): ApiFailure & { status: number } {
   if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
   if (error instanceof KafkaError)
     return { status: statusOfKafka(error), error: error.error, message: sentenceOf(error) }
@@ -70,9 +70,9 @@ export function failureOf(
 
 /** Returns the response to an error. It keeps the headers of an `HttpError`, such as a challenge. */
 export function responseToFailure(error: unknown, host: Pick<ServiceHost, 'name' | 'logger'>): HttpResponse {
-  const { status, ...failure } = failureOf(error, host)
+  const { status, ...failure } = apiFailureOf(error, host)
   const { 'content-type': _, ...headers } = (error instanceof HttpError && error.response.headers) || {}
-  return json(status, failure, headers)
+  return jsonResponse(status, failure, headers)
 }
 
 /** Most errors of Kafka's protocol are only a code. */
@@ -84,9 +84,9 @@ function sentenceOf({ error, detail }: KafkaError): string {
   return `the broker has answered with ${error}`
 }
 
-function bodyOf({ response: { status, headers, body } }: HttpError): Failure {
+function bodyOf({ response: { status, headers, body } }: HttpError): ApiFailure {
   const isJson = headers?.['content-type']?.startsWith('application/json')
-  const { error, message }: Partial<Failure> = isJson ? JSON.parse(String(body)) : { error: String(body) }
+  const { error, message }: Partial<ApiFailure> = isJson ? JSON.parse(String(body)) : { error: String(body) }
   if (error !== undefined && message !== undefined) return { error, message }
   return { error: ERRORS[status] ?? 'INVALID_REQUEST', message: error?.trim() ?? `status ${status}` }
 }
@@ -95,5 +95,7 @@ function statusOfKafka(error: KafkaError): number {
   if (/_NOT_FOUND$|^UNKNOWN_(?:TOPIC|MEMBER)/.test(error.error)) return 404
   if (/_EXISTS$|^NON_EMPTY_GROUP$|^GROUP_SUBSCRIBED_TO_TOPIC$|_IN_PROGRESS$|_DISABLED$/.test(error.error))
     return 409
-  return error.error === 'POLICY_VIOLATION' || error.error === 'OFFSET_OUT_OF_RANGE' ? 400 : statusOf(error)
+  return error.error === 'POLICY_VIOLATION' || error.error === 'OFFSET_OUT_OF_RANGE'
+    ? 400
+    : httpStatusOfError(error)
 }

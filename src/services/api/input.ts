@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { TurnBudget } from '../../base/clock.ts'
 import { type HttpRequest, queryOf } from '../../base/http/http.ts'
-import { refusal } from './failure.ts'
+import { apiError } from './failure.ts'
 
 const BODY_BYTES_MAX = 64 << 10
 /** `JSON.parse` cannot pause, and needs a second for the millions of values that fit into a large body. */
@@ -11,20 +11,20 @@ const SLICE_BYTES = 256 << 10
 const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 
 /** Returns the JSON body of a request. `checkInput` must follow. */
-export async function readJson(
+export async function readJsonBody(
   request: HttpRequest,
   budget: TurnBudget,
   bytesMax = BODY_BYTES_MAX,
 ): Promise<unknown> {
   // A form of another site cannot send this type.
   if (!/^application\/json *(?:;|$)/i.test(request.header('content-type') ?? ''))
-    throw refusal(415, 'UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/json')
+    throw apiError(415, 'UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/json')
   const body = await request.body.read(bytesMax)
   await requireFewValues(body, budget)
   try {
     return body.length === 0 ? {} : JSON.parse(String(body))
   } catch {
-    throw refusal(400, 'INVALID_REQUEST', 'the body is not JSON')
+    throw apiError(400, 'INVALID_REQUEST', 'the body is not JSON')
   }
 }
 
@@ -39,7 +39,7 @@ async function requireFewValues(json: Buffer, budget: TurnBudget): Promise<void>
       else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) values++
     }
     if (values > VALUES_MAX)
-      throw refusal(413, 'REQUEST_TOO_LARGE', `the body has more than ${VALUES_MAX} values`)
+      throw apiError(413, 'REQUEST_TOO_LARGE', `the body has more than ${VALUES_MAX} values`)
     await budget.pause()
   }
 }
@@ -58,7 +58,7 @@ export function checkInput<Schema extends v.GenericSchema>(
     .replace('Invalid length: Expected !0', 'this must not be empty')
     .replace(/:? (?:but r|R)eceived [\s\S]*/, '')
   const ofKey = issue.expected === 'never' ? 'there is no such field' : 'this field is missing'
-  throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem.startsWith('Invalid key') ? ofKey : problem}`)
+  throw apiError(400, 'INVALID_REQUEST', `${field}: ${problem.startsWith('Invalid key') ? ofKey : problem}`)
 }
 
 interface Shape {
@@ -94,9 +94,9 @@ export const topicName = v.pipe(
   v.regex(/^(?!\.\.?$)[\w.-]{1,249}$/, 'a topic has up to 249 letters, digits, ., _ and -'),
 )
 
-export const natural = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+export const nonNegativeInteger = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 export const partitionNumber = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(2 ** 31 - 1))
 
-export function between(min: number, max = 2 ** 31 - 1) {
+export function integerBetween(min: number, max = 2 ** 31 - 1) {
   return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
 }

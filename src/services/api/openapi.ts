@@ -26,7 +26,7 @@ const SECURITY_SCHEMES = {
 }
 
 /** Returns the document. The paths of the routes follow `url`. */
-export function documentOf(
+export function openApiDocumentOf(
   title: string,
   url: string,
   { routes, hasInputInBody }: Pick<JsonApi<ApiRoute>, 'routes' | 'hasInputInBody'>,

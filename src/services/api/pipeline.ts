@@ -13,8 +13,8 @@ import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/htt
 import type { Principal } from '../../security/authorizer.ts'
 import { type Routes, routeFinder } from '../router.ts'
 import type { Caller, ServiceHost } from '../service.ts'
-import { failureOf, refusal, responseToFailure } from './failure.ts'
-import { checkInput, readJson, readQuery } from './input.ts'
+import { apiError, apiFailureOf, responseToFailure } from './failure.ts'
+import { checkInput, readJsonBody, readQuery } from './input.ts'
 import { requireRouteRight } from './rights.ts'
 import type { ApiCall, ApiRoute } from './route.ts'
 
@@ -74,8 +74,8 @@ export class RoutePipeline<Route extends ApiRoute> {
       const isGet = route.name.startsWith('GET ')
       const isChange = !isGet && !route.isSafe
       if (isChange && api.port === 'http' && host.isHttpPortReadOnly)
-        throw refusal(403, 'READ_ONLY', READ_ONLY)
-      const readBody = () => readJson(request, host.turnBudget, route.bodyBytesMax)
+        throw apiError(403, 'READ_ONLY', READ_ONLY)
+      const readBody = () => readJsonBody(request, host.turnBudget, route.bodyBytesMax)
       const given =
         api.hasInputInBody && !isGet
           ? await readBody()
@@ -86,13 +86,13 @@ export class RoutePipeline<Route extends ApiRoute> {
       requireRouteRight(route.right, call, input, body)
       const response = await api.respond({ name: route.name, route, input, body, isChange, call })
       if (route.isAudited ?? request.method === 'DELETE')
-        host.audit.note(principal, { action: route.name, target: fieldsOf(input), detail: fieldsOf(body) })
+        host.audit.record(principal, { action: route.name, target: fieldsOf(input), detail: fieldsOf(body) })
       return response
     } catch (error) {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
       if (request.signal.aborted) throw error
       return (
-        found?.respondToFailure?.(failureOf(error, host), request, host) ?? responseToFailure(error, host)
+        found?.respondToFailure?.(apiFailureOf(error, host), request, host) ?? responseToFailure(error, host)
       )
     }
   }
@@ -102,13 +102,13 @@ export class RoutePipeline<Route extends ApiRoute> {
     const found = this.#findRoute(method, path.split('/'))
     if ('handler' in found && found.handler.exists?.(this.#host) !== false) return found
     const allow = 'methods' in found && found.methods.join(', ')
-    if (allow) throw refusal(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
+    if (allow) throw apiError(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
     const { routes, prefix } = this.#api
     const remedy =
       'GET /openapi.json' in routes
         ? `${prefix}/openapi.json lists them`
         : `use ${Object.keys(this.routes).join(', ')}`
-    throw refusal(404, 'NOT_FOUND', `there is no route ${method} ${path.slice(0, 200)}: ${remedy}`)
+    throw apiError(404, 'NOT_FOUND', `there is no route ${method} ${path.slice(0, 200)}: ${remedy}`)
   }
 
   #authenticate(route: Route, request: HttpRequest): Promise<Principal> | Caller {

@@ -1,9 +1,9 @@
 /** Names the rights that the routes of a JSON API demand, and words the refusal. */
 import { assert } from '../../base/assert.ts'
-import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
+import { AclOperation, aclCodeName, CLUSTER_NAME, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { RequiredRight, ServiceHost } from '../service.ts'
-import { type Failure, refusal } from './failure.ts'
+import { type ApiFailure, apiError } from './failure.ts'
 import type { RouteRight } from './route.ts'
 
 interface Asker {
@@ -11,11 +11,11 @@ interface Asker {
   readonly principal: Principal
 }
 
-export function onCluster(operation: number = Operation.DESCRIBE): RequiredRight {
+export function onCluster(operation: number = AclOperation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.CLUSTER, name: CLUSTER_NAME } }
 }
 
-export function onTopic(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
+export function onTopic(name: string, operation: number = AclOperation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.TOPIC, name } }
 }
 
@@ -24,29 +24,29 @@ export function onBlobLog(topic: string, operation: number): RequiredRight {
   return { ...onTopic(topic, operation), isOnBlobLog: true }
 }
 
-export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
+export function onGroup(name: string, operation: number = AclOperation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.GROUP, name } }
 }
 
 /** Returns the failure for a user who lacks a right, and records the refusal. */
-export function lackOf(right: RequiredRight, { host, principal }: Asker): Failure | undefined {
+export function accessDeniedOf(right: RequiredRight, { host, principal }: Asker): ApiFailure | undefined {
   if (host.authorize(principal, right)) return undefined
-  const error = `${nameOf(ResourceType, right.resource.type)}_AUTHORIZATION_FAILED`
-  return { error, message: lackTextOf(right, principal) }
+  const error = `${aclCodeName(ResourceType, right.resource.type)}_AUTHORIZATION_FAILED`
+  return { error, message: accessDeniedTextOf(right, principal) }
 }
 
 /** Returns the sentence that says which right a user lacks. */
-export function lackTextOf({ operation, resource }: RequiredRight, { user }: Principal): string {
-  const type = nameOf(ResourceType, resource.type)
+export function accessDeniedTextOf({ operation, resource }: RequiredRight, { user }: Principal): string {
+  const type = aclCodeName(ResourceType, resource.type)
   const what = type === 'CLUSTER' ? 'the cluster' : `the ${type.toLowerCase()} ${resource.name}`
-  return `the user ${user} needs the right ${nameOf(Operation, operation)} on ${what}`
+  return `the user ${user} needs the right ${aclCodeName(AclOperation, operation)} on ${what}`
 }
 
 /** Throws a refusal with status 403 that names the first right which a user lacks. */
 export function requireRights(rights: readonly RequiredRight[], asker: Asker): void {
   for (const right of rights) {
-    const lack = lackOf(right, asker)
-    if (lack) throw refusal(403, lack.error, lack.message)
+    const lack = accessDeniedOf(right, asker)
+    if (lack) throw apiError(403, lack.error, lack.message)
   }
 }
 

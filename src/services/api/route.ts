@@ -6,7 +6,7 @@ import type * as v from 'valibot'
 import type { HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { RequiredRight, ServiceHost } from '../service.ts'
-import type { Failure } from './failure.ts'
+import type { ApiFailure } from './failure.ts'
 
 /**
  * The permission that a caller needs:
@@ -68,7 +68,7 @@ export interface ApiRoute<
   authenticate?(request: HttpRequest, host: ServiceHost): Promise<Principal>
   /** Returns the response for a client that would misread the usual one to a failure. */
   respondToFailure?(
-    failure: Failure & { status: number },
+    failure: ApiFailure & { status: number },
     request: HttpRequest,
     host: ServiceHost,
   ): HttpResponse | undefined

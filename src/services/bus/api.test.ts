@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
-import { BusScene } from '../../../test/support/fixtures/bus-fixture.ts'
+import { BusFixture } from '../../../test/support/fixtures/bus-fixture.ts'
 
 test('an unknown path names the document that lists the routes', () =>
-  BusScene.play(async scene => {
-    const { status, json } = await scene.fetch('GET /events/v1/nothing')
+  BusFixture.play(async fixture => {
+    const { status, json } = await fixture.fetch('GET /events/v1/nothing')
     expect([status, json.error]).toEqual([404, 'NOT_FOUND'])
     expect(json.message).toContain('/events/v1/openapi.json')
   }))
 
 test('everybody gets the OpenAPI document at both paths, and all its references lead somewhere', () =>
-  BusScene.play(
-    async scene => {
-      const { text, json } = await scene.as('nobody').fetch('GET /openapi.json')
-      expect((await scene.fetch('GET /events/v1/openapi.json')).text).toBe(text)
+  BusFixture.play(
+    async fixture => {
+      const { text, json } = await fixture.as('nobody').fetch('GET /openapi.json')
+      expect((await fixture.fetch('GET /events/v1/openapi.json')).text).toBe(text)
       expect(json.paths['/topics/{topic}'].post.parameters).toMatchObject([
         { name: 'topic', in: 'path', required: true },
         { name: 'key', in: 'query', required: false },

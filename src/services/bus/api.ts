@@ -2,25 +2,25 @@
 import { HttpError, type HttpRequest, type HttpResponse } from '../../base/http/http.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { refusal } from '../api/failure.ts'
+import { apiError } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
 import type { BusAccess } from '../bus-access.ts'
 import type { Routes } from '../router.ts'
 import type { Bus } from './core/context.ts'
-import type { Route } from './core/route.ts'
+import type { BusRoute } from './core/route.ts'
 
-export const PREFIX = '/events/v1'
+export const BUS_API_PREFIX = '/events/v1'
 /** Tools look for the OpenAPI document here, so it is also served without the prefix. */
-export const DOCUMENT_PATH = '/openapi.json'
+export const OPENAPI_PATH = '/openapi.json'
 
-export class Api {
-  readonly pipeline: RoutePipeline<Route>
+export class BusApi {
+  readonly pipeline: RoutePipeline<BusRoute>
 
-  constructor(bus: Bus, routes: Routes<Route>) {
+  constructor(bus: Bus, routes: Routes<BusRoute>) {
     const { host } = bus
     this.pipeline = new RoutePipeline(host, {
       routes,
-      prefix: PREFIX,
+      prefix: BUS_API_PREFIX,
       port: 'own',
       respond: ({ route, input, call: { principal, request }, body }) =>
         route.serve(input, { bus, host, principal, request }, body),
@@ -29,7 +29,9 @@ export class Api {
 
   serve(request: HttpRequest): Promise<HttpResponse> {
     const { url } = request
-    return this.pipeline.serve(url.startsWith(DOCUMENT_PATH) ? { ...request, url: PREFIX + url } : request)
+    return this.pipeline.serve(
+      url.startsWith(OPENAPI_PATH) ? { ...request, url: BUS_API_PREFIX + url } : request,
+    )
   }
 
   /** Returns the routes for another service, which has authenticated the principal. */
@@ -40,9 +42,9 @@ export class Api {
         const read = async (bytesMax: number) => {
           const bytes = Buffer.from(JSON.stringify(fields))
           if (bytes.length <= bytesMax) return bytes
-          throw refusal(413, 'REQUEST_TOO_LARGE', `the request has more than ${bytesMax} bytes`)
+          throw apiError(413, 'REQUEST_TOO_LARGE', `the request has more than ${bytesMax} bytes`)
         }
-        const request = { method, url: PREFIX + path, clientHost: principal.host, header, signal }
+        const request = { method, url: BUS_API_PREFIX + path, clientHost: principal.host, header, signal }
         const response = await this.pipeline.serve({ ...request, body: { ...NO_BODY, read } }, principal)
         if (response.status >= 300) throw new HttpError(response)
         return response.body === undefined ? undefined : JSON.parse(String(response.body))

@@ -7,41 +7,41 @@
  */
 
 import type { Service } from '../service.ts'
-import { Api } from './api.ts'
-import { Bus, type Host } from './core/context.ts'
+import { BusApi } from './api.ts'
+import { Bus, type BusHost } from './core/context.ts'
 import { registerDeliveryMetrics } from './core/delivery-memory.ts'
 import { serveBroker } from './core/remote.ts'
 import { IdempotencyTable } from './http/idempotency.ts'
 import { PublishMetrics } from './http/publish.ts'
-import { Queues } from './http/queues.ts'
-import { Streams } from './http/streams.ts'
+import { QueueMembers } from './http/queues.ts'
+import { SseStreams } from './http/sse-streams.ts'
 import { Mirrors } from './mirror/mirrors.ts'
-import { withDocument } from './openapi.ts'
+import { withOpenApiRoute } from './openapi.ts'
 import { openProxy, PROXY_ROUTES } from './proxy/proxy.ts'
 import { registerPushMetrics } from './push/metrics.ts'
-import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
-import { Owners } from './state/owner.ts'
+import { BUS_ROUTES, REMOTES, WORKER_KINDS } from './routes.ts'
+import { WorkerSupervisors } from './state/worker-supervisor.ts'
 import { subscriptionStatesOf } from './subscription-states.ts'
 
 const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 
-export function open(host: Host): Service {
+export function open(host: BusHost): Service {
   const bus = new Bus(host)
   // These parts have metrics, which exist before their first use.
   bus.part(IdempotencyTable)
   bus.part(PublishMetrics)
-  bus.part(Queues)
+  bus.part(QueueMembers)
   bus.part(Mirrors)
-  bus.part(Streams)
+  bus.part(SseStreams)
   registerPushMetrics(bus)
   registerDeliveryMetrics(bus)
-  const api = new Api(bus, withDocument(ROUTES))
+  const api = new BusApi(bus, withOpenApiRoute(BUS_ROUTES))
   const proxy = openProxy(bus)
   return {
     routes: { ...api.pipeline.routes, ...PROXY_ROUTES },
     http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),
     serve: request => serveBroker(request, REMOTES, bus),
-    openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),
+    openMachine: log => bus.part(WorkerSupervisors).open(log, WORKER_KINDS),
     needsLogin: () => host.needsLogin,
     eventsFor: (principal, signal) => api.accessFor(principal, signal),
     subscriptionStates: subscriptionStatesOf(bus),

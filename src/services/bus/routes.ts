@@ -1,7 +1,7 @@
 /** The lists of all routes of `/events/v1`, and of all methods that other brokers call. */
 import type { Routes } from '../router.ts'
-import type { Remote } from './core/remote.ts'
-import type { Route } from './core/route.ts'
+import type { RemoteMethod } from './core/remote.ts'
+import type { BusRoute } from './core/route.ts'
 import { appendAtLeader } from './http/idempotency.ts'
 import { publishRoutes } from './http/publish.ts'
 import { queueRoutes, settleReceipts } from './http/queues.ts'
@@ -10,10 +10,10 @@ import { mirrorRemotes, mirrorRoutes } from './mirror/mirror-routes.ts'
 import { mirrorKind } from './mirror/mirrors.ts'
 import { PROXY_REMOTES } from './proxy/consumer-routes.ts'
 import { subscriptionRemotes, subscriptionRoutes } from './push/routes.ts'
-import { subscriptions } from './push/subscription.ts'
-import type { WorkerKind } from './state/owner.ts'
+import { subscriptionKind } from './push/subscription-worker.ts'
+import type { WorkerKind } from './state/worker-supervisor.ts'
 
-export const ROUTES: Routes<Route> = {
+export const BUS_ROUTES: Routes<BusRoute> = {
   ...publishRoutes,
   ...streamRoutes,
   ...queueRoutes,
@@ -21,7 +21,7 @@ export const ROUTES: Routes<Route> = {
   ...mirrorRoutes,
 }
 
-export const REMOTES: readonly Remote[] = [
+export const REMOTES: readonly RemoteMethod[] = [
   appendAtLeader,
   settleReceipts,
   ...mirrorRemotes,
@@ -30,4 +30,4 @@ export const REMOTES: readonly Remote[] = [
 ]
 
 /** The kinds of workers whose records are in `__push_state`. */
-export const WORKER_KINDS: readonly WorkerKind[] = [mirrorKind, subscriptions]
+export const WORKER_KINDS: readonly WorkerKind[] = [mirrorKind, subscriptionKind]

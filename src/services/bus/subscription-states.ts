@@ -1,12 +1,12 @@
 /** Saves the workers of the bus for a snapshot of the cluster, and restores its subscriptions. */
 import * as v from 'valibot'
 import { KafkaError } from '../../protocol/errors.ts'
-import { failureOf } from '../api/failure.ts'
+import { apiFailureOf } from '../api/failure.ts'
 import type { Service } from '../service.ts'
 import type { Bus } from './core/context.ts'
 import { listMirrors } from './mirror/mirror-routes.ts'
 import { restoreSubscription, saveSubscriptions } from './push/routes.ts'
-import { savedSchema } from './push/saved-subscription.ts'
+import { subscriptionSnapshotSchema } from './push/subscription-snapshot.ts'
 
 export function subscriptionStatesOf(bus: Bus): NonNullable<Service['subscriptionStates']> {
   return {
@@ -23,10 +23,12 @@ export function subscriptionStatesOf(bus: Bus): NonNullable<Service['subscriptio
       }
     },
     async restore(json) {
-      const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), savedSchema), json, { abortEarly: true })
+      const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), subscriptionSnapshotSchema), json, {
+        abortEarly: true,
+      })
       if (!parsed.success) throw new KafkaError('INVALID_REQUEST', 'it is not a saved subscription')
       return restoreSubscription(bus, parsed.output).catch(error => {
-        throw new KafkaError('INVALID_REQUEST', failureOf(error, bus.host).message)
+        throw new KafkaError('INVALID_REQUEST', apiFailureOf(error, bus.host).message)
       })
     },
   }

@@ -3,12 +3,12 @@
  * `loggerhead.http.port`, which keeps other web sites away.
  */
 import * as v from 'valibot'
-import { Operation } from '../../security/acl.ts'
-import { refusal } from '../api/failure.ts'
+import { AclOperation } from '../../security/acl.ts'
+import { apiError } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
 import { onCluster } from '../api/rights.ts'
 import { type ApiCall, type ApiRoute, routeBuilder } from '../api/route.ts'
-import { json, type Routes } from '../router.ts'
+import { jsonResponse, type Routes } from '../router.ts'
 import type { Service, ServiceHost } from '../service.ts'
 
 const route = routeBuilder<ApiCall>()
@@ -23,7 +23,7 @@ const ROUTES: Routes<ApiRoute<ApiCall, Promise<object>>> = {
   'POST /certificates/:command': route({
     summary: "Renews this broker's certificates, or takes a step in the rotation of the cluster's authority.",
     input: v.strictObject({ command: v.picklist(['renew', 'rotate', 'switch']) }),
-    right: () => [onCluster(Operation.ALTER)],
+    right: () => [onCluster(AclOperation.ALTER)],
     async serve({ command }, { host, principal }) {
       const fields = { event: 'certificate-command', command, user: principal.user, client: principal.host }
       host.logger.info(fields, `a user asks to ${command} certificates`)
@@ -37,13 +37,13 @@ export function open(host: ServiceHost): Service {
   const pipeline = new RoutePipeline(host, {
     routes: ROUTES,
     port: 'http',
-    respond: async ({ route, input, call, body }) => json(200, await route.serve(input, call, body)),
+    respond: async ({ route, input, call, body }) => jsonResponse(200, await route.serve(input, call, body)),
   })
   return { routes: pipeline.routes, http: request => pipeline.serve(request) }
 }
 
-async function describeCertificates({ insight, membership }: ServiceHost): Promise<object> {
-  const answer = await insight.ask(membership.nodeId, 'certificates', undefined)
-  if (answer.silence) throw refusal(500, 'UNKNOWN_SERVER_ERROR', answer.message)
+async function describeCertificates({ introspection, membership }: ServiceHost): Promise<object> {
+  const answer = await introspection.ask(membership.nodeId, 'certificates', undefined)
+  if (answer.silence) throw apiError(500, 'UNKNOWN_SERVER_ERROR', answer.message)
   return answer.value
 }

@@ -10,14 +10,14 @@ import type { HttpRequest, HttpResponse, WritePart } from '../../base/http/http.
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { failureOf, refusal } from '../api/failure.ts'
+import { apiError, apiFailureOf } from '../api/failure.ts'
 import { checkInput } from '../api/input.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
 import { requireRouteRight } from '../api/rights.ts'
-import { json } from '../router.ts'
+import { jsonResponse } from '../router.ts'
 import type { Caller } from '../service.ts'
-import { type Call, Download, type Host, type Route } from './route.ts'
-import { authenticate } from './sessions.ts'
+import { type ConsoleCall, type ConsoleHost, type ConsoleRoute, Download } from './route.ts'
+import { authenticateConsole } from './sessions.ts'
 
 const PREFIX = '/api/v1'
 /** The fields of an input that name what is changed. The others may have passwords or records. */
@@ -29,25 +29,25 @@ const RECHECK_MS = 1_000
 /** Lines are joined until they have this many characters. */
 const JOINED_LENGTH = 64 << 10
 
-type Origin = Pick<Call, 'principal' | 'request' | 'signal'>
+type Origin = Pick<ConsoleCall, 'principal' | 'request' | 'signal'>
 
-export class Api {
-  readonly pipeline: RoutePipeline<Route>
-  readonly #host: Host
-  readonly #routes: ReadonlyMap<string, Route>
+export class ConsoleApi {
+  readonly pipeline: RoutePipeline<ConsoleRoute>
+  readonly #host: ConsoleHost
+  readonly #routes: ReadonlyMap<string, ConsoleRoute>
   readonly #singletons = new Map<unknown, { close?(): unknown }>()
   readonly #stop = new AbortController()
   readonly #starts = new Semaphore(1)
 
-  constructor(host: Host, routes: Readonly<Record<string, Route>>) {
+  constructor(host: ConsoleHost, routes: Readonly<Record<string, ConsoleRoute>>) {
     this.#host = host
     this.#routes = new Map(Object.entries(routes))
-    this.pipeline = new RoutePipeline<Route>(host, {
+    this.pipeline = new RoutePipeline<ConsoleRoute>(host, {
       routes,
       prefix: PREFIX,
       port: 'http',
       hasInputInBody: true,
-      authenticate,
+      authenticate: authenticateConsole,
       respond: async ({ name, route, input, isChange, call: { principal, request } }) => {
         await this.#ownTurn()
         const signal = AbortSignal.any([request.signal, this.#stop.signal])
@@ -75,16 +75,16 @@ export class Api {
     return this.#starts.run(() => nextTurn(this.#host.clock))
   }
 
-  #authorize({ right }: Route, input: unknown, principal: Principal): void {
+  #authorize({ right }: ConsoleRoute, input: unknown, principal: Principal): void {
     requireRouteRight(right, { host: this.#host, principal }, input)
   }
 
-  async #respond(route: Route, input: unknown, caller: Origin): Promise<HttpResponse> {
+  async #respond(route: ConsoleRoute, input: unknown, caller: Origin): Promise<HttpResponse> {
     const { call, end } = this.#begin(caller)
     let isStreamed = false
     try {
       const output = await route.serve(input, call, undefined)
-      if (!(output instanceof Download) && !isStream(output)) return json(200, output ?? {})
+      if (!(output instanceof Download) && !isStream(output)) return jsonResponse(200, output ?? {})
       // A stream that fails at once gets the status of its error.
       const guard = <Item>(items: AsyncIterable<Item> | Iterable<Item>) =>
         this.#guard(items, route, input, caller)
@@ -101,7 +101,7 @@ export class Api {
   /** Yields the output of a GET route, or each event of its stream. */
   async *#follow(name: string, given: unknown, caller: Origin): AsyncGenerator<unknown> {
     const [method, path] = name.split(' ')
-    if (method !== 'GET') throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
+    if (method !== 'GET') throw apiError(400, 'INVALID_REQUEST', `${name} is no GET route`)
     const { handler: route } = this.pipeline.find(method, PREFIX + path)
     const input = checkInput(given, route.input)
     await this.#ownTurn()
@@ -110,7 +110,7 @@ export class Api {
     const { call, end } = this.#begin(caller)
     try {
       const output = await route.serve(input, call, undefined)
-      if (output instanceof Download) throw refusal(400, 'INVALID_REQUEST', `${name} is a download`)
+      if (output instanceof Download) throw apiError(400, 'INVALID_REQUEST', `${name} is a download`)
       yield* this.#guard(isStream(output) ? output : [output], route, input, caller)
     } finally {
       await end()
@@ -120,7 +120,7 @@ export class Api {
   /** Yields the items of a stream, which may outlive the login and the right with which it began. */
   async *#guard<Item>(
     items: AsyncIterable<Item> | Iterable<Item>,
-    route: Route,
+    route: ConsoleRoute,
     input: unknown,
     caller: Origin,
   ) {
@@ -128,7 +128,7 @@ export class Api {
     let checkedAt = clock.mono()
     for await (const item of items) {
       if (route.right !== 'public' && clock.mono() - checkedAt >= RECHECK_MS) {
-        await authenticate(caller.request, this.#host)
+        await authenticateConsole(caller.request, this.#host)
         checkedAt = clock.mono()
       }
       this.#authorize(route, input, caller.principal)
@@ -136,7 +136,7 @@ export class Api {
     }
   }
 
-  #begin(caller: Origin): { call: Call; end(): Promise<void> } {
+  #begin(caller: Origin): { call: ConsoleCall; end(): Promise<void> } {
     const host = this.#host
     let client: Promise<KafkaClient> | undefined
     let hasEnded = false
@@ -149,18 +149,18 @@ export class Api {
       )
     }
     const stopListening = onAbort(caller.signal, end)
-    const call: Call = {
+    const call: ConsoleCall = {
       ...caller,
       host,
       routes: this.#routes,
       async client() {
         caller.signal.throwIfAborted()
         // A route that has failed may still have work under way, and nobody would close its client.
-        if (hasEnded) throw refusal(503, 'UNAVAILABLE', 'the request has ended')
+        if (hasEnded) throw apiError(503, 'UNAVAILABLE', 'the request has ended')
         client ??= host.client(caller.principal)
         return client
       },
-      singleton: <Instance extends object>(of: new (host: Host) => Instance) => {
+      singleton: <Instance extends object>(of: new (host: ConsoleHost) => Instance) => {
         if (!this.#singletons.has(of)) this.#singletons.set(of, new of(host))
         return this.#singletons.get(of) as Instance
       },
@@ -191,7 +191,7 @@ function isStream(output: unknown): output is AsyncIterable<unknown> {
 }
 
 /** Yields events as JSON lines. An error after the first event becomes the last line. */
-async function* lines(events: AsyncIterable<unknown>, { host, signal }: Call): AsyncGenerator<string> {
+async function* lines(events: AsyncIterable<unknown>, { host, signal }: ConsoleCall): AsyncGenerator<string> {
   let hasBegun = false
   try {
     for await (const event of events) {
@@ -200,12 +200,12 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: Call): A
     }
   } catch (error) {
     if (!hasBegun) throw error
-    if (!signal.aborted) yield `${JSON.stringify({ failure: failureOf(error, host) })}\n`
+    if (!signal.aborted) yield `${JSON.stringify({ failure: apiFailureOf(error, host) })}\n`
   }
 }
 
 /** Joins the lines that are ready in one turn. Otherwise each record of a tail would cost a system call. */
-async function* joined(lines: AsyncGenerator<string>, { clock }: Host): AsyncGenerator<string> {
+async function* joined(lines: AsyncGenerator<string>, { clock }: ConsoleHost): AsyncGenerator<string> {
   try {
     let coming = lines.next()
     while (!(await coming).done) {
@@ -232,7 +232,7 @@ async function started(rest: AsyncGenerator<Part, void>) {
 async function send(
   { first, rest }: { first: IteratorResult<Part>; rest: AsyncGenerator<Part, void> },
   write: WritePart,
-  { signal }: Call,
+  { signal }: ConsoleCall,
 ): Promise<void> {
   try {
     for (let next = first; !next.done; next = await rest.next()) {

@@ -1,7 +1,7 @@
 /** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
-import { refusal } from '../api/failure.ts'
-import type { Host } from './route.ts'
+import { apiError } from '../api/failure.ts'
+import type { ConsoleHost } from './route.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
@@ -13,18 +13,18 @@ const TYPES: Readonly<Record<string, string>> = {
 const NOT_BUILT =
   'this broker runs from its sources or from the bundle of an application, which lack the page: start it with the command loggerhead, or keep the package out of the bundle'
 
-export type Assets = Pick<Host, 'readAsset'>
+export type Assets = Pick<ConsoleHost, 'readAsset'>
 
 export async function serveAsset(request: HttpRequest, assets: Assets): Promise<HttpResponse> {
   const path = pathOf(request.url)
   if (request.method !== 'GET' && request.method !== 'HEAD')
-    throw refusal(405, 'METHOD_NOT_ALLOWED', `${path} supports only GET`)
+    throw apiError(405, 'METHOD_NOT_ALLOWED', `${path} supports only GET`)
   const isPage = path === '/'
   const name = isPage ? 'index.html' : /^\/assets\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
   const takesGzip = /\bgzip\b(?! *; *q=0(?:\.0*)?(?:,|$))/.test(request.header('accept-encoding') ?? '')
   const body = name && (await assets.readAsset(takesGzip ? `${name}.gz` : name))
   if (!name || !body)
-    throw isPage ? refusal(503, 'NOT_BUILT', NOT_BUILT) : refusal(404, 'NOT_FOUND', 'there is no such file')
+    throw isPage ? apiError(503, 'NOT_BUILT', NOT_BUILT) : apiError(404, 'NOT_FOUND', 'there is no such file')
   const headers = {
     'content-type': TYPES[name.split('.').at(-1)!]!,
     'cache-control': isPage ? 'no-cache' : 'max-age=31536000, immutable',

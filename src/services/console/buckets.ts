@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { LISTING, pageOf } from './listing.ts'
-import { type Call, Download, route } from './route.ts'
+import { type ConsoleCall, Download, route } from './route.ts'
 
 const name = v.pipe(v.string(), v.maxBytes(1_024))
 const OBJECT = { input: v.strictObject({ bucket: name, key: name }), right: 'delegated' } as const
@@ -51,7 +51,7 @@ export const bucketRoutes = {
   }),
 }
 
-function open(call: Call) {
+function open(call: ConsoleCall) {
   return call.host.objects(call)
 }
 

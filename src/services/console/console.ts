@@ -6,16 +6,16 @@
 import { nextTurn } from '../../base/clock.ts'
 import type { Service } from '../service.ts'
 import { servePage } from './page.ts'
-import type { Host } from './route.ts'
+import type { ConsoleHost } from './route.ts'
 
 /** The routes with the most dependencies. Loading all code in one turn would stop the broker for 30 ms. */
 const HEAVY = [() => import('./records/reading.ts'), () => import('./keys/keys.ts')]
 
-export async function open(host: Host): Promise<Service> {
-  const { Api } = await import('./api.ts')
+export async function open(host: ConsoleHost): Promise<Service> {
+  const { ConsoleApi } = await import('./api.ts')
   for (const load of HEAVY) await nextTurn(host.clock).then<unknown>(load)
   await nextTurn(host.clock)
-  const api = new Api(host, (await import('./routes.ts')).ROUTES)
+  const api = new ConsoleApi(host, (await import('./routes.ts')).CONSOLE_ROUTES)
   return {
     routes: api.pipeline.routes,
     http: request => servePage(request, host, () => api.serve(request)),

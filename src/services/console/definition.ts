@@ -9,6 +9,6 @@ export const webConsole = {
   name: 'console',
   settings,
   httpPaths: /^\/(?:$|assets\/|api\/)/,
-  standIn: async (request, broker) => (await import('./page.ts')).standIn(request, broker),
+  serveFallback: async (request, broker) => (await import('./page.ts')).serveFallback(request, broker),
   load: () => import('./console.ts'),
 } satisfies ServiceDefinition

@@ -1,6 +1,6 @@
 /** Filters, sorts and pages a list on the server, so that a response does not grow with the cluster. */
 import * as v from 'valibot'
-import { natural } from '../api/input.ts'
+import { nonNegativeInteger } from '../api/input.ts'
 
 /** A text that Kafka's protocol can carry. */
 export const kafkaString = v.pipe(v.string(), v.maxBytes(32_767))
@@ -8,8 +8,8 @@ export const kafkaString = v.pipe(v.string(), v.maxBytes(32_767))
 /** The fields that the input of every long list has. */
 export const LISTING = {
   filter: v.optional(v.pipe(v.string(), v.description('Only rows whose name has this text.')), ''),
-  skip: v.optional(natural, 0),
-  limit: v.optional(v.pipe(natural, v.maxValue(200)), 50),
+  skip: v.optional(nonNegativeInteger, 0),
+  limit: v.optional(v.pipe(nonNegativeInteger, v.maxValue(200)), 50),
 }
 
 /**

@@ -13,8 +13,8 @@
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
-import { type Failure, failureOf, refusal } from '../api/failure.ts'
-import { type Call, route } from './route.ts'
+import { type ApiFailure, apiError, apiFailureOf } from '../api/failure.ts'
+import { type ConsoleCall, route } from './route.ts'
 
 const HEARTBEAT_MS = 3_000
 /** Streams hold their connections, and health checks must still find a free one on this port. */
@@ -29,7 +29,7 @@ const watch = v.strictObject({
 export interface LiveLine {
   readonly watch?: number
   readonly data?: unknown
-  readonly failure?: Failure & { status: number }
+  readonly failure?: ApiFailure & { status: number }
 }
 
 class OpenStreams {
@@ -45,7 +45,7 @@ export const liveRoutes = {
     async *serve({ watches }, call) {
       const streams = call.singleton(OpenStreams)
       if (streams.count >= STREAMS_MAX)
-        throw refusal(
+        throw apiError(
           429,
           'TOO_MANY_REQUESTS',
           `${STREAMS_MAX} tabs show live data of this broker: close one`,
@@ -65,7 +65,7 @@ export const liveRoutes = {
 }
 
 /** Yields heartbeats. They also give `api` its chances to check the caller's login again. */
-async function* heartbeats({ host, signal }: Call): AsyncGenerator<LiveLine> {
+async function* heartbeats({ host, signal }: ConsoleCall): AsyncGenerator<LiveLine> {
   while (!signal.aborted) {
     yield {}
     await sleep(host.clock, HEARTBEAT_MS, signal)
@@ -75,7 +75,7 @@ async function* heartbeats({ host, signal }: Call): AsyncGenerator<LiveLine> {
 async function* linesOf(
   index: number,
   { route, input, everyMs }: v.InferOutput<typeof watch>,
-  { follow, host, signal }: Call,
+  { follow, host, signal }: ConsoleCall,
 ): AsyncGenerator<LiveLine> {
   let last: string | undefined
   const isNews = (line: LiveLine) => {
@@ -88,7 +88,7 @@ async function* linesOf(
       for await (const data of follow(route, input, signal))
         if (isNews({ data })) yield { watch: index, data }
     } catch (error) {
-      const failure = signal.aborted ? undefined : failureOf(error, host)
+      const failure = signal.aborted ? undefined : apiFailureOf(error, host)
       if (failure && isNews({ failure })) yield { watch: index, failure }
     }
     if (everyMs !== undefined) await sleep(host.clock, everyMs, signal)

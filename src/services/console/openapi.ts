@@ -1,6 +1,6 @@
 /** Describes the routes as an OpenAPI 3.1 document. It has schemas only for the inputs. */
 import * as v from 'valibot'
-import { type Call, route } from './route.ts'
+import { type ConsoleCall, route } from './route.ts'
 
 class KeptDocument {
   document: Promise<object> | undefined
@@ -20,8 +20,11 @@ export const openApiRoutes = {
   }),
 }
 
-async function describe({ host, routes }: Call): Promise<object> {
-  const { documentOf } = await import('../api/openapi.ts')
+async function describe({ host, routes }: ConsoleCall): Promise<object> {
+  const { openApiDocumentOf } = await import('../api/openapi.ts')
   const existing = Object.fromEntries([...routes].filter(([, { exists }]) => exists?.(host) !== false))
-  return documentOf('The API of the Loggerhead console', '.', { routes: existing, hasInputInBody: true })
+  return openApiDocumentOf('The API of the Loggerhead console', '.', {
+    routes: existing,
+    hasInputInBody: true,
+  })
 }

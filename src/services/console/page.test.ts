@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { CONSOLE_PORT, ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'
 import { serveAsset } from './assets.ts'
 
 test('every response has the policy, and none has a cookie or opens itself to other sites', () =>
-  ConsoleScene.play(async ({ cluster }) => {
+  ConsoleFixture.play(async ({ cluster }) => {
     for (const line of ['GET /', 'GET /assets/none.js', 'GET /api/v1/session', 'OPTIONS /api/v1/session']) {
       const { headers } = await cluster.portOf(1, CONSOLE_PORT).fetch(line)
       expect(headers['content-security-policy']?.split('; ')).toEqual(
@@ -31,7 +31,7 @@ test.each(['/assets/../../package.js', '/assets/%2e%2e/a.js', '/assets/a/b.js', 
 )
 
 test('with the mode off, the port has only health and metrics', () =>
-  ConsoleScene.play(
+  ConsoleFixture.play(
     async ({ cluster }) => {
       const statuses = []
       for (const line of ['GET /', 'GET /api/v1/session', 'GET /api/v1/openapi.json', 'GET /health/live'])
@@ -42,14 +42,14 @@ test('with the mode off, the port has only health and metrics', () =>
   ))
 
 test('a broker that starts without a majority says what it waits for', () =>
-  ConsoleScene.play(
-    async scene => {
-      const { cluster } = scene
+  ConsoleFixture.play(
+    async fixture => {
+      const { cluster } = fixture
       await Promise.all([...cluster.brokers.values()].map(broker => broker.close()))
       const started = cluster.start(1)
       await cluster.pause(3_000)
       const message = 'there is no controller: this node reaches 1 of 3 voters, and a majority is needed'
-      await expect(scene.call('GET /session', {})).rejects.toMatchObject({
+      await expect(fixture.call('GET /session', {})).rejects.toMatchObject({
         status: 503,
         error: 'BROKER_STARTING',
         message,
@@ -57,7 +57,7 @@ test('a broker that starts without a majority says what it waits for', () =>
       const ready = await cluster.portOf(1, CONSOLE_PORT).fetch('GET /health/ready')
       expect(JSON.parse(String(ready.body)).checks).toEqual([{ name: 'cluster', ok: false, reason: message }])
       await Promise.all([started, cluster.start(2)])
-      expect(await scene.call('GET /session', {})).toMatchObject({ nodeId: 1 })
+      expect(await fixture.call('GET /session', {})).toMatchObject({ nodeId: 1 })
     },
     { brokers: 3 },
   ))

@@ -7,8 +7,8 @@
  * - Every response has a policy under which a browser runs only the files of our build.
  */
 import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../../base/http/http.ts'
-import type { Failure } from '../api/failure.ts'
-import { json } from '../router.ts'
+import type { ApiFailure } from '../api/failure.ts'
+import { jsonResponse } from '../router.ts'
 import type { IdleBroker } from '../service.ts'
 import { type Assets, serveAsset } from './assets.ts'
 
@@ -43,14 +43,14 @@ export async function servePage(
 }
 
 /** Answers while the broker does not run. Nobody can log in, so the API tells only what health tells. */
-export function standIn(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse> {
+export function serveFallback(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse> {
   const { status, reason } = broker
-  const failure: Failure =
+  const failure: ApiFailure =
     status === 'starting'
       ? { error: 'BROKER_STARTING', message: reason ?? 'it opens and checks its data folders' }
       : {
           error: 'BROKER_NOT_AVAILABLE',
           message: `the broker ${status === 'failed' ? 'has failed' : 'stops'}`,
         }
-  return servePage(request, broker, async () => json(503, failure))
+  return servePage(request, broker, async () => jsonResponse(503, failure))
 }

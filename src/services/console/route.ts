@@ -13,11 +13,11 @@ import { type ApiRoute, routeBuilder } from '../api/route.ts'
 import type { Caller, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'
 
-export type Host = ServiceHost<typeof settings>
+export type ConsoleHost = ServiceHost<typeof settings>
 
 /** One request, after its checks. */
-export interface Call {
-  readonly host: Host
+export interface ConsoleCall {
+  readonly host: ConsoleHost
   readonly principal: Caller
   readonly request: Pick<HttpRequest, 'header' | 'clientHost'>
   /** Aborted when the caller has gone, or the broker stops. */
@@ -28,7 +28,7 @@ export interface Call {
   /** Runs a GET route with all its checks, and yields its output or the events of its stream. */
   follow(route: string, input: unknown, signal?: AbortSignal): AsyncIterable<unknown>
   /** Returns this broker's only instance of a class. Its `close`, if it has one, is called at the stop. */
-  singleton<Instance extends object>(of: new (host: Host) => Instance): Instance
+  singleton<Instance extends object>(of: new (host: ConsoleHost) => Instance): Instance
 }
 
 /** A file that the caller saves. Browsers never display it. */
@@ -42,6 +42,6 @@ export class Download {
   }
 }
 
-export type Route = ApiRoute<Call>
+export type ConsoleRoute = ApiRoute<ConsoleCall>
 
-export const route = routeBuilder<Call>()
+export const route = routeBuilder<ConsoleCall>()

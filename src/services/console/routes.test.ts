@@ -5,17 +5,17 @@
  */
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
-import { type Caller, ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { type Caller, ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'
 import { createVolume } from '../../../test/support/fixtures/export-fixture.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
 import { SERVICES } from '../index.ts'
 import { open } from './console.ts'
 import { webConsole } from './definition.ts'
-import type { Host, Route } from './route.ts'
-import { ROUTES } from './routes.ts'
+import type { ConsoleHost, ConsoleRoute } from './route.ts'
+import { CONSOLE_ROUTES } from './routes.ts'
 
-const routes: [string, Route][] = Object.entries(ROUTES)
-const namesWhere = (isWanted: (route: Route, name: string) => unknown) =>
+const routes: [string, ConsoleRoute][] = Object.entries(CONSOLE_ROUTES)
+const namesWhere = (isWanted: (route: ConsoleRoute, name: string) => unknown) =>
   routes.filter(([name, route]) => isWanted(route, name)).map(([name]) => name)
 
 /** The name of a topic, a group, a subject, a subscription, a key and a user, and their contents. */
@@ -83,9 +83,12 @@ async function callAll(caller: Caller, names: readonly string[]) {
 
 /** Only a supervisor can stop brokers. This stands in for one, so that the route for that exists too. */
 const outages = { list: async () => [], request: () => expect.unreachable('a broker was stopped') }
-const supervised = { ...webConsole, load: async () => ({ open: (host: Host) => open({ ...host, outages }) }) }
+const supervised = {
+  ...webConsole,
+  load: async () => ({ open: (host: ConsoleHost) => open({ ...host, outages }) }),
+}
 
-function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
+function play(story: (fixture: ConsoleFixture) => Promise<void>, settings = {}) {
   const ofAllRoutes = {
     'loggerhead.dev': true,
     'loggerhead.schemas.listeners': 'http://broker-1:8081',
@@ -93,22 +96,22 @@ function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
     'loggerhead.s3.listeners': 'http://broker-1:9000',
     'loggerhead.volumes.listeners': 'nbd://broker-1:10809',
   }
-  return ConsoleScene.play(story, {
+  return ConsoleFixture.play(story, {
     users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },
     services: SERVICES.map(one => (one === webConsole ? supervised : one)),
     settings: { ...ofAllRoutes, ...settings },
   })
 }
 
-async function addSecrets(scene: ConsoleScene): Promise<void> {
-  const { client } = scene.cluster
-  await scene.createTopic(SECRET)
-  await createVolume(scene.cluster, SECRET)
-  await scene.produce(SECRET, [SECRET])
+async function addSecrets(fixture: ConsoleFixture): Promise<void> {
+  const { client } = fixture.cluster
+  await fixture.createTopic(SECRET)
+  await createVolume(fixture.cluster, SECRET)
+  await fixture.produce(SECRET, [SECRET])
   await commitOffsets(client, SECRET, [{ topic: SECRET, partition: 0, offset: 1 }])
-  await scene.call('POST /subject/versions', { subject: SECRET, schemaType: 'AVRO', schema: '"string"' })
-  await scene.call('POST /subscriptions', { name: SECRET, topics: [SECRET], sink: 'http://93.184.216.34/' })
-  await scene.call('PUT /key', { key: SECRET, value: SECRET, revision: 0 })
+  await fixture.call('POST /subject/versions', { subject: SECRET, schemaType: 'AVRO', schema: '"string"' })
+  await fixture.call('POST /subscriptions', { name: SECRET, topics: [SECRET], sink: 'http://93.184.216.34/' })
+  await fixture.call('PUT /key', { key: SECRET, value: SECRET, revision: 0 })
 }
 
 test('every route declares its right, and only the login and the description of the API are public', () => {
@@ -122,21 +125,21 @@ test('every route declares its right, and only the login and the description of 
 })
 
 test('without a login, every other route is refused', () =>
-  play(async scene => {
+  play(async fixture => {
     const answers = await callAll(
-      scene.sending({}),
+      fixture.sending({}),
       namesWhere(({ right }) => right !== 'public'),
     )
     expect(answers.filter(({ status }) => status !== 401)).toEqual([])
-    const { paths } = (await scene.sending({}).call('GET /openapi.json', {})) as { paths: object }
+    const { paths } = (await fixture.sending({}).call('GET /openapi.json', {})) as { paths: object }
     expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(routes.length)
   }))
 
 test('in read-only mode, even a super user can call only the routes that change nothing', () =>
   play(
-    async scene => {
+    async fixture => {
       const answers = await callAll(
-        scene,
+        fixture,
         namesWhere((_, name) => !name.startsWith('GET ')),
       )
       expect(
@@ -159,23 +162,23 @@ test('in read-only mode, even a super user can call only the routes that change 
   ))
 
 test('a user without any right sees no secret and changes nothing, on any route', () =>
-  play(async scene => {
-    await addSecrets(scene)
-    const { directories } = scene.cluster.brokers.get(1)!.context
+  play(async fixture => {
+    await addSecrets(fixture)
+    const { directories } = fixture.cluster.brokers.get(1)!.context
     const written = () => directories.flatMap(({ logs }) => [...logs]).map(log => log.endOffset)
     const names = namesWhere(({ right }) => right !== 'public')
     const before = written()
-    const answers = await callAll(scene.as('nobody'), names)
+    const answers = await callAll(fixture.as('nobody'), names)
     expect(written()).toEqual(before)
     const answered = answers.filter(({ status }) => status !== 403).map(({ name }) => name)
     expect(answered.sort()).toEqual(FOR_ALL_USERS)
     // The first user's own refusals now have the name.
-    const seen = await callAll(scene.as('newcomer'), FOR_ALL_USERS)
+    const seen = await callAll(fixture.as('newcomer'), FOR_ALL_USERS)
     expect(seen.filter(({ status, body }) => status !== 200 || body.includes(SECRET))).toEqual([])
 
     // The same requests do show the secrets to somebody who may see them.
     const shown = await callAll(
-      scene,
+      fixture,
       names.filter(name => name.startsWith('GET ')),
     )
     expect(
@@ -184,12 +187,12 @@ test('a user without any right sees no secret and changes nothing, on any route'
   }))
 
 test('without a majority, no change looks like a success', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.createTopic(SECRET)
-      for (const nodeId of [2, 3]) await scene.cluster.brokers.get(nodeId)!.close()
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.createTopic(SECRET)
+      for (const nodeId of [2, 3]) await fixture.cluster.brokers.get(nodeId)!.close()
       const names = namesWhere(({ isSafe, exists }, name) => !name.startsWith('GET ') && !isSafe && !exists)
-      const answers = await callAll(scene, names)
+      const answers = await callAll(fixture, names)
       // Two routes work on many items, and report the failure of each.
       expect(
         answers.filter(({ status }) => status === 200).map(({ body }) => JSON.parse(body)),

@@ -8,7 +8,7 @@ import { bucketRoutes } from './buckets.ts'
 import { exportRoutes } from './exports.ts'
 import { faultRoutes } from './faults/faults.ts'
 import { keyRoutes } from './keys/keys.ts'
-import { storeRoutes } from './keys/store-state.ts'
+import { kvRoutes } from './keys/kv-routes.ts'
 import { liveRoutes } from './live.ts'
 import { openApiRoutes } from './openapi.ts'
 import { accessRoutes } from './operations/access.ts'
@@ -19,13 +19,13 @@ import { readingRoutes } from './records/reading.ts'
 import { sendingRoutes } from './records/sending.ts'
 import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
-import { schemaRoutes } from './schemas.ts'
+import { consoleSchemaRoutes } from './schemas.ts'
 import { sessionRoutes } from './sessions.ts'
-import { subscriptionRoutes } from './subscriptions.ts'
+import { consoleSubscriptionRoutes } from './subscriptions.ts'
 import { rebalanceRoutes } from './why/rebalances.ts'
-import { recordWayRoutes } from './why/record.ts'
+import { recordTraceRoutes } from './why/record.ts'
 
-export const ROUTES = {
+export const CONSOLE_ROUTES = {
   ...overviewRoutes,
   ...topicRoutes,
   ...groupRoutes,
@@ -42,13 +42,13 @@ export const ROUTES = {
   ...liveRoutes,
   ...openApiRoutes,
   ...rebalanceRoutes,
-  ...recordWayRoutes,
+  ...recordTraceRoutes,
   ...raftRoutes,
   ...readingRoutes,
   ...sendingRoutes,
   ...storageRoutes,
-  ...schemaRoutes,
+  ...consoleSchemaRoutes,
   ...sessionRoutes,
-  ...storeRoutes,
-  ...subscriptionRoutes,
+  ...kvRoutes,
+  ...consoleSubscriptionRoutes,
 }

@@ -4,12 +4,12 @@
  */
 import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
-import { path } from '../../base/http/url-path.ts'
+import { urlPath } from '../../base/http/url-path.ts'
 import { SCHEMA_TYPES } from '../../schemas/formats.ts'
-import { natural } from '../api/input.ts'
+import { nonNegativeInteger } from '../api/input.ts'
 import type { SchemaAccess } from '../schema-access.ts'
 import { LISTING, pageOf } from './listing.ts'
-import { type Call, route } from './route.ts'
+import { type ConsoleCall, route } from './route.ts'
 
 const REASONS_MAX = 20
 const REASON_LENGTH_MAX = 1_000
@@ -18,7 +18,7 @@ const REFERRERS_MAX = 20
 const REASON = /^against version (\d+): (.*?)(?: \((\w+) at (.*)\))?$/s
 
 const subject = v.pipe(v.string(), v.nonEmpty())
-const version = v.pipe(natural, v.minValue(1))
+const version = v.pipe(nonNegativeInteger, v.minValue(1))
 const reference = v.strictObject({ name: v.string(), subject, version })
 const proposal = v.strictObject({
   subject,
@@ -38,7 +38,7 @@ interface StoredVersion extends Partial<Omit<v.InferOutput<typeof proposal>, 'sc
   readonly deleted: boolean
 }
 
-export const schemaRoutes = {
+export const consoleSchemaRoutes = {
   'GET /subjects': route({
     summary: 'Lists the subjects that the caller may see, with their latest versions.',
     input: v.strictObject({ ...LISTING, deleted: v.optional(v.boolean(), false) }),
@@ -79,7 +79,7 @@ export const schemaRoutes = {
     right: 'delegated',
     async serve({ subject, version }, call) {
       const { schemas } = await reading(call)
-      const place = path`/subjects/${subject}/versions/${version}`
+      const place = urlPath`/subjects/${subject}/versions/${version}`
       const stored = await schemas.request<StoredVersion>(
         'GET',
         `${place}?deleted=true&referenceFormat=qualified`,
@@ -97,7 +97,7 @@ export const schemaRoutes = {
       const versionsWith = (id: number) =>
         schemas.request<{ subject: string; version: number }[]>(
           'GET',
-          path`/schemas/ids/${id}/versions?subject=${context}&limit=${REFERRERS_MAX}`,
+          urlPath`/schemas/ids/${id}/versions?subject=${context}&limit=${REFERRERS_MAX}`,
         )
       const found = await Promise.all(ids.map(id => versionsWith(id).catch(unlessRefused)))
       const referrers = found.flatMap(versions => versions ?? []).slice(0, REFERRERS_MAX)
@@ -110,7 +110,7 @@ export const schemaRoutes = {
     ...PROPOSAL,
     isSafe: true,
     async serve({ subject, ...definition }, call) {
-      const place = path`/compatibility/subjects/${subject}/versions?verbose=true`
+      const place = urlPath`/compatibility/subjects/${subject}/versions?verbose=true`
       const { messages } = await (await open(call)).request<{ messages: string[] }>('POST', place, definition)
       return { reasons: messages.slice(0, REASONS_MAX).map(reasonOf), total: messages.length }
     },
@@ -120,7 +120,7 @@ export const schemaRoutes = {
     summary: 'Registers a schema, and returns its id.',
     ...PROPOSAL,
     async serve({ subject, ...definition }, call) {
-      const place = path`/subjects/${subject}/versions`
+      const place = urlPath`/subjects/${subject}/versions`
       const { id } = await (await open(call)).request<{ id: number }>('POST', place, definition)
       return { id }
     },
@@ -132,10 +132,10 @@ export const schemaRoutes = {
     right: 'delegated',
     async serve({ subject, level, mode }, call) {
       const schemas = await open(call)
-      if (level === null) await schemas.request('DELETE', path`/config/${subject}`)
+      if (level === null) await schemas.request('DELETE', urlPath`/config/${subject}`)
       else if (level !== undefined)
-        await schemas.request('PUT', path`/config/${subject}`, { compatibility: level })
-      if (mode !== undefined) await schemas.request('PUT', path`/mode/${subject}`, { mode })
+        await schemas.request('PUT', urlPath`/config/${subject}`, { compatibility: level })
+      if (mode !== undefined) await schemas.request('PUT', urlPath`/mode/${subject}`, { mode })
     },
   }),
 
@@ -148,23 +148,23 @@ export const schemaRoutes = {
     }),
     right: 'delegated',
     async serve({ subject, version, isPermanent }, call) {
-      const place = path`/subjects/${subject}` + (version ? `/versions/${version}` : '')
+      const place = urlPath`/subjects/${subject}` + (version ? `/versions/${version}` : '')
       await (await open(call)).request('DELETE', `${place}?permanent=${isPermanent}`)
     },
   }),
 }
 
-function open({ host, principal, signal }: Call): Promise<SchemaAccess> {
+function open({ host, principal, signal }: ConsoleCall): Promise<SchemaAccess> {
   return host.schemas(principal, signal)
 }
 
-async function reading(call: Call) {
+async function reading(call: ConsoleCall) {
   const schemas = await open(call)
   return { schemas, isCurrent: await schemas.catchUp() }
 }
 
 async function versionsOf(schemas: SchemaAccess, subject: string) {
-  const place = path`/subjects/${subject}/versions?deleted=true&deletedAsNegative=true`
+  const place = urlPath`/subjects/${subject}/versions?deleted=true&deletedAsNegative=true`
   const numbers = await schemas.request<number[]>('GET', place)
   return { versions: numbers.map(Math.abs), deleted: numbers.filter(one => one < 0).map(Math.abs) }
 }
@@ -172,7 +172,7 @@ async function versionsOf(schemas: SchemaAccess, subject: string) {
 async function summaryOf(schemas: SchemaAccess, subject: string) {
   const { versions, deleted } = await versionsOf(schemas, subject)
   const live = versions.length - deleted.length
-  const place = path`/subjects/${subject}/versions/${live > 0 ? 'latest' : versions.at(-1)!}?deleted=true`
+  const place = urlPath`/subjects/${subject}/versions/${live > 0 ? 'latest' : versions.at(-1)!}?deleted=true`
   const { version, id, schemaType = 'AVRO', ts } = await schemas.request<StoredVersion>('GET', place)
   const { level, mode } = await settingsOf(schemas, subject)
   return { versions: live || deleted.length, version, id, schemaType, registeredAt: ts, level, mode }
@@ -182,7 +182,7 @@ async function summaryOf(schemas: SchemaAccess, subject: string) {
 async function settingsOf(schemas: SchemaAccess, subject: string) {
   const read = async (kind: string, field: string) => {
     const get = (inherits: boolean) =>
-      schemas.request<Record<string, string>>('GET', path`/${kind}/${subject}?defaultToGlobal=${inherits}`)
+      schemas.request<Record<string, string>>('GET', urlPath`/${kind}/${subject}?defaultToGlobal=${inherits}`)
     const own = await get(false).catch(unlessRefused)
     return { value: (own ?? (await get(true)))[field]!, isInherited: !own }
   }

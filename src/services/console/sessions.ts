@@ -4,12 +4,12 @@
  */
 import * as v from 'valibot'
 import type { Caller } from '../service.ts'
-import { type Call, type Host, route } from './route.ts'
+import { type ConsoleCall, type ConsoleHost, route } from './route.ts'
 
 const SESSION_MS = 8 * 3_600_000
 
 /** Returns the caller. Throws an `HttpError` with status 401, 403 or 429. */
-export function authenticate(request: Call['request'], host: Host): Promise<Caller> {
+export function authenticateConsole(request: ConsoleCall['request'], host: ConsoleHost): Promise<Caller> {
   return host.sessions.authenticate(request, SESSION_MS)
 }
 

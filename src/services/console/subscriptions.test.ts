@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { BusScene } from '../../../test/support/fixtures/bus-fixture.ts'
-import { ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { BusFixture } from '../../../test/support/fixtures/bus-fixture.ts'
+import { ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'
 
 const billing = { name: 'billing', topics: ['orders'], sink: 'http://93.184.216.34/hook' }
 
 test('a subscription runs as its creator, who sees its secret only once and cannot replace it by mistake', () =>
-  BusScene.play(
+  BusFixture.play(
     async ({ console }) => {
       await console.createTopic('orders')
       const ann = console.as('ann')
@@ -24,9 +24,9 @@ test('a subscription runs as its creator, who sees its secret only once and cann
   ))
 
 test('the console is no way into a bus that is off', () =>
-  ConsoleScene.play(async scene => {
-    await scene.createTopic('orders')
-    await expect(scene.call('POST /subscriptions', billing)).rejects.toThrow(
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('orders')
+    await expect(fixture.call('POST /subscriptions', billing)).rejects.toThrow(
       'loggerhead.events.listeners is empty',
     )
   }))

@@ -4,16 +4,16 @@
  */
 import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
-import { path } from '../../base/http/url-path.ts'
-import { refusal } from '../api/failure.ts'
+import { urlPath } from '../../base/http/url-path.ts'
+import { apiError } from '../api/failure.ts'
 import type { DescribedAttempt, DescribedSubscription, ListedMirror } from '../bus-access.ts'
 import { LISTING, pageOf } from './listing.ts'
-import { type Call, route } from './route.ts'
+import { type ConsoleCall, route } from './route.ts'
 
 const name = v.pipe(v.string(), v.nonEmpty())
 const NAMED = { input: v.strictObject({ name }), right: 'delegated' } as const
 
-export const subscriptionRoutes = {
+export const consoleSubscriptionRoutes = {
   'GET /subscriptions': route({
     summary: 'Lists the subscriptions that the caller may see, with their states.',
     input: v.strictObject(LISTING),
@@ -37,14 +37,14 @@ export const subscriptionRoutes = {
   'GET /subscription': route({
     summary: 'Describes a subscription.',
     ...NAMED,
-    serve: ({ name }, call) => ask<DescribedSubscription>(call, 'GET', path`/subscriptions/${name}`),
+    serve: ({ name }, call) => ask<DescribedSubscription>(call, 'GET', urlPath`/subscriptions/${name}`),
   }),
 
   'GET /subscription/attempts': route({
     summary: 'Returns the last attempts of a subscription, the newest first.',
     ...NAMED,
     serve: ({ name }, call) =>
-      ask<{ attempts: DescribedAttempt[] }>(call, 'GET', path`/subscriptions/${name}/attempts`),
+      ask<{ attempts: DescribedAttempt[] }>(call, 'GET', urlPath`/subscriptions/${name}/attempts`),
   }),
 
   'POST /subscriptions': route({
@@ -60,9 +60,9 @@ export const subscriptionRoutes = {
     }),
     right: 'delegated',
     async serve({ name, ...spec }, call) {
-      const place = path`/subscriptions/${name}`
+      const place = urlPath`/subscriptions/${name}`
       if (await ask<object>(call, 'GET', place).catch(unlessMissing))
-        throw refusal(409, 'SUBSCRIPTION_EXISTS', `the subscription ${name} exists already`)
+        throw apiError(409, 'SUBSCRIPTION_EXISTS', `the subscription ${name} exists already`)
       const { secret } = await ask<DescribedSubscription>(call, 'PUT', place, spec)
       return { secret }
     },
@@ -73,23 +73,28 @@ export const subscriptionRoutes = {
     input: v.strictObject({ name, action: v.picklist(['pause', 'resume', 'retry', 'redrive']) }),
     right: 'delegated',
     serve: ({ name, action }, call) =>
-      ask<DescribedSubscription>(call, 'POST', path`/subscriptions/${name}/${action}`),
+      ask<DescribedSubscription>(call, 'POST', urlPath`/subscriptions/${name}/${action}`),
   }),
 
   'POST /subscription/test': route({
     summary: 'Sends a test event to the sink, and returns the attempt.',
     ...NAMED,
-    serve: ({ name }, call) => ask<DescribedAttempt>(call, 'POST', path`/subscriptions/${name}/test`),
+    serve: ({ name }, call) => ask<DescribedAttempt>(call, 'POST', urlPath`/subscriptions/${name}/test`),
   }),
 
   'DELETE /subscription': route({
     summary: 'Deletes a subscription with its waiting retries. Its dead letters stay.',
     ...NAMED,
-    serve: ({ name }, call) => ask(call, 'DELETE', path`/subscriptions/${name}`),
+    serve: ({ name }, call) => ask(call, 'DELETE', urlPath`/subscriptions/${name}`),
   }),
 }
 
-async function ask<Result = void>(call: Call, method: string, path: string, body?: object): Promise<Result> {
+async function ask<Result = void>(
+  call: ConsoleCall,
+  method: string,
+  path: string,
+  body?: object,
+): Promise<Result> {
   const bus = await call.host.events(call.principal, call.signal)
   return bus.request(method, path, body)
 }

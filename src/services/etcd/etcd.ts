@@ -9,9 +9,9 @@ import type { Service, ServiceHost } from '../service.ts'
 import { auditServices } from './grpc/audit.ts'
 import { CallCounts } from './grpc/call-counts.ts'
 import { etcdServices, rpcMethodsOf } from './grpc/etcd-services.ts'
-import { methodsOnceOpen } from './grpc/store-opening.ts'
-import { type ServedStore, StoreWeb } from './http/store-web.ts'
-import { identityOf, storeNodeOf } from './members.ts'
+import { methodsOnceOpen } from './grpc/kv-opener.ts'
+import { KvHttpApi, type ServedKv } from './http/kv-http-api.ts'
+import { kvServingNodeOf, nodeIdentityOf } from './members.ts'
 import { registerEtcdMetrics } from './metrics.ts'
 import type { EtcdSettings } from './settings.ts'
 
@@ -33,11 +33,11 @@ export async function open(host: Host): Promise<Service> {
     clock,
     authorizer,
     readiness,
-    identity: identityOf(membership),
+    identity: nodeIdentityOf(membership),
     hasController,
     isUsed: () => kv.isUsed,
   }
-  const web = new StoreWeb({
+  const web = new KvHttpApi({
     ...opening,
     random,
     audit: host.audit,
@@ -63,7 +63,7 @@ class Procedures {
   readonly byPath = new Map<string, RpcMethod>()
   readonly #host: Host
   readonly #kv: KvNode
-  #served: (ServedStore & { readonly replica: KvReplica }) | undefined
+  #served: (ServedKv & { readonly replica: KvReplica }) | undefined
 
   constructor(host: Host, kv: KvNode) {
     this.#host = host
@@ -72,15 +72,15 @@ class Procedures {
     kv.onOpen.subscribe(replica => void (this.#served && this.#serve(replica)))
   }
 
-  async open(): Promise<ServedStore> {
+  async open(): Promise<ServedKv> {
     return this.#serve(await this.#kv.open())
   }
 
-  #serve(replica: KvReplica): ServedStore {
+  #serve(replica: KvReplica): ServedKv {
     if (this.#served?.replica === replica) return this.#served
     const { clock, random, settings } = this.#host
     const progressMs = settings.value('loggerhead.kv.watch.progress.ms')
-    const node = storeNodeOf(replica, this.#host)
+    const node = kvServingNodeOf(replica, this.#host)
     const { authorizer } = this.#kv
     const served = etcdServices(node, { clock, random, progressMs, authorizer })
     const services = this.calls.count(auditServices(served, this.#host.audit, authorizer))
@@ -90,15 +90,15 @@ class Procedures {
   }
 }
 
-function limitsOf({ settings, noteLimit }: Host): Omit<RpcLimits, 'idleMs'> {
+function limitsOf({ settings, recordLimitHit }: Host): Omit<RpcLimits, 'idleMs'> {
   const calls = 'loggerhead.kv.connection.streams.max'
   const memory = 'loggerhead.kv.connections.memory.bytes'
   return {
     messageBytes: settings.value('loggerhead.kv.request.max.bytes') + FRAMING_BYTES,
     calls: settings.value(calls),
-    onRefusedCall: () => noteLimit(calls),
-    onIdle: () => noteLimit('connections.max.idle.ms'),
+    onRefusedCall: () => recordLimitHit(calls),
+    onIdle: () => recordLimitHit('connections.max.idle.ms'),
     memoryBytes: settings.value(memory),
-    onFullMemory: () => noteLimit(memory),
+    onFullMemory: () => recordLimitHit(memory),
   }
 }

@@ -3,22 +3,22 @@
 import { memberIdOf, nodeIdOf } from '../../kv/member-id.ts'
 import type { KvReplica } from '../../kv/node/kv-node.ts'
 import { formatEndpoint } from '../endpoints.ts'
-import type { Membership, ServiceHost } from '../service.ts'
-import type { NodeIdentity, StoreMember, StoreNode } from './grpc/store-node.ts'
+import type { ServiceHost, ServiceMembership } from '../service.ts'
+import type { KvMember, KvServingNode, NodeIdentity } from './grpc/kv-serving-node.ts'
 import type { EtcdSettings } from './settings.ts'
 
 type Host = Pick<ServiceHost<EtcdSettings>, 'membership' | 'settings'>
 
 /** Returns the numbers by which etcd's clients know this broker and its cluster. */
-export function identityOf({ clusterId, nodeId }: Membership): NodeIdentity {
+export function nodeIdentityOf({ clusterId, nodeId }: ServiceMembership): NodeIdentity {
   const bits = Buffer.from(clusterId.padEnd(12, '_'), 'base64url').readBigUInt64BE()
   return { clusterId: bits >> 1n, memberId: BigInt(memberIdOf(nodeId)) }
 }
 
 /** Returns this broker as the services of etcd's API see it. */
-export function storeNodeOf(replica: KvReplica, host: Host): StoreNode {
+export function kvServingNodeOf(replica: KvReplica, host: Host): KvServingNode {
   return {
-    ...identityOf(host.membership),
+    ...nodeIdentityOf(host.membership),
     store: replica.store,
     readiness: host.membership.readiness,
     get term() {
@@ -36,7 +36,7 @@ export function storeNodeOf(replica: KvReplica, host: Host): StoreNode {
   }
 }
 
-function membersOf({ membership, settings }: Host): StoreMember[] {
+function membersOf({ membership, settings }: Host): KvMember[] {
   const names = settings.value('loggerhead.kv.member.names')
   return membership.members().map(({ nodeId, name, hasStarted, isObserver, endpoints, peerEndpoints }) => ({
     id: memberIdOf(nodeId),

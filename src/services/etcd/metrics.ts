@@ -2,23 +2,23 @@
  * Registers metrics of the key-value store with etcd's names, so that dashboards and alerts for etcd work.
  * Only those are included whose values mean the same here. They have no samples until the store is open.
  */
-import type { Histogram, Metrics, Sample } from '../../base/metrics.ts'
+import type { Histogram, MetricSample, Metrics } from '../../base/metrics.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
 import type { KvNode, KvReplica } from '../../kv/node/kv-node.ts'
-import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
-import type { Membership, ServiceHost } from '../service.ts'
+import { type KvStats, kvStatsOf } from '../../kv/server/kv-stats.ts'
+import type { ServiceHost, ServiceMembership } from '../service.ts'
 import type { CallCount, CallCounts } from './grpc/call-counts.ts'
 import { ETCD_VERSION } from './grpc/maintenance-service.ts'
 
 /** The store at the moment of one reading. */
 interface Open extends Pick<KvNode, 'activity'> {
   readonly replica: KvReplica
-  readonly stats: StoreStats
+  readonly stats: KvStats
   readonly calls: CallCounts
 }
 
-type PeerTraffic = ReturnType<Membership['traffic']>[number]
-type Read = (pick: (open: Open) => number | boolean) => () => Sample[]
+type PeerTraffic = ReturnType<ServiceMembership['traffic']>[number]
+type Read = (pick: (open: Open) => number | boolean) => () => MetricSample[]
 
 export function registerEtcdMetrics(
   { metrics, membership }: Pick<ServiceHost, 'metrics' | 'membership'>,
@@ -28,7 +28,7 @@ export function registerEtcdMetrics(
   let open: Open | undefined
   metrics.beforeReading(() => {
     const { replica, activity } = kv
-    open = replica && { replica, activity, calls, stats: statsOf(replica.store) }
+    open = replica && { replica, activity, calls, stats: kvStatsOf(replica.store) }
   })
   const read: Read = pick => () => (open ? [{ labels: {}, value: Number(pick(open)) }] : [])
   registerServer(metrics, read, membership.nodeId)

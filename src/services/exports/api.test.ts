@@ -1,6 +1,6 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { CONSOLE_PORT, type ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { CONSOLE_PORT, type ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'
 import { basicLogin } from '../../../test/support/fixtures/console-users.ts'
 import { createVolume, playExports } from '../../../test/support/fixtures/export-fixture.ts'
 import { ipPrefixOf } from '../../base/ip-address.ts'
@@ -8,7 +8,7 @@ import { ipPrefixOf } from '../../base/ip-address.ts'
 const SIZE = { size: 1 << 20 }
 
 /** Returns a function that sends a request to a broker, and returns the status and the fields of the body. */
-function callerOf({ cluster }: ConsoleScene, headers: object = {}, nodeId = 1) {
+function callerOf({ cluster }: ConsoleFixture, headers: object = {}, nodeId = 1) {
   return async (line: string, input?: object) => {
     const all = { 'content-type': 'application/json', ...headers }
     const { status, body } = await cluster
@@ -25,8 +25,8 @@ test('each operation needs its rights, and an address list those to read and wri
   const users = Object.fromEntries(
     rights.map(lack => [lack, lack === 'DESCRIBE' ? [] : rules(rights.filter(right => right !== lack))]),
   )
-  const story = async (scene: ConsoleScene) => {
-    const as = (user: string) => callerOf(scene, { authorization: basicLogin(user) })
+  const story = async (fixture: ConsoleFixture) => {
+    const as = (user: string) => callerOf(fixture, { authorization: basicLogin(user) })
     for (const [line, input, needed] of [
       ['PUT /volumes/db', SIZE, 'CREATE READ WRITE'],
       ['GET /volumes/db', undefined, 'DESCRIBE'],
@@ -45,9 +45,9 @@ test('each operation needs its rights, and an address list those to read and wri
         (await as(rights.find(one => !needed.includes(one) && one !== 'DESCRIBE')!)(line, input)).status,
       ).toBe(200)
     }
-    expect((await callerOf(scene)('GET /volumes')).status).toBe(401)
+    expect((await callerOf(fixture)('GET /volumes')).status).toBe(401)
     const ofPage = { authorization: basicLogin('admin'), 'sec-fetch-site': 'cross-site' }
-    expect((await callerOf(scene, ofPage)('PUT /volumes/db', SIZE)).status).toBe(403)
+    expect((await callerOf(fixture, ofPage)('PUT /volumes/db', SIZE)).status).toBe(403)
     expect((await as('admin')('POST /volumes/db/write', {})).message).toContain('there is no route')
   }
   return playExports(story, { users })
@@ -55,15 +55,15 @@ test('each operation needs its rights, and an address list those to read and wri
 
 test('one of two creations wins, and one that was cut off can be repeated or deleted', () =>
   playExports(
-    async scene => {
-      const call = callerOf(scene)
+    async fixture => {
+      const call = callerOf(fixture)
       const racing = [1, 2].map(nodeId =>
-        callerOf(scene, {}, nodeId)('PUT /volumes/db', { size: nodeId << 20 }),
+        callerOf(fixture, {}, nodeId)('PUT /volumes/db', { size: nodeId << 20 }),
       )
       const statuses = (await Promise.all(racing)).map(({ status }) => status)
       expect(statuses.toSorted()).toEqual([200, 409])
       expect((await call('GET /volumes/db')).size).toBe((statuses.indexOf(200) + 1) << 20)
-      const logs = await scene.cluster.served.get(1)!.blobLogs('volumes')
+      const logs = await fixture.cluster.served.get(1)!.blobLogs('volumes')
       for (const name of ['x', 'y']) await logs.create(name)
       expect((await call('GET /volumes?after=db')).rows[0].problem).toContain('has not finished')
       expect((await call('PUT /volumes/x', SIZE)).status).toBe(200)
@@ -74,12 +74,12 @@ test('one of two creations wins, and one that was cut off can be repeated or del
   ))
 
 test('a volume with a living holder is deleted only by force', () =>
-  playExports(async scene => {
-    const call = callerOf(scene)
-    const volume = await createVolume(scene.cluster, 'db')
+  playExports(async fixture => {
+    const call = callerOf(fixture)
+    const volume = await createVolume(fixture.cluster, 'db')
     const holder = { holder: 'host-a', address: ipPrefixOf('10.0.0.1')! }
     await volume.write('attach', { ...holder, connection: (await volume.write('open', holder)).connection! })
-    expect(await scene.cluster.brokers.get(1)!.metrics()).toMatch(
+    expect(await fixture.cluster.brokers.get(1)!.metrics()).toMatch(
       /^loggerhead_volumes_live_bytes\{volume="db"\} [1-9]/m,
     )
     expect(await call('DELETE /volumes/db')).toMatchObject({ status: 409, error: 'InUse' })
@@ -89,11 +89,11 @@ test('a volume with a living holder is deleted only by force', () =>
 
 test('without a majority, a snapshot has an unknown outcome, and the list still answers', () =>
   playExports(
-    async scene => {
-      const { cluster } = scene
+    async fixture => {
+      const { cluster } = fixture
       await createVolume(cluster, 'db')
       const leader = cluster.leadersOf('__volume.db', 1)[0]!
-      const call = callerOf(scene, {}, leader)
+      const call = callerOf(fixture, {}, leader)
       // The leader would notice killed followers at once, and refuse the command.
       for (const nodeId of cluster.nodes) if (nodeId !== leader) cluster.hosts.get(nodeId)!.clock.pause()
       expect((await call('POST /volumes/db/snapshot', { name: 'a' })).error).toBe('OUTCOME_UNKNOWN')
@@ -106,8 +106,8 @@ test('without a majority, a snapshot has an unknown outcome, and the list still 
   ))
 
 test('a long list comes in pages', () =>
-  playExports(async scene => {
-    const call = callerOf(scene)
+  playExports(async fixture => {
+    const call = callerOf(fixture)
     for (let number = 100; number <= 200; number++) await call(`PUT /files/f${number}`, {})
     expect(await call('GET /files')).toMatchObject({ rows: { length: 100 }, isTruncated: true })
     expect(await call('GET /files?after=f199')).toMatchObject({
@@ -117,8 +117,8 @@ test('a long list comes in pages', () =>
   }))
 
 test('the command names an address from which the address list lets a client in', () =>
-  playExports(async scene => {
-    const call = callerOf(scene)
+  playExports(async fixture => {
+    const call = callerOf(fixture)
     await call('PUT /volumes/db', SIZE)
     expect((await call('GET /volumes/db')).command).toContain(' localhost 10809 ')
     await call('POST /volumes/db/configure', { rules: [{ range: '::1' }, { range: '10.0.0.0/24' }] })

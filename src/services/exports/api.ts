@@ -3,10 +3,10 @@
  * on `loggerhead.http.port`, which keeps other web sites away.
  */
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
-import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
-import { refusal } from '../api/failure.ts'
+import { type BlobMachine, CommandError } from '../../blob-log/blob-log.ts'
+import { apiError } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
-import { json } from '../router.ts'
+import { jsonResponse } from '../router.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { ExportAdmin, type ExportContext, type ExportKind } from './export-admin.ts'
 import { exportRoutesOf } from './routes.ts'
@@ -36,7 +36,7 @@ export async function serveAdminApi<Machine extends BlobMachine>(
     },
     async respond({ route, input, call, body }) {
       const admin = new ExportAdmin(context, call.principal, call.request)
-      return json(200, await route.serve(input, { ...call, admin }, body).catch(rethrowAsHttpError))
+      return jsonResponse(200, await route.serve(input, { ...call, admin }, body).catch(rethrowAsHttpError))
     },
   })
   return {
@@ -47,7 +47,7 @@ export async function serveAdminApi<Machine extends BlobMachine>(
 }
 
 function rethrowAsHttpError(error: unknown): never {
-  if (!(error instanceof Refusal)) throw error
+  if (!(error instanceof CommandError)) throw error
   const status = error.code.startsWith('NoSuch') ? 404 : error.code === 'Invalid' ? 400 : 409
-  throw refusal(status, error.code, error.message)
+  throw apiError(status, error.code, error.message)
 }

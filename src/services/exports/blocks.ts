@@ -1,5 +1,5 @@
 /** Maps ranges of bytes to blocks of one size. Volumes and files store each block as a record. */
-import type { View } from '../../blob-log/blob-log.ts'
+import type { BlobView } from '../../blob-log/blob-log.ts'
 
 /** Returns the numbers of the blocks that a range touches, as the first one and the one after the last. */
 export function blocksOf(offset: number, length: number, blockBytes: number): [first: number, end: number] {
@@ -14,7 +14,7 @@ export interface StoredBlock {
 }
 
 /** Fills `data` with the bytes from `offset` on. Bytes that no block has are zeros. */
-export function readBlocks(view: View, blocks: readonly StoredBlock[], offset: number, data: Buffer) {
+export function readBlocks(view: BlobView, blocks: readonly StoredBlock[], offset: number, data: Buffer) {
   data.fill(0)
   return view.getEach(
     blocks.map(({ key }) => key),

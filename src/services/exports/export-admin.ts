@@ -8,19 +8,19 @@
  * - A change whose outcome is unknown never looks like one that has failed.
  */
 import * as v from 'valibot'
-import { withinTime } from '../../base/clock.ts'
+import { withTimeout } from '../../base/clock.ts'
 import type { HttpRequest } from '../../base/http/http.ts'
 import { ipPrefixOf, isLoopbackIp } from '../../base/ip-address.ts'
-import { type BlobLog, type BlobLogs, type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
+import { type BlobLog, type BlobLogs, type BlobMachine, CommandError } from '../../blob-log/blob-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { ownerOf, type Principal } from '../../security/authorizer.ts'
-import { failureOf, refusal } from '../api/failure.ts'
+import { apiError, apiFailureOf } from '../api/failure.ts'
 import type { Endpoint } from '../endpoints.ts'
 import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
 import type { ServiceHost } from '../service.ts'
-import { isName, NAME_LENGTH_MAX } from './names.ts'
-import { RULES_MAX, THIS_MACHINE } from './rules.ts'
+import { isExportName, NAME_LENGTH_MAX } from './names.ts'
+import { LOCALHOST_RULES, RULES_MAX } from './rules.ts'
 
 const LIST_WAIT_MS = 2_000
 /** The errors after which a command has certainly not run. */
@@ -30,7 +30,7 @@ const NAME_RULE = `up to ${NAME_LENGTH_MAX} letters, digits, ., _ and -, and beg
 export const nameSchema = v.pipe(
   v.string(),
   v.check(
-    text => isName(text),
+    text => isExportName(text),
     ({ input }) => `'${input}' is no name: one has ${NAME_RULE}`,
   ),
 )
@@ -51,7 +51,7 @@ export const rulesSchema = v.pipe(
   ),
 )
 
-type Right = keyof typeof Operation
+type Right = keyof typeof AclOperation
 
 export interface ExportKind<Machine extends BlobMachine> {
   readonly service: 'volumes' | 'files'
@@ -87,7 +87,7 @@ export class ExportAdmin implements ExportAccess {
     const { host, logs } = this.#context
     // Without a controller, the names that this broker knows are better than none.
     return (await this.#soon(logs.list()).catch(() => logs.list(false)))
-      .filter(({ topic }) => host.authorizeBlobLog(this.#principal, Operation.DESCRIBE, topic, true))
+      .filter(({ topic }) => host.authorizeBlobLog(this.#principal, AclOperation.DESCRIBE, topic, true))
       .map(({ name }) => name)
   }
 
@@ -95,7 +95,7 @@ export class ExportAdmin implements ExportAccess {
     const { host } = this.#context
     return this.#soon(this.describe(name)).catch(error => ({
       name,
-      problem: (error instanceof Refusal ? error : failureOf(error, host)).message,
+      problem: (error instanceof CommandError ? error : apiFailureOf(error, host)).message,
     }))
   }
 
@@ -123,7 +123,7 @@ export class ExportAdmin implements ExportAccess {
       if (!found) throw error
       return found
     })
-    return this.#run(log, 'initialize', { rules: THIS_MACHINE, ...(input as object) })
+    return this.#run(log, 'initialize', { rules: LOCALHOST_RULES, ...(input as object) })
   }
 
   async change(name: string, command: string, input: unknown): Promise<object> {
@@ -134,19 +134,19 @@ export class ExportAdmin implements ExportAccess {
     const { kind } = this.#context
     const log = await this.#find(name, true)
     const unlessUnfinished = (error: unknown) => {
-      if (error instanceof Refusal) return undefined
+      if (error instanceof CommandError) return undefined
       if (!(error instanceof KafkaError)) throw error
-      throw refusal(503, error.error, `nobody knows whether ${name} is in use: --force deletes it anyway`)
+      throw apiError(503, error.error, `nobody knows whether ${name} is in use: --force deletes it anyway`)
     }
     const { holder } = (isForced ? undefined : await kind.describe(log).catch(unlessUnfinished)) ?? {}
     if (holder?.hasLease)
-      throw new Refusal('InUse', `${holder.name} holds ${name}: disconnect it first, or add --force`)
+      throw new CommandError('InUse', `${holder.name} holds ${name}: disconnect it first, or add --force`)
     return this.#logged(log, 'delete', log.delete())
   }
 
   #soon<Output>(work: Promise<Output>): Promise<Output> {
     const late = () => new KafkaError('LEADER_NOT_AVAILABLE', 'its leader does not answer')
-    return withinTime(this.#context.host.clock, LIST_WAIT_MS, work, late, 'list-exports')
+    return withTimeout(this.#context.host.clock, LIST_WAIT_MS, work, late, 'list-exports')
   }
 
   #run(log: BlobLog<BlobMachine>, command: string, input: unknown): Promise<object> {
@@ -157,7 +157,7 @@ export class ExportAdmin implements ExportAccess {
     const output = await outcome.catch(error => {
       if (!(error instanceof KafkaError) || NOT_DONE.has(error.error)) throw error
       const advice = 'look with `describe` before you try again'
-      throw refusal(504, 'OUTCOME_UNKNOWN', `the change may have happened (${error.message}): ${advice}`)
+      throw apiError(504, 'OUTCOME_UNKNOWN', `the change may have happened (${error.message}): ${advice}`)
     })
     const { user, host: client } = this.#principal
     const fields = { event: 'export-change', topic, change, user, client }
@@ -168,7 +168,7 @@ export class ExportAdmin implements ExportAccess {
   async #find(name: string, isFresh = false): Promise<BlobLog<BlobMachine>> {
     const { kind, logs } = this.#context
     const log = await logs.find(name, isFresh)
-    if (!log) throw refusal(404, 'NOT_FOUND', `there is no ${kind.noun} ${name}`)
+    if (!log) throw apiError(404, 'NOT_FOUND', `there is no ${kind.noun} ${name}`)
     return log
   }
 }

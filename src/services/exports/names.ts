@@ -7,6 +7,6 @@ export const NAME_LENGTH_MAX = 63
 /** A holder is usually a host. */
 export const HOLDER_LENGTH_MAX = 253
 
-export function isName(text: string, lengthMax = NAME_LENGTH_MAX): boolean {
+export function isExportName(text: string, lengthMax = NAME_LENGTH_MAX): boolean {
   return text.length <= lengthMax && /^[a-z\d][\w.-]*$/i.test(text)
 }

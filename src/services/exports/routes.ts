@@ -5,7 +5,7 @@
  * one.
  */
 import * as v from 'valibot'
-import { Operation } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { onBlobLog, onCluster } from '../api/rights.ts'
 import { type ApiCall, type ApiRoute, routeBuilder } from '../api/route.ts'
 import type { Routes } from '../router.ts'
@@ -25,8 +25,8 @@ const Named = v.object({ name: nameSchema })
 
 export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<Call, Promise<object>>> {
   const { service, noun } = kind
-  const on = (name: string, ...rights: (keyof typeof Operation)[]) =>
-    rights.map(right => onBlobLog(logs.prefix + name, Operation[right]))
+  const on = (name: string, ...rights: (keyof typeof AclOperation)[]) =>
+    rights.map(right => onBlobLog(logs.prefix + name, AclOperation[right]))
   const changes = Object.entries(kind.changes).map(([command, { input, rights = [] }]) => [
     `POST /${service}/:name/${command}`,
     route({
@@ -74,7 +74,7 @@ export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<C
 
 async function diskBytesFor({ host, principal }: Call): Promise<number | undefined> {
   if (!host.allows(principal, onCluster())) return undefined
-  const answer = await host.insight.ask(host.membership.nodeId, 'summary', {})
+  const answer = await host.introspection.ask(host.membership.nodeId, 'summary', {})
   if (answer.silence) return undefined
   return answer.value.disks.reduce((sum, { totalBytes }) => sum + totalBytes, 0) || undefined
 }

@@ -24,7 +24,7 @@ export interface StoredRule extends ExportRule {
 }
 
 /** The list of an export for which nobody has made one. */
-export const THIS_MACHINE: readonly ExportRule[] = ['127.0.0.0/8', '::1'].map(range => ({
+export const LOCALHOST_RULES: readonly ExportRule[] = ['127.0.0.0/8', '::1'].map(range => ({
   range,
   isDefault: true,
 }))
@@ -41,7 +41,7 @@ export function ruleAddressOf(
 }
 
 /** Returns rules as they are stored: the narrowest first. The caller has checked their ranges. */
-export function toStored(rules: readonly ExportRule[]): StoredRule[] {
+export function toStoredRules(rules: readonly ExportRule[]): StoredRule[] {
   const stored = rules.map(rule => ({ ...rule, prefix: ipPrefixOf(rule.range)! }))
   return stored.sort((a, b) => b.prefix.length - a.prefix.length)
 }

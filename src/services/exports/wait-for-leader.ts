@@ -17,7 +17,7 @@ const LASTING = new Set(['UNKNOWN_TOPIC_ID', 'CORRUPT_MESSAGE', 'UNSUPPORTED_VER
  * @example
  * await hold(clock, client.signal, () => volume.read('readBlocks', range))
  */
-export async function hold<Output>(
+export async function retryUntilLeader<Output>(
   clock: Clock,
   signal: AbortSignal,
   attempt: (isRepeated: boolean) => Promise<Output>,

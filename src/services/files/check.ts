@@ -6,20 +6,20 @@
  *     # inode directory cookie    a name of the inode
  *     * blob                      a file has this blob
  */
-import { parseJson, rangeOf } from '../../blob-log/records.ts'
+import { letterRange, parseJsonValue } from '../../blob-log/records.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import { type KeyValueEngine, NO_VALUE } from '../../storage/engine.ts'
-import { BLOCK_BYTES, FileType, ROOT } from './state/model.ts'
-import { decodeInode, type Inode, keyOf, numberOf, USAGE, usedBytesOf } from './state/records.ts'
+import { FILE_BLOCK_BYTES, FileType, ROOT_INODE } from './state/model.ts'
+import { decodeInode, fileKeyOf, type Inode, lastNumberOf, USAGE, usedBytesOf } from './state/records.ts'
 
 type Findings = AsyncGenerator<string>
 
-const noteKey = (sign: '#' | '*', ...numbers: number[]) => keyOf('i', ...numbers).fill(sign, 0, 1)
+const scratchKey = (sign: '#' | '*', ...numbers: number[]) => fileKeyOf('i', ...numbers).fill(sign, 0, 1)
 
 /** In the index, the value of a data record is its size. */
 export async function* checkFileSystem(index: KeyValueEngine): Findings {
   const usage = { bytes: 0, inodes: 0 }
-  if (!(await index.get(keyOf('i', ROOT)))) yield 'the root directory is missing'
+  if (!(await index.get(fileKeyOf('i', ROOT_INODE)))) yield 'the root directory is missing'
   for await (const inode of inodesIn(index)) {
     usage.inodes++
     usage.bytes += usedBytesOf(inode)
@@ -27,22 +27,26 @@ export async function* checkFileSystem(index: KeyValueEngine): Findings {
     if (inode.type === FileType.FILE) yield* checkFile(index, inode)
   }
   for await (const { number, type, links } of inodesIn(index)) {
-    const names = await countOf(index, noteKey('#', number))
-    const wanted = type === FileType.DIRECTORY ? Number(number !== ROOT) : links
+    const names = await countOf(index, scratchKey('#', number))
+    const wanted = type === FileType.DIRECTORY ? Number(number !== ROOT_INODE) : links
     if (names !== wanted) yield `inode ${number} has ${names} names instead of ${wanted}`
   }
-  const entries = await countOf(index, noteKey('#'))
+  const entries = await countOf(index, scratchKey('#'))
   for (const letter of ['n', 'l'] as const) {
-    const stray = (await countOf(index, keyOf(letter))) - entries
+    const stray = (await countOf(index, fileKeyOf(letter))) - entries
     if (stray > 0) yield `${stray} ${letter === 'n' ? 'names' : 'lines of listings'} belong to no directory`
   }
-  const stored = parseJson<typeof usage>((await index.get(USAGE)) ?? Buffer.from('{}'))
+  const stored = parseJsonValue<typeof usage>((await index.get(USAGE)) ?? Buffer.from('{}'))
   for (const field of ['bytes', 'inodes'] as const)
     if (stored[field] !== usage[field]) yield `it counts ${stored[field]} ${field}, but has ${usage[field]}`
   let last = -1
-  for await (const { key } of index.scan(rangeOf('d'))) {
+  for await (const { key } of index.scan(letterRange('d'))) {
     const blob = key.readUIntBE(1, 6)
-    if (blob !== last && !(await index.get(noteKey('*', blob))) && !(await index.get(keyOf('g', blob))))
+    if (
+      blob !== last &&
+      !(await index.get(scratchKey('*', blob))) &&
+      !(await index.get(fileKeyOf('g', blob)))
+    )
       yield `the data of blob ${blob} belongs to no file`
     last = blob
   }
@@ -50,18 +54,18 @@ export async function* checkFileSystem(index: KeyValueEngine): Findings {
 
 async function* checkDirectory(index: KeyValueEngine, { number, count, links }: Inode): Findings {
   const found = { count: 0, links: 2 }
-  const prefix = keyOf('n', number)
+  const prefix = fileKeyOf('n', number)
   for await (const { key, value } of index.scan(prefixRange(prefix))) {
-    const [child, cookie] = parseJson<[number, number]>(value)
+    const [child, cookie] = parseJsonValue<[number, number]>(value)
     const name = key.subarray(prefix.length)
     const entry = `the entry ${JSON.stringify(String(name))} of directory ${number}`
-    const listed = await index.get(keyOf('l', number, cookie))
+    const listed = await index.get(fileKeyOf('l', number, cookie))
     if (String(listed) !== JSON.stringify([child, name.toString('latin1')])) yield `${entry} is not listed`
-    const inode = await index.get(keyOf('i', child))
+    const inode = await index.get(fileKeyOf('i', child))
     if (!inode) yield `${entry} has no inode`
     else if (decodeInode(child, inode).type === FileType.DIRECTORY) found.links++
     found.count++
-    await index.write([{ type: 'put', key: noteKey('#', child, number, cookie), value: NO_VALUE }])
+    await index.write([{ type: 'put', key: scratchKey('#', child, number, cookie), value: NO_VALUE }])
   }
   if (found.count !== count) yield `directory ${number} has ${found.count} of ${count} entries`
   if (found.links !== links) yield `directory ${number} has ${found.links} links instead of ${links}`
@@ -69,17 +73,18 @@ async function* checkDirectory(index: KeyValueEngine, { number, count, links }: 
 
 async function* checkFile(index: KeyValueEngine, { number, reference, count, size }: Inode): Findings {
   let [blocks, end] = [0, 0]
-  for await (const { key, value } of index.scan(prefixRange(keyOf('d', reference)))) {
+  for await (const { key, value } of index.scan(prefixRange(fileKeyOf('d', reference)))) {
     blocks++
-    end = numberOf(key) * BLOCK_BYTES + value.readUInt32BE()
+    end = lastNumberOf(key) * FILE_BLOCK_BYTES + value.readUInt32BE()
   }
   if (blocks !== count) yield `file ${number} has ${blocks} of ${count} blocks`
-  if (end > size && !(await index.get(keyOf('g', reference)))) yield `file ${number} has data after its end`
-  if (blocks > 0) await index.write([{ type: 'put', key: noteKey('*', reference), value: NO_VALUE }])
+  if (end > size && !(await index.get(fileKeyOf('g', reference))))
+    yield `file ${number} has data after its end`
+  if (blocks > 0) await index.write([{ type: 'put', key: scratchKey('*', reference), value: NO_VALUE }])
 }
 
 async function* inodesIn(index: KeyValueEngine): AsyncGenerator<Inode> {
-  for await (const { key, value } of index.scan(rangeOf('i'))) yield decodeInode(numberOf(key), value)
+  for await (const { key, value } of index.scan(letterRange('i'))) yield decodeInode(lastNumberOf(key), value)
 }
 
 async function countOf(index: KeyValueEngine, prefix: Buffer): Promise<number> {

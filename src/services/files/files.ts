@@ -2,10 +2,10 @@
 import { serveAdminApi } from '../exports/api.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { fileSystemKind } from './kind.ts'
+import { runFileSystemJobs } from './leader-jobs.ts'
 import { openNfs } from './nfs/server.ts'
 import type { settings } from './settings.ts'
 import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
-import { keepUp } from './upkeep.ts'
 
 export const blobMachine: FileSystemMachine = fileSystemMachine
 
@@ -13,6 +13,6 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   return {
     ...(await serveAdminApi(host, fileSystemKind)),
     tcp: openNfs(host, await host.blobLogs<FileSystemMachine>()),
-    leadBlobLog: leadership => keepUp(leadership, host.clock),
+    leadBlobLog: leadership => runFileSystemJobs(leadership, host.clock),
   }
 }

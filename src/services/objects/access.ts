@@ -1,28 +1,32 @@
 /** Implements `ObjectAccess` and `BucketControl`: the object store for the console and for tests. */
-import { Refusal } from '../../blob-log/blob-log.ts'
-import { refusal } from '../api/failure.ts'
+import { CommandError } from '../../blob-log/blob-log.ts'
+import { apiError } from '../api/failure.ts'
 import type { BucketControl, ObjectAccess, ObjectCaller } from '../object-access.ts'
 import { keyLookupFor } from './s3/auth/access-keys.ts'
 import { allows } from './s3/auth/rights.ts'
-import type { Right, S3Context } from './s3/operation.ts'
-import { ERRORS, type ErrorCode, isS3Error } from './state/errors.ts'
-import type { Bucket } from './state/machine.ts'
+import type { BucketRight, S3Context } from './s3/operation.ts'
+import { isS3Error, S3_ERROR_TABLE, type S3ErrorCode } from './state/errors.ts'
+import type { BucketLog } from './state/machine.ts'
 import { readContent } from './store/blob-reader.ts'
 import { createBucket, requireBucket, requireBucketName } from './store/buckets.ts'
 import { awaitEvents } from './store/relay.ts'
 
 export function accessFor({ host, buckets }: S3Context, { principal, request }: ObjectCaller): ObjectAccess {
   if (principal.proof === 'none' && !keyLookupFor(host, request).isOpen)
-    throw refusal(403, 'PORT_NOT_REACHABLE', 'the object store demands a key, and you have not logged in')
-  const require = (right: Right, name: string) => {
+    throw apiError(403, 'PORT_NOT_REACHABLE', 'the object store demands a key, and you have not logged in')
+  const require = (right: BucketRight, name: string) => {
     if (!allows(host, principal, right, name))
-      throw refusal(
+      throw apiError(
         403,
         'AccessDenied',
         `the user ${principal.user} needs the right ${right} on the topic __bucket.${name}`,
       )
   }
-  const using = async <Result>(right: Right, name: string, run: (bucket: Bucket) => Promise<Result>) => {
+  const using = async <Result>(
+    right: BucketRight,
+    name: string,
+    run: (bucket: BucketLog) => Promise<Result>,
+  ) => {
     require(right, name)
     return requireBucket(buckets, name).then(run).catch(asHttpError)
   }
@@ -65,15 +69,15 @@ export function accessFor({ host, buckets }: S3Context, { principal, request }: 
   }
 }
 
-async function summaryOf(bucket: Bucket) {
+async function summaryOf(bucket: BucketLog) {
   const found = await bucket.read('configuration', { kinds: ['versioning', 'notifications'] })
   const topics = (found.notifications?.rules ?? []).map(({ topic }) => topic)
   return { versioning: found.versioning ?? 'Off', notifiedTopics: [...new Set(topics)] }
 }
 
 function asHttpError(error: unknown): never {
-  if (!(error instanceof Refusal)) throw error
-  throw refusal(ERRORS[error.code as ErrorCode][0], error.code, error.message)
+  if (!(error instanceof CommandError)) throw error
+  throw apiError(S3_ERROR_TABLE[error.code as S3ErrorCode][0], error.code, error.message)
 }
 
 export function controlOf({ buckets, host }: S3Context): BucketControl {
@@ -96,7 +100,7 @@ export function controlOf({ buckets, host }: S3Context): BucketControl {
           await awaitEvents(bucket, host.clock)
           while (!(await bucket.write('clear', {})).isEmpty);
         } catch (error) {
-          if (!(error instanceof Refusal) && (await buckets.find(bucket.name, true))) throw error // or it is deleted
+          if (!(error instanceof CommandError) && (await buckets.find(bucket.name, true))) throw error // or it is deleted
         }
     },
   }

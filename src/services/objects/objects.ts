@@ -2,7 +2,7 @@
 
 import { OwnerQuota } from '../../base/owner-quota.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { keepRunning, sweeping } from '../../blob-log/upkeep.ts'
+import { runLeaderJob, sweepJob } from '../../blob-log/leader-job.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { accessFor, controlOf } from './access.ts'
 import { warnOfOwnEndpoint } from './own-endpoint.ts'
@@ -11,8 +11,8 @@ import { S3Server } from './s3/server.ts'
 import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
+import { abandonedBlobJob, bucketDeletionJob, lifecycleJob, untilClosed } from './store/leader-jobs.ts'
 import { openRelays } from './store/relay.ts'
-import { discarding, expiring, finishingDeletion, untilClosed } from './store/upkeep.ts'
 
 export const blobMachine = bucketMachine
 
@@ -27,7 +27,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   }
   const server = new S3Server(context)
   void warnOfOwnEndpoint(host)
-  const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]
+  const jobs = [sweepJob, abandonedBlobJob, lifecycleJob(host.turnBudget), bucketDeletionJob]
   const relayFor = openRelays(host)
   return {
     http: request => server.respond(request),
@@ -35,7 +35,8 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
     objectsFor: caller => accessFor(context, caller),
     bucketControl: controlOf(context),
     leadBlobLog(leadership) {
-      for (const job of [...jobs, relayFor(leadership)]) keepRunning(untilClosed(job), leadership, host.clock)
+      for (const job of [...jobs, relayFor(leadership)])
+        runLeaderJob(untilClosed(job), leadership, host.clock)
     },
   }
 }

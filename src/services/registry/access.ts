@@ -1,20 +1,20 @@
 /** Implements `SchemaAccess`: the registry as another service of this broker uses it for one caller. */
-import { type Clock, withinTime } from '../../base/clock.ts'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import { HttpError } from '../../base/http/http.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { encodePayload, type KeyedSource, type SchemaLookup } from '../../schemas/tasks.ts'
-import { json } from '../router.ts'
+import { jsonResponse } from '../router.ts'
 import type { SchemaAccess } from '../schema-access.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
 import { callRoute, registryErrorOf } from './http/api.ts'
-import type { Parts } from './http/call.ts'
-import type { Rights } from './http/rights.ts'
-import { Code, RegistryError, subjectNotFound } from './state/errors.ts'
-import { findByTag, findVersion, resolveAlias, resolveStored, type View } from './state/queries.ts'
-import { LATEST } from './state/schema-definition.ts'
+import type { RegistryContext } from './http/call.ts'
+import type { RegistryRights } from './http/rights.ts'
+import { RegistryCode, RegistryError, subjectNotFound } from './state/errors.ts'
+import { findByTag, findVersion, type RegistryView, resolveAlias, resolveStored } from './state/queries.ts'
+import { LATEST_VERSION } from './state/schema-definition.ts'
 import type { StoredSchema } from './state/state.ts'
-import { qualify } from './state/subjects.ts'
+import { qualifySubject } from './state/subjects.ts'
 
 const CATCH_UP_MS = 1_000
 
@@ -22,9 +22,9 @@ type SchemaId = number | string
 
 export interface RegistryAccessOptions {
   readonly clock: Clock
-  readonly parts: Parts
+  readonly parts: RegistryContext
   readonly analyzer: ThreadedAnalyzer
-  readonly rights: Rights
+  readonly rights: RegistryRights
   /** Aborted when the caller has gone. */
   readonly signal: AbortSignal
   onError(error: RegistryError): void
@@ -44,7 +44,7 @@ export class RegistryAccess implements SchemaAccess {
     const read = async (bytesMax: number) => {
       const bytes = Buffer.from(JSON.stringify(fields ?? null))
       if (bytes.length <= bytesMax) return bytes
-      throw new HttpError(json(413, { error: `the request has more than ${bytesMax} bytes` }))
+      throw new HttpError(jsonResponse(413, { error: `the request has more than ${bytesMax} bytes` }))
     }
     const request = { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
     return this.#explaining(() => callRoute(request, rights, parts) as Promise<Result>)
@@ -55,7 +55,7 @@ export class RegistryAccess implements SchemaAccess {
     this.#readsLocally = true
     const late = () => new KafkaError('REQUEST_TIMED_OUT')
     try {
-      await withinTime(clock, CATCH_UP_MS, parts.store.sync(), late, 'catch-up-schemas')
+      await withTimeout(clock, CATCH_UP_MS, parts.store.sync(), late, 'catch-up-schemas')
       return true
     } catch (error) {
       if (error instanceof KafkaError) return false
@@ -67,24 +67,27 @@ export class RegistryAccess implements SchemaAccess {
     const { parts, analyzer, rights, signal } = this.#options
     return this.#explaining(async () => {
       const found = await parts.store.read(view => {
-        const name = resolveAlias(view.state, qualify(subject))
+        const name = resolveAlias(view.state, qualifySubject(subject))
         rights.require('DESCRIBE', name)
-        const schema = findVersion(view.state, name, LATEST, false)?.schema
+        const schema = findVersion(view.state, name, LATEST_VERSION, false)?.schema
         if (!schema) throw subjectNotFound(name)
         if (schema.definition.ruleSet)
-          throw new RegistryError(Code.NOT_PERMITTED, `${name} has rules, which only a serializer runs`)
+          throw new RegistryError(
+            RegistryCode.NOT_PERMITTED,
+            `${name} has rules, which only a serializer runs`,
+          )
         return { id: schema.id, source: this.#sourceOf(view, schema) }
       })
       const result = await analyzer.runFor(signal, encodePayload, { ...found, json: text, message })
       if ('bytes' in result) return result.bytes
-      throw new RegistryError(Code.BAD_REQUEST, `the JSON does not fit ${subject}: ${result.fault}`)
+      throw new RegistryError(RegistryCode.BAD_REQUEST, `the JSON does not fit ${subject}: ${result.fault}`)
     })
   }
 
   /** Asks the leader at most once, and not at all for the ids that the subject itself is known to have. */
   findSources(ids: readonly SchemaId[], subject: string): Promise<SchemaLookup[]> {
     const { store } = this.#options.parts
-    const look = (view: View) =>
+    const look = (view: RegistryView) =>
       ids.map((id): SchemaLookup => {
         const schema = findByTag(view.state, id, subject)?.schema
         if (!schema) return { fault: `has the schema ${id}, which is not registered` }
@@ -100,7 +103,7 @@ export class RegistryAccess implements SchemaAccess {
   }
 
   /** Returns a schema for a thread, if the caller may see it and all to which it refers. */
-  #sourceOf(view: View, schema: StoredSchema): KeyedSource {
+  #sourceOf(view: RegistryView, schema: StoredSchema): KeyedSource {
     const { rights, analyzer } = this.#options
     if (!schema.versions.some(({ subject }) => rights.maySee(subject)))
       throw rights.refusal('DESCRIBE on the topic of a subject that has this schema')
@@ -115,15 +118,16 @@ export class RegistryAccess implements SchemaAccess {
     } catch (thrown) {
       const error = registryErrorOf(thrown)
       this.#options.onError(error)
-      const [name = 'BAD_REQUEST'] = Object.entries(Code).find(([, code]) => code === error.code) ?? []
-      throw new HttpError(json(error.status, { error: name, message: error.message }))
+      const [name = 'BAD_REQUEST'] =
+        Object.entries(RegistryCode).find(([, code]) => code === error.code) ?? []
+      throw new HttpError(jsonResponse(error.status, { error: name, message: error.message }))
     }
   }
 }
 
 /** Returns the parts with a store whose reads ask no leader. */
-function local({ store, ...parts }: Parts): Parts {
-  const read: Parts['store']['read'] = (look, options) =>
+function local({ store, ...parts }: RegistryContext): RegistryContext {
+  const read: RegistryContext['store']['read'] = (look, options) =>
     store.read(look, { signal: options?.signal, isFresh: true })
   return {
     ...parts,

@@ -1,6 +1,6 @@
 /**
- * Implements `Analyzer` with worker threads, and remembers its results. One thread serves requests, and two
- * check payloads, so that a long comparison holds up no producer. Each starts with its first task.
+ * Implements `SchemaAnalyzer` with worker threads, and remembers its results. One thread serves requests, and
+ * two check payloads, so that a long comparison holds up no producer. Each starts with its first task.
  *
  * Invariant: a task carries at most one large schema beside its subject, or about a mebibyte of small ones,
  * because the event loop must copy them.
@@ -8,26 +8,26 @@
 import { LRUCache } from 'lru-cache'
 import { type Clock, TurnBudget } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import type { Task, Thread } from '../../base/thread.ts'
-import type { Checks, MessageIndexes, SchemaLimits } from '../../schemas/format.ts'
+import type { Thread, ThreadTask } from '../../base/thread.ts'
+import type { MessageIndexes, SchemaLimits, SchemaStrictness } from '../../schemas/format.ts'
 import { isSchemaType, SCHEMA_TYPES } from '../../schemas/formats.ts'
 import {
+  type CompatibilityDirections,
   checkPayloads,
   compareSchemas,
-  type Demand,
-  type Fault,
   formatSchema,
   type KeyedSource,
   lengthOf,
   nameRecord,
   parseBody,
   prepareSchema,
+  type SchemaFailure,
 } from '../../schemas/tasks.ts'
 import { fingerprint } from '../../security/hashes.ts'
-import { Code, type Limits, limitError, RegistryError } from './state/errors.ts'
-import type { Analyzer } from './state/matching.ts'
-import type { Resolved } from './state/queries.ts'
-import type { Definition } from './state/schema-definition.ts'
+import { limitError, RegistryCode, RegistryError, type RegistryLimits } from './state/errors.ts'
+import type { SchemaAnalyzer } from './state/matching.ts'
+import type { ResolvedSchema } from './state/queries.ts'
+import type { SchemaDefinition } from './state/schema-definition.ts'
 import type { StoredSchema } from './state/state.ts'
 
 export const TASK_BYTES = 1 << 20
@@ -37,7 +37,7 @@ const STEPS_PER_BYTE = 32
 const QUICK_SHARE = 16
 
 export interface ThreadedAnalyzerOptions {
-  readonly limits: Limits
+  readonly limits: RegistryLimits
   readonly clock: Clock
   openThread(): Thread
 }
@@ -49,7 +49,7 @@ interface Asker {
 }
 
 export class ThreadedAnalyzer {
-  readonly #limits: Limits
+  readonly #limits: RegistryLimits
   readonly #jobLimits: SchemaLimits
   readonly #clock: Clock
   readonly #turns: TurnBudget
@@ -63,7 +63,7 @@ export class ThreadedAnalyzer {
     maxSize: 16 << 20,
     sizeCalculation: ({ text }) => 400 + 2 * text.length,
   })
-  readonly #digests = new WeakMap<Definition, string>()
+  readonly #digests = new WeakMap<SchemaDefinition, string>()
   readonly #identities = new WeakMap<StoredSchema, string | undefined>()
 
   constructor({ limits, clock, openThread }: ThreadedAnalyzerOptions) {
@@ -77,7 +77,7 @@ export class ThreadedAnalyzer {
   }
 
   /** Returns the analyzer for one request. */
-  until(deadlineMs: number, signal?: AbortSignal): Analyzer {
+  until(deadlineMs: number, signal?: AbortSignal): SchemaAnalyzer {
     const asker = { deadlineMs, signal }
     return {
       prepare: (schema, checks, normalizes) => this.#prepare(asker, schema, checks, normalizes),
@@ -87,7 +87,7 @@ export class ThreadedAnalyzer {
   }
 
   /** Returns the text of a schema for a value of the parameter `format`. */
-  async format(schema: Resolved, format: string, signal: AbortSignal): Promise<string> {
+  async format(schema: ResolvedSchema, format: string, signal: AbortSignal): Promise<string> {
     const { text } = await this.#run({ signal }, formatSchema, { source: this.sourceOf(schema), format })
     return text ?? schema.definition.schema
   }
@@ -107,7 +107,7 @@ export class ThreadedAnalyzer {
   }
 
   /** Runs a task on payloads for a request. It holds up no producer. */
-  runFor<Input, Output>(signal: AbortSignal, task: Task<Input, Output>, job: Omit<Input, 'limits'>) {
+  runFor<Input, Output>(signal: AbortSignal, task: ThreadTask<Input, Output>, job: Omit<Input, 'limits'>) {
     return this.#queue({ signal }, task, { ...job, limits: this.#jobLimits } as Input)
   }
 
@@ -117,11 +117,11 @@ export class ThreadedAnalyzer {
   }
 
   /** Returns a schema as a thread needs it. Throws if its format is unknown. */
-  sourceOf({ definition, dependencies }: Resolved): KeyedSource {
+  sourceOf({ definition, dependencies }: ResolvedSchema): KeyedSource {
     const { schemaType: type, schema: text } = definition
     if (!isSchemaType(type))
       throw new RegistryError(
-        Code.INVALID_SCHEMA,
+        RegistryCode.INVALID_SCHEMA,
         `schemaType is ${JSON.stringify(type.slice(0, 100))}, and must be one of ${SCHEMA_TYPES.join(', ')}`,
       )
     const needed = dependencies.map(({ name, version }) => ({ name, definition: version.schema.definition }))
@@ -143,7 +143,7 @@ export class ThreadedAnalyzer {
     this.#forCostlyPayloads.close()
   }
 
-  async #prepare(asker: Asker, schema: Resolved, checks: Checks, normalizes: boolean) {
+  async #prepare(asker: Asker, schema: ResolvedSchema, checks: SchemaStrictness, normalizes: boolean) {
     const source = this.sourceOf(schema)
     const key = `${source.key} ${checks} ${normalizes}`
     const known = this.#prepared.get(key)
@@ -158,7 +158,7 @@ export class ThreadedAnalyzer {
     if (bytes > this.#limits.schemaBytesMax) {
       const problem = `in the form in which it is stored, the schema has ${bytes} bytes`
       throw limitError(
-        Code.SCHEMA_TOO_LARGE,
+        RegistryCode.SCHEMA_TOO_LARGE,
         this.#limits,
         'schemaBytesMax',
         problem,
@@ -170,7 +170,11 @@ export class ThreadedAnalyzer {
     return prepared
   }
 
-  async #identify(asker: Asker, schema: StoredSchema, resolve: () => Resolved): Promise<string | undefined> {
+  async #identify(
+    asker: Asker,
+    schema: StoredSchema,
+    resolve: () => ResolvedSchema,
+  ): Promise<string | undefined> {
     await this.#turns.pause()
     if (this.#identities.has(schema)) return this.#identities.get(schema)
     try {
@@ -182,12 +186,17 @@ export class ThreadedAnalyzer {
       this.#identities.set(schema, digestOf(identity))
     } catch (error) {
       // Nothing is remembered, because what it refers to may still be imported.
-      if (!(error instanceof RegistryError) || error.code === Code.TIMEOUT) throw error
+      if (!(error instanceof RegistryError) || error.code === RegistryCode.TIMEOUT) throw error
     }
     return this.#identities.get(schema)
   }
 
-  async #compare(asker: Asker, resolved: Resolved, all: Iterable<Resolved>, demand: Demand) {
+  async #compare(
+    asker: Asker,
+    resolved: ResolvedSchema,
+    all: Iterable<ResolvedSchema>,
+    demand: CompatibilityDirections,
+  ) {
     const newer = this.sourceOf(resolved)
     const rest = all[Symbol.iterator]()
     const problem = 'the schema cannot be compared with an earlier version'
@@ -215,35 +224,35 @@ export class ThreadedAnalyzer {
 
   async #run<Input, Output extends object>(
     asker: Asker,
-    task: Task<Input, Output | Fault>,
+    task: ThreadTask<Input, Output | SchemaFailure>,
     job: Omit<Input, 'limits'>,
     problem = 'the schema is invalid',
   ): Promise<Output> {
     const output = await this.#queue(asker, task, { ...job, limits: this.#jobLimits } as Input)
     if (!('fault' in output)) return output
-    if (!output.limit) throw new RegistryError(Code.INVALID_SCHEMA, `${problem}: ${output.fault}`)
+    if (!output.limit) throw new RegistryError(RegistryCode.INVALID_SCHEMA, `${problem}: ${output.fault}`)
     const what =
       output.limit === 'depthMax'
         ? 'the schema is nested too deeply'
         : 'the work on the schema takes too many steps'
-    throw limitError(Code.INVALID_SCHEMA, this.#limits, output.limit, what, 'simplify it')
+    throw limitError(RegistryCode.INVALID_SCHEMA, this.#limits, output.limit, what, 'simplify it')
   }
 
   /** Tasks wait here and not in the thread, so that those for which nobody waits any more are dropped. */
   #queue<Input, Output>(
     { deadlineMs = Infinity, signal }: Asker,
-    task: Task<Input, Output>,
+    task: ThreadTask<Input, Output>,
     input: Input,
   ): Promise<Output> {
     return this.#tasks.run(() => {
       if (this.#clock.mono() <= deadlineMs && !signal?.aborted) return this.#forRequests.run(task, input)
       const text =
         'the work on the schema has not ended in time: try again, or choose a level that is not transitive'
-      throw new RegistryError(Code.TIMEOUT, text)
+      throw new RegistryError(RegistryCode.TIMEOUT, text)
     })
   }
 
-  #digestOf(definition: Definition): string {
+  #digestOf(definition: SchemaDefinition): string {
     const digest = this.#digests.get(definition) ?? digestOf(definition.schema)
     this.#digests.set(definition, digest)
     return digest

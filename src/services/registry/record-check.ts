@@ -18,7 +18,7 @@ import { type RecordPart, readIndexes, readSchemaId, SCHEMA_HEADERS } from '../.
 import type { SchemaRules } from '../../settings/schema-settings.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
 import type { SchemaStore } from './log/store.ts'
-import { Payloads, type Tagged } from './payloads.ts'
+import { PayloadBatch, type TaggedSpan } from './payload-batch.ts'
 import { RegistryError } from './state/errors.ts'
 import { findInSubject, resolveAlias, resolveStored } from './state/queries.ts'
 import type { RegistryState, StoredSchema } from './state/state.ts'
@@ -36,7 +36,7 @@ const NO_ID = 'has no schema id: send it with a serializer of the schema registr
 const PARTS = ['key', 'value'] as const
 
 /** Why a key or a value is not accepted yet: a fault, or a message whose name is still unknown. */
-type Objection = string | { readonly unnamed: Tagged }
+type Objection = string | { readonly unnamed: TaggedSpan }
 
 /** Runs a search in some state. */
 type Search = SchemaStore['peek']
@@ -113,7 +113,7 @@ export class RecordCheck {
 
   async #checkInTurns(rules: SchemaRules, records: Buffer, count: number): Promise<void> {
     const cursor = new RecordCursor().open(records, 0, records.length)
-    const payloads = new Payloads(records, schema => this.#sourceOf(schema), this.#analyzer)
+    const payloads = new PayloadBatch(records, schema => this.#sourceOf(schema), this.#analyzer)
     const invalid: InvalidRecord[] = []
     const batch = { hasAsked: false }
     for (let batchIndex = 0; batchIndex < count && invalid.length < INVALID_MAX; batchIndex++) {
@@ -155,7 +155,7 @@ export class RecordCheck {
     part: RecordPart,
     cursor: RecordCursor,
     batch: { hasAsked: boolean },
-  ): Promise<Tagged | string> {
+  ): Promise<TaggedSpan | string> {
     const inspect = async (search: Search) => {
       while (true) {
         const seen = this.#inspect(rules, part, cursor, search)
@@ -173,7 +173,12 @@ export class RecordCheck {
   }
 
   /** Looks at the key or the value at a cursor, which is not null. */
-  #inspect(rules: SchemaRules, part: RecordPart, cursor: RecordCursor, search: Search): Tagged | Objection {
+  #inspect(
+    rules: SchemaRules,
+    part: RecordPart,
+    cursor: RecordCursor,
+    search: Search,
+  ): TaggedSpan | Objection {
     if (cursor.headerCount > STEP_HEADERS)
       return `has more than ${STEP_HEADERS} headers to search for a schema id`
     const bytes = cursor[part]!
@@ -213,7 +218,7 @@ export class RecordCheck {
     return inSubject(subject) ? tagged : unknown(`that ${strategy}Strategy derives from its record name`)
   }
 
-  async #learnName({ schema, indexes }: Tagged): Promise<void> {
+  async #learnName({ schema, indexes }: TaggedSpan): Promise<void> {
     const source = this.#sourceOf(schema)
     const found = typeof source === 'string' ? undefined : await this.#analyzer.nameRecord(source, indexes)
     const known = this.#names.get(schema)
@@ -233,7 +238,7 @@ export class RecordCheck {
   }
 }
 
-function isTagged(seen: Tagged | Objection): seen is Tagged {
+function isTagged(seen: TaggedSpan | Objection): seen is TaggedSpan {
   return typeof seen !== 'string' && 'schema' in seen
 }
 

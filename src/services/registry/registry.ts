@@ -15,11 +15,11 @@ import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { REGISTRY_ROUTES, registryApi } from './http/api.ts'
 import { BodyLimiter } from './http/body-limiter.ts'
-import { Rights } from './http/rights.ts'
+import { RegistryRights } from './http/rights.ts'
 import { SchemaStore } from './log/store.ts'
 import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
-import { LIMITS, type Limits, type RegistryError } from './state/errors.ts'
+import { REGISTRY_LIMITS, type RegistryError, type RegistryLimits } from './state/errors.ts'
 import { findByTag, resolveStored } from './state/queries.ts'
 
 /** Ids that are further ahead of the clock come from an import, and waiting does not help. */
@@ -28,8 +28,8 @@ const LEAD_SECONDS_MAX = 7 * 86_400
 export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
   const { clock, logger, openThread } = host
   const limits = Object.fromEntries(
-    Object.entries(LIMITS).map(([name, setting]) => [name, host.settings.value(setting)]),
-  ) as Limits
+    Object.entries(REGISTRY_LIMITS).map(([name, setting]) => [name, host.settings.value(setting)]),
+  ) as RegistryLimits
   const analyzer = new ThreadedAnalyzer({ limits, clock, openThread })
   const store = new SchemaStore({
     log: await host.sharedLog(),
@@ -52,14 +52,21 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     bodies: new BodyLimiter(clock),
     clusterId: () => host.membership.clusterId,
   }
-  const onError = ({ limit }: RegistryError) => limit && host.noteLimit(LIMITS[limit])
+  const onError = ({ limit }: RegistryError) => limit && host.recordLimitHit(REGISTRY_LIMITS[limit])
   return {
     http: registryApi(host, parts, (status, error) => {
       responses.set(status, (responses.get(status) ?? 0) + 1)
       if (error) onError(error)
     }),
     schemasFor: (principal, signal) =>
-      new RegistryAccess({ clock, parts, analyzer, rights: new Rights(host, principal), signal, onError }),
+      new RegistryAccess({
+        clock,
+        parts,
+        analyzer,
+        rights: new RegistryRights(host, principal),
+        signal,
+        onError,
+      }),
     routes: REGISTRY_ROUTES,
     needsLogin: () => host.needsLogin,
     serve: request => store.serve(request),

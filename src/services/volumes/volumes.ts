@@ -1,5 +1,5 @@
 /** Connects the parts of the server of volumes. */
-import { keepRunning, sweeping } from '../../blob-log/upkeep.ts'
+import { runLeaderJob, sweepJob } from '../../blob-log/leader-job.ts'
 import { serveAdminApi } from '../exports/api.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { volumeKind } from './kind.ts'
@@ -13,6 +13,6 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   return {
     ...serveNbd(host, await host.blobLogs<VolumeMachine>()),
     ...(await serveAdminApi(host, volumeKind)),
-    leadBlobLog: leadership => keepRunning(sweeping, leadership, host.clock),
+    leadBlobLog: leadership => runLeaderJob(sweepJob, leadership, host.clock),
   }
 }

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { brief, change, Op } from '../../../test/support/clients/config-client.ts'
-import { ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 import type { EffectiveName } from '../broker-settings.ts'
-import { SettingsInForce } from '../in-force.ts'
+import { EffectiveSettings } from '../effective-settings.ts'
 import { loadConfig } from '../load.ts'
 import { certificateSettings } from './certificate-settings.ts'
 
-const { BROKER } = ConfigResource
+const { BROKER } = ConfigResourceCode
 const COMMAND = 'loggerhead.acme.dns.command'
 const PREFIXES = ['', 'listener.name.ssl.', 'listener.name.a.b.']
 
@@ -37,9 +37,9 @@ test('no client can change a setting of certificates, with or without the prefix
 })
 
 test('the console cannot set the command', () =>
-  ConsoleScene.play(async scene => {
+  ConsoleFixture.play(async fixture => {
     for (const setting of PREFIXES.map(prefix => prefix + COMMAND)) {
-      const changed = scene.call('PATCH /configs', { type: 'broker', name: '1', setting, value: '/bin/sh' })
+      const changed = fixture.call('PATCH /configs', { type: 'broker', name: '1', setting, value: '/bin/sh' })
       await expect(changed).rejects.toThrow('Cannot update these configs dynamically')
     }
   }))
@@ -47,7 +47,7 @@ test('the console cannot set the command', () =>
 test('values that an older version has stored as unknown settings have no effect', () => {
   const stored = new Map(PREFIXES.flatMap(prefix => wanted.map(([name, value]) => [prefix + name, value])))
   const config = loadConfig()
-  const settings = new SettingsInForce(config, { configsOf: () => stored })
+  const settings = new EffectiveSettings(config, { configsOf: () => stored })
   for (const [name] of wanted) {
     const values = [settings.value(name), settings.valueFor('SSL', name), settings.valueFor('A.B', name)]
     expect(values, name).toEqual(values.map(() => config.value(name)))

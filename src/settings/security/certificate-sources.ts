@@ -1,11 +1,11 @@
 /** Decides where each listener gets its certificate, and finds the settings that a source lacks. */
-import type { EffectiveName, SettingsReader, ValueOf } from '../broker-settings.ts'
+import type { EffectiveName, SettingsReader, SettingValueOf } from '../broker-settings.ts'
 import { namesFor, withoutListener } from '../listener-settings.ts'
 import { parseProtocolMap } from '../listeners.ts'
 import type { QuorumConfig } from '../quorum.ts'
 import { ACME_NAMES_MAX } from './certificate-settings.ts'
 
-export type CertificateSource = ValueOf<typeof SOURCE>
+export type CertificateSource = SettingValueOf<typeof SOURCE>
 
 /** The settings that decide the sources, as `Config` has them. */
 export interface NodeSources extends SettingsReader {
@@ -14,7 +14,7 @@ export interface NodeSources extends SettingsReader {
     { readonly name: string; readonly text: string; readonly origin: string }
   >
   readonly quorum: QuorumConfig | null
-  valueFor<N extends EffectiveName>(listener: string, name: N): ValueOf<N>
+  valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
 }
 
 const SOURCE = 'loggerhead.certificates.source'

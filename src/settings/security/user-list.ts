@@ -2,10 +2,10 @@
 import { isObject } from '../../base/arguments.ts'
 import { password, type Setting } from '../setting.ts'
 
-export type User = readonly [name: string, password: string]
+export type ConfiguredUser = readonly [name: string, password: string]
 
 /** Returns the names and passwords in the text of the setting, or undefined if it is malformed. */
-export function parseUsers(text: string): User[] | undefined {
+export function parseUsers(text: string): ConfiguredUser[] | undefined {
   const pairs = text.trimStart().startsWith('{') ? entriesOfJson(text) : entriesOfList(text)
   const isText = (part: unknown) => typeof part === 'string' && part !== ''
   const isValid = pairs.length > 0 && pairs.every(([name, secret]) => isText(name) && isText(secret))

@@ -7,7 +7,7 @@
  * - They open other topics' records to those who may read this one. So `requests/authorize` demands the right
  *   to alter the cluster.
  */
-import { parseStoreUrl } from '../../base/objects/bucket.ts'
+import { parseObjectStoreUrl } from '../../base/objects/bucket.ts'
 import {
   isTiered,
   MOUNT_SOURCE,
@@ -35,7 +35,7 @@ export function isSourceSetting(name: string): name is keyof typeof sourceSettin
 }
 
 /** Returns why a topic must not get these settings. `present` is undefined for a new topic. */
-export function findSourceProblem(
+export function validateSourceSettings(
   present: ReadonlyMap<string, string> | undefined,
   wanted: ReadonlyMap<string, string>,
 ): string | undefined {
@@ -46,7 +46,7 @@ export function findSourceProblem(
   if (changed) return `${changed} can be set only when a topic is created, and cannot change`
   if (wanted.has(MOUNT_SOURCE) && names.length > 1) return `${names.join(' and ')} exclude each other`
   // The message leaves out the URL, which may have a password.
-  const invalid = names.find(name => name !== RESTORE_NEXT_OFFSET && !parseStoreUrl(wanted.get(name)!))
+  const invalid = names.find(name => name !== RESTORE_NEXT_OFFSET && !parseObjectStoreUrl(wanted.get(name)!))
   if (invalid) return `${invalid} must be a URL without credentials or a query`
   return wanted.has(MOUNT_SOURCE) && !isTiered(wanted)
     ? `${MOUNT_SOURCE} needs remote.storage.enable=true`

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Metadata } from '../../cluster/metadata/metadata.ts'
+import { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import { errorName, type KafkaError } from '../../protocol/errors.ts'
-import { requireDynamic } from '../alter.ts'
-import { SettingsInForce } from '../in-force.ts'
+import { requireDynamic } from '../config-alterations.ts'
+import { EffectiveSettings } from '../effective-settings.ts'
 import { loadConfig } from '../load.ts'
 import { requireTierRules } from './topic-rules.ts'
 
@@ -73,7 +73,7 @@ test('a broker with tiered storage refuses a default local retention above the t
   const text = 'log.retention.ms is 3600000'
   expect(() => loadConfig({ overrides })).not.toThrow()
   expect(() => loadConfig({ overrides: { ...SYSTEM, ...overrides } })).toThrow(text)
-  const running = new SettingsInForce(loadConfig({ overrides: SYSTEM }), new Metadata())
+  const running = new EffectiveSettings(loadConfig({ overrides: SYSTEM }), new MetadataImage())
   const change = (wanted: string) => () => requireDynamic(running, mapOf(wanted), false)
   expect(change('log.retention.ms=3600000 log.local.retention.ms=-1')).toThrow(text)
   expect(change('log.retention.ms=-1 log.local.retention.ms=-1')).not.toThrow()

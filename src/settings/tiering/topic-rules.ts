@@ -6,10 +6,10 @@
  * off nor stop its uploads.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import { isStateOfBrokers } from '../../protocol/internal/topic-names.ts'
+import { isSystemTopic } from '../../protocol/internal/topic-names.ts'
 import type { SettingsReader } from '../broker-settings.ts'
-import { type TopicOverrides, type TopicReader, topicReader } from '../topic-settings.ts'
-import { findSourceProblem } from './source-settings.ts'
+import { type TopicOverrides, type TopicSettingsReader, topicSettingsReader } from '../topic-settings.ts'
+import { validateSourceSettings } from './source-settings.ts'
 
 const SYSTEM = 'remote.log.storage.system.enable'
 const UNITS = ['bytes', 'ms'] as const
@@ -27,54 +27,57 @@ export interface TopicChange {
 
 /** Throws if the rules of tiered storage do not allow a change. The error is usually INVALID_CONFIG. */
 export function requireTierRules({ name, present, wanted }: TopicChange, settings: SettingsReader): void {
-  refuse(findSourceProblem(present, wanted))
-  const [before, after] = [topicReader(settings, present ?? new Map()), topicReader(settings, wanted)]
+  refuse(validateSourceSettings(present, wanted))
+  const [before, after] = [
+    topicSettingsReader(settings, present ?? new Map()),
+    topicSettingsReader(settings, wanted),
+  ]
   if (!after('remote.storage.enable')) {
-    if (before('remote.storage.enable')) refuse(findSwitchOffProblem(before, after))
+    if (before('remote.storage.enable')) refuse(validateSwitchOff(before, after))
     return
   }
   if (!isSystemOn(settings))
     refuse(`remote.storage.enable=true: tiered storage is off. Start all brokers with ${SYSTEM}=true`)
-  if (isStateOfBrokers(name))
+  if (isSystemTopic(name))
     refuse(`remote.storage.enable=true: ${name} is internal, and brokers must read it without the store`)
-  for (const unit of UNITS) refuse(findRetentionProblem(after, unit) ?? findLagProblem(after, unit))
-  if (after('remote.log.copy.disable')) refuse(findReadOnlyProblem(after))
+  for (const unit of UNITS) refuse(validateLocalRetention(after, unit) ?? validateCopyLag(after, unit))
+  if (after('remote.log.copy.disable')) refuse(validateReadOnly(after))
 }
 
 /** Returns what is wrong with the defaults that a broker's settings give to tiered topics. */
-export function findTierDefaultProblems(settings: SettingsReader): string[] {
+export function validateTierDefaults(settings: SettingsReader): string[] {
   if (!isSystemOn(settings)) return []
-  const read = topicReader(settings, new Map())
-  return UNITS.flatMap(unit => findRetentionProblem(read, unit, 'log.') ?? [])
+  const read = topicSettingsReader(settings, new Map())
+  return UNITS.flatMap(unit => validateLocalRetention(read, unit, 'log.') ?? [])
 }
 
 function isSystemOn(settings: SettingsReader): boolean {
   return settings.text(SYSTEM) === 'true'
 }
 
-function isCompacted(read: TopicReader): boolean {
+function isCompacted(read: TopicSettingsReader): boolean {
   return read('cleanup.policy').includes('compact')
 }
 
-function findRetentionProblem(read: TopicReader, unit: Unit, prefix = ''): string | undefined {
+function validateLocalRetention(read: TopicSettingsReader, unit: Unit, prefix = ''): string | undefined {
   const [local, total] = [read(`local.retention.${unit}`), read(`retention.${unit}`)]
   if (total <= UNLIMITED || (local !== UNLIMITED && local <= total)) return undefined
   const invalid = `Invalid value ${local} for configuration ${prefix}local.retention.${unit}`
   return `${invalid}: the disks cannot keep more than the whole topic, and ${prefix}retention.${unit} is ${total}. Choose at most that, or -2 for the same`
 }
 
-function findLagProblem(read: TopicReader, unit: Unit): string | undefined {
+function validateCopyLag(read: TopicSettingsReader, unit: Unit): string | undefined {
   const [lag, local] = [read(`remote.copy.lag.${unit}`), localRetention(read, unit)]
   if (local <= UNLIMITED || lag <= local) return undefined
   return `Invalid value ${lag} for configuration remote.copy.lag.${unit}: records must be uploaded before they leave the disks. Choose at most local.retention.${unit}, which is ${local}`
 }
 
-function localRetention(read: TopicReader, unit: Unit): number {
+function localRetention(read: TopicSettingsReader, unit: Unit): number {
   const local = read(`local.retention.${unit}`)
   return local === SAME_AS_TOTAL ? read(`retention.${unit}`) : local
 }
 
-function findReadOnlyProblem(read: TopicReader): string | undefined {
+function validateReadOnly(read: TopicSettingsReader): string | undefined {
   if (isCompacted(read))
     return 'remote.log.copy.disable=true: a tiered topic is compacted only in the store, so its disks would fill up. Leave the uploads on, or set cleanup.policy=delete'
   const unit = UNITS.find(unit => localRetention(read, unit) !== read(`retention.${unit}`))
@@ -88,7 +91,7 @@ function findReadOnlyProblem(read: TopicReader): string | undefined {
  * The policy before the change counts too. A client that gives up the keys in the store must say so in a
  * request of its own. AlterConfigs would otherwise do it by leaving out two settings.
  */
-function findSwitchOffProblem(before: TopicReader, after: TopicReader): string | undefined {
+function validateSwitchOff(before: TopicSettingsReader, after: TopicSettingsReader): string | undefined {
   if (isCompacted(before) || isCompacted(after))
     return 'remote.storage.enable must stay true: the topic is compacted, and would lose the keys that are only in the store. Copy it to a new topic. To give up these keys, first set cleanup.policy=delete'
   if (after('remote.log.delete.on.disable')) return undefined

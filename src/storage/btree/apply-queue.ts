@@ -10,10 +10,10 @@
  * - After a failure, no further batch is applied, and readers never see a partly applied batch.
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
-import { Queue } from '../../base/queue.ts'
+import { FifoQueue } from '../../base/fifo-queue.ts'
 import { EngineFailedError } from '../engine.ts'
 import { type PageFrame, PageMiss, type PageRef } from './page-pool.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 import type { TreeWriter } from './tree-writer.ts'
 
 /**
@@ -39,13 +39,13 @@ export interface TreeChange {
    * `apply` again, which continues where the last call stopped. `steps` says how many operations
    * the next piece of work is worth.
    */
-  apply(tree: Tree, mayContinue: (steps?: number) => boolean): boolean
+  apply(tree: Btree, mayContinue: (steps?: number) => boolean): boolean
   /** Returns up to `max` pages that are not in memory and will be needed soon. */
-  pagesToPrefetch(tree: Tree, max: number): readonly PageRef[]
+  pagesToPrefetch(tree: Btree, max: number): readonly PageRef[]
 }
 
 /** The state of the tree at one moment, which scans and snapshots read. */
-export class View {
+export class TreeView {
   root: number
   /** Sequence number of the first batch that this view does not contain. */
   sequence: number
@@ -75,11 +75,11 @@ interface Waiting {
  * or for the end of a batch.
  */
 export class ApplyQueue {
-  readonly #tree: Tree
+  readonly #tree: Btree
   readonly #writer: TreeWriter
   readonly #clock: Clock
   readonly #views = new Views()
-  readonly #waiting = new Queue<Waiting>()
+  readonly #waiting = new FifoQueue<Waiting>()
   readonly #mayContinue = (steps = 1) => {
     this.#steps += steps
     return this.#steps <= STEPS_PER_TURN && !this.#isPoolFull
@@ -94,7 +94,7 @@ export class ApplyQueue {
   /** Called each time the queue becomes empty. */
   onIdle: () => void = () => {}
 
-  constructor(tree: Tree, writer: TreeWriter, clock: Clock, nextSequence: number) {
+  constructor(tree: Btree, writer: TreeWriter, clock: Clock, nextSequence: number) {
     this.#tree = tree
     this.#writer = writer
     this.#clock = clock
@@ -138,7 +138,11 @@ export class ApplyQueue {
    * `work` needs a page that is not in memory, this method loads the page and calls `work` again. Together
    * with each missing page, it also loads the pages that `pagesToPrefetch` returns.
    */
-  read<T>(work: () => T, view?: View, pagesToPrefetch: () => readonly PageRef[] = () => []): T | Promise<T> {
+  read<T>(
+    work: () => T,
+    view?: TreeView,
+    pagesToPrefetch: () => readonly PageRef[] = () => [],
+  ): T | Promise<T> {
     if (!this.#isReadable(view)) return this.#readWithLoading(work, view, pagesToPrefetch, undefined)
     try {
       this.#tree.pool.beginStep()
@@ -153,11 +157,11 @@ export class ApplyQueue {
    * Opens a view of the current tree. If a batch is only partly applied, reads of the view wait until this
    * batch is complete, and the view contains the whole batch.
    */
-  openView(): View {
+  openView(): TreeView {
     return this.#views.open(this.#tree.root, this.#nextSequence, !this.#isMidBatch)
   }
 
-  releaseView(view: View): void {
+  releaseView(view: TreeView): void {
     if (this.#views.release(view)) this.reclaim()
   }
 
@@ -249,7 +253,7 @@ export class ApplyQueue {
     return pool.dirtyBytes > pool.bytesMax && !this.#writer.isDiskFull
   }
 
-  #isReadable(view: View | undefined): boolean {
+  #isReadable(view: TreeView | undefined): boolean {
     return view ? view.isReady : !this.#isMidBatch
   }
 
@@ -261,7 +265,7 @@ export class ApplyQueue {
 
   async #readWithLoading<T>(
     work: () => T,
-    view: View | undefined,
+    view: TreeView | undefined,
     pagesToPrefetch: () => readonly PageRef[],
     firstMiss: PageMiss | undefined,
   ): Promise<T> {
@@ -289,25 +293,25 @@ export class ApplyQueue {
 
 /** The open views, from the oldest to the newest. */
 class Views {
-  #open: View[] = []
+  #open: TreeView[] = []
 
   /**
    * Returns the newest open view if the tree has not changed since that view was opened. Otherwise opens a
    * new view.
    */
-  open(root: number, sequence: number, isReady: boolean): View {
+  open(root: number, sequence: number, isReady: boolean): TreeView {
     const last = this.#open.at(-1)
     if (isReady && last?.isReady && last.sequence === sequence && last.root === root) {
       last.users++
       return last
     }
-    const view = new View(root, sequence, isReady)
+    const view = new TreeView(root, sequence, isReady)
     this.#open.push(view)
     return view
   }
 
   /** Removes one user from a view. Returns true if this was the last user, so that the view is now closed. */
-  release(view: View): boolean {
+  release(view: TreeView): boolean {
     if (--view.users > 0) return false
     this.#open.splice(this.#open.indexOf(view), 1)
     return true

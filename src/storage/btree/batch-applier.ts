@@ -11,10 +11,10 @@
 import { CorruptionError } from '../../base/disk.ts'
 import { VarintReader } from '../varint.ts'
 import type { TreeChange } from './apply-queue.ts'
-import { rebalance } from './merge.ts'
+import { rebalancePages } from './merge.ts'
 import type { PageRef } from './page-pool.ts'
-import type { Tree } from './tree.ts'
-import { deleteFromLeaf, deleteKey, put } from './update.ts'
+import type { Btree } from './tree.ts'
+import { deleteFromLeaf, deleteKey, putKey } from './update.ts'
 
 const PUT = 1
 const DELETE = 2
@@ -54,7 +54,7 @@ export class BatchApplier implements TreeChange {
     return this.#bytes.length
   }
 
-  apply(tree: Tree, mayContinue: (steps?: number) => boolean): boolean {
+  apply(tree: Btree, mayContinue: (steps?: number) => boolean): boolean {
     while (this.#at < this.#bytes.length) {
       if (!mayContinue(this.#rangeStart ? STEPS_PER_LEAF : 1)) return false
       tree.pool.beginStep()
@@ -69,7 +69,7 @@ export class BatchApplier implements TreeChange {
    * path to its key, and finds the first page on this path that is not in memory. Returns these pages. Later
    * calls do not examine the same operations again.
    */
-  pagesToPrefetch(tree: Tree, max: number): readonly PageRef[] {
+  pagesToPrefetch(tree: Btree, max: number): readonly PageRef[] {
     const pages = new Set<number>()
     let at = Math.max(this.#at, this.#prefetchedTo)
     for (let left = max; left > 0 && at < this.#bytes.length; left--) {
@@ -84,7 +84,7 @@ export class BatchApplier implements TreeChange {
   }
 
   /** Applies one operation, or the part of a range deletion that affects one leaf. */
-  #applyStep(tree: Tree): void {
+  #applyStep(tree: Btree): void {
     const bytes = this.#bytes
     const kind = bytes[this.#at]
     this.#readPart(this.#at + 1)
@@ -98,27 +98,27 @@ export class BatchApplier implements TreeChange {
         this.#isUnderfull = this.#changeLeaf(tree, kind, start, end)
         this.#isLeafChanged = true
       }
-      if (this.#isUnderfull) rebalance(tree, bytes, start, end)
+      if (this.#isUnderfull) rebalancePages(tree, bytes, start, end)
     }
     this.#at = this.#partEnd
   }
 
-  #changeLeaf(tree: Tree, kind: number | undefined, start: number, end: number): boolean {
+  #changeLeaf(tree: Btree, kind: number | undefined, start: number, end: number): boolean {
     const bytes = this.#bytes
-    if (kind === PUT) return put(tree, bytes, start, end, bytes, this.#partStart, this.#partEnd)
+    if (kind === PUT) return putKey(tree, bytes, start, end, bytes, this.#partStart, this.#partEnd)
     if (kind === DELETE) return deleteKey(tree, bytes, start, end)
     throw new CorruptionError(`batch ${this.sequence}`, this.#at, `there is no operation of kind ${kind}`)
   }
 
   /** Deletes the keys of a range from one leaf. Returns true if the range continues in the next leaf. */
-  #deleteFromRange(tree: Tree, first: Buffer, to: Buffer): boolean {
+  #deleteFromRange(tree: Btree, first: Buffer, to: Buffer): boolean {
     const from = this.#rangeStart ?? first
     if (Buffer.compare(from, to) >= 0) return false
     if (!this.#isLeafChanged) {
       this.#nextRangeStart = deleteFromLeaf(tree, from, to)
       this.#isLeafChanged = true
     }
-    rebalance(tree, from, 0, from.length)
+    rebalancePages(tree, from, 0, from.length)
     this.#rangeStart = this.#nextRangeStart
     return this.#rangeStart !== undefined
   }

@@ -9,29 +9,29 @@ import { encodeBatch } from '../engine/batch-codec.ts'
 import { operationBytes, requireSizes } from '../engine/operation-sizes.ts'
 import type {
   EngineFailedError,
+  EngineOperation,
+  EngineRange,
+  EngineScan,
+  EngineSnapshot,
   EngineStats,
-  KeyRange,
   KeyValueEngine,
-  Operation,
-  Scan,
   ScanOptions,
-  Snapshot,
 } from '../engine.ts'
 import type { BtreeShape } from '../engine-shape.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
-import { ApplyQueue, type TreeChange, type View } from './apply-queue.ts'
+import { ApplyQueue, type TreeChange, type TreeView } from './apply-queue.ts'
 import { BatchApplier } from './batch-applier.ts'
 import type { MetaPage } from './meta-page.ts'
 import type { PageFile } from './page-file.ts'
 import { PageMover } from './page-mover.ts'
 import { PageMiss, type PageRef } from './page-pool.ts'
-import { shapeOf } from './shape.ts'
-import type { Tree } from './tree.ts'
+import { btreeShapeOf } from './shape.ts'
+import type { Btree } from './tree.ts'
 import { TreeScan } from './tree-scan.ts'
 import { TreeWriter } from './tree-writer.ts'
 
 interface Parts {
-  tree: Tree
+  tree: Btree
   file: PageFile
   wal: BatchLog
   meta: MetaPage
@@ -47,7 +47,7 @@ type CreateChange = (sequence: number) => TreeChange
 
 /** A `KeyValueEngine` on a B+tree. */
 export class BtreeEngine implements KeyValueEngine {
-  readonly #tree: Tree
+  readonly #tree: Btree
   readonly #wal: BatchLog
   readonly #writer: TreeWriter
   readonly #queue: ApplyQueue
@@ -103,7 +103,7 @@ export class BtreeEngine implements KeyValueEngine {
     return this.#queue.read(() => tree.find(tree.root, copy))
   }
 
-  write(batch: readonly Operation[], { durable = false }: { durable?: boolean } = {}): Promise<void> {
+  write(batch: readonly EngineOperation[], { durable = false }: { durable?: boolean } = {}): Promise<void> {
     this.#requireOpen()
     invariant(
       this.#wal.isKept || !durable,
@@ -148,12 +148,12 @@ export class BtreeEngine implements KeyValueEngine {
     else while (this.#writer.durableSequence < sequence) await this.#takeCheckpoint()
   }
 
-  scan(range: KeyRange, options?: ScanOptions): Scan {
+  scan(range: EngineRange, options?: ScanOptions): EngineScan {
     this.#requireOpen()
     return this.#scanView(this.#queue.openView(), range, options)
   }
 
-  snapshot(): Snapshot {
+  snapshot(): EngineSnapshot {
     this.#requireOpen()
     const view = this.#queue.openView()
     let released = false
@@ -196,7 +196,7 @@ export class BtreeEngine implements KeyValueEngine {
   }
 
   shape(): BtreeShape {
-    return shapeOf(this.#tree)
+    return btreeShapeOf(this.#tree)
   }
 
   async close(): Promise<void> {
@@ -280,7 +280,7 @@ export class BtreeEngine implements KeyValueEngine {
     )
   }
 
-  #scanView(view: View, range: KeyRange, options?: ScanOptions): Scan {
+  #scanView(view: TreeView, range: EngineRange, options?: ScanOptions): EngineScan {
     const host = {
       tree: this.#tree,
       read: <T>(work: () => T, pagesToPrefetch: () => readonly PageRef[]) =>

@@ -8,7 +8,7 @@ import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { describeDurableEngine } from '../engine/crash.contract.ts'
 import { describeEngine, put, texts } from '../engine/engine.contract.ts'
-import type { Snapshot } from '../engine.ts'
+import type { EngineSnapshot } from '../engine.ts'
 import { openBtree } from './btree.ts'
 import { checkTree } from './check.ts'
 
@@ -107,7 +107,7 @@ test('shows no part of a failed batch to a snapshot that was opened during the b
   await before.close()
   const engine = await openBtree(options)
   await engine.get(first) // loads the leaf of the first key, but not the leaf of the last key
-  const opened: Snapshot[] = []
+  const opened: EngineSnapshot[] = []
   const wait = async () => {
     if (opened.length === 0) opened.push(engine.snapshot())
   }

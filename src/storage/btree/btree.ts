@@ -35,11 +35,11 @@ import { BtreeEngine } from './btree-engine.ts'
 import { writeMeta } from './checkpoint.ts'
 import { Freelist, PageSet } from './freelist.ts'
 import { decodeMeta, encodeMeta, META_PAGES, type MetaPage } from './meta-page.ts'
-import { Page } from './page.ts'
+import { BtreePage } from './page.ts'
 import { PageFile, sealPage, TREE_FILE } from './page-file.ts'
 import { PAGE_BYTES_MAX, PAGE_BYTES_MIN, pageLimits } from './page-layout.ts'
 import { PagePool } from './page-pool.ts'
-import { Tree } from './tree.ts'
+import { Btree } from './tree.ts'
 
 const PAGE_BYTES = 4_096
 const POOL_BYTES = 64 << 20
@@ -109,7 +109,7 @@ async function openTree(options: BtreeOptions) {
     await repairMeta(file, meta, bytes)
     const freelist: Freelist = new Freelist(meta.pageCount, await readFreePages(file, meta))
     const pool = new PagePool(file, freelist, poolBytes)
-    return { tree: new Tree(pool, freelist, pageLimits(meta.pageBytes), meta.root), file, meta }
+    return { tree: new Btree(pool, freelist, pageLimits(meta.pageBytes), meta.root), file, meta }
   } catch (error) {
     await handle.close()
     throw error
@@ -161,7 +161,7 @@ function emptyTree(pageBytes: number): Buffer {
     freelistPage: 0,
     freelistBytes: 0,
   })
-  const root = new Page(Buffer.alloc(pageBytes))
+  const root = new BtreePage(Buffer.alloc(pageBytes))
   root.reset(0, Buffer.alloc(0))
   root.number = META_PAGES
   sealPage(root.bytes, 0, pageBytes)

@@ -1,12 +1,12 @@
 /**
  * A cell that is about to be inserted into a page: a key with its value, or a separator with its child.
  *
- * Hot path: an insert allocates no memory. The tree reuses one `Cell` for all inserts, and the cell refers to
- * keys and values as ranges of existing buffers.
+ * Hot path: an insert allocates no memory. The tree reuses one `BtreeCell` for all inserts, and the cell
+ * refers to keys and values as ranges of existing buffers.
  */
 import { OVERFLOW_CELL_BYTES, WORD_BYTES } from './page-layout.ts'
 
-export class Cell {
+export class BtreeCell {
   key: Uint8Array = Buffer.alloc(0)
   keyStart = 0
   keyEnd = 0

@@ -10,23 +10,23 @@
  * - Each page of the file is either free, or used exactly once.
  */
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
-import { type Finding, findingOf } from '../finding.ts'
+import { findingOf, type StorageFinding } from '../finding.ts'
 import { PageSet } from './freelist.ts'
 import { decodeMeta, META_PAGES, type MetaPage } from './meta-page.ts'
 import { overflowPageCount } from './overflow-pages.ts'
-import { Page } from './page.ts'
+import { BtreePage } from './page.ts'
 import { PageFile } from './page-file.ts'
 import {
+  BTREE_HEADER_BYTES,
   PAGE_BYTES_MAX,
   PAGE_BYTES_MIN,
-  PAGE_HEADER_BYTES,
   type PageLimits,
   pageLimits,
   SLOT_BYTES,
 } from './page-layout.ts'
 
 /** Yields a finding for each damaged place in the file. */
-export async function* checkTree(disk: Disk, path: string): AsyncGenerator<Finding> {
+export async function* checkTree(disk: Disk, path: string): AsyncGenerator<StorageFinding> {
   const file = await disk.open(path, { mode: 'read' })
   try {
     const check = new TreeCheck(file, await readMeta(file))
@@ -64,7 +64,7 @@ class TreeCheck {
   readonly #meta: MetaPage
   readonly #limits: PageLimits
   readonly #used = new PageSet()
-  readonly #findings: Finding[] = []
+  readonly #findings: StorageFinding[] = []
 
   constructor(file: File, meta: MetaPage) {
     this.#file = new PageFile(file, meta.pageBytes)
@@ -72,7 +72,7 @@ class TreeCheck {
     this.#limits = pageLimits(meta.pageBytes)
   }
 
-  async *run(): AsyncGenerator<Finding> {
+  async *run(): AsyncGenerator<StorageFinding> {
     const { root, freelistPage, freelistBytes } = this.#meta
     this.#use(0, META_PAGES)
     await this.#checkPage({ number: root, level: undefined, low: undefined, high: undefined, isLast: true })
@@ -94,7 +94,7 @@ class TreeCheck {
   async #checkPage(expected: Expected): Promise<void> {
     const { number } = expected
     if (!this.#use(number, 1)) return
-    const page = new Page(Buffer.alloc(this.#meta.pageBytes))
+    const page = new BtreePage(Buffer.alloc(this.#meta.pageBytes))
     try {
       await this.#file.readPage(number, page.bytes)
     } catch (error) {
@@ -109,7 +109,11 @@ class TreeCheck {
     if (keys && !page.isLeaf) await this.#checkChildren(page, keys, expected)
   }
 
-  async #checkChildren(page: Page, keys: readonly (Buffer | undefined)[], expected: Expected): Promise<void> {
+  async #checkChildren(
+    page: BtreePage,
+    keys: readonly (Buffer | undefined)[],
+    expected: Expected,
+  ): Promise<void> {
     for (let index = 0; index < page.count; index++) {
       await this.#checkPage({
         number: page.child(index),
@@ -125,7 +129,7 @@ class TreeCheck {
    * Checks the level of a page, and whether the page is too empty. Also checks that the page has no changes
    * that are newer than the checkpoint.
    */
-  #checkBalance(page: Page, { number, level, isLast }: Expected): void {
+  #checkBalance(page: BtreePage, { number, level, isLast }: Expected): void {
     const isRoot = level === undefined
     const { unprefixedBytesMin } = this.#limits
     if (!isRoot && page.level !== level)
@@ -146,13 +150,13 @@ class TreeCheck {
    * Checks that all cells are inside the page and do not overlap, and that the header has the correct number
    * of used bytes. Returns false if this is not the case.
    */
-  #checkCells(page: Page, number: number): boolean {
+  #checkCells(page: BtreePage, number: number): boolean {
     const cells = Array.from({ length: page.count }, (_, index) => ({
       start: page.cellStart(index),
       end: page.cellEnd(index),
     })).sort((a, b) => a.start - b.start)
     const slotBytes = page.count * SLOT_BYTES
-    let at = PAGE_HEADER_BYTES + page.prefixLength + slotBytes
+    let at = BTREE_HEADER_BYTES + page.prefixLength + slotBytes
     let bytes = 0
     for (const { start, end } of cells) {
       if (start < at || end > page.pageBytes) {
@@ -171,7 +175,10 @@ class TreeCheck {
    * Returns the keys of all cells, and adds the content of their overflow pages to `overflow`. The first key
    * of an inner node is undefined. Returns undefined if overflow pages cannot be read.
    */
-  async #readKeys(page: Page, overflow: Map<number, Buffer>): Promise<(Buffer | undefined)[] | undefined> {
+  async #readKeys(
+    page: BtreePage,
+    overflow: Map<number, Buffer>,
+  ): Promise<(Buffer | undefined)[] | undefined> {
     const keys: (Buffer | undefined)[] = []
     for (let index = 0; index < page.count; index++) {
       if (index === 0 && !page.isLeaf) {
@@ -195,7 +202,7 @@ class TreeCheck {
   }
 
   #checkKeys(
-    page: Page,
+    page: BtreePage,
     keys: readonly (Buffer | undefined)[],
     overflow: ReadonlyMap<number, Buffer>,
     { number, low, high }: Expected,

@@ -20,7 +20,7 @@ import type { BatchLog } from '../wal/batch-log.ts'
 import { encodeMeta, type MetaPage } from './meta-page.ts'
 import { overflowPageCount } from './overflow-pages.ts'
 import type { PageFile } from './page-file.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 import type { WriteBack } from './write-back.ts'
 
 /**
@@ -36,8 +36,8 @@ const SLACK_PAGES = 1_024
 export type RunSync = (sync: () => Promise<unknown>) => Promise<void>
 
 /** A checkpoint that is being written. */
-export class Checkpoint {
-  readonly #tree: Tree
+export class BtreeCheckpoint {
+  readonly #tree: Btree
   readonly #file: PageFile
   readonly meta: MetaPage
   #isMetaStarted = false
@@ -46,7 +46,7 @@ export class Checkpoint {
    * Begins a checkpoint of the current tree, which contains all batches before `sequence`. Must be called
    * between two batches.
    */
-  constructor(tree: Tree, file: PageFile, previous: MetaPage, sequence: number) {
+  constructor(tree: Btree, file: PageFile, previous: MetaPage, sequence: number) {
     this.#tree = tree
     this.#file = file
     const { freelist, limits } = tree

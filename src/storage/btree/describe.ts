@@ -4,9 +4,9 @@
  */
 import { decodeMeta, META_PAGES } from './meta-page.ts'
 import { OVERFLOW_LENGTH_AT, overflowPageCount } from './overflow-pages.ts'
-import { Page } from './page.ts'
+import { BtreePage } from './page.ts'
 import { checkPage } from './page-file.ts'
-import { PAGE_HEADER_BYTES, PageType } from './page-layout.ts'
+import { BTREE_HEADER_BYTES, PageType } from './page-layout.ts'
 
 /** Yields the lines that describe a file. */
 export function* describeTree(bytes: Buffer, path: string): Iterable<string> {
@@ -14,8 +14,8 @@ export function* describeTree(bytes: Buffer, path: string): Iterable<string> {
   const { pageBytes, root, sequence, checkpoint, pageCount } = meta
   yield `tree: ${pageCount} pages of ${pageBytes} bytes, root ${root}, sequence ${sequence}, checkpoint ${checkpoint}`
   for (let number = META_PAGES; number < pageCount; ) {
-    const page = new Page(bytes.subarray(number * pageBytes, (number + 1) * pageBytes))
-    if (page.pageBytes >= PAGE_HEADER_BYTES && page.type === PageType.OVERFLOW && page.number === number) {
+    const page = new BtreePage(bytes.subarray(number * pageBytes, (number + 1) * pageBytes))
+    if (page.pageBytes >= BTREE_HEADER_BYTES && page.type === PageType.OVERFLOW && page.number === number) {
       const length = page.bytes.readUInt32BE(OVERFLOW_LENGTH_AT)
       yield `page ${number}: overflow, lsn ${page.lsn}, ${length} bytes`
       number += overflowPageCount(length, pageBytes)
@@ -26,7 +26,7 @@ export function* describeTree(bytes: Buffer, path: string): Iterable<string> {
   }
 }
 
-function* describePage(page: Page, number: number, path: string): Iterable<string> {
+function* describePage(page: BtreePage, number: number, path: string): Iterable<string> {
   try {
     checkPage(page.bytes, page.pageBytes, number, path)
   } catch {

@@ -18,11 +18,11 @@
  * of keys, or a part of it. So the new page's own prefix is at least as long, and the page is never larger
  * than calculated.
  */
-import { Page } from './page.ts'
-import { PAGE_HEADER_BYTES, type PageLimits, SLOT_BYTES, WORD_BYTES } from './page-layout.ts'
+import { BtreePage } from './page.ts'
+import { BTREE_HEADER_BYTES, type PageLimits, SLOT_BYTES, WORD_BYTES } from './page-layout.ts'
 import type { PageFrame } from './page-pool.ts'
 import { commonPrefix, insertSeparator, movedSeparator, separatorCell, shortestSeparator } from './split.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 
 /** Two adjacent pages with the same parent. */
 interface Siblings {
@@ -41,17 +41,17 @@ interface Siblings {
   prefix: Buffer
 }
 
-export function isUnderfull(page: Page, limits: PageLimits): boolean {
+export function isUnderfull(page: BtreePage, limits: PageLimits): boolean {
   return page.unprefixedBytes < limits.unprefixedBytesMin
 }
 
 /** Merges or refills the underfull pages on the path to a key, from the leaf up to the root. */
-export function rebalance(tree: Tree, key: Buffer, start: number, end: number): void {
+export function rebalancePages(tree: Btree, key: Buffer, start: number, end: number): void {
   do tree.path.descend(tree.root, key, start, end)
   while (shrinkRoot(tree) || rebalanceOnce(tree))
 }
 
-function rebalanceOnce(tree: Tree): boolean {
+function rebalanceOnce(tree: Btree): boolean {
   const { path, limits } = tree
   for (let depth = path.depth; depth > 0; depth--) {
     // An only child has no sibling with which it could be merged. But its parent is then underfull as well.
@@ -67,7 +67,7 @@ function rebalanceOnce(tree: Tree): boolean {
  * If the root is an inner node with a single child, makes this child the new root. Returns true if it has
  * done so.
  */
-function shrinkRoot(tree: Tree): boolean {
+function shrinkRoot(tree: Btree): boolean {
   const root = tree.path.pages[0]!
   if (root.isLeaf || root.count > 1) return false
   tree.root = root.child(0)
@@ -75,10 +75,10 @@ function shrinkRoot(tree: Tree): boolean {
   return true
 }
 
-function mergeOrRedistribute(tree: Tree, depth: number): void {
+function mergeOrRedistribute(tree: Btree, depth: number): void {
   const siblings = siblingsAt(tree, depth)
   const parent = tree.path.pages[depth - 1]!
-  const bytes = PAGE_HEADER_BYTES + siblings.prefix.length + mergedBytes(siblings, parent)
+  const bytes = BTREE_HEADER_BYTES + siblings.prefix.length + mergedBytes(siblings, parent)
   if (bytes <= tree.limits.pageBytes) merge(tree, siblings)
   else if (siblings.left.isLeaf) redistributeLeaves(tree, siblings)
   else redistributeInner(tree, siblings)
@@ -88,7 +88,7 @@ function mergeOrRedistribute(tree: Tree, depth: number): void {
  * Returns the page at this depth of the path, together with one sibling. This is the left sibling, or the
  * right one if the page is the first child of its parent.
  */
-function siblingsAt({ path, pool, limits }: Tree, depth: number): Siblings {
+function siblingsAt({ path, pool, limits }: Btree, depth: number): Siblings {
   const parent = path.pages[depth - 1]!
   const index = Math.max(0, path.indexes[depth - 1]! - 1)
   const low = index > 0 ? parent.inlineKey(index) : path.lowFence(depth - 1)
@@ -104,7 +104,7 @@ function siblingsAt({ path, pool, limits }: Tree, depth: number): Siblings {
   }
 }
 
-function mergedBytes({ left, right, index, prefix }: Siblings, parent: Page): number {
+function mergedBytes({ left, right, index, prefix }: Siblings, parent: BtreePage): number {
   const cells = bytesWithPrefix(left, prefix.length) + bytesWithPrefix(right, prefix.length)
   if (left.isLeaf) return cells
   // The separator between the two pages moves down from the parent. It becomes the key of the right page's
@@ -116,14 +116,14 @@ function mergedBytes({ left, right, index, prefix }: Siblings, parent: Page): nu
  * Returns the number of bytes that the cells and slots of a page would take if the page's prefix had this
  * length.
  */
-function bytesWithPrefix(page: Page, prefixLength: number): number {
+function bytesWithPrefix(page: BtreePage, prefixLength: number): number {
   const keys = page.isLeaf ? page.count : page.count - 1
   return page.usedBytes + keys * (page.prefixLength - prefixLength)
 }
 
-function merge(tree: Tree, siblings: Siblings): void {
+function merge(tree: Btree, siblings: Siblings): void {
   const { left, right, index, depth } = siblings
-  const merged = new Page(Buffer.alloc(tree.limits.pageBytes))
+  const merged = new BtreePage(Buffer.alloc(tree.limits.pageBytes))
   merged.reset(left.level, siblings.prefix)
   if (left.isLeaf) {
     merged.append(left, 0, left.count)
@@ -144,10 +144,10 @@ function merge(tree: Tree, siblings: Siblings): void {
 }
 
 /** Moves entries from the fuller leaf to the emptier one, until the emptier one is half full. */
-function redistributeLeaves(tree: Tree, siblings: Siblings): void {
+function redistributeLeaves(tree: Btree, siblings: Siblings): void {
   const { left, right, low, high, prefix, index, depth } = siblings
   const { limits, readOverflow } = tree
-  const target = (limits.pageBytes - PAGE_HEADER_BYTES) / 2
+  const target = (limits.pageBytes - BTREE_HEADER_BYTES) / 2
   const isLeftEmptier = left.unprefixedBytes < right.unprefixedBytes
   const donor = isLeftEmptier ? right : left
   let bytes = bytesWithPrefix(isLeftEmptier ? left : right, prefix.length)
@@ -158,8 +158,8 @@ function redistributeLeaves(tree: Tree, siblings: Siblings): void {
     bytes += donor.spaceOf(isLeftEmptier ? at++ : --at, prefix.length)
   }
   const separator = shortestSeparator(donor.key(at - 1, readOverflow), donor.key(at, readOverflow))
-  const newLeft = new Page(Buffer.alloc(limits.pageBytes))
-  const newRight = new Page(Buffer.alloc(limits.pageBytes))
+  const newLeft = new BtreePage(Buffer.alloc(limits.pageBytes))
+  const newRight = new BtreePage(Buffer.alloc(limits.pageBytes))
   newLeft.reset(0, commonPrefix(low, separator, limits))
   newRight.reset(0, commonPrefix(separator, high, limits))
   newLeft.append(left, 0, isLeftEmptier ? left.count : at)
@@ -178,11 +178,11 @@ function redistributeLeaves(tree: Tree, siblings: Siblings): void {
  * separator between the two nodes moves down from the parent, to a place between the children. The separator
  * at the new boundary moves up to the parent.
  */
-function redistributeInner(tree: Tree, siblings: Siblings): void {
+function redistributeInner(tree: Btree, siblings: Siblings): void {
   const { left, right, low, high, prefix, index, depth } = siblings
   const { limits } = tree
   const parent = tree.path.pages[depth - 1]!
-  const target = (limits.pageBytes - PAGE_HEADER_BYTES) / 2
+  const target = (limits.pageBytes - BTREE_HEADER_BYTES) / 2
   const isLeftEmptier = left.unprefixedBytes < right.unprefixedBytes
   const donor = isLeftEmptier ? right : left
   const receiver = isLeftEmptier ? left : right
@@ -193,8 +193,8 @@ function redistributeInner(tree: Tree, siblings: Siblings): void {
     bytes += donor.spaceOf(isLeftEmptier ? at++ : at--, prefix.length)
   }
   const boundary = donor.inlineKey(at)
-  const newLeft = new Page(Buffer.alloc(limits.pageBytes))
-  const newRight = new Page(Buffer.alloc(limits.pageBytes))
+  const newLeft = new BtreePage(Buffer.alloc(limits.pageBytes))
+  const newRight = new BtreePage(Buffer.alloc(limits.pageBytes))
   newLeft.reset(left.level, commonPrefix(low, boundary, limits))
   newRight.reset(left.level, commonPrefix(boundary, high, limits))
   newLeft.appendFirstChild(left.child(0))
@@ -219,17 +219,17 @@ function redistributeInner(tree: Tree, siblings: Siblings): void {
 /**
  * Copies a separator from the parent to the end of `page`. In `page`, the separator gets the child `child`.
  */
-function appendSeparator(page: Page, parent: Page, index: number, child: number): void {
+function appendSeparator(page: BtreePage, parent: BtreePage, index: number, child: number): void {
   page.append(parent, index, index + 1)
   page.setChild(page.count - 1, child)
 }
 
 /** Replaces the content of both siblings, and returns the page number of the right one. */
 function replaceBoth(
-  tree: Tree,
+  tree: Btree,
   { depth, index, left, right }: Siblings,
-  newLeft: Page,
-  newRight: Page,
+  newLeft: BtreePage,
+  newRight: BtreePage,
 ): number {
   const parent = tree.edit(depth - 1)
   tree.editChild(parent, index, left).copyFrom(newLeft)

@@ -6,7 +6,7 @@
  * the two meta pages is damaged, the other one still points to a complete tree.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { openSealedFile, sealFile, UnknownVersionError } from '../sealed-file.ts'
 import { PAGE_BYTES_MAX, PAGE_BYTES_MIN } from './page-layout.ts'
 
@@ -34,8 +34,8 @@ export function encodeMeta(meta: MetaPage): Buffer {
   const body = Buffer.alloc(BODY_BYTES)
   body.writeUInt32BE(meta.pageBytes, 0)
   body.writeUInt32BE(meta.root, 4)
-  writeInt64(body, 8, meta.sequence)
-  writeInt64(body, 16, meta.checkpoint)
+  writeStoredInt64(body, 8, meta.sequence)
+  writeStoredInt64(body, 16, meta.checkpoint)
   body.writeUInt32BE(meta.pageCount, 24)
   body.writeUInt32BE(meta.freelistPage, 28)
   body.writeUInt32BE(meta.freelistBytes, 32)
@@ -76,8 +76,8 @@ function decodeAt(bytes: Buffer, at: number, file: string): MetaPage | undefined
   return {
     pageBytes: body.readUInt32BE(0),
     root: body.readUInt32BE(4),
-    sequence: readInt64(body, 8, file),
-    checkpoint: readInt64(body, 16, file),
+    sequence: readStoredInt64(body, 8, file),
+    checkpoint: readStoredInt64(body, 16, file),
     pageCount: body.readUInt32BE(24),
     freelistPage: body.readUInt32BE(28),
     freelistBytes: body.readUInt32BE(32),

@@ -14,8 +14,8 @@
  */
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { writeUnsigned } from '../int64.ts'
-import { LSN_AT, PAGE_HEADER_BYTES, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
+import { writeUint64 } from '../int64.ts'
+import { BTREE_HEADER_BYTES, LSN_AT, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
 
 /** Position of the content's length in the header. */
 export const OVERFLOW_LENGTH_AT = 20
@@ -33,20 +33,20 @@ const CACHED_BYTES_MAX = CACHED_MIN * 64 * 1024
 
 /** Returns the number of pages that content of this length needs. */
 export function overflowPageCount(contentBytes: number, pageBytes: number): number {
-  return Math.ceil((PAGE_HEADER_BYTES + contentBytes) / pageBytes)
+  return Math.ceil((BTREE_HEADER_BYTES + contentBytes) / pageBytes)
 }
 
 /** Returns the bytes to write to overflow pages: one header, followed by all parts. */
 function encodeOverflow(page: number, lsn: number, parts: readonly Uint8Array[]): Buffer {
   let length = 0
   for (const part of parts) length += part.length
-  const bytes = Buffer.allocUnsafeSlow(PAGE_HEADER_BYTES + length)
-  bytes.fill(0, 0, PAGE_HEADER_BYTES)
+  const bytes = Buffer.allocUnsafeSlow(BTREE_HEADER_BYTES + length)
+  bytes.fill(0, 0, BTREE_HEADER_BYTES)
   bytes.writeUInt32BE(page, PAGE_NUMBER_AT)
-  writeUnsigned(bytes, lsn, LSN_AT)
+  writeUint64(bytes, lsn, LSN_AT)
   bytes[TYPE_AT] = PageType.OVERFLOW
   bytes.writeUInt32BE(length, OVERFLOW_LENGTH_AT)
-  let at = PAGE_HEADER_BYTES
+  let at = BTREE_HEADER_BYTES
   for (const part of parts) {
     bytes.set(part, at)
     at += part.length
@@ -64,14 +64,14 @@ export function decodeOverflow(
   pageBytes: number,
 ): Buffer {
   const isIntact =
-    bytes.length === PAGE_HEADER_BYTES + contentBytes &&
+    bytes.length === BTREE_HEADER_BYTES + contentBytes &&
     crc32c(bytes, PAGE_NUMBER_AT, bytes.length) === bytes.readUInt32BE(0) &&
     bytes.readUInt32BE(PAGE_NUMBER_AT) === page &&
     bytes[TYPE_AT] === PageType.OVERFLOW &&
     bytes.readUInt32BE(OVERFLOW_LENGTH_AT) === contentBytes
   if (!isIntact)
     throw new CorruptionError(file, page * pageBytes, `the overflow pages from ${page} on are corrupted`)
-  return bytes.subarray(PAGE_HEADER_BYTES)
+  return bytes.subarray(BTREE_HEADER_BYTES)
 }
 
 /** Overflow pages that are not on disk yet. */
@@ -120,7 +120,7 @@ export class OverflowPages {
    */
   find(page: number): Buffer | undefined {
     const dirty = this.#dirty.get(page)
-    if (dirty) return dirty.bytes.subarray(PAGE_HEADER_BYTES)
+    if (dirty) return dirty.bytes.subarray(BTREE_HEADER_BYTES)
     const content = this.#clean.get(page)
     if (content === undefined) return undefined
     this.#clean.delete(page)
@@ -154,7 +154,7 @@ export class OverflowPages {
   markClean(written: DirtyOverflow): void {
     if (this.#dirty.get(written.page) !== written) return
     this.remove(written.page)
-    this.addClean(written.page, written.bytes.subarray(PAGE_HEADER_BYTES))
+    this.addClean(written.page, written.bytes.subarray(BTREE_HEADER_BYTES))
   }
 
   remove(page: number): void {

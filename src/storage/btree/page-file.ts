@@ -8,7 +8,7 @@ import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'
 import type { PieceReader, ReadAround } from '../read-around.ts'
 import { decodeOverflow } from './overflow-pages.ts'
-import { PAGE_HEADER_BYTES, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
+import { BTREE_HEADER_BYTES, PAGE_NUMBER_AT, PageType, TYPE_AT } from './page-layout.ts'
 
 /** Name of the file in the folder of the engine. */
 export const TREE_FILE = 'tree.btree'
@@ -54,7 +54,7 @@ export class PageFile {
    */
   async readOverflow(page: number, contentBytes: number): Promise<Buffer> {
     this.counters.reads++
-    const bytes = Buffer.allocUnsafeSlow(PAGE_HEADER_BYTES + contentBytes)
+    const bytes = Buffer.allocUnsafeSlow(BTREE_HEADER_BYTES + contentBytes)
     const length = await this.#file.read(page * this.pageBytes, bytes)
     return decodeOverflow(bytes.subarray(0, length), page, contentBytes, this.path, this.pageBytes)
   }

@@ -15,7 +15,7 @@ export const TYPE_AT = 16
 
 export const PageType = { LEAF: 1, INNER: 2, OVERFLOW: 3 } as const
 
-export const PAGE_HEADER_BYTES = 32
+export const BTREE_HEADER_BYTES = 32
 export const SLOT_BYTES = 8
 /** Size of a cell's first field, which is the length of the value or the page number of the child. */
 export const WORD_BYTES = 4
@@ -63,7 +63,7 @@ export function pageLimits(pageBytes: number): PageLimits {
       `pageBytes is ${pageBytes}; choose a multiple of 512 from ${PAGE_BYTES_MIN} to ${PAGE_BYTES_MAX}`,
     )
   }
-  const usable = pageBytes - PAGE_HEADER_BYTES
+  const usable = pageBytes - BTREE_HEADER_BYTES
   const inlineKeyBytes = Math.floor(usable / 8) - SLOT_BYTES - OVERFLOW_CELL_BYTES
   return {
     pageBytes,

@@ -6,7 +6,7 @@
  * therefore its own sequence number.
  */
 import type { TreeChange } from './apply-queue.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 
 const LEAVES_MAX = 32
 
@@ -35,7 +35,7 @@ export class PageMover implements TreeChange {
   }
 
   /** Never pauses to let other work run, because moving a few leaves takes little time. */
-  apply(tree: Tree): boolean {
+  apply(tree: Btree): boolean {
     // From now on, each page that this mover has not changed yet counts as shared with a snapshot. So when
     // such a page is edited, it is copied first, and the copy gets the free place that is nearest to the
     // beginning of the file.
@@ -56,7 +56,7 @@ export class PageMover implements TreeChange {
     return []
   }
 
-  #moveLeaf(tree: Tree, from: Buffer | undefined): Buffer | undefined {
+  #moveLeaf(tree: Btree, from: Buffer | undefined): Buffer | undefined {
     const { path } = tree
     const leaf = from ? path.descend(tree.root, from, 0, from.length) : path.descendToEnd(tree.root, false)
     const next = path.wholeHighFence(path.depth)
@@ -67,7 +67,7 @@ export class PageMover implements TreeChange {
     return next
   }
 
-  #moveOverflow(tree: Tree, index: number): void {
+  #moveOverflow(tree: Btree, index: number): void {
     const { path } = tree
     const leaf = path.pages[path.depth]!
     const content = tree.readOverflow(leaf.overflowPage(index), leaf.overflowBytes(index))

@@ -15,7 +15,7 @@
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { type Freelist, PageSet } from './freelist.ts'
 import { OverflowPages, overflowPageCount } from './overflow-pages.ts'
-import { Page } from './page.ts'
+import { BtreePage } from './page.ts'
 import type { PageFile } from './page-file.ts'
 
 const POOL_PAGES_MIN = 64
@@ -56,7 +56,7 @@ export class PageMiss implements PageRef {
 }
 
 /** A place in memory for one page. */
-export class PageFrame extends Page {
+export class PageFrame extends BtreePage {
   /**
    * Number of the last step (a piece of synchronous work) that used this page. The number is a field of the
    * frame, so that each lookup can update it quickly.

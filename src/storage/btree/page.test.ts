@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { Cell } from './cell.ts'
-import { Page } from './page.ts'
+import { BtreeCell } from './cell.ts'
+import { BtreePage } from './page.ts'
 
 const noOverflow = (): Buffer => {
   throw new Error('no cell has overflow pages')
@@ -39,10 +39,10 @@ test('refuses a cell when it is full, and reuses the space of deleted cells', ()
 })
 
 test('finds the child whose separator is the last one not greater than the key', () => {
-  const page = new Page(Buffer.alloc(512))
+  const page = new BtreePage(Buffer.alloc(512))
   page.reset(1, Buffer.alloc(0))
   page.appendFirstChild(10)
-  const cell = new Cell()
+  const cell = new BtreeCell()
   for (const [index, key] of ['d', 'dd', 'm'].entries()) {
     cell.setSeparator(Buffer.from(key), key.length, 11 + index)
     page.insert(index + 1, cell)
@@ -86,24 +86,24 @@ test(`has the same entries as a map after random inserts, replacements and delet
   }
 })
 
-function emptyLeaf(prefix: string): Page {
-  const page = new Page(Buffer.alloc(512))
+function emptyLeaf(prefix: string): BtreePage {
+  const page = new BtreePage(Buffer.alloc(512))
   page.reset(0, Buffer.from(prefix))
   return page
 }
 
-function insert(page: Page, key: string, value: string): boolean {
+function insert(page: BtreePage, key: string, value: string): boolean {
   const [keyBytes, valueBytes] = [Buffer.from(key, 'latin1'), Buffer.from(value)]
-  const cell = new Cell()
+  const cell = new BtreeCell()
   cell.setEntry(keyBytes, 0, keyBytes.length, valueBytes, 0, valueBytes.length)
   return page.insert(~page.find(keyBytes, 0, keyBytes.length, noOverflow), cell)
 }
 
-function find(page: Page, key: string): string | undefined {
+function find(page: BtreePage, key: string): string | undefined {
   const index = page.find(Buffer.from(key, 'latin1'), 0, key.length, noOverflow)
   return index < 0 ? undefined : String(page.value(index))
 }
 
-function keysOf(page: Page): string[] {
+function keysOf(page: BtreePage): string[] {
   return Array.from({ length: page.count }, (_, index) => page.key(index, noOverflow).toString('latin1'))
 }

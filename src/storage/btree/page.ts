@@ -25,11 +25,11 @@
  * objects. The binary search first compares the heads in the slots, so it rarely has to read a cell.
  */
 import { invariant } from '../../base/assert.ts'
-import type { Cell } from './cell.ts'
+import type { BtreeCell } from './cell.ts'
 import {
+  BTREE_HEADER_BYTES,
   LSN_AT,
   OVERFLOW_CELL_BYTES,
-  PAGE_HEADER_BYTES,
   PAGE_NUMBER_AT,
   PageType,
   SLOT_BYTES,
@@ -56,7 +56,7 @@ const PREFIX_AT = 24
 export type ReadOverflow = (page: number, bytes: number) => Buffer
 
 /** A leaf or an inner node. */
-export class Page {
+export class BtreePage {
   /**
    * Buffer that contains this page, beginning at index `base`. Many pages share one buffer and one
    * `DataView`, so that lookups touch less memory.
@@ -81,12 +81,12 @@ export class Page {
   /** Removes all cells, and sets the level and the prefix. The page number and the LSN do not change. */
   reset(level: number, prefix: Uint8Array): void {
     const { memory, view, base } = this
-    memory.fill(0, base + TYPE_AT, base + PAGE_HEADER_BYTES)
+    memory.fill(0, base + TYPE_AT, base + BTREE_HEADER_BYTES)
     memory[base + TYPE_AT] = level === 0 ? PageType.LEAF : PageType.INNER
     memory[base + LEVEL_AT] = level
     view.setUint16(base + CELLS_AT, this.pageBytes)
     view.setUint16(base + PREFIX_AT, prefix.length)
-    memory.set(prefix, base + PAGE_HEADER_BYTES)
+    memory.set(prefix, base + BTREE_HEADER_BYTES)
   }
 
   get number(): number {
@@ -132,7 +132,7 @@ export class Page {
   }
 
   get prefix(): Uint8Array {
-    const start = this.base + PAGE_HEADER_BYTES
+    const start = this.base + BTREE_HEADER_BYTES
     return this.memory.subarray(start, start + this.prefixLength)
   }
 
@@ -153,7 +153,7 @@ export class Page {
   }
 
   get freeBytes(): number {
-    return this.pageBytes - PAGE_HEADER_BYTES - this.prefixLength - this.usedBytes
+    return this.pageBytes - BTREE_HEADER_BYTES - this.prefixLength - this.usedBytes
   }
 
   /**
@@ -163,7 +163,7 @@ export class Page {
   find(key: Uint8Array, start: number, end: number, readOverflow: ReadOverflow): number {
     const { view, base } = this
     const prefix = view.getUint16(base + PREFIX_AT)
-    const slots = base + PAGE_HEADER_BYTES + prefix
+    const slots = base + BTREE_HEADER_BYTES + prefix
     const from = start + prefix
     const head = headOf(key, from, end)
     let low = 0
@@ -188,7 +188,7 @@ export class Page {
   findChild(key: Uint8Array, start: number, end: number, readOverflow: ReadOverflow): number {
     const { view, base } = this
     const prefix = view.getUint16(base + PREFIX_AT)
-    const slots = base + PAGE_HEADER_BYTES + prefix
+    const slots = base + BTREE_HEADER_BYTES + prefix
     const from = start + prefix
     const head = headOf(key, from, end)
     let low = 1
@@ -324,18 +324,18 @@ export class Page {
    * Inserts a cell at `index`, before the cell that is there now. Returns false if the page has no room for
    * it.
    */
-  insert(index: number, cell: Cell): boolean {
+  insert(index: number, cell: BtreeCell): boolean {
     const { view, base } = this
     const prefix = view.getUint16(base + PREFIX_AT)
     const bytes = cell.bytesAfterPrefix(prefix)
     const count = view.getUint16(base + COUNT_AT)
-    if (view.getUint16(base + CELLS_AT) < PAGE_HEADER_BYTES + prefix + (count + 1) * SLOT_BYTES + bytes) {
+    if (view.getUint16(base + CELLS_AT) < BTREE_HEADER_BYTES + prefix + (count + 1) * SLOT_BYTES + bytes) {
       if (this.freeBytes < bytes + SLOT_BYTES) return false
       this.#defragment()
     }
     const at = view.getUint16(base + CELLS_AT) - bytes
     view.setUint16(base + CELLS_AT, at)
-    const slots = base + PAGE_HEADER_BYTES + prefix
+    const slots = base + BTREE_HEADER_BYTES + prefix
     const slot = slots + index * SLOT_BYTES
     if (index < count) this.memory.copyWithin(slot + SLOT_BYTES, slot, slots + count * SLOT_BYTES)
     view.setUint16(base + COUNT_AT, count + 1)
@@ -346,7 +346,7 @@ export class Page {
     return true
   }
 
-  #writeCell(at: number, cell: Cell, prefix: number): void {
+  #writeCell(at: number, cell: BtreeCell, prefix: number): void {
     const { memory, view } = this
     const { key, keyStart } = cell
     view.setUint32(at, cell.hasOverflow ? cell.word + OVERFLOW : cell.word)
@@ -373,7 +373,7 @@ export class Page {
     const { view, base, count } = this
     let dead = view.getUint16(base + DEAD_AT)
     for (let index = start; index < end; index++) dead += this.#cellBytes(index)
-    const slots = base + PAGE_HEADER_BYTES + this.prefixLength
+    const slots = base + BTREE_HEADER_BYTES + this.prefixLength
     this.memory.copyWithin(slots + start * SLOT_BYTES, slots + end * SLOT_BYTES, slots + count * SLOT_BYTES)
     view.setUint16(base + DEAD_AT, dead)
     view.setUint16(base + COUNT_AT, count - (end - start))
@@ -387,14 +387,14 @@ export class Page {
    * Appends copies of the cells `start` to `end` − 1 of another page. The prefix of that page may have
    * another length. Returns false if the cells do not all fit.
    */
-  append(source: Page, start: number, end: number): boolean {
+  append(source: BtreePage, start: number, end: number): boolean {
     const { memory, view, base } = this
     const prefix = this.prefixLength
     const shift = prefix - source.prefixLength
     // If the prefix of `source` is longer than the prefix of this page, the additional bytes become part of
     // the key in each copied cell.
     const extra = shift < 0 ? source.prefix.subarray(prefix) : undefined
-    const slots = base + PAGE_HEADER_BYTES + prefix
+    const slots = base + BTREE_HEADER_BYTES + prefix
     let at = base + view.getUint16(base + CELLS_AT)
     let count = this.count
     for (let index = start; index < end; index++) {
@@ -425,7 +425,7 @@ export class Page {
   appendFirstChild(number: number): void {
     invariant(this.count === 0, 'only the first child has no key')
     const { view, base } = this
-    const slot = base + PAGE_HEADER_BYTES + this.prefixLength
+    const slot = base + BTREE_HEADER_BYTES + this.prefixLength
     const at = this.pageBytes - WORD_BYTES
     view.setUint32(base + at, number)
     view.setUint16(slot, at)
@@ -436,7 +436,7 @@ export class Page {
   }
 
   /** Copies everything except the page number and the LSN from another page of the same size. */
-  copyFrom(source: Page): void {
+  copyFrom(source: BtreePage): void {
     source.memory.copy(
       this.memory,
       this.base + TYPE_AT,
@@ -449,7 +449,7 @@ export class Page {
    * Copies everything except the page number and the LSN from another page, which may have another size.
    * Copies cell by cell, and leaves no gaps between the cells.
    */
-  rebuildFrom(source: Page): void {
+  rebuildFrom(source: BtreePage): void {
     this.reset(source.level, source.prefix)
     const start = source.isLeaf || source.count === 0 ? 0 : 1
     if (start === 1) this.appendFirstChild(source.child(0))
@@ -467,14 +467,14 @@ export class Page {
 
   /** Moves the cells together, so that all free space is between slots and cells. */
   #defragment(): void {
-    const source = new Page(Buffer.from(this.bytes))
+    const source = new BtreePage(Buffer.from(this.bytes))
     this.rebuildFrom(source)
   }
 
   /** Returns the position of a cell in `memory`. */
   #cell(index: number): number {
     const { view, base } = this
-    const slots = base + PAGE_HEADER_BYTES + view.getUint16(base + PREFIX_AT)
+    const slots = base + BTREE_HEADER_BYTES + view.getUint16(base + PREFIX_AT)
     return base + view.getUint16(slots + index * SLOT_BYTES)
   }
 
@@ -485,7 +485,7 @@ export class Page {
 
   /** Returns the number of key bytes after the prefix, including those in overflow pages. */
   #suffixBytes(index: number): number {
-    const slots = this.base + PAGE_HEADER_BYTES + this.prefixLength
+    const slots = this.base + BTREE_HEADER_BYTES + this.prefixLength
     return this.view.getUint16(slots + index * SLOT_BYTES + 2)
   }
 

@@ -1,11 +1,11 @@
 /** Describes the B+tree by a sample of the pages in memory. It loads no page, and keeps none in the pool. */
 import type { BtreeLevel, BtreeShape } from '../engine-shape.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 
 /** Maximum number of pages that are looked at in each level. */
 const SAMPLE_PAGES = 96
 
-export function shapeOf({ pool, freelist, limits: { pageBytes }, root }: Tree): BtreeShape {
+export function btreeShapeOf({ pool, freelist, limits: { pageBytes }, root }: Btree): BtreeShape {
   const top = pool.find(root)
   const levels: BtreeLevel[] = []
   let [sample, pages, isExact] = [top ? [top] : [], 1, true]

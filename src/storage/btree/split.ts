@@ -9,17 +9,17 @@
  *
  * If the root is split, a new root is created above it, and the tree becomes one level higher.
  */
-import type { Cell } from './cell.ts'
-import type { Page } from './page.ts'
+import type { BtreeCell } from './cell.ts'
+import type { BtreePage } from './page.ts'
 import type { PageLimits } from './page-layout.ts'
 import type { PageFrame } from './page-pool.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 
 /**
  * Splits the leaf at the end of the path, and inserts a cell into one of the two halves. `found` is the
  * number that `leaf.find` has returned for the cell's key.
  */
-export function splitLeaf(tree: Tree, leaf: PageFrame, found: number, cell: Cell): void {
+export function splitLeaf(tree: Btree, leaf: PageFrame, found: number, cell: BtreeCell): void {
   const { path, limits, overfull, readOverflow } = tree
   const { depth } = path
   const index = found >= 0 ? found : ~found
@@ -46,7 +46,7 @@ export function splitLeaf(tree: Tree, leaf: PageFrame, found: number, cell: Cell
  * Inserts a separator with its child into the page at this depth of the path. If the page is full, it is
  * split. If `depth` is −1, the old root has been split, and a new root is created above it.
  */
-export function insertSeparator(tree: Tree, depth: number, index: number, cell: Cell): void {
+export function insertSeparator(tree: Btree, depth: number, index: number, cell: BtreeCell): void {
   if (depth < 0) {
     growRoot(tree, cell)
     return
@@ -56,7 +56,7 @@ export function insertSeparator(tree: Tree, depth: number, index: number, cell: 
 }
 
 /** Splits an inner node. The separator in the middle moves up to the parent, so neither half has it. */
-function splitInner(tree: Tree, left: PageFrame, depth: number, index: number, cell: Cell): void {
+function splitInner(tree: Btree, left: PageFrame, depth: number, index: number, cell: BtreeCell): void {
   const { path, limits, overfull } = tree
   overfull.rebuildFrom(left)
   overfull.insert(index, cell)
@@ -73,7 +73,7 @@ function splitInner(tree: Tree, left: PageFrame, depth: number, index: number, c
   insertSeparator(tree, depth - 1, indexAfter(tree, depth), movedSeparator(tree, overfull, at, right.number))
 }
 
-function growRoot(tree: Tree, cell: Cell): void {
+function growRoot(tree: Btree, cell: BtreeCell): void {
   const root = tree.pool.allocate(tree.lsn)
   root.reset(tree.path.pages[0]!.level + 1, Buffer.alloc(0))
   root.appendFirstChild(tree.root)
@@ -84,7 +84,7 @@ function growRoot(tree: Tree, cell: Cell): void {
 /**
  * Returns the index in the parent at which a new right sibling of the page at this depth has to be inserted.
  */
-function indexAfter({ path }: Tree, depth: number): number {
+function indexAfter({ path }: Btree, depth: number): number {
   return (path.indexes[depth - 1] ?? 0) + 1
 }
 
@@ -94,7 +94,7 @@ function indexAfter({ path }: Tree, depth: number): number {
  * of bytes. But if keys are inserted in ascending order, nothing is ever added to the left half. So if the
  * new cell is the last one on its level, it moves to the right half alone, and the left half stays full.
  */
-function splitPoint({ path, overfull }: Tree, depth: number, inserted: number): number {
+function splitPoint({ path, overfull }: Btree, depth: number, inserted: number): number {
   if (inserted === overfull.count - 1 && path.isLastAt(depth)) return inserted
   const half = overfull.usedBytes / 2
   let bytes = 0
@@ -109,7 +109,7 @@ function splitPoint({ path, overfull }: Tree, depth: number, inserted: number): 
 }
 
 /** Returns a cell for a new separator. Allocates overflow pages if the separator is too long for a cell. */
-export function separatorCell(tree: Tree, key: Buffer, child: number): Cell {
+export function separatorCell(tree: Btree, key: Buffer, child: number): BtreeCell {
   const { cell, limits } = tree
   const inline = limits.inlineKeyBytes
   cell.setSeparator(key, key.length, child)
@@ -119,7 +119,7 @@ export function separatorCell(tree: Tree, key: Buffer, child: number): Cell {
 }
 
 /** Returns a cell for a separator that moves to another page. The separator keeps its overflow pages. */
-export function movedSeparator(tree: Tree, page: Page, index: number, child: number): Cell {
+export function movedSeparator(tree: Btree, page: BtreePage, index: number, child: number): BtreeCell {
   const { cell } = tree
   const key = page.inlineKey(index)
   cell.setSeparator(key, page.keyBytes(index), child)

@@ -7,9 +7,9 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { ChunkedScan, FETCH_BYTES } from '../engine/chunked-scan.ts'
-import { type Entry, type KeyRange, NO_VALUE, type ScanOptions } from '../engine.ts'
+import { type EngineEntry, type EngineRange, NO_VALUE, type ScanOptions } from '../engine.ts'
 import type { PageFrame, PageRef } from './page-pool.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 import { TreePath } from './tree-path.ts'
 
 /** Maximum number of leaves that a scan loads at the same time. */
@@ -17,7 +17,7 @@ const PREFETCHED_LEAVES = 16
 
 /** The parts of an engine that a scan uses. */
 export interface ScanHost {
-  tree: Tree
+  tree: Btree
   /**
    * Calls `work` and returns its result. If `work` needs a page that is not in memory, loads the page and
    * calls `work` again. Together with each missing page, also loads the pages that `pagesToPrefetch` returns.
@@ -42,7 +42,7 @@ export class TreeScan extends ChunkedScan {
 
   constructor(
     host: ScanHost,
-    { from, to }: KeyRange,
+    { from, to }: EngineRange,
     { reverse = false, limit, keysOnly = false }: ScanOptions = {},
   ) {
     super(limit)
@@ -54,7 +54,7 @@ export class TreeScan extends ChunkedScan {
     this.#path = new TreePath(host.tree.pool, host.tree.readOverflow)
   }
 
-  protected fetch(max: number): readonly Entry[] | Promise<readonly Entry[]> {
+  protected fetch(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
     const entries = this.#host.read(
       () => this.#collect(max),
       () => this.#pagesToPrefetch(),
@@ -67,7 +67,7 @@ export class TreeScan extends ChunkedScan {
     this.#host.release()
   }
 
-  #finishFetch(entries: readonly Entry[]): readonly Entry[] {
+  #finishFetch(entries: readonly EngineEntry[]): readonly EngineEntry[] {
     this.#host.countReads(entries.length)
     const last = entries.at(-1)
     // The key is copied, because the caller may change the returned entry.
@@ -79,8 +79,8 @@ export class TreeScan extends ChunkedScan {
    * Collects up to `max` entries. If a page is missing, returns the entries that were collected before it.
    * Throws the `PageMiss` only if there are no such entries.
    */
-  #collect(max: number): Entry[] {
-    const entries: Entry[] = []
+  #collect(max: number): EngineEntry[] {
+    const entries: EngineEntry[] = []
     try {
       if (this.#isReverse) this.#collectDescending(max, entries)
       else this.#collectAscending(max, entries)
@@ -90,7 +90,7 @@ export class TreeScan extends ChunkedScan {
     return entries
   }
 
-  #collectAscending(max: number, entries: Entry[]): void {
+  #collectAscending(max: number, entries: EngineEntry[]): void {
     const { tree } = this.#host
     const start = this.#lastKey ?? this.#from
     let bytes = 0
@@ -111,7 +111,7 @@ export class TreeScan extends ChunkedScan {
     }
   }
 
-  #collectDescending(max: number, entries: Entry[]): void {
+  #collectDescending(max: number, entries: EngineEntry[]): void {
     const { tree } = this.#host
     const start = this.#lastKey ?? this.#to
     let bytes = 0

@@ -10,16 +10,16 @@
  */
 import { hasCode } from '../../base/disk.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
-import { Checkpoint } from './checkpoint.ts'
+import { BtreeCheckpoint } from './checkpoint.ts'
 import type { MetaPage } from './meta-page.ts'
 import { overflowPageCount } from './overflow-pages.ts'
 import type { PageFile } from './page-file.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 import { WriteBack } from './write-back.ts'
 
 /** Writes dirty pages and checkpoints, one task after another. */
 export class TreeWriter {
-  readonly #tree: Tree
+  readonly #tree: Btree
   readonly #file: PageFile
   readonly #wal: BatchLog
   readonly #writeBack: WriteBack
@@ -28,12 +28,12 @@ export class TreeWriter {
   /** Meta page of the last complete checkpoint. */
   #meta: MetaPage
   /** The checkpoint that is being written, or that a full disk has interrupted. */
-  #checkpoint: Checkpoint | undefined
+  #checkpoint: BtreeCheckpoint | undefined
   #lastTask: Promise<void> = Promise.resolve()
   /** True if the last write was refused because the disk was full. */
   isDiskFull = false
 
-  constructor(tree: Tree, file: PageFile, wal: BatchLog, meta: MetaPage, fail: (error: Error) => Error) {
+  constructor(tree: Btree, file: PageFile, wal: BatchLog, meta: MetaPage, fail: (error: Error) => Error) {
     this.#tree = tree
     this.#file = file
     this.#wal = wal
@@ -107,7 +107,7 @@ export class TreeWriter {
    * completed it in the meantime.
    */
   async takeCheckpoint(sequence: number): Promise<boolean> {
-    this.#checkpoint ??= new Checkpoint(this.#tree, this.#file, this.#meta, sequence)
+    this.#checkpoint ??= new BtreeCheckpoint(this.#tree, this.#file, this.#meta, sequence)
     const checkpoint = this.#checkpoint
     let isCompletedHere = false
     await this.#runTask(async () => {
@@ -132,7 +132,7 @@ export class TreeWriter {
     await this.#file.close()
   }
 
-  async #write(checkpoint: Checkpoint): Promise<void> {
+  async #write(checkpoint: BtreeCheckpoint): Promise<void> {
     try {
       await checkpoint.write(this.#writeBack, this.#wal, sync => this.#runSync(sync))
     } catch (error) {

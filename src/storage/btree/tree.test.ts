@@ -9,7 +9,7 @@ import { readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { put, SortedModel, texts } from '../engine/engine.contract.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 import { openBtree } from './btree.ts'
 import { checkTree } from './check.ts'
 import { describeTree } from './describe.ts'
@@ -77,7 +77,7 @@ async function changeRandomly(load: Load, pageBytes: number, random: SeededRando
   }
 }
 
-function randomOperation(load: Load, deletes: number, random: SeededRandom): Operation {
+function randomOperation(load: Load, deletes: number, random: SeededRandom): EngineOperation {
   const key = load.key(random)
   const kind = random.below(200)
   if (kind === 0)
@@ -107,7 +107,7 @@ test('makes the file shorter while it is written', async () => {
   const engine = await open(disk, 512)
   const random = new SeededRandom(seed)
   const model = new SortedModel()
-  const write = async (batch: Operation[]) => {
+  const write = async (batch: EngineOperation[]) => {
     await engine.write(batch)
     for (const operation of batch) model.apply(operation)
   }

@@ -23,16 +23,16 @@
  * `update.ts` puts and deletes entries, `split.ts` and `merge.ts` keep the tree balanced.
  * `docs/decisions/0017-pages-are-copied.md` has the reasons for copying.
  */
-import { Cell } from './cell.ts'
+import { BtreeCell } from './cell.ts'
 import type { Freelist } from './freelist.ts'
 import { overflowPageCount } from './overflow-pages.ts'
-import { Page, type ReadOverflow } from './page.ts'
+import { BtreePage, type ReadOverflow } from './page.ts'
 import type { PageLimits } from './page-layout.ts'
 import { type PageFrame, PageMiss, type PagePool } from './page-pool.ts'
 import { TreePath } from './tree-path.ts'
 
 /** The current tree, and the state of the change that is being applied to it. */
-export class Tree {
+export class Btree {
   readonly pool: PagePool
   readonly freelist: Freelist
   readonly limits: PageLimits
@@ -51,14 +51,14 @@ export class Tree {
 
   // The next three fields are reused for all changes, so that a put allocates no memory.
   /** The cell that is being inserted. */
-  readonly cell = new Cell()
+  readonly cell = new BtreeCell()
   /**
    * The bytes of `cell` that will be stored in overflow pages. Until these pages are allocated, the cell
    * refers to page 0.
    */
   pendingOverflow: Buffer | undefined
   /** A page of twice the usual size. A split uses it for the cells of the full page and the new cell. */
-  readonly overfull: Page
+  readonly overfull: BtreePage
 
   constructor(pool: PagePool, freelist: Freelist, limits: PageLimits, root: number) {
     this.pool = pool
@@ -67,7 +67,7 @@ export class Tree {
     this.root = root
     this.readOverflow = (page, bytes) => (page === 0 ? this.pendingOverflow! : pool.readOverflow(page, bytes))
     this.path = new TreePath(pool, this.readOverflow)
-    this.overfull = new Page(Buffer.alloc(2 * limits.pageBytes))
+    this.overfull = new BtreePage(Buffer.alloc(2 * limits.pageBytes))
   }
 
   /** Returns a copy of the value of a key, or undefined if the tree with this root does not have the key. */
@@ -155,7 +155,7 @@ export class Tree {
   }
 
   /** Frees the overflow pages of a cell, if it has any. */
-  freeOverflow(page: Page, index: number): void {
+  freeOverflow(page: BtreePage, index: number): void {
     if (!page.hasOverflow(index)) return
     const count = overflowPageCount(page.overflowBytes(index), this.limits.pageBytes)
     this.freelist.freeLater(this.lsn, page.overflowPage(index), count)

@@ -5,11 +5,11 @@
  * leaf underfull. The caller then calls `rebalance` (`merge.ts`) in a separate step, because rebalancing
  * needs more pages, which may not be in memory.
  */
-import type { Cell } from './cell.ts'
+import type { BtreeCell } from './cell.ts'
 import { isUnderfull } from './merge.ts'
 import { SLOT_BYTES } from './page-layout.ts'
 import { splitLeaf } from './split.ts'
-import type { Tree } from './tree.ts'
+import type { Btree } from './tree.ts'
 
 /**
  * Inserts an entry, or replaces the value if the key already exists. Returns true if the leaf has become
@@ -17,8 +17,8 @@ import type { Tree } from './tree.ts'
  *
  * Hot path: key and value are ranges of the batch's buffer, and are copied only once, into the page.
  */
-export function put(
-  tree: Tree,
+export function putKey(
+  tree: Btree,
   key: Buffer,
   start: number,
   end: number,
@@ -54,7 +54,7 @@ export function put(
  * Moves the value and the end of a long key from the cell to `pendingOverflow`. Overflow pages for them are
  * allocated when the cell is inserted.
  */
-function moveToOverflow(tree: Tree, cell: Cell): void {
+function moveToOverflow(tree: Btree, cell: BtreeCell): void {
   const inline = Math.min(cell.keyBytes, tree.limits.inlineKeyBytes)
   const restOfKey = cell.key.subarray(cell.keyStart + inline, cell.keyEnd)
   const value = cell.value!.subarray(cell.valueStart, cell.valueEnd)
@@ -64,7 +64,7 @@ function moveToOverflow(tree: Tree, cell: Cell): void {
 }
 
 /** Deletes the entry of a key, if there is one. Returns true if the leaf has become underfull. */
-export function deleteKey(tree: Tree, key: Buffer, start: number, end: number): boolean {
+export function deleteKey(tree: Btree, key: Buffer, start: number, end: number): boolean {
   const { path } = tree
   const leaf = path.descend(tree.root, key, start, end)
   const found = leaf.find(key, start, end, tree.readOverflow)
@@ -80,7 +80,7 @@ export function deleteKey(tree: Tree, key: Buffer, start: number, end: number): 
  * Returns the key at which the rest of the range begins, or undefined if the range ends in this leaf. The
  * leaf may become underfull.
  */
-export function deleteFromLeaf(tree: Tree, from: Buffer, to: Buffer): Buffer | undefined {
+export function deleteFromLeaf(tree: Btree, from: Buffer, to: Buffer): Buffer | undefined {
   const { path, readOverflow } = tree
   const leaf = path.descend(tree.root, from, 0, from.length)
   const next = path.wholeHighFence(path.depth)

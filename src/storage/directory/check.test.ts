@@ -13,7 +13,7 @@ import {
 import { readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
-import type { Finding } from '../finding.ts'
+import type { StorageFinding } from '../finding.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { checkDirectory } from './check.ts'
 
@@ -44,8 +44,8 @@ async function closedFolder(): Promise<MemoryDisk> {
   return one.disk
 }
 
-async function findingsIn(disk: MemoryDisk): Promise<Finding[]> {
-  const findings: Finding[] = []
+async function findingsIn(disk: MemoryDisk): Promise<StorageFinding[]> {
+  const findings: StorageFinding[] = []
   for await (const finding of checkDirectory(disk, ROOT)) findings.push(finding)
   return findings
 }

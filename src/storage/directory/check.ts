@@ -6,8 +6,8 @@
  * the end of a log.
  */
 import type { Disk } from '../../base/disk.ts'
-import { type Finding, findingOf, parseChecked } from '../finding.ts'
-import { EntryKind, identityKey, type JournalEntry } from '../journal/journal-entry.ts'
+import { findingOf, parseChecked, type StorageFinding } from '../finding.ts'
+import { identityKey, type JournalEntry, JournalEntryKind } from '../journal/journal-entry.ts'
 import { readJournal } from '../journal/journal-recovery.ts'
 import { parseOffsetCheckpoint } from '../log/checkpoint-file.ts'
 import { applyRestarts } from '../log/recovery/restart-entries.ts'
@@ -15,7 +15,7 @@ import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { folderName, parseFolderName, segmentName } from '../log/segment-names.ts'
 import { readCheckpoint } from './checkpoint.ts'
 import { isLiveCopy, surveyDirectory } from './copied-directory.ts'
-import { describeRanges, missingIn } from './copied-log.ts'
+import { describeRanges, missingOffsetsIn } from './copied-log.ts'
 import { requireIdentity } from './data-folder.ts'
 import { checkEngineFolder, isEngineFolder } from './engine-folder.ts'
 import type { FolderIdentity } from './folder-identity.ts'
@@ -30,10 +30,10 @@ export interface DirectoryKnowledge {
   isClean: boolean
 }
 
-export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<Finding> {
+export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<StorageFinding> {
   const identity = await requireIdentity(disk, root)
   if (await isLiveCopy(disk, root, identity)) return yield* checkCopy(disk, root, identity)
-  const findings: Finding[] = []
+  const findings: StorageFinding[] = []
   const known = await readKnowledge(disk, root, Buffer.from(identity.directoryId, 'base64url'), findings)
   yield* findings.splice(0)
   const names = await disk.list(root)
@@ -77,12 +77,16 @@ export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<
 }
 
 /** Reports what the next start will find in a directory that was copied while its broker ran. */
-async function* checkCopy(disk: Disk, root: string, identity: FolderIdentity): AsyncGenerator<Finding> {
+async function* checkCopy(
+  disk: Disk,
+  root: string,
+  identity: FolderIdentity,
+): AsyncGenerator<StorageFinding> {
   const reason = 'it was copied while its broker ran; the next start serves the intact part of each partition'
   yield { kind: 'note', file: root, position: 0, reason }
   for await (const { folder, log } of surveyDirectory(disk, root, identity)) {
     const { damage, segments, cutAt = 0 } = log
-    const missing = missingIn(log)
+    const missing = missingOffsetsIn(log)
     const pathOf = (segment: number) => `${root}/${folder}/${segmentName(segment, '.log')}`
     if (damage) yield { ...damage, kind: 'damage', file: pathOf(damage.segment) }
     else if (missing.length > 0) {
@@ -100,7 +104,7 @@ async function readKnowledge(
   disk: Disk,
   root: string,
   directoryTag: Buffer,
-  findings: Finding[],
+  findings: StorageFinding[],
 ): Promise<DirectoryKnowledge | undefined> {
   try {
     const checkpoint = await readCheckpoint(disk, root)
@@ -108,7 +112,7 @@ async function readKnowledge(
     if (journal.damage) throw journal.damage
     const replicas = new Map(checkpoint?.replicas.map(replica => [identityKey(replica), replica]))
     for (const [key, entries] of journal.entries) {
-      if (entries.some(entry => entry.kind === EntryKind.REMOVED)) replicas.delete(key)
+      if (entries.some(entry => entry.kind === JournalEntryKind.REMOVED)) replicas.delete(key)
       const replica = replicas.get(key)
       if (!replica) continue
       const restarted = applyRestarts(replica, entries)

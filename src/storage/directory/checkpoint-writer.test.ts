@@ -15,16 +15,16 @@ import {
 } from '../../../test/support/fixtures/one-log.ts'
 import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
-import type { FaultRule } from '../../base/memory/memory-disk.ts'
+import type { DiskFaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../log/log-start.ts'
 
 /**
  * Blocks the next disk operation that matches `rule`. `reached` resolves when the operation begins. The
  * operation continues after `release` is called.
  */
-function hold({ disk }: OneLog, rule: FaultRule): { reached: Promise<void>; release: () => void } {
+function hold({ disk }: OneLog, rule: DiskFaultRule): { reached: Promise<void>; release: () => void } {
   let release = () => {}
   const released = new Promise<void>(resolve => {
     release = resolve
@@ -72,7 +72,7 @@ test('waits for a removal of segments, which also writes the leader epochs', asy
   const held = hold(one, { on: 'rename', path: LEADER_EPOCH_FILE })
   const checkpoint = one.directory.checkpoint()
   await held.reached
-  const removal = setSegmentsAside(one.log, one.directory.environment, segmentsBelowStart(one.log))
+  const removal = markSegmentsDeleted(one.log, one.directory.environment, segmentsBelowStart(one.log))
   await one.clock.settle()
   held.release()
   await Promise.all([checkpoint, removal])

@@ -16,12 +16,12 @@ import type { Logger } from '../../base/logger.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
 import type { Journal } from '../journal/journal.ts'
 import { formatOffsetCheckpoint } from '../log/checkpoint-file.ts'
+import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { beginningAt, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
-import type { Segment } from '../log/segment.ts'
 import { segmentName } from '../log/segment-names.ts'
-import type { Catalogue } from './catalogue.ts'
 import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
+import type { ReplicaCatalogue } from './replica-catalogue.ts'
 
 const LOGS_AT_ONCE = 4
 /**
@@ -85,7 +85,7 @@ export class CheckpointWriter {
   readonly #facts: () => DirectoryFacts
   readonly #journal: Journal
   readonly #logs: () => Iterable<PartitionLog>
-  readonly #catalogue: Catalogue
+  readonly #catalogue: ReplicaCatalogue
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
   /** Held while the checkpoint file is replaced. */
@@ -107,7 +107,7 @@ export class CheckpointWriter {
     facts: () => DirectoryFacts,
     journal: Journal,
     logs: () => Iterable<PartitionLog>,
-    catalogue: Catalogue,
+    catalogue: ReplicaCatalogue,
   ) {
     this.#disk = disk
     this.#logger = logger
@@ -122,7 +122,7 @@ export class CheckpointWriter {
    * Counts bytes that were written directly to segments, without the journal. Returns whether a checkpoint is
    * due.
    */
-  noteDirectBytes(bytes: number): boolean {
+  recordDirectBytes(bytes: number): boolean {
     this.#directBytes += bytes
     return this.#directBytes >= DIRECT_BYTES_BETWEEN
   }
@@ -317,7 +317,7 @@ export class CheckpointWriter {
 
   async #sealSegment(
     log: PartitionLog,
-    segment: Segment,
+    segment: LogSegment,
     snapshotPath: string,
     snapshot: Buffer,
   ): Promise<void> {

@@ -9,7 +9,7 @@
 import { type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
 import type { ClockHistory } from '../../base/retention-clock.ts'
 import type { JournalSizes } from '../journal/journal-trailer.ts'
-import { type HardState, NO_HARD_STATE, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import { NO_HARD_STATE, type ReplicaCheckpoint, type ReplicaHardState } from '../log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 import type { FolderIdentity } from './folder-identity.ts'
 
@@ -32,7 +32,7 @@ export interface RollbackState {
 }
 
 /** A run of a broker in a cluster on a directory. */
-export interface Run {
+export interface BrokerRun {
   readonly processId: string
   /** The position of the journal before the process has written to it. */
   readonly sequence: number
@@ -59,7 +59,7 @@ export interface DirectoryCheckpoint {
    */
   identity?: FolderIdentity | undefined
   /**
-   * Creation time of the checkpoint file, as `Disk.birthOf` returns it. A copy of the file has another
+   * Creation time of the checkpoint file, as `Disk.birthTimeOf` returns it. A copy of the file has another
    * creation time, so the copy can be recognised. Missing if the file system does not record creation times.
    */
   birth?: string | undefined
@@ -79,7 +79,7 @@ export interface DirectoryCheckpoint {
    * The latest runs, oldest first. It is not a part of `rollback`, because a version that does not add its
    * own run must drop the list.
    */
-  runs?: readonly Run[] | undefined
+  runs?: readonly BrokerRun[] | undefined
   replicas: ReplicaCheckpoint[]
 }
 
@@ -94,13 +94,13 @@ export async function writeCheckpoint(
     sealFile(MAGIC, VERSION, Buffer.from(JSON.stringify({ ...checkpoint, birth, replicas })))
   let birth: string | undefined
   await replaceFile(disk, path, async aside => {
-    birth = await disk.birthOf(aside)
+    birth = await disk.birthTimeOf(aside)
     return format(birth)
   })
   // A checkpoint contains the creation time of its own file. If the file has another creation time, it is
   // recognised as a copy. On some network file systems, renaming a file changes its creation time, so every
   // checkpoint would look like a copy. There, the checkpoint is written again without a creation time.
-  if (birth !== undefined && (await disk.birthOf(path)) !== birth)
+  if (birth !== undefined && (await disk.birthTimeOf(path)) !== birth)
     await replaceFile(disk, path, format(undefined))
 }
 
@@ -117,7 +117,8 @@ export async function readCheckpoint(disk: Disk, root: string): Promise<Director
     replicas: ReplicaJson[]
   }
   // The next checkpoint has its own creation time, so it must inherit what this one has shown.
-  const isCopy = parsed.birth !== undefined && ((await disk.birthOf(path)) ?? parsed.birth) !== parsed.birth
+  const isCopy =
+    parsed.birth !== undefined && ((await disk.birthTimeOf(path)) ?? parsed.birth) !== parsed.birth
   const rollback = isCopy && { rollback: { ...parsed.rollback, isCopy } }
   return { ...parsed, ...rollback, replicas: parsed.replicas.map(fromJson) }
 }
@@ -155,7 +156,7 @@ export function parseReplica(bytes: Buffer): ReplicaCheckpoint {
 }
 
 /** The content of a HARD_STATE entry in the journal. */
-type HardStateNote = HardState & Pick<ReplicaCheckpoint, 'addedAt' | 'jump'>
+type HardStateNote = ReplicaHardState & Pick<ReplicaCheckpoint, 'addedAt' | 'jump'>
 
 export function formatHardState({ term, vote, voters, termStart, addedAt, jump }: HardStateNote): Buffer {
   return Buffer.from(JSON.stringify({ term, vote, voters, termStart, addedAt, jump }))

@@ -13,14 +13,14 @@ import { silentLogger } from '../../base/logger.ts'
 import type { PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
-import { Cleaner } from './cleaner.ts'
+import { LogCleaner } from './log-cleaner.ts'
 
 const COMPACTED = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
 
-function cleanerOf({ directory, clock }: OneLog): Cleaner {
+function cleanerOf({ directory, clock }: OneLog): LogCleaner {
   const time = new RetentionClock(clock)
   const logs = { directories: [directory], logger: silentLogger }
-  return new Cleaner({ ...logs, clock, time, backoffMs: 15_000, keyBytesMax: 1 << 20 })
+  return new LogCleaner({ ...logs, clock, time, backoffMs: 15_000, keyBytesMax: 1 << 20 })
 }
 
 /**

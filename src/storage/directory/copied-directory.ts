@@ -12,10 +12,10 @@ import { type JournalContents, readJournal } from '../journal/journal-recovery.t
 import { readPartitionMetadata } from '../log/partition-metadata.ts'
 import { newReplica, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { folderName, parseFolderName } from '../log/segment-names.ts'
-import { Catalogue } from './catalogue.ts'
 import { CHECKPOINT_FILE, type DirectoryCheckpoint, readCheckpoint } from './checkpoint.ts'
 import { type CopiedLog, surveyCopy } from './copied-log.ts'
 import type { FolderIdentity } from './folder-identity.ts'
+import { ReplicaCatalogue } from './replica-catalogue.ts'
 
 export interface CopiedPartition {
   /** Name of the folder, such as `greetings-0`. */
@@ -29,7 +29,7 @@ export async function isLiveCopy(disk: Disk, root: string, identity: FolderIdent
   if (!checkpoint) return false
   // If an earlier restoration was interrupted, the copy must be restored again.
   if (checkpoint.replicas.some(({ originalEnd }) => originalEnd !== undefined)) return true
-  const birth = await disk.birthOf(`${root}/${CHECKPOINT_FILE}`)
+  const birth = await disk.birthTimeOf(`${root}/${CHECKPOINT_FILE}`)
   if (checkpoint.birth === undefined || birth === undefined || checkpoint.birth === birth) return false
   return !checkpoint.isClean || (await readCopiedJournal(disk, root, identity, checkpoint)).frames > 0
 }
@@ -60,7 +60,7 @@ export async function* surveyDirectory(
 ): AsyncGenerator<CopiedPartition> {
   const checkpoint = await readCheckpoint(disk, root)
   const { entries } = await readCopiedJournal(disk, root, identity, checkpoint)
-  const { replicas } = new Catalogue(checkpoint, entries)
+  const { replicas } = new ReplicaCatalogue(checkpoint, entries)
   for (const [folder, replica] of await matchFolders(disk, root, replicas)) {
     await prepare(folder)
     const log = await surveyCopy(disk, `${root}/${folder}`, replica, entries.get(identityKey(replica)) ?? [])

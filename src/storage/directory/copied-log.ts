@@ -15,17 +15,17 @@
  */
 import { type Disk, type File, readIfExists } from '../../base/disk.ts'
 import { BATCH_HEADER_BYTES, baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { EntryKind, type JournalEntry } from '../journal/journal-entry.ts'
+import { type JournalEntry, JournalEntryKind } from '../journal/journal-entry.ts'
 import { readBase } from '../log/base-file.ts'
-import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
-import { applyCuts } from '../log/recovery/cut-entries.ts'
-import { knownPlaceOf } from '../log/recovery/known-place.ts'
+import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
+import { knownPositionOf } from '../log/recovery/known-position.ts'
 import { findLaterBatch } from '../log/recovery/recovery-bytes.ts'
+import { applyTruncations } from '../log/recovery/truncation-entries.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { parseSegmentName, segmentName } from '../log/segment-names.ts'
-import { type Patch, SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
+import { type JournaledBytes, SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 
-export interface OffsetRange {
+export interface CopiedRange {
   from: number
   /** First offset after the range. */
   to: number
@@ -54,11 +54,11 @@ export interface CopiedLog {
   /** End of the last segment that compaction has written; 0 if there is none. */
   compactedEnd: number
   /** Missing offsets before the end of the log. */
-  gaps: OffsetRange[]
+  gaps: CopiedRange[]
   /** True if offsets are missing after a compacted segment, and no guard proves that they were dead. */
   hasUnprovenGap: boolean
   /** Batches that the journal has but the segment files lack, by the base offset of their segment. */
-  patches: Map<number, Patch[]>
+  patches: Map<number, JournaledBytes[]>
   /**
    * New guards (files with checksums) for compacted segments, by base offset. They replace the copied guards,
    * which may have been copied at another moment than their segments.
@@ -76,14 +76,14 @@ const UNWRITTEN_BYTES = 16
 const READ_AHEAD_BYTES = 256 << 10
 
 /** The kinds of journal entries whose offset is one of the log. */
-const PLACES = new Set<number>([EntryKind.BATCHES, EntryKind.MARK, EntryKind.LOG_START])
+const PLACES = new Set<number>([JournalEntryKind.BATCHES, JournalEntryKind.MARK, JournalEntryKind.LOG_START])
 
 /** Returns the offsets that the original log is known to have had, but the copy lacks. */
-export function missingIn({ gaps, endOffset, originalEnd }: CopiedLog): OffsetRange[] {
+export function missingOffsetsIn({ gaps, endOffset, originalEnd }: CopiedLog): CopiedRange[] {
   return endOffset < originalEnd ? [...gaps, { from: endOffset, to: originalEnd }] : gaps
 }
 
-export function describeRanges(ranges: readonly OffsetRange[]): string {
+export function describeRanges(ranges: readonly CopiedRange[]): string {
   const texts = ranges.map(({ from, to }) => (to - from === 1 ? `${from}` : `${from} to ${to - 1}`))
   return `${ranges.length === 1 && ranges[0]!.to - ranges[0]!.from === 1 ? 'offset' : 'offsets'} ${texts.join(', ')}`
 }
@@ -94,7 +94,7 @@ export async function surveyCopy(
   replica: ReplicaCheckpoint,
   entries: readonly JournalEntry[],
 ): Promise<CopiedLog> {
-  const survey = new Survey(disk, path, replica, applyCuts(entries))
+  const survey = new Survey(disk, path, replica, applyTruncations(entries))
   return survey.run().finally(() => survey.close())
 }
 
@@ -123,7 +123,7 @@ class Survey {
       startOffset,
       endOffset: startOffset,
       originalEnd: Math.max(startOffset, endOffset, known?.endOffset ?? 0, originalEnd),
-      safeEnd: knownPlaceOf(replica, entries).endOffset,
+      safeEnd: knownPositionOf(replica, entries).endOffset,
       segments: [],
       cutAt: undefined,
       aside: [],
@@ -140,10 +140,10 @@ class Survey {
     const log = this.#log
     if (await this.#disk.exists(this.#path)) await this.#readNames()
     for (const { kind, offset } of this.#entries) {
-      if (kind === EntryKind.LOG_START) log.startOffset = Math.max(log.startOffset, offset)
+      if (kind === JournalEntryKind.LOG_START) log.startOffset = Math.max(log.startOffset, offset)
       if (PLACES.has(kind)) log.originalEnd = Math.max(log.originalEnd, offset)
     }
-    for (const entry of this.#entries) if (entry.kind === EntryKind.BATCHES) await this.#fill(entry)
+    for (const entry of this.#entries) if (entry.kind === JournalEntryKind.BATCHES) await this.#fill(entry)
     log.segments = [...this.#sizes.keys()].sort((a, b) => a - b)
     // Segments before the log start are not needed, and the next round of retention deletes them.
     const first = log.segments.findLastIndex(base => base <= log.startOffset)
@@ -282,7 +282,7 @@ class Survey {
   async #renewGuard(base: number, builder: GuardBuilder): Promise<void> {
     const { segments, startOffset, guards, gaps } = this.#log
     const copied = await readIfExists(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`)
-    const endOffset = endOffsetOf(copied)
+    const endOffset = guardEndOffsetOf(copied)
     if (endOffset !== undefined && builder.format(endOffset).equals(copied!)) {
       this.#proven.add(base)
       const [from, to = 0] = [Math.max(endOffset, startOffset), segments[segments.indexOf(base) + 1]]

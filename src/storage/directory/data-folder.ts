@@ -7,7 +7,7 @@
  *   changed either.
  * - If a folder of Loggerhead has lost its `meta.properties`, the file is restored from the checkpoint.
  */
-import { type ClusterIdentity, describeCluster } from '../../base/cluster-identity.ts'
+import { type ClusterIdentity, formatClusterIdentity } from '../../base/cluster-identity.ts'
 import {
   type DirectoryLock,
   type Disk,
@@ -58,7 +58,7 @@ export class ForeignFolderError extends DataFolderError {}
 export class NotSingleError extends DataFolderError {}
 
 /** Throws if the folder belongs to a cluster with this number of brokers, but its broker shall run alone. */
-export function requireSingle(root: string, brokers: number): void {
+export function requireStandalone(root: string, brokers: number): void {
   if (brokers < 2) return
   throw new NotSingleError(
     `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, docs/guides/backup.md shows how to restore it.`,
@@ -185,7 +185,7 @@ export async function writeIdentity(disk: Disk, root: string, identity: FolderId
 
 /** Returns the identity of a folder that Loggerhead wrote. Throws DataFolderError for any other folder. */
 export async function requireIdentity(disk: Disk, root: string): Promise<FolderIdentity> {
-  const owner = await findOwner(disk, root)
+  const owner = await findFolderOwner(disk, root)
   if (owner.kind === 'loggerhead') return owner.identity
   if (owner.kind === 'other') throw await refusalOf(disk, root, owner)
   if (await disk.exists(`${root}/1/${META_FILE}`))
@@ -237,7 +237,7 @@ async function refuseTwoNames(disk: Disk, root: string, holder: string): Promise
  * Finds out which program wrote a data folder. Throws DataFolderError if this cannot be determined, if a
  * newer version of Loggerhead wrote the folder, or if the folder is an unfinished backup.
  */
-export async function findOwner(disk: Disk, root: string): Promise<FolderOwner> {
+export async function findFolderOwner(disk: Disk, root: string): Promise<FolderOwner> {
   if (await disk.exists(`${root}/${INCOMPLETE_FILE}`)) {
     throw new DataFolderError(
       `${root} is an unfinished backup. Make another one with \`loggerhead backup\`, in an empty folder.`,
@@ -300,7 +300,7 @@ async function identify(
 ): Promise<(Owned | undefined)[]> {
   const owners: (Owned | undefined)[] = []
   for (const root of roots) {
-    const owner = await findOwner(disk, root)
+    const owner = await findFolderOwner(disk, root)
     if (owner.kind === 'other') throw await refusalOf(disk, root, owner)
     owners.push(owner.kind === 'loggerhead' ? owner : undefined)
   }
@@ -426,6 +426,6 @@ function notSiblings(
   other: FolderIdentity,
 ): DataFolderError {
   return new DataFolderError(
-    `${first} belongs to ${describeCluster(one)}, and ${second} to ${describeCluster(other)}. All folders in log.dirs must belong to the same cluster: put the wrong one aside, and replace it by the right one or by an empty one.`,
+    `${first} belongs to ${formatClusterIdentity(one)}, and ${second} to ${formatClusterIdentity(other)}. All folders in log.dirs must belong to the same cluster: put the wrong one aside, and replace it by the right one or by an empty one.`,
   )
 }

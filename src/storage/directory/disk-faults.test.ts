@@ -10,7 +10,7 @@ import {
   readAll,
   segmentFiles,
 } from '../../../test/support/fixtures/one-log.ts'
-import type { FaultRule } from '../../base/memory/memory-disk.ts'
+import type { DiskFaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { TailCache } from '../log/tail-cache.ts'
 
@@ -44,7 +44,7 @@ async function fillUp({ disk }: OneLog): Promise<void> {
 }
 
 describe('a failed write or sync', () => {
-  test.each<[string, FaultRule, number, Record<string, number>]>([
+  test.each<[string, DiskFaultRule, number, Record<string, number>]>([
     ['a synced write of the journal', { on: 'write', path: JOURNAL }, 0, {}],
     ['a plain write of the journal', { on: 'write', path: JOURNAL }, 0, { syncEveryRecords: 9 }],
     ['a write to the segment', { on: 'write', path: '.log' }, LARGE, {}],

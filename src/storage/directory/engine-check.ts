@@ -6,17 +6,17 @@
 import { type Disk, readWhole } from '../../base/disk.ts'
 import { checkTree, readMeta } from '../btree/check.ts'
 import { TREE_FILE } from '../btree/page-file.ts'
-import { type Finding, findingOf } from '../finding.ts'
+import { findingOf, type StorageFinding } from '../finding.ts'
 import { checkLsm } from '../lsm/check.ts'
 import { MANIFEST_NAME, readManifest } from '../lsm/manifest.ts'
 import { requireEngineLog } from '../wal/engine-log.ts'
 import { inspectWal } from '../wal/recovery.ts'
-import { findEngine, findRemains } from './engine-kind.ts'
+import { findEngine, findEngineLeftovers } from './engine-kind.ts'
 
-export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<Finding> {
+export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<StorageFinding> {
   const kind = await findEngine(disk, folder)
   if (!kind) {
-    const remains = await findRemains(disk, folder)
+    const remains = await findEngineLeftovers(disk, folder)
     if (remains) yield findingOf(remains)
     return
   }
@@ -31,7 +31,7 @@ export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<F
   if (isIntact) yield* checkLog(disk, folder, kind)
 }
 
-async function* checkLog(disk: Disk, folder: string, kind: 'lsm' | 'btree'): AsyncGenerator<Finding> {
+async function* checkLog(disk: Disk, folder: string, kind: 'lsm' | 'btree'): AsyncGenerator<StorageFinding> {
   const start = kind === 'btree' ? await treeSequence(disk, folder) : await tableSequence(disk, folder)
   try {
     const witness = await requireEngineLog(disk, folder)

@@ -12,7 +12,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { KeyValueEngine } from '../engine.ts'
-import type { Finding } from '../finding.ts'
+import type { StorageFinding } from '../finding.ts'
 
 const PREFIX = 'engine-'
 
@@ -72,7 +72,7 @@ export async function openEngine(
 }
 
 /** Reports every damaged file as a note, because the next start rebuilds the engine. */
-export async function* checkEngineFolder(disk: Disk, folder: string): AsyncGenerator<Finding> {
+export async function* checkEngineFolder(disk: Disk, folder: string): AsyncGenerator<StorageFinding> {
   const { checkEngine } = await import('./engine-check.ts')
   for await (const { file, position, reason } of checkEngine(disk, folder))
     yield { kind: 'note', file, position, reason: `${reason}; the next start rebuilds the engine` }

@@ -16,7 +16,7 @@ export async function findEngine(disk: Disk, folder: string): Promise<Kind | und
  * returns an error that says which file is missing. Both engines have the same log. So if only that is left,
  * the error names the files of both, unless one engine is `expected`.
  */
-export async function findRemains(
+export async function findEngineLeftovers(
   disk: Disk,
   folder: string,
   expected?: Kind,

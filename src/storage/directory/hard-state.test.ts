@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { DeadDiskError } from '../../base/memory/memory-disk.ts'
-import type { HardState } from '../log/replica-checkpoint.ts'
+import type { ReplicaHardState } from '../log/replica-checkpoint.ts'
 import { emptyJournal } from './offline-directory.ts'
 
 const VOTERS = { version: 3, members: ['1.0', '2.0', '3.1'], learners: [] }
@@ -14,7 +14,7 @@ test('a vote that a candidate has heard of survives a power cut before any later
     const one = await openOneLog()
     await append(one, [{ key: 'a', value: '1' }])
     const { identity } = one.log
-    let told: HardState | undefined
+    let told: ReplicaHardState | undefined
     let dead = false
     const last = one.disk.changes + changes
     one.disk.beforeChange = ({ number }) => {

@@ -19,8 +19,8 @@ import type { CorruptionError, Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import type { InflateLimits } from '../../protocol/compression.ts'
-import { Inflater } from '../../protocol/inflater.ts'
+import type { DecompressionLimits } from '../../protocol/compression.ts'
+import { Decompressor } from '../../protocol/decompressor.ts'
 import { FileHandles } from '../file-handles.ts'
 import { Journal } from '../journal/journal.ts'
 import { identityKey, type JournalEntry, type LogIdentity } from '../journal/journal-entry.ts'
@@ -33,19 +33,18 @@ import type { ProducerStateOptions } from '../log/producers/producer-state.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
 import { recoverLog } from '../log/recovery/recovery.ts'
 import {
-  type HardState,
-  type Loss,
   newReplica,
   type OffsetAndEpoch,
   type ReplicaCheckpoint,
+  type ReplicaHardState,
+  type ReplicaLoss,
 } from '../log/replica-checkpoint.ts'
 import { folderName } from '../log/segment-names.ts'
 import { LogSweep } from '../log/tail/log-sweep.ts'
-import { Slabs } from '../log/tail/slabs.ts'
+import { SlabAllocator } from '../log/tail/slab-allocator.ts'
 import type { TailCache } from '../log/tail-cache.ts'
 import { BackgroundWork } from './background-work.ts'
-import { Catalogue } from './catalogue.ts'
-import type { RollbackState, Run } from './checkpoint.ts'
+import type { BrokerRun, RollbackState } from './checkpoint.ts'
 import { CheckpointWriter } from './checkpoint-writer.ts'
 import { closeCleanly } from './clean-close.ts'
 import {
@@ -57,7 +56,8 @@ import {
 import type { FolderIdentity } from './folder-identity.ts'
 import { takeOffline, takeSharedOffline } from './offline-log.ts'
 import { type KeptStage, PartitionFolders } from './partition-folders.ts'
-import { release } from './release-log.ts'
+import { releaseLog } from './release-log.ts'
+import { ReplicaCatalogue } from './replica-catalogue.ts'
 import { ReplicaCopy } from './replica-copy.ts'
 
 export interface LogDirectoryOptions {
@@ -83,7 +83,7 @@ export interface LogDirectoryOptions {
   toleratesDamage?: boolean
   journalBytes: number
   openFilesMax?: number
-  inflateLimits?: InflateLimits
+  decompressionLimits?: DecompressionLimits
   /**
    * If at least this many bytes of a log are waiting to be written, they are written directly to its segment
    * instead of the journal.
@@ -99,7 +99,7 @@ export interface LogDirectoryOptions {
  * broker has yet to get the metadata from the others. `stray`: it no longer belongs here, but may have
  * records that no other replica has.
  */
-export type Fate = 'serve' | 'keep' | 'remove' | 'wait' | 'stray'
+export type ReplicaDisposition = 'serve' | 'keep' | 'remove' | 'wait' | 'stray'
 
 const JOURNAL_FILES_MAX = 8
 const SWEEP_MS = 500
@@ -120,7 +120,7 @@ export class LogDirectory {
   readonly #environment: LogEnvironment
   readonly #logs = new Map<string, PartitionLog>()
   readonly #sweep: LogSweep
-  readonly #catalogue: Catalogue
+  readonly #catalogue: ReplicaCatalogue
   readonly #entries: Map<string, JournalEntry[]>
   readonly #isClean: boolean
   /** True if the directory was in use before this start. */
@@ -151,7 +151,7 @@ export class LogDirectory {
   /** Stored in the checkpoint. */
   readonly rollback: RollbackState
   /** Stored in the checkpoint. */
-  runs: readonly Run[] | undefined
+  runs: readonly BrokerRun[] | undefined
   /** True if the checkpoint or frames of the journal were missing. Each replica then counts as lost. */
   readonly #hasForgotten: boolean
   /** The damage that this start has found in the journal. */
@@ -193,7 +193,7 @@ export class LogDirectory {
     this.#journalDamage = contents.damage
     this.runs = checkpoint?.runs
     this.#entries = contents.entries
-    this.#catalogue = new Catalogue(checkpoint, this.#entries)
+    this.#catalogue = new ReplicaCatalogue(checkpoint, this.#entries)
     this.#files = new JournalFiles(disk, `${root}/${JOURNAL_FOLDER}`, {
       fileBytes: Math.ceil(options.journalBytes / JOURNAL_FILES_MAX),
       filesMax: JOURNAL_FILES_MAX,
@@ -219,10 +219,10 @@ export class LogDirectory {
       logger,
       pool,
       cache,
-      slabs: new Slabs(pool),
+      slabs: new SlabAllocator(pool),
       readAhead: new ReadAhead(),
       producers,
-      inflater: new Inflater(options.clock, options.inflateLimits),
+      decompressor: new Decompressor(options.clock, options.decompressionLimits),
       root,
       journal: this.journal,
       handles: new FileHandles(disk, options.openFilesMax),
@@ -231,8 +231,8 @@ export class LogDirectory {
       full: undefined,
       isClosing: false,
       fail: error => this.journal.fail(error),
-      noteDirectBytes: bytes => {
-        if (this.#checkpoints.noteDirectBytes(bytes)) this.#background.add(this.#checkpoints.request())
+      recordDirectBytes: bytes => {
+        if (this.#checkpoints.recordDirectBytes(bytes)) this.#background.add(this.#checkpoints.request())
       },
     }
     this.#sweep = new LogSweep(this.#logs, cache)
@@ -264,7 +264,7 @@ export class LogDirectory {
     if (state.checkpoint?.timeMs !== undefined)
       time.resumeFrom(state.checkpoint.timeMs, state.checkpoint.clockHistory)
     const directory = new LogDirectory(options, time, state)
-    await directory.#folders.learnCase(JOURNAL_FOLDER)
+    await directory.#folders.detectCaseFolding(JOURNAL_FOLDER)
     await directory.#folders.findStrays()
     return directory
   }
@@ -303,7 +303,7 @@ export class LogDirectory {
   }
 
   /** The entries of the replicas. They describe the files as of the last checkpoint. */
-  get catalogue(): Pick<Catalogue, 'find' | 'changeJump' | 'confirmMove' | 'skipTermsTo'> {
+  get catalogue(): Pick<ReplicaCatalogue, 'find' | 'changeJump' | 'confirmMove' | 'skipTermsTo'> {
     return this.#catalogue
   }
 
@@ -312,18 +312,18 @@ export class LogDirectory {
     return [...this.#catalogue.replicas].filter(one => !this.#catalogue.isRemoved(one))
   }
 
-  /** Offset of the newest metadata record that this directory has followed; see `Catalogue`. */
+  /** Offset of the newest metadata record that this directory has followed; see `ReplicaCatalogue`. */
   get followedTo(): number {
     return this.#catalogue.followedTo
   }
 
   /** Returns what a replica of this directory must remember to take part in elections. */
-  hardStateOf(identity: LogIdentity): HardState {
+  hardStateOf(identity: LogIdentity): ReplicaHardState {
     return this.#catalogue.hardStateOf(identity)
   }
 
   /** Changes what a replica must remember. Resolves when this is durable. */
-  changeHardState(identity: LogIdentity, state: HardState): Promise<void> {
+  changeHardState(identity: LogIdentity, state: ReplicaHardState): Promise<void> {
     return this.#catalogue.changeHardState(identity, state)
   }
 
@@ -340,12 +340,12 @@ export class LogDirectory {
   }
 
   /** Returns how much a replica still has, if it may have forgotten something; see `ReplicaCheckpoint`. */
-  lossOf(identity: LogIdentity): Loss | undefined {
+  lossOf(identity: LogIdentity): ReplicaLoss | undefined {
     return this.#catalogue.find(identity)?.lost
   }
 
   /** Notes that a replica must not vote any more. The next checkpoint makes this durable. */
-  markLost({ identity, term, endOffset }: PartitionLog, more?: Pick<Loss, 'hasDiverged'>): void {
+  markLost({ identity, term, endOffset }: PartitionLog, more?: Pick<ReplicaLoss, 'hasDiverged'>): void {
     this.#catalogue.setLoss(identity, { term, endOffset, ...this.lossOf(identity), ...more })
   }
 
@@ -442,7 +442,7 @@ export class LogDirectory {
    * Decides again about the replicas that the metadata did not know at the start, after newer records of the
    * metadata log have arrived from other brokers.
    */
-  async settleUnknown(fateOf: (replica: ReplicaCheckpoint) => Fate): Promise<void> {
+  async settleUnknown(fateOf: (replica: ReplicaCheckpoint) => ReplicaDisposition): Promise<void> {
     for (const [name, replica] of [...this.#unknown]) {
       const fate = fateOf(replica)
       if (fate === 'keep') this.#folders.warnOfUnknown(replica)
@@ -456,12 +456,12 @@ export class LogDirectory {
    * Decides what becomes of the replicas that are not open yet. Called before the replicas to serve are
    * opened.
    */
-  async settle(fateOf: (replica: ReplicaCheckpoint) => Fate): Promise<void> {
+  async settle(fateOf: (replica: ReplicaCheckpoint) => ReplicaDisposition): Promise<void> {
     const unopened = [...this.#catalogue.replicas].filter(
       one => !this.findLog(one) && !this.#catalogue.isRemoved(one),
     )
     for (const one of unopened) if (fateOf(one) === 'remove') this.#catalogue.markRemoved(one)
-    const isKept = (fate: Fate) =>
+    const isKept = (fate: ReplicaDisposition) =>
       fate === 'wait' || fate === 'stray' || (fate === 'keep' && !this.#isRestored)
     const kept = unopened.filter(one => isKept(fateOf(one)))
     await forEachConcurrently(CONCURRENT_OPENS, kept, replica => this.#keepUnknown(replica))
@@ -502,7 +502,7 @@ export class LogDirectory {
       return
     }
     const { folder, hasFolder } = await this.openLog(replica, replica.topic, KEEP_EVERYTHING)
-    if (hasFolder) this.#folders.noteName(folder)
+    if (hasFolder) this.#folders.recordName(folder)
     this.#unknown.set(this.#nameOnDisk(folder), replica)
     if (!this.followsOthers) this.#folders.warnOfUnknown(replica)
   }
@@ -528,7 +528,7 @@ export class LogDirectory {
     const log = this.findLog(replica)!
     this.#logs.delete(identityKey(replica))
     log.close()
-    await release(log, this.#environment.handles)
+    await releaseLog(log, this.#environment.handles)
     await this.#folders.keepStray(log.folder, replica)
     this.#catalogue.delete(replica)
     if (this.#isStarted) await this.checkpoint()
@@ -541,7 +541,7 @@ export class LogDirectory {
     if (this.#journalDamage) await keepDamagedJournal(this.#options, this.#journalDamage)
     this.#keptJournal = await findKeptJournal(this.#options.disk, this.root)
     await this.#files.open()
-    await this.#folders.learnCase(JOURNAL_FOLDER)
+    await this.#folders.detectCaseFolding(JOURNAL_FOLDER)
     this.#folders.forgetNames()
     if (this.ignoresCase) takeSharedOffline(this.#logs.values(), this.#options.logger)
     this.#isStarted = true
@@ -625,13 +625,15 @@ export class LogDirectory {
     log.close()
     // The folder gets its new name first, because a start deletes the folder of a replica that was removed.
     const keep = async (stage: KeptStage) => {
-      await release(log, this.#environment.handles)
+      await releaseLog(log, this.#environment.handles)
       await this.#folders.keepDamaged(log.folder, replica, stage)
       await this.#forget(replica, undefined, followed)
     }
     await this.#whileBusy(
       log.folder,
-      keepAs ? keep(keepAs) : this.#forget(replica, () => release(log, this.#environment.handles), followed),
+      keepAs
+        ? keep(keepAs)
+        : this.#forget(replica, () => releaseLog(log, this.#environment.handles), followed),
     )
     this.#background.add(this.#folders.removeDeleted())
   }
@@ -670,7 +672,7 @@ export class LogDirectory {
   ): Promise<void> {
     await this.#catalogue.beginRemoval(replica, followed)
     await closeFiles()
-    await this.#folders.setAside(folderName(replica.topic, replica.partition), replica)
+    await this.#folders.renameForDeletion(folderName(replica.topic, replica.partition), replica)
     this.#catalogue.delete(replica)
   }
 
@@ -698,7 +700,7 @@ export class LogDirectory {
     // In a restored copy, the metadata may be older than the folder. The metadata then does not know the
     // topic, although nobody deleted it. The folder is therefore kept.
     if (!isTaken && this.#isRestored) await this.#folders.keepStray(folder, replica)
-    else if (!isTaken) await this.#folders.setAside(folder, replica)
+    else if (!isTaken) await this.#folders.renameForDeletion(folder, replica)
     this.#catalogue.delete(replica)
   }
 

@@ -16,10 +16,10 @@ import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { LogKeys } from '../log/keys/log-keys.ts'
-import { SegmentGoneError } from '../log/segment.ts'
+import { SegmentGoneError } from '../log/log-segment.ts'
 import { verifySegment } from '../log/segment-verification.ts'
 import { findOffsetAtTimestamp } from '../log/timestamp-search.ts'
-import { RetentionKeeper } from './retention-keeper.ts'
+import { RetentionEnforcer } from './retention-enforcer.ts'
 
 const SETTINGS = { retentionMs: 100, fileDeleteDelayMs: 0, isCompacted: true, maxCompactionLagMs: 100 }
 const PRODUCER = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
@@ -28,7 +28,7 @@ const PRODUCER = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
 const JOBS: Record<string, (one: OneLog, logger: Logger) => Promise<unknown>> = {
   retention({ directory, clock }, logger) {
     const time = new RetentionClock(clock)
-    return new RetentionKeeper({ directories: [directory], clock, time, logger, intervalMs: 1_000 }).run()
+    return new RetentionEnforcer({ directories: [directory], clock, time, logger, intervalMs: 1_000 }).run()
   },
   compaction: (one, logger) => cleanerOf(one, { logger }).run(),
   'a checkpoint'({ directory, log }) {

@@ -1,20 +1,20 @@
 /** Checks every file in the folder of one partition. `check.ts` does this for all folders of a directory. */
 import { type Disk, readIfExists } from '../../base/disk.ts'
 import { lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
-import { type Finding, findingOf, parseChecked } from '../finding.ts'
-import { EntryKind, type JournalEntry } from '../journal/journal-entry.ts'
+import { findingOf, parseChecked, type StorageFinding } from '../finding.ts'
+import { type JournalEntry, JournalEntryKind } from '../journal/journal-entry.ts'
 import { findSummarized } from '../log/aborted-index.ts'
 import { BASE_FILE, parseBase } from '../log/base-file.ts'
-import { GUARD_BLOCK_BYTES, Guard, GuardBuilder } from '../log/guard.ts'
+import { GUARD_BLOCK_BYTES, GuardBuilder, SegmentGuard } from '../log/guard.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { OffsetIndex } from '../log/offset-index.ts'
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from '../log/partition-metadata.ts'
 import { AbortedTransactions } from '../log/producers/aborted-transactions.ts'
 import { parseProducerSnapshot } from '../log/producers/producer-snapshot.ts'
-import { knownPlaceOf, type Place } from '../log/recovery/known-place.ts'
+import { knownPositionOf, type LogPosition } from '../log/recovery/known-position.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { parseSegmentName, type SegmentSuffix, segmentName } from '../log/segment-names.ts'
-import { findWrongEpoch, SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
+import { SegmentBytes, validateBatchEpoch, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 import { TimeIndex } from '../log/time-index.ts'
 
 /**
@@ -27,7 +27,7 @@ export async function checkPartition(
   replica: ReplicaCheckpoint | undefined,
   entries: readonly JournalEntry[],
   isClean: boolean,
-): Promise<Finding[]> {
+): Promise<StorageFinding[]> {
   return new PartitionCheck(disk, path, replica, entries, isClean).run()
 }
 
@@ -43,7 +43,7 @@ class PartitionCheck {
   readonly #entries: readonly JournalEntry[]
   /** True if the broker stopped cleanly. The indexes are then complete. */
   readonly #isClean: boolean
-  readonly #findings: Finding[] = []
+  readonly #findings: StorageFinding[] = []
   #names: string[] = []
 
   constructor(
@@ -60,7 +60,7 @@ class PartitionCheck {
     this.#entries = entries
   }
 
-  async run(): Promise<Finding[]> {
+  async run(): Promise<StorageFinding[]> {
     this.#names = await this.#disk.list(this.#path)
     await this.#checkMetadata()
     await this.#checkSmallFiles()
@@ -68,7 +68,7 @@ class PartitionCheck {
     return this.#findings
   }
 
-  #report(file: string, position: number, reason: string, kind: Finding['kind'] = 'damage'): void {
+  #report(file: string, position: number, reason: string, kind: StorageFinding['kind'] = 'damage'): void {
     this.#findings.push({ kind, file: `${this.#path}/${file}`, position, reason })
   }
 
@@ -130,13 +130,13 @@ class PartitionCheck {
   }
 
   async #checkSegments(epochs: LeaderEpochs | undefined): Promise<void> {
-    const known = this.#replica && knownPlaceOf(this.#replica, this.#entries)
+    const known = this.#replica && knownPositionOf(this.#replica, this.#entries)
     const bases = new Set<number>()
     for (const name of this.#names) {
       const parsed = parseSegmentName(name)
       if (parsed?.suffix === '.log' && !parsed.stage) bases.add(parsed.baseOffset)
     }
-    for (const { kind, segment } of this.#entries) if (kind === EntryKind.BATCHES) bases.add(segment)
+    for (const { kind, segment } of this.#entries) if (kind === JournalEntryKind.BATCHES) bases.add(segment)
     if (known && known.position > 0 && !bases.has(known.segment)) {
       this.#report(segmentName(known.segment, '.log'), 0, 'the segment is missing')
     }
@@ -152,7 +152,7 @@ class PartitionCheck {
       if (due !== undefined && base !== due && base > startOffset && base < (known?.endOffset ?? 0)) {
         this.#report(segmentName(base, '.log'), 0, `the segment should begin at offset ${due}`)
       }
-      const guard = isLast ? undefined : await this.#parse(segmentName(base, '.guard'), Guard.parse)
+      const guard = isLast ? undefined : await this.#parse(segmentName(base, '.guard'), SegmentGuard.parse)
       const mayHaveGaps = guard !== undefined || !this.#replica
       const end = await this.#checkSegment(base, guard, mayHaveGaps, known, epochs)
       if (end?.reason) this.#reportEnd(base, end, isLast, known)
@@ -165,9 +165,9 @@ class PartitionCheck {
 
   async #checkSegment(
     base: number,
-    guard: Guard | undefined,
+    guard: SegmentGuard | undefined,
     mayHaveGaps: boolean,
-    known: Place | undefined,
+    known: LogPosition | undefined,
     epochs: LeaderEpochs | undefined,
   ): Promise<WalkEnd | undefined> {
     const name = segmentName(base, '.log')
@@ -194,16 +194,17 @@ class PartitionCheck {
   #patchesOf(base: number): JournalEntry[] {
     const covered = this.#replica?.endOffset ?? 0
     return this.#entries.filter(
-      ({ kind, segment, offset }) => kind === EntryKind.BATCHES && segment === base && offset > covered,
+      ({ kind, segment, offset }) =>
+        kind === JournalEntryKind.BATCHES && segment === base && offset > covered,
     )
   }
 
   async #walk(
     bytes: SegmentBytes,
     base: number,
-    guard: Guard | undefined,
+    guard: SegmentGuard | undefined,
     mayHaveGaps: boolean,
-    known: Place | undefined,
+    known: LogPosition | undefined,
     epochs: LeaderEpochs | undefined,
   ): Promise<WalkEnd> {
     const sizeBytes = await bytes.size()
@@ -222,7 +223,7 @@ class PartitionCheck {
         // guard reveals every change to them. A segment from Kafka may have decreasing epochs, but such a
         // segment always has a guard.
         return epochs && !guard && lastOffset < covered
-          ? findWrongEpoch(batch, offset => epochs.epochAt(offset))
+          ? validateBatchEpoch(batch, offset => epochs.epochAt(offset))
           : undefined
       },
     })
@@ -237,7 +238,12 @@ class PartitionCheck {
     return end
   }
 
-  async #compareGuard(name: string, bytes: SegmentBytes, sizeBytes: number, guard: Guard): Promise<void> {
+  async #compareGuard(
+    name: string,
+    bytes: SegmentBytes,
+    sizeBytes: number,
+    guard: SegmentGuard,
+  ): Promise<void> {
     if (sizeBytes !== guard.segmentBytes) {
       this.#report(
         name,
@@ -250,7 +256,7 @@ class PartitionCheck {
     for (let position = 0; position < sizeBytes; position += 1 << 20) {
       builder.add(await bytes.read(position, Math.min(1 << 20, sizeBytes - position)))
     }
-    const found = Guard.parse(builder.format(), name)
+    const found = SegmentGuard.parse(builder.format(), name)
     for (let block = 0; block < guard.blockCount; block++) {
       if (found.sumOf(block) === guard.sumOf(block)) continue
       this.#report(name, block * GUARD_BLOCK_BYTES, 'a block does not match its guard')
@@ -301,7 +307,7 @@ class PartitionCheck {
    * Reports the invalid batch at which the valid part of a segment ends. If the log is known to have been
    * durable there, the batch is damaged. Otherwise, it is only a torn write.
    */
-  #reportEnd(base: number, end: WalkEnd, isLast: boolean, known: Place | undefined): void {
+  #reportEnd(base: number, end: WalkEnd, isLast: boolean, known: LogPosition | undefined): void {
     const { position, reason, otherFormat } = end
     const isKnown = known
       ? base < known.segment || (base === known.segment && position < known.position)

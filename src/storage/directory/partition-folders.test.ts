@@ -14,7 +14,7 @@ test('a deleted folder can be renamed even if a crash has left an earlier one un
   await replaceFile(disk, `/data/${aside}/old`, Buffer.from('1'))
   await replaceFile(disk, '/data/events-0/new', Buffer.from('2'))
   const folders = new PartitionFolders(disk, '/data', silentLogger)
-  await folders.setAside('events-0', newReplica({ topicId, partition: 0, incarnation: 0 }, 'events'))
+  await folders.renameForDeletion('events-0', newReplica({ topicId, partition: 0, incarnation: 0 }, 'events'))
   expect(await disk.list('/data')).toEqual([aside])
   expect(await disk.list(`/data/${aside}`)).toEqual(['new'])
   await folders.removeDeleted()
@@ -32,7 +32,7 @@ test.each([10, 100])(
     await Promise.all(
       indexes.map(async partition => {
         const replica = newReplica({ topicId: Buffer.alloc(16, 7), partition, incarnation: 0 }, 'events')
-        await folders.setAside(`events-${partition}`, replica)
+        await folders.renameForDeletion(`events-${partition}`, replica)
         await folders.removeDeleted()
       }),
     )

@@ -52,7 +52,7 @@ export class PartitionFolders {
   /**
    * Finds out whether the disk ignores case, by looking for an existing folder under its name in upper case.
    */
-  async learnCase(present: string): Promise<void> {
+  async detectCaseFolding(present: string): Promise<void> {
     const other = present.toUpperCase()
     if (!(await this.#disk.exists(`${this.#root}/${other}`))) return
     this.#listed = new Set(await this.#disk.list(this.#root))
@@ -73,7 +73,7 @@ export class PartitionFolders {
   }
 
   /** Notes a folder that recovery has created after the names were read. */
-  noteName(folder: string): void {
+  recordName(folder: string): void {
     this.#listed?.add(folder)
   }
 
@@ -102,7 +102,7 @@ export class PartitionFolders {
    * Renames a folder that is to be deleted, so that a new topic can use the old name. `removeDeleted` deletes
    * the folder later.
    */
-  async setAside(folder: string, { topic, topicId, partition }: ReplicaCheckpoint): Promise<void> {
+  async renameForDeletion(folder: string, { topic, topicId, partition }: ReplicaCheckpoint): Promise<void> {
     const name = deletedFolderName(topic, partition, topicId.toString('hex'))
     const path = `${this.#root}/${name}`
     // If a crash interrupted an earlier removal of this replica, a folder with the name `name` may already
@@ -139,7 +139,7 @@ export class PartitionFolders {
     if (owner?.equals(identity.topicId) && !options.mustGo) return
     if (!owner && (options.mayAdopt || !(await this.hasSegments(folder)))) return
     const leftover = owner && options.findLeftover(owner)
-    if (leftover) return this.setAside(folder, leftover)
+    if (leftover) return this.renameForDeletion(folder, leftover)
     const { topic } = parseFolderName(folder)!
     const reason = 'belongs to another topic'
     return this.#keep(
@@ -232,7 +232,7 @@ export class PartitionFolders {
     }
   }
 
-  /** Deletes all folders that `setAside` has renamed. */
+  /** Deletes all folders that `renameForDeletion` has renamed. */
   readonly removeDeleted = coalesced(async () => {
     const names = (await this.#disk.list(this.#root)).filter(
       name => parseFolderName(name)?.stage === 'delete',

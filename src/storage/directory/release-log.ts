@@ -3,7 +3,7 @@ import type { FileHandles } from '../file-handles.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 
 /** Waits for the pending writes of a closed log, and closes its files. */
-export async function release(log: PartitionLog, handles: FileHandles): Promise<void> {
+export async function releaseLog(log: PartitionLog, handles: FileHandles): Promise<void> {
   await log.settle()
   for (const segment of log.segments) await segment.retire()
   // A recovery that has failed may have opened files that belong to no segment. The next log with this path

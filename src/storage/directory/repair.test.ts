@@ -15,7 +15,7 @@ import { buildBatch } from '../../protocol/record.ts'
 import { LEADER_EPOCH_FILE } from '../log/leader-epochs.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { checkDirectory } from './check.ts'
-import { type Cut, type Repaired, repairPartition } from './repair.ts'
+import { type RepairPoint, type RepairResult, repairPartition } from './repair.ts'
 
 const SETTINGS = { segmentBytes: 250 }
 const fileOf = (base: number) => `${FOLDER}/${segmentName(base, '.log')}`
@@ -38,8 +38,8 @@ async function closedFolder(): Promise<MemoryDisk> {
   return one.disk
 }
 
-function repair(disk: MemoryDisk, position: number, segment?: number): Promise<Repaired> {
-  const cutAt: Cut = { segment, position }
+function repair(disk: MemoryDisk, position: number, segment?: number): Promise<RepairResult> {
+  const cutAt: RepairPoint = { segment, position }
   return repairPartition({ disk, clock: new ManualClock(), root: ROOT, folder: 'events-0', cutAt })
 }
 

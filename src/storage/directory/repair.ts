@@ -16,23 +16,23 @@ import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists, readWhole, replaceFile } from '../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { readBase } from '../log/base-file.ts'
-import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
+import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { makePartitionFolder } from '../log/partition-metadata.ts'
 import { withoutEnded } from '../log/producers/producer-snapshot.ts'
 import { ProducerState } from '../log/producers/producer-state.ts'
-import { otherFormatError } from '../log/recovery/other-format.ts'
+import { unsupportedFormatError } from '../log/recovery/unsupported-format.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { folderName, parseSegmentName, segmentName } from '../log/segment-names.ts'
 import { SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { isLiveCopy } from './copied-directory.ts'
 import { DataFolderError, requireIdentity } from './data-folder.ts'
+import { dryRunOnOverlay } from './dry-run.ts'
 import { emptyJournal, offlineProducers } from './offline-directory.ts'
 import { checkPartition } from './partition-check.ts'
-import { rehearse } from './rehearsal.ts'
 
-export interface RepairOptions {
+export interface PartitionRepairOptions {
   disk: Disk
   clock: Clock
   root: string
@@ -42,10 +42,10 @@ export interface RepairOptions {
    * Place at which the log is cut. If undefined, nothing is cut, and only the leader epochs and the producers
    * are rebuilt from the batches.
    */
-  cutAt: Cut | undefined
+  cutAt: RepairPoint | undefined
 }
 
-export interface Cut {
+export interface RepairPoint {
   /**
    * Base offset of the segment to cut. If undefined, this is the first damaged segment, or the last segment
    * if none is damaged.
@@ -54,7 +54,7 @@ export interface Cut {
   position: number
 }
 
-export interface Repaired {
+export interface RepairResult {
   /** End offset of the log after the repair. */
   endOffset: number
   segment: string
@@ -64,7 +64,7 @@ export interface Repaired {
   isRefilled: boolean
 }
 
-export async function repairPartition(options: RepairOptions): Promise<Repaired> {
+export async function repairPartition(options: PartitionRepairOptions): Promise<RepairResult> {
   const { disk, root } = options
   await requireIdentity(disk, root) // locking creates files
   const lock = await disk.lock(root, 'loggerhead repair')
@@ -78,7 +78,7 @@ export async function repairPartition(options: RepairOptions): Promise<Repaired>
       await emptyJournal({ ...options, disk, identity })
       return new Repair({ ...options, disk, cutAt: options.cutAt && { ...options.cutAt } }).run()
     }
-    await rehearse(disk, repair)
+    await dryRunOnOverlay(disk, repair)
     return await repair(disk)
   } finally {
     await lock.release()
@@ -86,28 +86,28 @@ export async function repairPartition(options: RepairOptions): Promise<Repaired>
 }
 
 class Repair {
-  readonly #options: RepairOptions
+  readonly #options: PartitionRepairOptions
   readonly #disk: Disk
   readonly #path: string
   readonly #epochs = new LeaderEpochs()
   readonly #producers = new ProducerState(offlineProducers())
 
-  constructor(options: RepairOptions) {
+  constructor(options: PartitionRepairOptions) {
     this.#options = options
     this.#disk = options.disk
     this.#path = `${options.root}/${options.folder}`
   }
 
-  async run(): Promise<Repaired> {
+  async run(): Promise<RepairResult> {
     const { root, folder } = this.#options
     const checkpoint = (await readCheckpoint(this.#disk, root))!
     const index = checkpoint.replicas.findIndex(one => folderName(one.topic, one.partition) === folder)
     const replica = checkpoint.replicas[index]
     if (!replica?.hasFolder) throw new DataFolderError(`${root} has no partition ${folder} to repair.`)
     await this.#replaceMissing(replica)
-    const bases = await this.#listSegments()
+    const bases = await this.#listWalSegments()
     const chosen = await this.#chooseSegment(bases, replica)
-    await this.#refuseOtherFormats(bases)
+    await this.#requireSupportedFormat(bases)
     const { target, end } = await this.#readUpTo(bases, chosen, replica)
     if (end.reason && !this.#options.cutAt) {
       const file = `${this.#path}/${segmentName(target, '.log')}`
@@ -154,7 +154,7 @@ class Repair {
    * Throws if a segment has messages in a format that Loggerhead cannot read. No cut could repair such a
    * partition.
    */
-  async #refuseOtherFormats(bases: readonly number[]): Promise<void> {
+  async #requireSupportedFormat(bases: readonly number[]): Promise<void> {
     for (const base of bases) {
       const path = `${this.#path}/${segmentName(base, '.log')}`
       const file = await this.#disk.open(path, { mode: 'read' })
@@ -162,7 +162,7 @@ class Repair {
         const bytes = new SegmentBytes(file)
         const options = { baseOffset: base, sizeBytes: await bytes.size(), offset: base, mayHaveGaps: true }
         const { position, otherFormat } = await walkSegment(bytes, { ...options, visit: () => undefined })
-        if (otherFormat && !otherFormat.isDamage) throw otherFormatError(path, position, otherFormat)
+        if (otherFormat && !otherFormat.isDamage) throw unsupportedFormatError(path, position, otherFormat)
       } finally {
         await file.close()
       }
@@ -171,7 +171,7 @@ class Repair {
 
   /** Lets a partition whose segments are all gone go on without records, if the operator cuts it at 0. */
   async #replaceMissing({ topicId, startOffset }: ReplicaCheckpoint): Promise<void> {
-    if ((await this.#disk.exists(this.#path)) && (await this.#listSegments()).length > 0) return
+    if ((await this.#disk.exists(this.#path)) && (await this.#listWalSegments()).length > 0) return
     const { cutAt } = this.#options
     if (cutAt?.position !== 0 || cutAt.segment !== undefined)
       throw new DataFolderError(
@@ -182,7 +182,7 @@ class Repair {
     cutAt.segment = startOffset
   }
 
-  async #listSegments(): Promise<number[]> {
+  async #listWalSegments(): Promise<number[]> {
     const names = (await this.#disk.list(this.#path)).map(parseSegmentName)
     return names
       .flatMap(parsed => (parsed?.suffix === '.log' && !parsed.stage ? [parsed.baseOffset] : []))
@@ -241,7 +241,7 @@ class Repair {
       if (segment === target) break
       if (end.reason) throw new CorruptionError(file, end.position, `${end.reason}; cut there or earlier`)
       due = mayHaveGaps
-        ? Math.min(bases[bases.indexOf(segment) + 1]!, endOffsetOf(guard) ?? Infinity)
+        ? Math.min(bases[bases.indexOf(segment) + 1]!, guardEndOffsetOf(guard) ?? Infinity)
         : end.offset
     }
     return last!

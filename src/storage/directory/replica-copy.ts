@@ -14,9 +14,9 @@
  * Such a folder is never served, and the next start removes it.
  */
 import { CorruptionError, type Disk, type File, readIfExists } from '../../base/disk.ts'
+import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
-import type { Segment } from '../log/segment.ts'
 import { futureFolderName, parseSegmentName, segmentName } from '../log/segment-names.ts'
 
 const CHUNK_BYTES = 1 << 20
@@ -111,7 +111,7 @@ export class ReplicaCopy {
     await this.#disk.removeDirectory(this.path)
   }
 
-  async #copyBatches({ baseOffset }: Segment, end: number): Promise<void> {
+  async #copyBatches({ baseOffset }: LogSegment, end: number): Promise<void> {
     const name = segmentName(baseOffset, '.log')
     const from = this.#copiedBytes.get(baseOffset)
     if (from !== undefined && from >= end) return
@@ -151,7 +151,7 @@ export class ReplicaCopy {
    * Copies the other files of a finished segment, such as its indexes, and the producer snapshot at the end
    * of the segment.
    */
-  async #copySideFiles({ baseOffset }: Segment, endOffset: number): Promise<void> {
+  async #copySideFiles({ baseOffset }: LogSegment, endOffset: number): Promise<void> {
     const names = SIDE_SUFFIXES.map(suffix => segmentName(baseOffset, suffix))
     for (const name of [...names, segmentName(endOffset, '.snapshot')]) {
       if (this.#complete.has(name)) continue

@@ -73,7 +73,7 @@ test('a copy is distinguished from the original, even after a crash of either', 
 test('an original is never mistaken for a copy on a file system that changes the birth times of files', async () => {
   const one = await openOriginal()
   let births = 0
-  one.disk.birthOf = async () => String(++births)
+  one.disk.birthTimeOf = async () => String(++births)
   await append(one, [{ key: 'd', value: '1' }])
   await one.directory.checkpoint()
   expect(await isLiveCopy(one.disk, ROOT, IDENTITY)).toBe(false)

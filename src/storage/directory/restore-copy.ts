@@ -24,7 +24,7 @@ import { newReplica, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts
 import { folderName } from '../log/segment-names.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { type CopiedPartition, isLiveCopy, readCopiedJournal, surveyDirectory } from './copied-directory.ts'
-import { type CopiedLog, describeRanges, missingIn, type OffsetRange } from './copied-log.ts'
+import { type CopiedLog, type CopiedRange, describeRanges, missingOffsetsIn } from './copied-log.ts'
 import { requireIdentity } from './data-folder.ts'
 import { isEngineFolder } from './engine-folder.ts'
 import { type OfflineDirectory, withDirectory } from './offline-directory.ts'
@@ -36,7 +36,7 @@ export interface RestoredPartition {
   startOffset: number
   /** Offset that the next record will get. */
   endOffset: number
-  missing: OffsetRange[]
+  missing: CopiedRange[]
   /**
    * Offset below which every record was on the original's disk when the checkpoint and the journal were
    * copied.
@@ -105,7 +105,7 @@ export async function repairCopy({
   }
 }
 
-export interface RestoreOptions {
+export interface RestoreCopyOptions {
   /** Called with the folder of a partition before each step of the work on it. */
   onPartition?: (folder: string) => void
   /** True if each guard was copied together with its segment. A difference is then damage. */
@@ -120,7 +120,7 @@ export interface RestoreOptions {
  */
 export async function restoreCopy(
   offline: OfflineDirectory,
-  { onPartition = () => {}, keepsGuards = false, wasLive = false }: RestoreOptions = {},
+  { onPartition = () => {}, keepsGuards = false, wasLive = false }: RestoreCopyOptions = {},
 ): Promise<RestoredPartition[]> {
   const { disk, root } = offline
   // Removes the key-value engines, because the next start rebuilds them from the logs.
@@ -157,7 +157,7 @@ export async function restoreCopy(
  */
 async function settleAll(
   { disk, clock, root, identity }: OfflineDirectory,
-  { onPartition, keepsGuards }: Required<Omit<RestoreOptions, 'wasLive'>>,
+  { onPartition, keepsGuards }: Required<Omit<RestoreCopyOptions, 'wasLive'>>,
 ): Promise<Map<string, CopiedLog>> {
   const checkpoint = await readCheckpoint(disk, root)
   const copiedAtMs = checkpoint?.timeMs ?? clock.wall()
@@ -175,7 +175,7 @@ async function settleAll(
     if (hasFolder) await settleCopy(disk, root, folder, log)
     const lostSinceMs = Math.min(copiedAtMs, replica.jump?.lostSinceMs ?? copiedAtMs)
     // A backup may end before the records that have arrived while it was made.
-    const lacks = missingIn(log).some(({ from }) => !keepsGuards || from < log.safeEnd)
+    const lacks = missingOffsetsIn(log).some(({ from }) => !keepsGuards || from < log.safeEnd)
     const isIncomplete = replica.jump?.isIncomplete || lacks || (log.hasUnprovenGap && !keepsGuards)
     const jump = { lostSinceMs, ...(isIncomplete && { isIncomplete }) }
     replicas.push({ ...unreadReplica(partition, hasFolder), jump })

@@ -20,13 +20,13 @@ import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions, MAGIC_AT } from '../../protocol/record-batch.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
-import { knownPlaceOf } from '../log/recovery/known-place.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../log/log-start.ts'
+import { knownPositionOf } from '../log/recovery/known-position.ts'
 import { newReplica } from '../log/replica-checkpoint.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { openSealedFile, sealFile, UnknownVersionError } from '../sealed-file.ts'
 import { CHECKPOINT_FILE } from './checkpoint.ts'
-import { Cleaner } from './cleaner.ts'
+import { LogCleaner } from './log-cleaner.ts'
 
 const LOG = `${FOLDER}/${segmentName(0, '.log')}`
 const JOURNAL = `${ROOT}/journal/00000000.journal`
@@ -107,7 +107,7 @@ describe('a flipped bit below the checkpoint', () => {
     await rollWith(one, { key: 'e', value: 'E' })
     const { directory, clock } = one
     const time = new RetentionClock(clock)
-    const cleaner = new Cleaner({
+    const cleaner = new LogCleaner({
       directories: [directory],
       clock,
       time,
@@ -412,7 +412,7 @@ describe('the journal of a damaged log', () => {
     await healed.log.moveStart(2)
     await healed.directory.checkpoint()
     const { log, directory } = healed
-    for (const path of await setSegmentsAside(log, directory.environment, segmentsBelowStart(log)))
+    for (const path of await markSegmentsDeleted(log, directory.environment, segmentsBelowStart(log)))
       await healed.disk.remove(path)
     const again = await openOneLog({}, { ...DIRECT, disk: healed.disk.crash() })
     expect(again.log.damage).toBeUndefined()
@@ -426,8 +426,8 @@ describe('the journal of a damaged log', () => {
       ...place,
     }
     const known = { segment: 0, position: 300, endOffset: 3 }
-    expect(knownPlaceOf({ ...replica, known }, [])).toEqual(place)
-    expect(knownPlaceOf({ ...replica, ...known, known: place }, [])).toEqual(place)
+    expect(knownPositionOf({ ...replica, known }, [])).toEqual(place)
+    expect(knownPositionOf({ ...replica, ...known, known: place }, [])).toEqual(place)
   })
 
   test('is synced once the damage is repaired, even after a clean stop', async () => {

@@ -6,9 +6,9 @@ import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
-import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
+import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
 import { segmentName } from '../log/segment-names.ts'
-import { Cleaner } from './cleaner.ts'
+import { LogCleaner } from './log-cleaner.ts'
 import { Scrubber } from './scrubber.ts'
 
 const HOUR_MS = 3_600_000
@@ -32,7 +32,7 @@ function play(
     const parts = { directories: [one.directory], clock, logger: silentLogger }
     const scrubber = new Scrubber({ ...parts, intervalMs, bytesPerSecond })
     scrubber.start()
-    const cleaner = new Cleaner({
+    const cleaner = new LogCleaner({
       ...parts,
       time: new RetentionClock(clock),
       backoffMs: 1,
@@ -46,7 +46,7 @@ function play(
 type Open = (
   disk?: MemoryDisk,
   isCompacted?: boolean,
-) => Promise<OneLog & { scrubber: Scrubber; cleaner: Cleaner }>
+) => Promise<OneLog & { scrubber: Scrubber; cleaner: LogCleaner }>
 
 /** Writes segments that begin at the offsets 0, 3, 6 and so on. */
 async function fill(one: OneLog): Promise<void> {
@@ -143,6 +143,6 @@ test.each([HOUR_MS, 0])(
       await first.disk.syncDirectory(FOLDER)
       const one = await open(first.disk)
       await wait(100_000)
-      expect(endOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
+      expect(guardEndOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
     }, intervalMs),
 )

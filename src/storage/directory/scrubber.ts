@@ -8,9 +8,9 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
+import { type LogSegment, SegmentGoneError } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { type Segment, SegmentGoneError } from '../log/segment.ts'
-import { isNeeded, verifySegment } from '../log/segment-verification.ts'
+import { isSegmentLive, verifySegment } from '../log/segment-verification.ts'
 import type { LogDirectory } from './log-directory.ts'
 import { readScrubProgress, type ScrubProgress, writeScrubProgress } from './scrub-progress.ts'
 
@@ -146,8 +146,8 @@ export class Scrubber {
     }
   }
 
-  async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: Segment): Promise<void> {
-    if (this.#isClosed || !isNeeded(log, segment) || log.damagedSegments.has(segment)) return
+  async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: LogSegment): Promise<void> {
+    if (this.#isClosed || !isSegmentLive(log, segment) || log.damagedSegments.has(segment)) return
     try {
       const damage = await verifySegment(
         log,

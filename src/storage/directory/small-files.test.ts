@@ -15,10 +15,10 @@ import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../log/log-start.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { CHECKPOINT_FILE } from './checkpoint.ts'
-import { Cleaner } from './cleaner.ts'
+import { LogCleaner } from './log-cleaner.ts'
 import { repairPartition } from './repair.ts'
 
 const SETTINGS = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0, indexIntervalBytes: 1 }
@@ -50,7 +50,7 @@ async function makeLog(): Promise<World> {
   await first.log.moveStart(2)
   await first.directory.checkpoint()
   const { directory, log } = first
-  for (const path of await setSegmentsAside(log, directory.environment, segmentsBelowStart(log)))
+  for (const path of await markSegmentsDeleted(log, directory.environment, segmentsBelowStart(log)))
     await first.disk.remove(path)
   await compact(first)
   await first.close()
@@ -69,7 +69,7 @@ async function makeLog(): Promise<World> {
 async function compact({ directory, clock }: OneLog): Promise<void> {
   const time = new RetentionClock(clock)
   const options = { directories: [directory], clock, time, logger: silentLogger }
-  await new Cleaner({ ...options, backoffMs: 1, keyBytesMax: 1 << 20 }).run()
+  await new LogCleaner({ ...options, backoffMs: 1, keyBytesMax: 1 << 20 }).run()
 }
 
 async function write(one: OneLog, producerId: number, sequence: number, ...keys: string[]): Promise<void> {

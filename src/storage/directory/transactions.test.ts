@@ -21,10 +21,10 @@ import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'
 import { SegmentRewriter } from '../log/compaction/segment-rewriter.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../log/log-start.ts'
 import { AbortedTransactions } from '../log/producers/aborted-transactions.ts'
 import { segmentName } from '../log/segment-names.ts'
-import { Cleaner } from './cleaner.ts'
+import { LogCleaner } from './log-cleaner.ts'
 
 const INDEX = `${FOLDER}/${segmentName(0, '.txnindex')}`
 
@@ -158,7 +158,7 @@ test('retention removes the index with its segment', async () => {
   await one.log.moveStart(6)
   await one.directory.checkpoint()
   const gone = segmentsBelowStart(one.log)
-  for (const path of await setSegmentsAside(one.log, one.directory.environment, gone))
+  for (const path of await markSegmentsDeleted(one.log, one.directory.environment, gone))
     await one.disk.remove(path)
   expect(await one.disk.exists(INDEX)).toBe(false)
   expect(await abortedIn(one, 6)).toEqual(ALL.slice(1))
@@ -198,7 +198,7 @@ async function compact(one: OneLog): Promise<void> {
   await append(one, [{ key: 'last', value: '' }])
   const { directory, clock } = one
   const options = { directories: [directory], clock, time: new RetentionClock(clock), logger: silentLogger }
-  await new Cleaner({ ...options, backoffMs: 1, keyBytesMax: 1 << 20 }).run()
+  await new LogCleaner({ ...options, backoffMs: 1, keyBytesMax: 1 << 20 }).run()
   await clock.advance(1_000)
 }
 

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { SeededRandom } from '../../base/random.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 import { decodeBatch, encodeBatch } from './batch-codec.ts'
 
-const BATCH: Operation[] = [
+const BATCH: EngineOperation[] = [
   { type: 'put', key: Buffer.from('key'), value: Buffer.alloc(300, 1) },
   { type: 'put', key: Buffer.alloc(0), value: Buffer.alloc(0) },
   { type: 'delete', key: Buffer.from('gone') },

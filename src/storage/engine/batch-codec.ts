@@ -14,7 +14,7 @@
  * that stores the batches.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 import { writeVarint } from '../varint.ts'
 
 const PUT = 1
@@ -23,13 +23,13 @@ const DELETE_RANGE = 3
 const VARINT_BYTES_MAX = 5
 const EMPTY: Buffer = Buffer.alloc(0)
 
-export function encodeBatch(batch: readonly Operation[]): Buffer {
+export function encodeBatch(batch: readonly EngineOperation[]): Buffer {
   const bytes = Buffer.allocUnsafeSlow(batchBytesMax(batch))
   return bytes.subarray(0, writeBatch(batch, bytes, 0))
 }
 
 /** Returns an upper limit for the length of the encoded batch, in bytes. */
-export function batchBytesMax(batch: readonly Operation[]): number {
+export function batchBytesMax(batch: readonly EngineOperation[]): number {
   let size = 0
   for (const operation of batch) {
     size += 1 + 2 * VARINT_BYTES_MAX
@@ -41,7 +41,7 @@ export function batchBytesMax(batch: readonly Operation[]): number {
 }
 
 /** Encodes a batch into a buffer, beginning at index `start`. Returns the index after the batch. */
-export function writeBatch(batch: readonly Operation[], bytes: Buffer, start: number): number {
+export function writeBatch(batch: readonly EngineOperation[], bytes: Buffer, start: number): number {
   let at = start
   for (const operation of batch) {
     if (operation.type === 'put') at = writeOperation(bytes, at, PUT, operation.key, operation.value)
@@ -55,8 +55,8 @@ export function writeBatch(batch: readonly Operation[], bytes: Buffer, start: nu
  * Returns the operations of an encoded batch. Their keys and values are parts of `bytes`, not copies. Throws
  * a `CorruptionError` if the batch is damaged; `source` names the batch in this error.
  */
-export function decodeBatch(bytes: Buffer, source: string): Operation[] {
-  const batch: Operation[] = []
+export function decodeBatch(bytes: Buffer, source: string): EngineOperation[] {
+  const batch: EngineOperation[] = []
   const cursor = { at: 0 }
   while (cursor.at < bytes.length) {
     const start = cursor.at

@@ -8,7 +8,7 @@
  *   the scan's resources.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { Entry, Scan } from '../engine.ts'
+import type { EngineEntry, EngineScan } from '../engine.ts'
 
 /**
  * Number of entries that a `for await` loop fetches at a time. With a larger number, each entry takes less
@@ -26,7 +26,7 @@ export const FETCH_BYTES = 1 << 20
  * The base class of the scans of all engines. A subclass fetches the entries, and releases the resources that
  * it has used for them.
  */
-export abstract class ChunkedScan implements Scan {
+export abstract class ChunkedScan implements EngineScan {
   /** Number of entries that the scan may still return before it reaches its limit. */
   #left: number
   #isClosed = false
@@ -40,12 +40,12 @@ export abstract class ChunkedScan implements Scan {
    * Returns the next entries, at most `max`, and no more after `FETCH_BYTES`. Returns an empty array only at
    * the end of the range.
    */
-  protected abstract fetch(max: number): readonly Entry[] | Promise<readonly Entry[]>
+  protected abstract fetch(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]>
 
   /** Releases the resources of the scan, such as its snapshot. */
   protected abstract release(): void
 
-  take(max: number): readonly Entry[] | Promise<readonly Entry[]> {
+  take(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
     const count = Math.min(max, this.#left)
     if (this.#isClosed) return []
     if (count <= 0) {
@@ -62,7 +62,7 @@ export abstract class ChunkedScan implements Scan {
     if (this.#pendingFetches === 0) this.release()
   }
 
-  async *[Symbol.asyncIterator](): AsyncIterator<Entry> {
+  async *[Symbol.asyncIterator](): AsyncIterator<EngineEntry> {
     try {
       for (;;) {
         const taken = this.take(CHUNK_ENTRIES)
@@ -75,7 +75,7 @@ export abstract class ChunkedScan implements Scan {
     }
   }
 
-  async #waitFor(fetching: Promise<readonly Entry[]>): Promise<readonly Entry[]> {
+  async #waitFor(fetching: Promise<readonly EngineEntry[]>): Promise<readonly EngineEntry[]> {
     this.#pendingFetches++
     try {
       return this.#count(await fetching)
@@ -85,7 +85,7 @@ export abstract class ChunkedScan implements Scan {
     }
   }
 
-  #count(entries: readonly Entry[]): readonly Entry[] {
+  #count(entries: readonly EngineEntry[]): readonly EngineEntry[] {
     this.#left -= entries.length
     if (entries.length === 0 || this.#left <= 0) this.close()
     return entries

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { openBtree } from '../btree/btree.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 import type { BtreeShape, LsmShape } from '../engine-shape.ts'
 import { openLsm } from '../lsm/lsm.ts'
 
-const putsOf = (count: number): Operation[] =>
+const putsOf = (count: number): EngineOperation[] =>
   Array.from({ length: count }, (_, index) => {
     return { type: 'put', key: Buffer.from(String(index).padStart(5, '0')), value: Buffer.alloc(50) }
   })

@@ -10,7 +10,13 @@ import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.t
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { type Entry, KEY_BYTES_MAX, type KeyRange, type KeyValueEngine, type Operation } from '../engine.ts'
+import {
+  type EngineEntry,
+  type EngineOperation,
+  type EngineRange,
+  KEY_BYTES_MAX,
+  type KeyValueEngine,
+} from '../engine.ts'
 
 /**
  * Defines the tests for an engine. `open` gets a disk that is empty except for the folder `/engine`, and
@@ -278,10 +284,10 @@ function emptyDisk(options: MemoryDiskOptions = {}): MemoryDisk {
  * script to the few steps that cause the failure.
  */
 type Step =
-  | { do: 'write'; batch: Operation[] }
+  | { do: 'write'; batch: EngineOperation[] }
   | { do: 'snapshot' }
   | { do: 'release' }
-  | { do: 'compare'; range: KeyRange; reverse: boolean }
+  | { do: 'compare'; range: EngineRange; reverse: boolean }
 
 const keys = fc.oneof(
   fc.constantFrom('', 'a', 'ab', 'b', 'ba', 'c', '\xff', '\xff\xff'),
@@ -293,17 +299,17 @@ const values = fc.oneof(
   { weight: 9, arbitrary: fc.string({ maxLength: 30, unit: 'binary-ascii' }) },
   { weight: 1, arbitrary: fc.integer({ min: 100, max: 9_000 }).map(size => 'v'.repeat(size)) },
 )
-const operations: fc.Arbitrary<Operation> = fc.oneof(
+const operations: fc.Arbitrary<EngineOperation> = fc.oneof(
   {
     weight: 6,
     arbitrary: fc.tuple(keyBytes, values).map(([key, value]) => put(key, Buffer.from(value, 'latin1'))),
   },
-  { weight: 3, arbitrary: keyBytes.map((key): Operation => ({ type: 'delete', key })) },
+  { weight: 3, arbitrary: keyBytes.map((key): EngineOperation => ({ type: 'delete', key })) },
   {
     weight: 1,
     arbitrary: fc
       .tuple(keyBytes, keyBytes)
-      .map(([from, to]): Operation => ({ type: 'deleteRange', from, to })),
+      .map(([from, to]): EngineOperation => ({ type: 'deleteRange', from, to })),
   },
 )
 const scripts: fc.Arbitrary<Step[]> = fc.array(
@@ -333,7 +339,7 @@ const scripts: fc.Arbitrary<Step[]> = fc.array(
 async function followScript(engine: KeyValueEngine, script: readonly Step[]): Promise<void> {
   const model = new SortedModel()
   const snapshots: { view: ReturnType<KeyValueEngine['snapshot']>; model: SortedModel }[] = []
-  const compareAll = async (range: KeyRange, reverse: boolean) => {
+  const compareAll = async (range: EngineRange, reverse: boolean) => {
     for (const one of [{ view: engine, model }, ...snapshots]) {
       expect(await texts(one.view.scan(range, { reverse }))).toEqual(one.model.lines(range, reverse))
       if (range.from) expect(text(await one.view.get(range.from))).toBe(one.model.find(range.from))
@@ -366,7 +372,7 @@ export class SortedModel {
     return this.#values.size
   }
 
-  apply(operation: Operation): void {
+  apply(operation: EngineOperation): void {
     if (operation.type === 'put') this.#values.set(latin1(operation.key), latin1(operation.value))
     else if (operation.type === 'delete') this.#values.delete(latin1(operation.key))
     else {
@@ -384,7 +390,7 @@ export class SortedModel {
   }
 
   /** Returns the entries of a range in order, as `key=value`. */
-  lines({ from, to }: KeyRange = {}, reverse = false): string[] {
+  lines({ from, to }: EngineRange = {}, reverse = false): string[] {
     const found = [...this.#values.entries()].filter(
       ([key]) => (!from || key >= latin1(from)) && (!to || key < latin1(to)),
     )
@@ -424,7 +430,7 @@ function randomKey(random: SeededRandom): Buffer {
   return Buffer.from(random.below(4_000).toString(36).padStart(3, '0'))
 }
 
-function randomOperation(random: SeededRandom): Operation {
+function randomOperation(random: SeededRandom): EngineOperation {
   const kind = random.below(400)
   const key = randomKey(random)
   if (kind === 0) {
@@ -451,15 +457,15 @@ async function compare(
   )
 }
 
-export function put(key: Buffer, value: Buffer): Operation {
+export function put(key: Buffer, value: Buffer): EngineOperation {
   return { type: 'put', key, value }
 }
 
-export function putText(key: string, value: string): Operation {
+export function putText(key: string, value: string): EngineOperation {
   return put(Buffer.from(key), Buffer.from(value))
 }
 
-export async function texts(scan: AsyncIterable<Entry>): Promise<string[]> {
+export async function texts(scan: AsyncIterable<EngineEntry>): Promise<string[]> {
   return (await Array.fromAsync(scan)).map(({ key, value }) => `${latin1(key)}=${latin1(value)}`)
 }
 

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/checkers/engine-history.ts'
 import { byEffort, CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
-import { type FaultRule, MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { type DiskFaultRule, MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { EngineFailedError } from '../engine.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
@@ -166,7 +166,7 @@ function refusal(error: unknown): undefined {
   throw error
 }
 
-type Rule = FaultRule & { on: readonly string[]; code: string }
+type Rule = DiskFaultRule & { on: readonly string[]; code: string }
 
 /**
  * Tests a fault in each disk operation that `rule` matches. For each of these operations, runs an engine

@@ -82,7 +82,13 @@ export function wordAt(bytes: Buffer, at: number, end: number): number {
  * Returns the length of the common prefix of `a[0, aEnd)` and `b[bStart, bEnd)`. All keys between these two
  * keys have the same prefix.
  */
-export function sharedLength(a: Buffer, b: Buffer, aEnd = a.length, bStart = 0, bEnd = b.length): number {
+export function commonPrefixLength(
+  a: Buffer,
+  b: Buffer,
+  aEnd = a.length,
+  bStart = 0,
+  bEnd = b.length,
+): number {
   const max = Math.min(aEnd, bEnd - bStart)
   let shared = 0
   while (shared < max && a[shared] === b[bStart + shared]) shared++

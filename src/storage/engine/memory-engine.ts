@@ -13,15 +13,15 @@
  */
 import { invariant } from '../../base/assert.ts'
 import {
+  type EngineEntry,
+  type EngineOperation,
+  type EngineRange,
+  type EngineScan,
+  type EngineSnapshot,
   type EngineStats,
-  type Entry,
-  type KeyRange,
   type KeyValueEngine,
   NO_VALUE,
-  type Operation,
-  type Scan,
   type ScanOptions,
-  type Snapshot,
 } from '../engine.ts'
 import { ChunkedScan, FETCH_BYTES } from './chunked-scan.ts'
 import { operationBytes, requireSizes } from './operation-sizes.ts'
@@ -62,7 +62,7 @@ class MemoryEngine implements KeyValueEngine {
     return this.#find(this.#leaves, key)
   }
 
-  write(batch: readonly Operation[]): Promise<void> {
+  write(batch: readonly EngineOperation[]): Promise<void> {
     this.#requireOpen()
     try {
       requireSizes(batch)
@@ -82,12 +82,12 @@ class MemoryEngine implements KeyValueEngine {
     return Promise.resolve()
   }
 
-  scan(range: KeyRange, options?: ScanOptions): Scan {
+  scan(range: EngineRange, options?: ScanOptions): EngineScan {
     this.#requireOpen()
     return this.#scan(this.#freeze(), range, options)
   }
 
-  snapshot(): Snapshot {
+  snapshot(): EngineSnapshot {
     this.#requireOpen()
     const leaves = this.#freeze()
     let released = false
@@ -134,7 +134,7 @@ class MemoryEngine implements KeyValueEngine {
     return find(leaves, key)
   }
 
-  #scan(leaves: readonly Leaf[], range: KeyRange, options?: ScanOptions): Scan {
+  #scan(leaves: readonly Leaf[], range: EngineRange, options?: ScanOptions): EngineScan {
     return new LeafScan(leaves, range, options, entries => {
       this.#reads += entries
     })
@@ -286,7 +286,7 @@ class LeafScan extends ChunkedScan {
 
   constructor(
     leaves: readonly Leaf[],
-    { from, to }: KeyRange,
+    { from, to }: EngineRange,
     { reverse = false, limit, keysOnly = false }: ScanOptions = {},
     count: (entries: number) => void,
   ) {
@@ -301,8 +301,8 @@ class LeafScan extends ChunkedScan {
     else this.#index = this.#to === undefined ? leaves.length - 1 : leafOf(leaves, this.#to)
   }
 
-  protected fetch(max: number): readonly Entry[] {
-    const entries: Entry[] = []
+  protected fetch(max: number): readonly EngineEntry[] {
+    const entries: EngineEntry[] = []
     let bytes = 0
     while (entries.length < max && bytes < FETCH_BYTES) {
       const leaf = this.#leaves[this.#index]

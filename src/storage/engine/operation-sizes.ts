@@ -2,10 +2,10 @@
  * Checks that keys and values are not longer than the limits, which are the same for all engines. Also adds
  * up the lengths for the statistics.
  */
-import { BATCH_BYTES_MAX, KEY_BYTES_MAX, type Operation, VALUE_BYTES_MAX } from '../engine.ts'
+import { BATCH_BYTES_MAX, type EngineOperation, KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../engine.ts'
 
 /** Throws a `RangeError` if the batch, or one of its keys or values, is too long. */
-export function requireSizes(batch: readonly Operation[]): void {
+export function requireSizes(batch: readonly EngineOperation[]): void {
   let batchBytes = 0
   for (const operation of batch) batchBytes += operationBytes(operation)
   if (batchBytes > BATCH_BYTES_MAX)
@@ -32,7 +32,7 @@ function requireKeySize(key: Buffer): void {
 }
 
 /** Returns the total length of the keys and values in an operation, in bytes. */
-export function operationBytes(operation: Operation): number {
+export function operationBytes(operation: EngineOperation): number {
   if (operation.type === 'put') return operation.key.length + operation.value.length
   if (operation.type === 'delete') return operation.key.length
   return operation.from.length + operation.to.length

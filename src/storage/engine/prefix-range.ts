@@ -1,12 +1,12 @@
 /** Computes the range of all keys that begin with a certain prefix. */
-import type { KeyRange } from '../engine.ts'
+import type { EngineRange } from '../engine.ts'
 
 /**
  * Returns the range of all keys that begin with `prefix`. The range ends at the smallest key that is greater
  * than all of these keys. If all bytes of the prefix are 0xff, there is no such key, and a `RangeError` is
  * thrown.
  */
-export function prefixRange(prefix: Buffer): Required<KeyRange> {
+export function prefixRange(prefix: Buffer): Required<EngineRange> {
   let last = prefix.length - 1
   while (prefix[last] === 0xff) last--
   if (last < 0)

@@ -5,20 +5,28 @@
  * The owner of the whole engine closes it. `stats` are those of the whole.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { Entry, KeyRange, KeyValueEngine, Operation, Scan, ScanOptions, Snapshot } from '../engine.ts'
+import type {
+  EngineEntry,
+  EngineOperation,
+  EngineRange,
+  EngineScan,
+  EngineSnapshot,
+  KeyValueEngine,
+  ScanOptions,
+} from '../engine.ts'
 import { prefixRange } from './prefix-range.ts'
 
 export function prefixedEngine(whole: KeyValueEngine, prefix: Buffer): KeyValueEngine {
   const all = prefixRange(prefix)
   const outer = (key: Buffer) => Buffer.concat([prefix, key])
-  const inner = ({ key, value }: Entry) => ({ key: key.subarray(prefix.length), value })
-  const operationOf = (one: Operation): Operation =>
+  const inner = ({ key, value }: EngineEntry) => ({ key: key.subarray(prefix.length), value })
+  const operationOf = (one: EngineOperation): EngineOperation =>
     one.type === 'deleteRange'
       ? { type: one.type, from: outer(one.from), to: outer(one.to) }
       : { ...one, key: outer(one.key) }
-  const readerOf = (source: Pick<Snapshot, 'get' | 'scan'>) => ({
+  const readerOf = (source: Pick<EngineSnapshot, 'get' | 'scan'>) => ({
     get: (key: Buffer) => source.get(outer(key)),
-    scan({ from, to }: KeyRange, options?: ScanOptions): Scan {
+    scan({ from, to }: EngineRange, options?: ScanOptions): EngineScan {
       const scan = source.scan({ from: from ? outer(from) : all.from, to: to ? outer(to) : all.to }, options)
       return {
         take(max) {

@@ -4,7 +4,7 @@
  * that contain the entries, and `docs/formats/journal.md` describes the files.
  */
 import { alignedTo, FRAME_HEADER_BYTES, type FrameHeader, SECTOR_BYTES } from '../frame.ts'
-import { readUnsigned, writeUnsigned } from '../int64.ts'
+import { readUint64, writeUint64 } from '../int64.ts'
 
 export const ENTRY_HEADER_BYTES = 64
 
@@ -21,7 +21,7 @@ export interface LogIdentity {
 }
 
 /** Kinds of entries. `docs/formats/journal.md` lists the fields that each kind uses. */
-export const EntryKind = {
+export const JournalEntryKind = {
   /**
    * Record batches. At startup, these batches are written to their segment again, because the segment's file
    * may not have them yet.
@@ -58,10 +58,10 @@ export const EntryKind = {
   /** A note that the folder no longer has files from before the restart with the same bytes. */
   RESTARTED: 10,
 } as const
-export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind]
+export type JournalEntryKind = (typeof JournalEntryKind)[keyof typeof JournalEntryKind]
 
-export interface EntryFields {
-  kind: EntryKind
+export interface JournalEntryFields {
+  kind: JournalEntryKind
   /** Base offset of the segment. */
   segment: number
   /** Byte position in the segment's file. */
@@ -70,7 +70,7 @@ export interface EntryFields {
   epoch: number
 }
 
-export interface JournalEntry extends EntryFields, LogIdentity {
+export interface JournalEntry extends JournalEntryFields, LogIdentity {
   bytes: Buffer
 }
 
@@ -90,7 +90,7 @@ export function writeEntryHeader(
   buffer: Buffer,
   at: number,
   identity: LogIdentity,
-  fields: EntryFields,
+  fields: JournalEntryFields,
   length: number,
 ): number {
   buffer.writeUInt32BE(length, at)
@@ -98,9 +98,9 @@ export function writeEntryHeader(
   identity.topicId.copy(buffer, at + 8)
   buffer.writeUInt32BE(identity.partition, at + 24)
   buffer.writeUInt32BE(identity.incarnation, at + 28)
-  writeUnsigned(buffer, fields.segment, at + 32)
-  writeUnsigned(buffer, fields.position, at + 40)
-  writeUnsigned(buffer, fields.offset + 1, at + 48) // plus one, because −1 (no vote) cannot be stored
+  writeUint64(buffer, fields.segment, at + 32)
+  writeUint64(buffer, fields.position, at + 40)
+  writeUint64(buffer, fields.offset + 1, at + 48) // plus one, because −1 (no vote) cannot be stored
   buffer.writeInt32BE(fields.epoch, at + 56)
   buffer.writeUInt32BE(0, at + 60)
   return at + ENTRY_HEADER_BYTES
@@ -110,19 +110,19 @@ export function writeEntryHeader(
  * Returns the entries of one frame, which begins at position `at`. The entries are not copied: their buffers
  * are views of `bytes`.
  */
-export function* entriesOf(bytes: Buffer, at: number, header: FrameHeader): Iterable<JournalEntry> {
+export function* journalEntriesOf(bytes: Buffer, at: number, header: FrameHeader): Iterable<JournalEntry> {
   let next = at + FRAME_HEADER_BYTES
   for (let i = 0; i < header.entries; i++) {
     const start = next + ENTRY_HEADER_BYTES
     const length = bytes.readUInt32BE(next)
     yield {
-      kind: bytes[next + 4] as EntryKind,
+      kind: bytes[next + 4] as JournalEntryKind,
       topicId: bytes.subarray(next + 8, next + 24),
       partition: bytes.readUInt32BE(next + 24),
       incarnation: bytes.readUInt32BE(next + 28),
-      segment: readUnsigned(bytes, next + 32),
-      position: readUnsigned(bytes, next + 40),
-      offset: readUnsigned(bytes, next + 48) - 1,
+      segment: readUint64(bytes, next + 32),
+      position: readUint64(bytes, next + 40),
+      offset: readUint64(bytes, next + 48) - 1,
       epoch: bytes.readInt32BE(next + 56),
       bytes: bytes.subarray(start, start + length),
     }

@@ -7,7 +7,7 @@
  */
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
 import { type FrameHeader, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
-import { entriesOf, identityKey, type JournalEntry, paddedFrameBytes } from './journal-entry.ts'
+import { identityKey, type JournalEntry, journalEntriesOf, paddedFrameBytes } from './journal-entry.ts'
 import { listJournalFiles } from './journal-files.ts'
 import { findLostEnd, type JournalSizes } from './journal-trailer.ts'
 
@@ -117,7 +117,7 @@ function collect(
       contents.damage ??= findLostFrame({ sequence: nextSequence, ...end }, header, file, position)
       if (!isCopy || header.sequence === 0) continue
     }
-    for (const entry of entriesOf(buffer, position, header)) {
+    for (const entry of journalEntriesOf(buffer, position, header)) {
       const key = identityKey(entry)
       const entries = contents.entries.get(key)
       if (entries) entries.push(entry)
@@ -139,7 +139,7 @@ export function* describeJournal(bytes: Buffer, file: string): Iterable<string> 
   for (const { header, at } of framesIn(bytes, { alignment: SECTOR_BYTES })) {
     const { sequence, durable, entries, payloadBytes } = header
     yield `${file} at ${at}: sequence ${sequence} durable ${durable} entries ${entries} bytes ${payloadBytes}`
-    for (const entry of entriesOf(bytes, at, header)) {
+    for (const entry of journalEntriesOf(bytes, at, header)) {
       yield `  ${identityKey(entry)} kind ${entry.kind} segment ${entry.segment} position ${entry.position} ` +
         `offset ${entry.offset} epoch ${entry.epoch} bytes ${entry.bytes.length}`
     }

@@ -3,13 +3,13 @@
  * vote.
  */
 import type { Flight } from './flight.ts'
-import type { EntryFields, LogIdentity } from './journal-entry.ts'
+import type { JournalEntryFields, LogIdentity } from './journal-entry.ts'
 import type { JournalSource } from './journal-source.ts'
 
 /** An entry of the journal that contains no records, but a fact about a log, such as a vote. */
-export interface Note {
+export interface JournalNote {
   identity: LogIdentity
-  fields: EntryFields
+  fields: JournalEntryFields
   bytes: Buffer
   /** True if the note waits for free space when the disk is full. False if the note is then rejected. */
   waitsForRoom: boolean
@@ -19,9 +19,9 @@ export interface Note {
   done?: { resolve: () => void; reject: (error: Error) => void }
 }
 
-export interface Round {
+export interface JournalRound {
   flights: { source: JournalSource; flight: Flight }[]
-  notes: Note[]
+  notes: JournalNote[]
   /** Total length of all entries in bytes, including their headers. */
   payloadBytes: number
   /** True if a caller waits until the entries are durable. */
@@ -32,13 +32,13 @@ export interface Round {
  * Returns the notes of a round that wait for free space, so that a later round can write them. Rejects the
  * other notes. Called if the disk had no room for the round.
  */
-export function waitingNotes({ notes }: Round, error: Error): Note[] {
+export function waitingNotes({ notes }: JournalRound, error: Error): JournalNote[] {
   for (const note of notes) if (!note.waitsForRoom) note.done?.reject(error)
   return notes.filter(note => note.waitsForRoom)
 }
 
 /** Rejects all appends and notes of a round. */
-export function failEntries({ flights, notes }: Round, error: Error): void {
+export function failEntries({ flights, notes }: JournalRound, error: Error): void {
   for (const { flight } of flights) flight.fail(error)
   for (const note of notes) note.done?.reject(error)
 }

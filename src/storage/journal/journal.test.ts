@@ -6,7 +6,7 @@ import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { readDirectoryState } from '../directory/directory-state.ts'
 import { FRAME_HEADER_BYTES } from '../frame.ts'
-import { EntryKind, entriesOf, writeEntryHeader } from './journal-entry.ts'
+import { JournalEntryKind, journalEntriesOf, writeEntryHeader } from './journal-entry.ts'
 import { readJournal } from './journal-recovery.ts'
 
 const TAG = Buffer.from('12345678')
@@ -24,11 +24,13 @@ async function keysOf(one: OneLog): Promise<string[]> {
 
 test('an entry has the fields and bytes that were written', () => {
   const frame = Buffer.alloc(512)
-  const fields = { kind: EntryKind.HARD_STATE, segment: 2 ** 40, position: 5, offset: -1, epoch: 9 }
+  const fields = { kind: JournalEntryKind.HARD_STATE, segment: 2 ** 40, position: 5, offset: -1, epoch: 9 }
   const at = writeEntryHeader(frame, FRAME_HEADER_BYTES, IDENTITY, fields, 3)
   frame.write('abc', at)
   const header = { payloadBytes: 64 + 3, entries: 1, sequence: 1, durable: 0 }
-  expect([...entriesOf(frame, 0, header)]).toEqual([{ ...IDENTITY, ...fields, bytes: Buffer.from('abc') }])
+  expect([...journalEntriesOf(frame, 0, header)]).toEqual([
+    { ...IDENTITY, ...fields, bytes: Buffer.from('abc') },
+  ])
 })
 
 test('appends of the same turn share a frame', async () => {
@@ -144,7 +146,7 @@ test('on a full disk a note that must not wait is refused, and the journal goes 
   const one = await openOneLog()
   const { disk, directory, log } = one
   disk.quotaBytes = 2 ** 50 - (await disk.space('/')).availableBytes
-  const fields = { kind: EntryKind.HARD_STATE, segment: 0, position: 0, offset: -1, epoch: 0 }
+  const fields = { kind: JournalEntryKind.HARD_STATE, segment: 0, position: 0, offset: -1, epoch: 0 }
   const large = Buffer.alloc(200_000) // larger than any journal file
   const refused = directory.journal.write(log.identity, fields, large, false)
   await expect(refused).rejects.toMatchObject({ code: 'ENOSPC' })

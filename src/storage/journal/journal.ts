@@ -30,14 +30,14 @@ import { FRAME_HEADER_BYTES, sealFrame } from '../frame.ts'
 import type { Flight } from './flight.ts'
 import {
   ENTRY_HEADER_BYTES,
-  type EntryFields,
-  EntryKind,
+  type JournalEntryFields,
+  JournalEntryKind,
   type LogIdentity,
   paddedFrameBytes,
   writeEntryHeader,
 } from './journal-entry.ts'
 import type { JournalFiles } from './journal-files.ts'
-import { failEntries, type Note, type Round, waitingNotes } from './journal-round.ts'
+import { failEntries, type JournalNote, type JournalRound, waitingNotes } from './journal-round.ts'
 import type { JournalSource } from './journal-source.ts'
 import { witnessOf } from './journal-trailer.ts'
 
@@ -87,7 +87,7 @@ export class Journal {
   readonly #files: JournalFiles
   /** Partitions whose appends are part of the next round, which is the next write of the journal. */
   #sources: JournalSource[] = []
-  #notes: Note[] = []
+  #notes: JournalNote[] = []
   /**
    * True if the next round (the contents of the next write) is already scheduled. The round begins when all
    * input that has already arrived is processed.
@@ -96,7 +96,7 @@ export class Journal {
   /** True while a round (the contents of one write) is written, or waits until a file has room for it. */
   #isRunning = false
   /** The round (the contents of one write) that waits until a file has room for it. */
-  #waitingRound: Round | undefined
+  #waitingRound: JournalRound | undefined
   #reservedBytes = 0
   /** Set while the next round waits, because it would use reserved bytes. */
   #pause: Timer | undefined
@@ -149,7 +149,7 @@ export class Journal {
   /** Writes a frame that says nothing, so that `durableSequence` grows. Resolves when it is durable. */
   advance(): Promise<void> {
     const nobody = { topicId: Buffer.alloc(16), partition: 0, incarnation: 0 }
-    const fields = { kind: EntryKind.MARK, segment: 0, position: 0, offset: 0, epoch: 0 }
+    const fields = { kind: JournalEntryKind.MARK, segment: 0, position: 0, offset: 0, epoch: 0 }
     return this.write(nobody, fields, NO_BYTES, false)
   }
 
@@ -201,7 +201,12 @@ export class Journal {
    * Writes a note about a replica, such as its vote. Resolves when the note is durable. If the disk is full,
    * the note waits for free space. If `waitsForRoom` is false, the note is rejected instead.
    */
-  write(identity: LogIdentity, fields: EntryFields, bytes = NO_BYTES, waitsForRoom = true): Promise<void> {
+  write(
+    identity: LogIdentity,
+    fields: JournalEntryFields,
+    bytes = NO_BYTES,
+    waitsForRoom = true,
+  ): Promise<void> {
     if (this.#failure) return Promise.reject(offlineError(this.#failure))
     return new Promise((resolve, reject) => {
       this.#notes.push({ identity, fields, bytes, waitsForRoom, done: { resolve, reject } })
@@ -210,7 +215,7 @@ export class Journal {
   }
 
   /** Writes a note about a replica together with the next appends. The note alone does not cause a write. */
-  attach(identity: LogIdentity, fields: EntryFields, bytes: Buffer = NO_BYTES): void {
+  attach(identity: LogIdentity, fields: JournalEntryFields, bytes: Buffer = NO_BYTES): void {
     this.#notes.push({ identity, fields, bytes, waitsForRoom: true })
   }
 
@@ -218,7 +223,7 @@ export class Journal {
    * Writes a note without a sync. Resolves when it survives the end of the process; `witness` makes it
    * durable. Never rejects: if the disk is full, the note is attached to the next appends instead.
    */
-  async writeUnsynced(identity: LogIdentity, fields: EntryFields): Promise<void> {
+  async writeUnsynced(identity: LogIdentity, fields: JournalEntryFields): Promise<void> {
     if (this.#failure || this.#isClosed) return
     const done = Promise.withResolvers<void>()
     this.#notes.push({ identity, fields, bytes: NO_BYTES, waitsForRoom: false, isUnsynced: true, done })
@@ -338,7 +343,7 @@ export class Journal {
   }
 
   /** Writes a round (the contents of one write) as soon as a journal file has room for it. */
-  #waitForFile(round: Round, frameBytes: number): void {
+  #waitForFile(round: JournalRound, frameBytes: number): void {
     this.#isRunning = true
     this.#waitingRound = round
     this.#files.advance(frameBytes).then(
@@ -368,7 +373,7 @@ export class Journal {
    * Rejects the appends of a round, because all files are full and the disk has no room for another file.
    * Then requests a checkpoint, which may free a file.
    */
-  #refuseRound(round: Round, error: Error): void {
+  #refuseRound(round: JournalRound, error: Error): void {
     this.#isRunning = false
     this.#notes = waitingNotes(round, error).concat(this.#notes)
     const bySource = new Map<JournalSource, Flight[]>()
@@ -392,8 +397,8 @@ export class Journal {
    * Collects the appends and notes of the next round. Some partitions write their appends to their own
    * segments instead.
    */
-  #gather(): Round {
-    const round: Round = { flights: [], notes: this.#notes, payloadBytes: 0, sync: false }
+  #gather(): JournalRound {
+    const round: JournalRound = { flights: [], notes: this.#notes, payloadBytes: 0, sync: false }
     this.#notes = []
     for (const note of round.notes) {
       round.payloadBytes += ENTRY_HEADER_BYTES + note.bytes.length
@@ -417,7 +422,7 @@ export class Journal {
     return round
   }
 
-  #writeRound(round: Round, frameBytes: number): void {
+  #writeRound(round: JournalRound, frameBytes: number): void {
     const sequence = this.#nextSequence++
     const position = this.#files.take(frameBytes, sequence)
     const writeBytes = this.#files.pageEnd - position
@@ -460,7 +465,7 @@ export class Journal {
    * Encodes the contents of a round as one frame. Returns, for each flight, the position in the frame at
    * which its batches begin. Notes come first, because they describe the state before the batches.
    */
-  #fill(round: Round, frame: Buffer, sequence: number, position: number): number[] {
+  #fill(round: JournalRound, frame: Buffer, sequence: number, position: number): number[] {
     const places: number[] = []
     let at = FRAME_HEADER_BYTES
     for (const note of round.notes) {
@@ -470,7 +475,7 @@ export class Journal {
     }
     for (const { source, flight } of round.flights) {
       const fields = {
-        kind: EntryKind.BATCHES,
+        kind: JournalEntryKind.BATCHES,
         segment: flight.segment,
         position: flight.position,
         offset: flight.endOffset,
@@ -490,7 +495,7 @@ export class Journal {
     return places
   }
 
-  #finishRound(round: Round, ref: BufferRef, frame: Buffer, places: number[], sequence: number): void {
+  #finishRound(round: JournalRound, ref: BufferRef, frame: Buffer, places: number[], sequence: number): void {
     if (round.sync) {
       const { stalledMs, recentSyncMs } = this
       this.syncSeconds.observe(stalledMs / 1_000)
@@ -512,7 +517,7 @@ export class Journal {
     else this.#wakeIdle()
   }
 
-  #failRound(round: Round, error: Error): void {
+  #failRound(round: JournalRound, error: Error): void {
     this.#isRunning = false
     this.#writingSince = Infinity
     failEntries(round, offlineError(error))

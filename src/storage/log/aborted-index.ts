@@ -16,24 +16,24 @@ import { CorruptionError, readIfExists, removeIfExists, replaceFile } from '../.
 import { UnknownVersionError } from '../sealed-file.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import { type ReadableLog, waitForReplacement } from './log-reader.ts'
+import { SegmentGoneError } from './log-segment.ts'
 import {
   ABORTED_ENTRY_BYTES,
   type AbortedTransaction,
   AbortedTransactions,
 } from './producers/aborted-transactions.ts'
 import type { CompletedTransaction } from './producers/producer-state.ts'
-import type { Place } from './recovery/known-place.ts'
+import type { LogPosition } from './recovery/known-position.ts'
 import { restoreAborted } from './recovery/restored-aborted.ts'
 import type { DurableLog } from './recovery/restored-files.ts'
 import type { AbortedSummary } from './replica-checkpoint.ts'
-import { SegmentGoneError } from './segment.ts'
 import { segmentName } from './segment-names.ts'
 
 /** The members of `PartitionLog` that a search for aborted transactions uses. */
 interface SearchedLog extends ReadableLog {
   readonly path: string
   readonly aborted: AbortedIndex
-  readonly committedPlace: Readonly<Place>
+  readonly committedPlace: Readonly<LogPosition>
   usingFiles<T>(work: Promise<T>): Promise<T>
   /** Makes the next checkpoint include this log. */
   markDirty(): void
@@ -219,7 +219,7 @@ export class AbortedIndex {
   }
 
   /** Returns what the indexes have below a place, for the checkpoint that ends at this place. */
-  summariesAt({ segment: lastSegment, endOffset }: Place): AbortedSummary[] {
+  summariesAt({ segment: lastSegment, endOffset }: LogPosition): AbortedSummary[] {
     return this.#parts.flatMap(part => {
       const { segment, transactions } = part
       if (segment > lastSegment) return []

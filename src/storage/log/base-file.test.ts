@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { type Base, describeBase, formatBase, parseBase, readBase, writeBase } from './base-file.ts'
+import { describeBase, formatBase, type LogBase, parseBase, readBase, writeBase } from './base-file.ts'
 
-const BASE: Base = {
+const BASE: LogBase = {
   logStart: 1_000,
   epochBefore: 4,
   voters: Buffer.from('0102', 'hex'),
@@ -23,7 +23,7 @@ const BASE: Base = {
 
 test('reads back what it has written', () => {
   expect(parseBase(formatBase(BASE), 'f')).toEqual(BASE)
-  const first: Base = { logStart: 0, epochBefore: -1, voters: Buffer.alloc(0), producers: [] }
+  const first: LogBase = { logStart: 0, epochBefore: -1, voters: Buffer.alloc(0), producers: [] }
   expect(parseBase(formatBase(first), 'f')).toEqual(first)
 })
 

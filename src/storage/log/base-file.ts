@@ -8,7 +8,7 @@
  * It decreases only if the whole log is replaced (`restart.ts`). `docs/formats/base.md` describes the bytes.
  */
 import { CorruptionError, type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 import {
   describeProducerSnapshot,
@@ -22,7 +22,7 @@ const MAGIC = 'LHBS'
 const VERSION = 1
 const HEADER_BYTES = 16
 
-export interface Base {
+export interface LogBase {
   /** Base offset of the log's oldest segment. The other fields describe the partition at this offset. */
   logStart: number
   /** Leader epoch of the last record before `logStart`, or −1 if this epoch is unknown. */
@@ -36,9 +36,9 @@ export interface Base {
   producers: ProducerEntry[]
 }
 
-export function formatBase(base: Base): Buffer {
+export function formatBase(base: LogBase): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
-  writeInt64(header, 0, base.logStart)
+  writeStoredInt64(header, 0, base.logStart)
   header.writeInt32BE(base.epochBefore, 8)
   header.writeUInt32BE(base.voters.length, 12)
   return sealFile(
@@ -48,7 +48,7 @@ export function formatBase(base: Base): Buffer {
   )
 }
 
-export function parseBase(bytes: Buffer, file: string): Base {
+export function parseBase(bytes: Buffer, file: string): LogBase {
   const { voters, snapshot, ...rest } = openBase(bytes, file)
   return { ...rest, voters, producers: parseProducerSnapshot(snapshot, file, rest.logStart) }
 }
@@ -57,7 +57,7 @@ export function parseBase(bytes: Buffer, file: string): Base {
  * Writes the Base (the partition's state at its oldest segment) to the partition's folder. The write is
  * atomic and durable.
  */
-export async function writeBase(disk: Disk, folder: string, base: Base): Promise<void> {
+export async function writeBase(disk: Disk, folder: string, base: LogBase): Promise<void> {
   await replaceFile(disk, `${folder}/${BASE_FILE}`, formatBase(base))
 }
 
@@ -65,7 +65,7 @@ export async function writeBase(disk: Disk, folder: string, base: Base): Promise
  * Reads the Base (the partition's state at its oldest segment) from the partition's folder. Returns undefined
  * if there is no Base. A partition needs one only after its first segment was removed.
  */
-export async function readBase(disk: Disk, folder: string): Promise<Base | undefined> {
+export async function readBase(disk: Disk, folder: string): Promise<LogBase | undefined> {
   const path = `${folder}/${BASE_FILE}`
   const bytes = await readIfExists(disk, path)
   return bytes && parseBase(bytes, path)
@@ -77,13 +77,13 @@ export function* describeBase(bytes: Buffer, file: string): Generator<string> {
   yield* describeProducerSnapshot(snapshot, file)
 }
 
-function openBase(bytes: Buffer, file: string): Omit<Base, 'producers'> & { snapshot: Buffer } {
+function openBase(bytes: Buffer, file: string): Omit<LogBase, 'producers'> & { snapshot: Buffer } {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
   if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
   const votersEnd = HEADER_BYTES + body.readUInt32BE(12)
   if (votersEnd > body.length) throw new CorruptionError(file, HEADER_BYTES, 'its voters are cut off')
   return {
-    logStart: readInt64(body, 0, file),
+    logStart: readStoredInt64(body, 0, file),
     epochBefore: body.readInt32BE(8),
     voters: body.subarray(HEADER_BYTES, votersEnd),
     snapshot: body.subarray(votersEnd),

@@ -28,7 +28,7 @@ import {
   magicOf,
 } from '../../protocol/record-batch.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
-import type { Segment } from './segment.ts'
+import type { LogSegment } from './log-segment.ts'
 
 /** Number of bytes per read during the search for a batch. */
 const PROBE_BYTES = 16 << 10
@@ -38,7 +38,7 @@ const PROBE_BYTES = 16 << 10
  * the position of the next batch in the segment, or undefined if the segment has no later batch.
  */
 export async function findBatch(
-  segment: Segment,
+  segment: LogSegment,
   fileEnd: number,
   offset: number,
 ): Promise<number | undefined> {
@@ -68,7 +68,7 @@ interface IndexedPlace {
 }
 
 async function searchFrom(
-  segment: Segment,
+  segment: LogSegment,
   from: IndexedPlace,
   fileEnd: number,
   offset: number,
@@ -108,7 +108,7 @@ async function searchFrom(
  */
 export function checkBatches(
   epochs: LeaderEpochs,
-  segment: Segment,
+  segment: LogSegment,
   buffer: Buffer,
   position: number,
   mayHaveGaps: boolean,
@@ -135,7 +135,7 @@ export function checkBatches(
   }
 }
 
-function requireBatch(segment: Segment, buffer: Buffer, at: number, place: number, fileEnd: number): void {
+function requireBatch(segment: LogSegment, buffer: Buffer, at: number, place: number, fileEnd: number): void {
   const bytes = batchBytesOf(buffer, at)
   if (bytes < BATCH_HEADER_BYTES || magicOf(buffer, at) !== 2 || !hasPlausibleOffset(buffer, at)) {
     throw new CorruptionError(segment.path, place, 'no record batch begins here')
@@ -145,7 +145,7 @@ function requireBatch(segment: Segment, buffer: Buffer, at: number, place: numbe
 }
 
 function requireNext(
-  segment: Segment,
+  segment: LogSegment,
   buffer: Buffer,
   at: number,
   place: number,

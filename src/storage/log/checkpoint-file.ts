@@ -13,7 +13,7 @@ import { UnknownVersionError } from '../sealed-file.ts'
 
 const VERSION = 0
 
-export interface PartitionOffset {
+export interface OffsetCheckpointEntry {
   topic: string
   partition: number
   offset: number
@@ -36,11 +36,11 @@ export function parseCheckpoint<Entry>(
   const text = bytes.toString('latin1')
   if (!text.endsWith('\n')) throw new CorruptionError(file, bytes.length, 'its last line is cut off')
   const [version = '', count = '', ...lines] = text.slice(0, -1).split('\n')
-  const versionNumber = parseWhole(version)
+  const versionNumber = parseUnsigned(version)
   if (versionNumber === undefined) throw new CorruptionError(file, 0, 'its first line is not a version')
   if (versionNumber !== VERSION) throw new UnknownVersionError(file, versionNumber, VERSION)
   let at = version.length + 1
-  if (parseWhole(count) !== lines.length) {
+  if (parseUnsigned(count) !== lines.length) {
     throw new CorruptionError(file, at, `it should have ${count || 'no'} entries, but has ${lines.length}`)
   }
   at += count.length + 1
@@ -52,17 +52,17 @@ export function parseCheckpoint<Entry>(
   })
 }
 
-export function formatOffsetCheckpoint(entries: Iterable<PartitionOffset>): Buffer {
+export function formatOffsetCheckpoint(entries: Iterable<OffsetCheckpointEntry>): Buffer {
   return formatCheckpoint(
     Array.from(entries, ({ topic, partition, offset }) => `${topic} ${partition} ${offset}`),
   )
 }
 
-export function parseOffsetCheckpoint(bytes: Buffer, file: string): PartitionOffset[] {
+export function parseOffsetCheckpoint(bytes: Buffer, file: string): OffsetCheckpointEntry[] {
   return parseCheckpoint(bytes, file, fields => {
     const [topic, partitionText, offsetText] = fields
-    const partition = parseWhole(partitionText)
-    const offset = parseWhole(offsetText)
+    const partition = parseUnsigned(partitionText)
+    const offset = parseUnsigned(offsetText)
     if (fields.length !== 3 || !topic || partition === undefined || offset === undefined) return undefined
     return { topic, partition, offset }
   })
@@ -92,7 +92,7 @@ export function* describeOffsetCheckpoint(bytes: Buffer, file: string): Generato
 /**
  * Parses a number from 0 to 2^53−1 that is written in decimal digits. Returns undefined for any other text.
  */
-export function parseWhole(text: string | undefined): number | undefined {
+export function parseUnsigned(text: string | undefined): number | undefined {
   if (text === undefined || !/^\d{1,16}$/.test(text)) return undefined
   const value = Number(text)
   return Number.isSafeInteger(value) ? value : undefined

@@ -7,12 +7,12 @@
 import { CorruptionError, hasCode } from '../../base/disk.ts'
 import type { LogIdentity } from '../journal/journal-entry.ts'
 import type { LogEnvironment } from './log-environment.ts'
-import type { Segment } from './segment.ts'
+import type { LogSegment } from './log-segment.ts'
 
 /** The members of `PartitionLog` that this class uses. */
 interface DamagedLog {
   readonly identity: LogIdentity
-  readonly segments: readonly Segment[]
+  readonly segments: readonly LogSegment[]
   readonly isClosed: boolean
 }
 
@@ -20,16 +20,16 @@ export class DamagedSegments {
   readonly #environment: LogEnvironment
   readonly #log: DamagedLog
   /** Undefined while no segment is damaged, as in nearly all logs. */
-  #damage: { segments: Set<Segment>; repaired: PromiseWithResolvers<void> } | undefined
+  #damage: { segments: Set<LogSegment>; repaired: PromiseWithResolvers<void> } | undefined
 
   /** `known` is a segment in which the start has found damage. */
-  constructor(environment: LogEnvironment, log: DamagedLog, known?: Segment) {
+  constructor(environment: LogEnvironment, log: DamagedLog, known?: LogSegment) {
     this.#environment = environment
     this.#log = log
     if (known) this.add(known)
   }
 
-  *[Symbol.iterator](): Iterator<Segment> {
+  *[Symbol.iterator](): Iterator<LogSegment> {
     if (this.#damage) yield* this.#damage.segments
   }
 
@@ -37,12 +37,12 @@ export class DamagedSegments {
     return this.#damage === undefined
   }
 
-  has(segment: Segment): boolean {
+  has(segment: LogSegment): boolean {
     return this.#damage?.segments.has(segment) ?? false
   }
 
   /** Notes that a segment may be damaged, and tells the directory's listener. */
-  add(segment: Segment): void {
+  add(segment: LogSegment): void {
     if (this.#log.isClosed || segment.isDeleted) return
     this.#damage ??= { segments: new Set(), repaired: Promise.withResolvers() }
     this.#damage.segments.add(segment)
@@ -53,8 +53,8 @@ export class DamagedSegments {
    * Adds a segment if the error of a read proves damage. Without `segment`, the error must name its file.
    * Returns the segment.
    */
-  report(error: unknown, segment?: Segment): Segment | undefined {
-    if (!isDamage(error)) return undefined
+  report(error: unknown, segment?: LogSegment): LogSegment | undefined {
+    if (!isStorageDamage(error)) return undefined
     const file = error instanceof CorruptionError ? error.file : (error as NodeJS.ErrnoException).path
     const damaged = segment ?? this.#log.segments.find(({ path }) => path === file)
     if (damaged) this.add(damaged)
@@ -62,7 +62,7 @@ export class DamagedSegments {
   }
 
   /** Called when a segment is whole again, or no longer belongs to the log. */
-  delete(segment: Segment): void {
+  delete(segment: LogSegment): void {
     if (!this.#damage?.segments.delete(segment) || this.#damage.segments.size > 0) return
     this.#damage.repaired.resolve()
     this.#damage = undefined
@@ -75,6 +75,6 @@ export class DamagedSegments {
 }
 
 /** Returns whether an error says that stored bytes are wrong or lost, so that another try would not help. */
-export function isDamage(error: unknown): error is Error {
+export function isStorageDamage(error: unknown): error is Error {
   return error instanceof CorruptionError || hasCode(error, 'EIO') || hasCode(error, 'ENOENT')
 }

@@ -5,7 +5,7 @@
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
 import { Flight } from '../journal/flight.ts'
-import type { Segment } from './segment.ts'
+import type { LogSegment } from './log-segment.ts'
 
 /**
  * Size in bytes at which a flight (a group of appends that are written together) accepts no more batches. A
@@ -40,7 +40,7 @@ export class FlightQueue {
    * Returns the flight (group of appends) to which the next append belongs. Begins a new flight if the last
    * one is full, or belongs to another segment.
    */
-  open(segment: Segment, position: number, baseOffset: number): Flight {
+  open(segment: LogSegment, position: number, baseOffset: number): Flight {
     const last = this.#waiting.at(-1)
     if (last && last.segment === segment.baseOffset && last.bytes < FLIGHT_BYTES_MAX) return last
     const flight = new Flight(segment.baseOffset, position, baseOffset, segment.times)

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { CorruptionError } from '../../base/disk.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { describeGuard, GUARD_BLOCK_BYTES, Guard, GuardBuilder } from './guard.ts'
+import { describeGuard, GUARD_BLOCK_BYTES, GuardBuilder, SegmentGuard } from './guard.ts'
 
 const random = new SeededRandom(7)
 const BLOCK = GUARD_BLOCK_BYTES
 const SEGMENT = random.bytes(3 * BLOCK + 1_234)
 
-function guardOf(segment: Buffer): Guard {
+function guardOf(segment: Buffer): SegmentGuard {
   const builder = new GuardBuilder(500)
   builder.add(segment)
-  return Guard.parse(builder.format(), 'f')
+  return SegmentGuard.parse(builder.format(), 'f')
 }
 
 test('finds no damage in the bytes that it was built from, whatever pieces they are read in', () => {
@@ -20,7 +20,7 @@ test('finds no damage in the bytes that it was built from, whatever pieces they 
     builder.add(SEGMENT.subarray(at, end))
     at = end
   }
-  const guard = Guard.parse(builder.format(), 'f')
+  const guard = SegmentGuard.parse(builder.format(), 'f')
   expect(guard.baseOffset).toBe(500)
   expect(guard.segmentBytes).toBe(SEGMENT.length)
   expect(guard.blockCount).toBe(4)
@@ -77,9 +77,11 @@ test('guards an empty segment, and one of whole blocks', () => {
 test('can be written before the segment is complete', () => {
   const builder = new GuardBuilder(0)
   builder.add(SEGMENT.subarray(0, BLOCK + 10))
-  expect(Guard.parse(builder.format(), 'f').findDamage(0, SEGMENT.subarray(0, BLOCK + 10))).toBeUndefined()
+  expect(
+    SegmentGuard.parse(builder.format(), 'f').findDamage(0, SEGMENT.subarray(0, BLOCK + 10)),
+  ).toBeUndefined()
   builder.add(SEGMENT.subarray(BLOCK + 10))
-  expect(Guard.parse(builder.format(), 'f').findDamage(0, SEGMENT)).toBeUndefined()
+  expect(SegmentGuard.parse(builder.format(), 'f').findDamage(0, SEGMENT)).toBeUndefined()
 })
 
 test('detects damage in its own file', () => {
@@ -87,7 +89,7 @@ test('detects damage in its own file', () => {
   builder.add(SEGMENT)
   const bytes = builder.format()
   bytes[bytes.length - 1]! ^= 1
-  expect(() => Guard.parse(bytes, 'f')).toThrow(CorruptionError)
+  expect(() => SegmentGuard.parse(bytes, 'f')).toThrow(CorruptionError)
 })
 
 test('prints a line for each block', () => {

@@ -12,7 +12,7 @@
 import { invariant } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 
 export const GUARD_BLOCK_BYTES = 64 * 1024
@@ -56,12 +56,12 @@ export class GuardBuilder {
     const isOpen = this.#segmentBytes % GUARD_BLOCK_BYTES !== 0
     const sums = isOpen ? [...this.#sums, this.#openSum] : this.#sums
     const body = Buffer.alloc(HEADER_BYTES + sums.length * 4 + (endOffset === undefined ? 0 : END_BYTES))
-    writeInt64(body, 0, this.#baseOffset)
-    writeInt64(body, 8, this.#segmentBytes)
+    writeStoredInt64(body, 0, this.#baseOffset)
+    writeStoredInt64(body, 8, this.#segmentBytes)
     body.writeUInt32BE(GUARD_BLOCK_BYTES, 16)
     for (const [i, sum] of sums.entries()) body.writeUInt32BE(sum, HEADER_BYTES + i * 4)
     if (endOffset === undefined) return sealFile(MAGIC, 1, body)
-    writeInt64(body, body.length - END_BYTES, endOffset)
+    writeStoredInt64(body, body.length - END_BYTES, endOffset)
     return sealFile(MAGIC, VERSION, body)
   }
 
@@ -72,7 +72,7 @@ export class GuardBuilder {
 }
 
 /** The checksums of one segment, read from the segment's `.guard` file. */
-export class Guard {
+export class SegmentGuard {
   readonly baseOffset: number
   readonly segmentBytes: number
   /** Base offset of the next segment. Undefined in version 1. */
@@ -98,22 +98,22 @@ export class Guard {
    * Returns a guard without checksums, which accepts all bytes of the segment. Readers use it if the `.guard`
    * file is damaged.
    */
-  static none(baseOffset: number, segmentBytes: number): Guard {
-    return new Guard(baseOffset, segmentBytes, 1, Buffer.alloc(0))
+  static none(baseOffset: number, segmentBytes: number): SegmentGuard {
+    return new SegmentGuard(baseOffset, segmentBytes, 1, Buffer.alloc(0))
   }
 
-  static parse(bytes: Buffer, file: string): Guard {
+  static parse(bytes: Buffer, file: string): SegmentGuard {
     const { version, body } = openSealedFile(MAGIC, VERSION, bytes, file)
     const sumsEnd = body.length - (version === 1 ? 0 : END_BYTES)
     if (sumsEnd < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
-    const segmentBytes = readInt64(body, 8, file)
+    const segmentBytes = readStoredInt64(body, 8, file)
     const blockBytes = body.readUInt32BE(16)
     const sums = body.subarray(HEADER_BYTES, sumsEnd)
     if (blockBytes === 0 || segmentBytes < 0 || sums.length !== Math.ceil(segmentBytes / blockBytes) * 4) {
       throw new CorruptionError(file, HEADER_BYTES, 'its table does not match the size of its segment')
     }
-    const endOffset = version === 1 ? undefined : readInt64(body, sumsEnd, file)
-    return new Guard(readInt64(body, 0, file), segmentBytes, blockBytes, sums, endOffset)
+    const endOffset = version === 1 ? undefined : readStoredInt64(body, sumsEnd, file)
+    return new SegmentGuard(readStoredInt64(body, 0, file), segmentBytes, blockBytes, sums, endOffset)
   }
 
   get blockCount(): number {
@@ -153,9 +153,9 @@ export class Guard {
 }
 
 /** Returns the end offset in a `.guard` file. Returns undefined if there is none, or the file is damaged. */
-export function endOffsetOf(bytes: Buffer | undefined): number | undefined {
+export function guardEndOffsetOf(bytes: Buffer | undefined): number | undefined {
   try {
-    return bytes && Guard.parse(bytes, 'guard').endOffset
+    return bytes && SegmentGuard.parse(bytes, 'guard').endOffset
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     return undefined
@@ -163,7 +163,7 @@ export function endOffsetOf(bytes: Buffer | undefined): number | undefined {
 }
 
 export function* describeGuard(bytes: Buffer, file: string): Generator<string> {
-  const guard = Guard.parse(bytes, file)
+  const guard = SegmentGuard.parse(bytes, file)
   const [version, end] = guard.endOffset === undefined ? [1, ''] : [VERSION, ` endOffset: ${guard.endOffset}`]
   yield `version: ${version} baseOffset: ${guard.baseOffset}${end} segmentBytes: ${guard.segmentBytes} blocks: ${guard.blockCount}`
   for (let block = 0; block < guard.blockCount; block++) {

@@ -5,7 +5,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Flight } from '../journal/flight.ts'
-import type { Place } from './recovery/known-place.ts'
+import type { LogPosition } from './recovery/known-position.ts'
 
 export class LandedFlights {
   #flights: Flight[] = []
@@ -25,12 +25,12 @@ export class LandedFlights {
   }
 
   /** Commits the flights that end at `endOffset` or before. Returns where the last of them ends. */
-  commitTo(endOffset: number): Place | undefined {
+  commitTo(endOffset: number): LogPosition | undefined {
     const flights = this.#flights
     let count = 0
     while (count < flights.length && flights[count]!.endOffset <= endOffset) flights[count++]!.commit()
     if (count === 0) return undefined
-    const end = endOf(flights[count - 1]!)
+    const end = flightEndOf(flights[count - 1]!)
     if (count === flights.length) flights.length = 0
     else flights.splice(0, count)
     return end
@@ -49,6 +49,6 @@ export class LandedFlights {
 }
 
 /** Returns the place at which a flight (a group of appends) ends. */
-export function endOf({ segment, position, bytes, endOffset }: Flight): Place {
+export function flightEndOf({ segment, position, bytes, endOffset }: Flight): LogPosition {
   return { segment, position: position + bytes, endOffset }
 }

@@ -11,7 +11,7 @@
 import { invariant } from '../../base/assert.ts'
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { formatCheckpoint, parseCheckpoint, parseWhole } from './checkpoint-file.ts'
+import { formatCheckpoint, parseCheckpoint, parseUnsigned } from './checkpoint-file.ts'
 
 export interface EpochStart {
   epoch: number
@@ -41,8 +41,8 @@ export class LeaderEpochs {
   static parse(bytes: Buffer, file: string): LeaderEpochs {
     const epochs = new LeaderEpochs()
     epochs.#starts = parseCheckpoint(bytes, file, fields => {
-      const epoch = parseWhole(fields[0])
-      const startOffset = parseWhole(fields[1])
+      const epoch = parseUnsigned(fields[0])
+      const startOffset = parseUnsigned(fields[1])
       if (fields.length !== 2 || epoch === undefined || epoch > EPOCH_MAX || startOffset === undefined)
         return undefined
       return { epoch, startOffset }

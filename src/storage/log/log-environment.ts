@@ -3,13 +3,13 @@ import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Inflater } from '../../protocol/inflater.ts'
+import type { Decompressor } from '../../protocol/decompressor.ts'
 import type { FileHandles } from '../file-handles.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogIdentity } from '../journal/journal-entry.ts'
 import type { ProducerStateOptions } from './producers/producer-state.ts'
 import type { ReadAhead } from './read-ahead.ts'
-import type { Slabs } from './tail/slabs.ts'
+import type { SlabAllocator } from './tail/slab-allocator.ts'
 import type { TailCache } from './tail-cache.ts'
 
 /** Services and limits that the logs of one directory share. */
@@ -20,7 +20,7 @@ export interface LogEnvironment {
   readonly handles: FileHandles
   readonly pool: BufferPool
   readonly cache: TailCache
-  readonly slabs: Slabs
+  readonly slabs: SlabAllocator
   readonly readAhead: ReadAhead
   readonly journal: Journal
   /**
@@ -29,7 +29,7 @@ export interface LogEnvironment {
    */
   readonly producers: ProducerStateOptions
   /** Opens stored batches, and has the limits for new ones. */
-  readonly inflater: Inflater
+  readonly decompressor: Decompressor
   /** Path of the log directory. */
   readonly root: string
   /**
@@ -59,5 +59,5 @@ export interface LogEnvironment {
   /** Called for each read that finds damage in a segment, even if the damage is known. */
   onDamage?: (log: LogIdentity, baseOffset: number) => void
   /** Adds to the number of bytes that were written directly to a segment, and not to the journal. */
-  noteDirectBytes(bytes: number): void
+  recordDirectBytes(bytes: number): void
 }

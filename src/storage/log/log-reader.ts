@@ -21,8 +21,8 @@ import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../protocol/r
 import { checkBatches, findBatch } from './checked-batches.ts'
 import type { DamagedSegments } from './damaged-segments.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
+import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import type { FilePiece, ReadAhead } from './read-ahead.ts'
-import { type Segment, SegmentGoneError } from './segment.ts'
 import type { TailEntry } from './tail-cache.ts'
 
 /** The result of a read: consecutive batches from a log. */
@@ -38,7 +38,7 @@ export interface LogSlice {
 /** The members of `PartitionLog` that a read uses. */
 export interface ReadableLog {
   readonly folder: string
-  readonly segments: readonly Segment[]
+  readonly segments: readonly LogSegment[]
   readonly epochs: LeaderEpochs
   readonly readAhead: ReadAhead
   readonly startOffset: number
@@ -48,7 +48,7 @@ export interface ReadableLog {
   readonly isClosed: boolean
   readonly replacing: Promise<void> | undefined
   tailFrom(offset: number): readonly TailEntry[] | undefined
-  readableEnd(segment: Segment): number
+  readableEnd(segment: LogSegment): number
 }
 
 /**
@@ -199,7 +199,7 @@ async function readSegments(
   return { parts: [], refs: [], bytes: 0, nextOffset: offset }
 }
 
-function segmentsFrom(log: ReadableLog, offset: number): Segment[] {
+function segmentsFrom(log: ReadableLog, offset: number): LogSegment[] {
   const { segments } = log
   let low = 0
   let high = segments.length - 1
@@ -215,7 +215,7 @@ type FileSlice = LogSlice & { isBlocked?: boolean }
 
 async function readSegment(
   log: ReadableLog,
-  segment: Segment,
+  segment: LogSegment,
   offset: number,
   bytesMax: number,
   limit: number,
@@ -236,7 +236,7 @@ async function readSegment(
   const next = position + addBatches(slice, piece.buffer, offset, bytesMax, limit, needsOne)
   slice.isBlocked = slice.bytes === 0 && slice.nextOffset === offset
   if (slice.nextOffset === offset) return slice
-  segment.noteNext(slice.nextOffset, next)
+  segment.cacheNextPosition(slice.nextOffset, next)
   // This reader has continued where an earlier read ended. It will probably also need the next piece of the
   // file, which is therefore read in advance.
   if (expected !== undefined && next + BATCH_HEADER_BYTES < fileEnd) {
@@ -253,7 +253,7 @@ async function readSegment(
  * offset, because a file that was cut between two batches has no other sign of damage.
  */
 async function atEnd(
-  segment: Segment,
+  segment: LogSegment,
   fileEnd: number,
   offset: number,
   empty: FileSlice,
@@ -276,7 +276,7 @@ interface PieceBounds {
  */
 async function readPiece(
   log: ReadableLog,
-  segment: Segment,
+  segment: LogSegment,
   position: number,
   length: number,
   bounds: PieceBounds,
@@ -297,7 +297,7 @@ async function readPiece(
  */
 async function readUpToDamage(
   log: ReadableLog,
-  segment: Segment,
+  segment: LogSegment,
   position: number,
   length: number,
   bounds: PieceBounds,
@@ -312,7 +312,7 @@ async function readUpToDamage(
 
 async function readChecked(
   log: ReadableLog,
-  segment: Segment,
+  segment: LogSegment,
   position: number,
   length: number,
   { fileEnd, first }: PieceBounds,
@@ -336,7 +336,7 @@ async function readChecked(
  * read would have to read this batch again.
  */
 async function lengthToRead(
-  segment: Segment,
+  segment: LogSegment,
   position: number,
   fileEnd: number,
   bytesMax: number,

@@ -71,7 +71,7 @@ export const DEFAULT_LOG_SETTINGS: LogSettings = {
 export const KEEP_EVERYTHING: LogSettings = { ...DEFAULT_LOG_SETTINGS, isDeleted: false, isCompacted: false }
 
 /** Returns `own`, changed so that the log deletes nothing that it would keep with `other`. */
-export function keepingMost(own: LogSettings, other: LogSettings): LogSettings {
+export function withLongestRetention(own: LogSettings, other: LogSettings): LogSettings {
   return {
     ...own,
     ...longerRetention(own, other),

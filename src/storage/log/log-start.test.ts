@@ -10,7 +10,7 @@ import {
   segmentFiles,
 } from '../../../test/support/fixtures/one-log.ts'
 import { readBase } from './base-file.ts'
-import { removeLeftovers, segmentsBelowStart, setSegmentsAside } from './log-start.ts'
+import { markSegmentsDeleted, removeDeletedSegments, segmentsBelowStart } from './log-start.ts'
 
 /**
  * Opens a log with four segments, at offsets 0, 3, 6 and 9. Each segment has three records. The last segment
@@ -30,7 +30,7 @@ function threeRecords(base: number) {
 async function removeBelowStart({ log, directory }: OneLog): Promise<string[]> {
   log.markDirty()
   await directory.checkpoint()
-  return setSegmentsAside(log, directory.environment, segmentsBelowStart(log))
+  return markSegmentsDeleted(log, directory.environment, segmentsBelowStart(log))
 }
 
 async function reopen({ disk, clock }: OneLog): Promise<OneLog> {
@@ -163,7 +163,7 @@ test('the next start finishes a removal that a crash has interrupted', async () 
   await one.log.moveStart(7)
   await removeBelowStart(one)
   const again = await reopen(one)
-  await removeLeftovers(again.log, again.directory.environment)
+  await removeDeletedSegments(again.log, again.directory.environment)
   const files = await segmentFiles(again.disk)
   expect(files.filter(name => name.endsWith('.deleted'))).toEqual([])
   expect(files.filter(name => name.endsWith('.log'))).toEqual(['6.log', '9.log'])
@@ -192,7 +192,7 @@ test('a power cut before any change of a removal loses nothing after the start',
       [7, 8, 9, 10, 11].map(offset => `${offset} k${offset}=v${offset}`),
     )
     await removeBelowStart(again)
-    await removeLeftovers(again.log, again.directory.environment)
+    await removeDeletedSegments(again.log, again.directory.environment)
     const logs = (await segmentFiles(again.disk)).filter(name => name.endsWith('.log'))
     expect(logs, `change ${number}`).toEqual(['6.log', '9.log'])
   }

@@ -9,22 +9,22 @@
  *    remaining segment.
  * 3. The files of the segments get the suffix `.deleted`. The caller deletes them later.
  *
- * If a crash interrupts these steps, `removeLeftovers` deletes the remaining files after the restart.
+ * If a crash interrupts these steps, `removeDeletedSegments` deletes the remaining files after the restart.
  */
 import { removeIfExists } from '../../base/disk.ts'
 import { writeBase } from './base-file.ts'
 import type { LogEnvironment } from './log-environment.ts'
+import type { LogSegment } from './log-segment.ts'
 import type { PartitionLog } from './partition-log.ts'
 import { type ProducerEntry, parseProducerSnapshot } from './producers/producer-snapshot.ts'
 import { readUnlessDamaged } from './recovery/restored-files.ts'
-import type { Segment } from './segment.ts'
 import { parseSegmentName, segmentName } from './segment-names.ts'
 
 /**
  * Returns the segments that are entirely below the log start. Never returns the active segment, or the
  * segment with the last committed append.
  */
-export function segmentsBelowStart(log: PartitionLog): Segment[] {
+export function segmentsBelowStart(log: PartitionLog): LogSegment[] {
   const { segments, startOffset } = log
   const lastCommitted = log.committedPlace.segment
   let count = 0
@@ -37,10 +37,10 @@ export function segmentsBelowStart(log: PartitionLog): Segment[] {
  * files. Returns the new paths. The caller must delete these files later. Call this function inside
  * `log.takeTurn`, and only after a checkpoint with the new log start.
  */
-export async function setSegmentsAside(
+export async function markSegmentsDeleted(
   log: PartitionLog,
   environment: LogEnvironment,
-  gone: readonly Segment[],
+  gone: readonly LogSegment[],
 ): Promise<string[]> {
   const first = log.segments[gone.length]
   if (gone.length === 0 || !first || log.isClosed || log.isPinned) return []
@@ -55,7 +55,7 @@ export async function setSegmentsAside(
 /**
  * Writes the Base: the state of the partition at the beginning of `first`, which will be the oldest segment.
  */
-async function writeBaseAt(log: PartitionLog, { disk }: LogEnvironment, first: Segment): Promise<void> {
+async function writeBaseAt(log: PartitionLog, { disk }: LogEnvironment, first: LogSegment): Promise<void> {
   const logStart = first.baseOffset
   await first.sealing?.catch(() => {})
   await writeBase(disk, log.path, {
@@ -104,7 +104,7 @@ async function renameFilesBelow(
 /**
  * Deletes files of removed segments that still exist because the broker was stopped before it deleted them.
  */
-export async function removeLeftovers(log: PartitionLog, { disk }: LogEnvironment): Promise<void> {
+export async function removeDeletedSegments(log: PartitionLog, { disk }: LogEnvironment): Promise<void> {
   if (!log.hasFolder || log.isClosed) return
   const first = log.segments[0]?.baseOffset ?? 0
   for (const name of await disk.list(log.path)) {

@@ -27,15 +27,15 @@ import { hasCode } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { recordCountOf } from '../../protocol/record-batch.ts'
 import type { Flight } from '../journal/flight.ts'
-import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
+import { JournalEntryKind, type LogIdentity } from '../journal/journal-entry.ts'
 import type { JournalSource } from '../journal/journal-source.ts'
 import { FlightQueue } from './flight-queue.ts'
-import { endOf } from './landed-flights.ts'
+import { flightEndOf } from './landed-flights.ts'
 import type { LogEnvironment } from './log-environment.ts'
+import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
-import type { Segment } from './segment.ts'
 import { LogTail } from './tail/log-tail.ts'
-import { Unsynced } from './unsynced.ts'
+import { UnsyncedWrites } from './unsynced-writes.ts'
 
 /** The part of a `PartitionLog` that its writer needs. */
 export interface WrittenLog {
@@ -48,7 +48,7 @@ export interface WrittenLog {
   /** Creates the partition's folder if it is missing. */
   makeFolder(): Promise<void>
   /** Returns the segment that begins at this offset. Undefined if it was removed or replaced. */
-  findSegment(baseOffset: number): Segment | undefined
+  findSegment(baseOffset: number): LogSegment | undefined
   /** Registers work on the log's files. */
   usingFiles<T>(work: Promise<T>): Promise<T>
   /** Called when a flight (a group of appends) has landed. */
@@ -68,7 +68,7 @@ export class LogWriter implements JournalSource {
   readonly #environment: LogEnvironment
   readonly #log: WrittenLog
   readonly #flights = new FlightQueue()
-  readonly #unsynced: Unsynced
+  readonly #unsynced: UnsyncedWrites
   /** The newest batches of the log, in memory. */
   readonly tail: LogTail
   /** True from the time at which the journal knows of waiting appends until it takes them. */
@@ -84,7 +84,7 @@ export class LogWriter implements JournalSource {
   constructor(environment: LogEnvironment, log: WrittenLog) {
     this.#environment = environment
     this.#log = log
-    this.#unsynced = new Unsynced(environment.clock)
+    this.#unsynced = new UnsyncedWrites(environment.clock)
     this.tail = new LogTail(environment, this)
   }
 
@@ -97,7 +97,7 @@ export class LogWriter implements JournalSource {
    * belongs. If the batch is in pooled memory, `ref` is the reference on this memory.
    */
   add(
-    segment: Segment,
+    segment: LogSegment,
     batch: Buffer,
     baseOffset: number,
     endOffset: number,
@@ -234,7 +234,7 @@ export class LogWriter implements JournalSource {
     syncing.catch(error => this.#environment.fail(error))
     if (!(await syncing) && !waitsForMark) return
     const { identity, term } = this.#log
-    const mark = { kind: EntryKind.MARK, segment, position, offset: endOffset, epoch: term }
+    const mark = { kind: JournalEntryKind.MARK, segment, position, offset: endOffset, epoch: term }
     if (waitsForMark) await journal.writeUnsynced(identity, mark)
     else journal.attach(identity, mark)
   }
@@ -304,7 +304,7 @@ export class LogWriter implements JournalSource {
       ref.release()
     }
     this.#unsynced.wroteDirectly(segment, flight)
-    this.#environment.noteDirectBytes(flight.bytes)
+    this.#environment.recordDirectBytes(flight.bytes)
     for (const own of flight.refs) own.release()
     this.#log.land(flight)
   }
@@ -334,7 +334,7 @@ export class LogWriter implements JournalSource {
       // Without the mark, a segment that loses these batches would look as if it had never had them.
       // A failed sync takes the directory offline, which the flights report below.
       if (written.some(flight => flight.sync))
-        await this.syncSegments(endOf(written.at(-1)!), { waitsForMark: true }).catch(() => {})
+        await this.syncSegments(flightEndOf(written.at(-1)!), { waitsForMark: true }).catch(() => {})
       const { failure } = this.#environment.journal
       for (const flight of written.splice(0, count)) {
         if (failure) abort(flight, new KafkaError('KAFKA_STORAGE_ERROR', failure.message))
@@ -350,7 +350,7 @@ export class LogWriter implements JournalSource {
       file.write(flight.position, flight.parts),
     )
     this.#unsynced.wroteDirectly(segment, flight)
-    this.#environment.noteDirectBytes(flight.bytes)
+    this.#environment.recordDirectBytes(flight.bytes)
   }
 
   #keepCopy(flight: Flight, bytes: Buffer, isWritten: boolean): void {
@@ -404,7 +404,7 @@ export class LogWriter implements JournalSource {
     }
   }
 
-  #requireSegment(baseOffset: number): Segment {
+  #requireSegment(baseOffset: number): LogSegment {
     const segment = this.#log.findSegment(baseOffset)
     if (!segment) throw new Error(`segment ${baseOffset} of a log with appends is gone`)
     return segment

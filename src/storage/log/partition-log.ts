@@ -22,32 +22,32 @@
  */
 import { invariant } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
+import type { Decompressor } from '../../protocol/decompressor.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Inflater } from '../../protocol/inflater.ts'
 import { baseOffsetOf, lastOffsetDeltaOf, leaderEpochOf, stampBatch } from '../../protocol/record-batch.ts'
 import { type Flight, recoveredFlight } from '../journal/flight.ts'
-import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
+import { JournalEntryKind, type LogIdentity } from '../journal/journal-entry.ts'
 import type { AbortedIndex } from './aborted-index.ts'
-import type { Base } from './base-file.ts'
+import type { LogBase } from './base-file.ts'
 import { DamagedSegments } from './damaged-segments.ts'
 import { EpochsFile } from './epochs-file.ts'
-import { endOf, LandedFlights } from './landed-flights.ts'
+import { flightEndOf, LandedFlights } from './landed-flights.ts'
 import { LEADER_EPOCH_FILE, type LeaderEpochs } from './leader-epochs.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import { type LogSlice, type ReadableLog, readLog } from './log-reader.ts'
+import { LogSegment, needsRoll, type UnsealedSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import { LogWriter, type WrittenLog } from './log-writer.ts'
 import { makePartitionFolder } from './partition-metadata.ts'
 import type { ProducerState } from './producers/producer-state.ts'
 import type { ReadAhead } from './read-ahead.ts'
-import type { Place } from './recovery/known-place.ts'
+import type { LogPosition } from './recovery/known-position.ts'
 import type { LogState } from './recovery/recovery.ts'
-import { type RestartedLog, restartLog, type StateBefore } from './restart.ts'
-import { needsRoll, Segment, type UnsealedSegment } from './segment.ts'
+import { type LogRestartState, type RestartedLog, restartLog } from './restart.ts'
 import type { TailEntry } from './tail-cache.ts'
 import { removeFromDisk, type TruncatedLog, truncateLog } from './truncation.ts'
 
-export interface Appended {
+export interface LogAppendResult {
   baseOffset: number
   flight: Flight
 }
@@ -90,15 +90,15 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   spareBytes = 0
   readonly #environment: LogEnvironment
   readonly #writer: LogWriter
-  readonly #segments: Segment[]
+  readonly #segments: LogSegment[]
   #settings: LogSettings
   #startOffset: number
   #durableStart: number
   #endOffset: number
   /** End of what has landed, with its position in the segment's file. */
-  #durable: Place
+  #durable: LogPosition
   /** End of what is committed, with its position in the segment's file. */
-  #committed: Place
+  #committed: LogPosition
   /** Flights (groups of appends) that have landed but are not committed, oldest first. */
   readonly #uncommitted = new LandedFlights()
   #unsealed: UnsealedSegment[] = []
@@ -155,8 +155,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.identity.partition
   }
 
-  get inflater(): Inflater {
-    return this.#environment.inflater
+  get decompressor(): Decompressor {
+    return this.#environment.decompressor
   }
 
   get root(): string {
@@ -201,12 +201,12 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.epochs.latestEpoch
   }
 
-  get segments(): readonly Segment[] {
+  get segments(): readonly LogSegment[] {
     return this.#segments
   }
 
   /** The segment that gets the next append. Undefined if the log has no segment. */
-  get active(): Segment | undefined {
+  get active(): LogSegment | undefined {
     return this.#segments[this.#segments.length - 1]
   }
 
@@ -267,7 +267,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * The place up to which the log must exist after a crash, once its files are synced. During a truncation,
    * the uncommitted records may or may not exist.
    */
-  get durablePlace(): Readonly<Place> {
+  get durablePlace(): Readonly<LogPosition> {
     return this.isTruncating ? this.#committed : this.#durable
   }
 
@@ -285,7 +285,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   /** The place up to which everything is committed. */
-  get committedPlace(): Readonly<Place> {
+  get committedPlace(): Readonly<LogPosition> {
     return this.#committed
   }
 
@@ -305,7 +305,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * The caller must not change the batch after this call. If the batch is in pooled memory, `ref` is the
    * reference on this memory. The log retains it until the batch is written.
    */
-  append(batch: Buffer, epoch: number, ref: BufferRef | null = null): Appended {
+  append(batch: Buffer, epoch: number, ref: BufferRef | null = null): LogAppendResult {
     this.requireUsable()
     const { full } = this.#environment
     if (full && this.spareBytes <= 0) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
@@ -322,13 +322,13 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     this.#add(batch, leaderEpochOf(batch, 0), ref)
   }
 
-  #add(batch: Buffer, epoch: number, ref: BufferRef | null): Appended {
+  #add(batch: Buffer, epoch: number, ref: BufferRef | null): LogAppendResult {
     const baseOffset = this.#endOffset
     const endOffset = baseOffset + lastOffsetDeltaOf(batch, 0) + 1
     const segment = this.#segmentFor(batch, endOffset - 1)
     const position = segment.sizeBytes
     const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, ref)
-    segment.note(batch, 0, position, this.#settings.indexIntervalBytes)
+    segment.indexBatch(batch, 0, position, this.#settings.indexIntervalBytes)
     if (this.#environment.full) this.spareBytes -= batch.length
     // The oldest batches of a log from Kafka may have no epoch.
     if (epoch >= 0) this.epochs.assign(epoch, baseOffset)
@@ -378,7 +378,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
 
   land(flight: Flight): void {
     this.#isDirty = true
-    this.#durable = endOf(flight)
+    this.#durable = flightEndOf(flight)
     this.#uncommitted.add(flight)
     flight.land()
     if (this.onLanded) this.onLanded()
@@ -446,7 +446,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * Ends the log at a place, in memory only. `last` is the segment in which the log then ends; it may replace
    * one that begins at the same offset.
    */
-  endAt(last: Segment, endOffset: number): void {
+  endAt(last: LogSegment, endOffset: number): void {
     const index = this.#segments.findIndex(({ baseOffset }) => baseOffset >= last.baseOffset)
     this.#segments.splice(index, Infinity, last)
     this.#unsealed = this.#unsealed.filter(({ segment }) => segment.baseOffset < last.baseOffset)
@@ -469,7 +469,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * Resolves when this is durable. The caller has refused the waiting appends, and appends nothing until
    * then.
    */
-  async restartAt({ offset, epochBefore, producers }: StateBefore): Promise<void> {
+  async restartAt({ offset, epochBefore, producers }: LogRestartState): Promise<void> {
     await this.settle()
     while (this.#fileWork.size > 0) await this.settle()
     this.requireUsable()
@@ -481,10 +481,10 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   /** Empties the log, in memory only. Returns the old segments. */
-  beginAgain({ logStart, epochBefore, producers }: Base, restart: string): Segment[] {
+  beginAgain({ logStart, epochBefore, producers }: LogBase, restart: string): LogSegment[] {
     this.#restart = restart
     this.#rewinds++
-    const first = Segment.create(this.#environment, this.path, logStart)
+    const first = LogSegment.create(this.#environment, this.path, logStart)
     const old = this.#segments.splice(0, Infinity, first)
     this.#unsealed = []
     this.aborted.dropBelow(Infinity)
@@ -532,7 +532,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * Returns the position at which a read of the segment's file must end. Later batches are still in memory,
    * or have not landed yet.
    */
-  readableEnd(segment: Segment): number {
+  readableEnd(segment: LogSegment): number {
     const { first } = this.#writer.tail
     if (first?.segment === segment.baseOffset) return first.position
     if (segment.baseOffset === this.#durable.segment) return this.#durable.position
@@ -572,7 +572,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     }
     // The log start is written even if it has not changed, because an earlier move may not be durable yet.
     const place = { segment: 0, position: 0, epoch: 0, offset: this.#startOffset }
-    await this.#environment.journal.write(this.identity, { ...place, kind: EntryKind.LOG_START })
+    await this.#environment.journal.write(this.identity, { ...place, kind: JournalEntryKind.LOG_START })
     // The log may have begun again at a lower offset in the meantime.
     const before = this.#durableStart
     this.#durableStart = Math.min(Math.max(before, place.offset), this.#startOffset)
@@ -669,24 +669,24 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     this.#hasFolder = true
   }
 
-  findSegment(baseOffset: number): Segment | undefined {
+  findSegment(baseOffset: number): LogSegment | undefined {
     for (let i = this.#segments.length - 1; i >= 0; i--) {
       if (this.#segments[i]!.baseOffset === baseOffset) return this.#segments[i]
     }
     return undefined
   }
 
-  #segmentFor(batch: Buffer, lastOffset: number): Segment {
+  #segmentFor(batch: Buffer, lastOffset: number): LogSegment {
     const active = this.active
     if (active && !needsRoll(this, active, batch, lastOffset)) return active
     return this.roll()
   }
 
   /** Starts a new segment at the end of the log. */
-  roll(): Segment {
+  roll(): LogSegment {
     const sealed = this.active
     if (sealed?.sizeBytes === 0) return sealed
-    const segment = Segment.create(this.#environment, this.path, this.#endOffset)
+    const segment = LogSegment.create(this.#environment, this.path, this.#endOffset)
     this.#segments.push(segment)
     if (sealed) {
       sealed.endOffset = this.#endOffset
@@ -715,8 +715,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * If this fails, the directory goes offline, and the next start repairs the folder.
    */
   replaceSegments(
-    old: readonly Segment[],
-    next: readonly Segment[],
+    old: readonly LogSegment[],
+    next: readonly LogSegment[],
     swap: () => Promise<void>,
   ): Promise<void> {
     return this.whileReplacing(async () => {
@@ -747,7 +747,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   /**
    * Removes segments from the beginning of the log, in memory only, and prepares the removal of their files.
    */
-  async forgetSegments(gone: readonly Segment[]): Promise<void> {
+  async forgetSegments(gone: readonly LogSegment[]): Promise<void> {
     invariant(gone.at(-1) === this.#segments[gone.length - 1], 'the oldest segments are removed first')
     this.#segments.splice(0, gone.length)
     this.aborted.dropBelow(this.#segments[0]!.baseOffset)

@@ -8,7 +8,7 @@
 import { invariant } from '../../base/assert.ts'
 import { CorruptionError, type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
-import { parseWhole } from './checkpoint-file.ts'
+import { parseUnsigned } from './checkpoint-file.ts'
 
 export const PARTITION_METADATA_FILE = 'partition.metadata'
 const VERSION = 0
@@ -23,7 +23,7 @@ export function formatPartitionMetadata(topicId: Buffer): Buffer {
 /** Returns the topic id from the content of the file. */
 export function parsePartitionMetadata(bytes: Buffer, file: string): Buffer {
   const match = /^version: (\d+)\r?\ntopic_id: ([A-Za-z0-9_-]{22})\r?\n?$/.exec(bytes.toString('latin1'))
-  const version = parseWhole(match?.[1])
+  const version = parseUnsigned(match?.[1])
   if (!match || version === undefined)
     throw new CorruptionError(file, 0, 'it does not contain a version and a topic id')
   if (version !== VERSION) throw new UnknownVersionError(file, version, VERSION)

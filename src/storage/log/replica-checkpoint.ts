@@ -10,7 +10,7 @@ import type { LogIdentity } from '../journal/journal-entry.ts'
  * The state that a replica must remember to take part in elections (Raft figure 2, "persistent state"). The
  * cluster decides the values; storage makes them durable.
  */
-export interface HardState {
+export interface ReplicaHardState {
   readonly term: number
   /** Replica for which this one voted in `term`, or null if it has not voted. */
   readonly vote: string | null
@@ -31,7 +31,7 @@ export interface OffsetAndEpoch {
 }
 
 /** The remains of a replica that must not vote any more: the newest term of its log, and the log end. */
-export interface Loss {
+export interface ReplicaLoss {
   readonly term: number
   readonly endOffset: number
   /** True if the log has committed records that the other replicas lack. Its folder is then never deleted. */
@@ -63,7 +63,7 @@ export interface AbortedSummary {
 }
 
 /** The entry of one replica in the checkpoint of its log directory. */
-export interface ReplicaCheckpoint extends LogIdentity, HardState {
+export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
   topic: string
   /**
    * The newest record of the metadata log when the replica was added to this directory. Undefined for
@@ -122,11 +122,11 @@ export interface ReplicaCheckpoint extends LogIdentity, HardState {
    * Set if the replica may have forgotten records or votes that it has confirmed, for example because its log
    * was cut. It must not vote then. The value says how much it still has.
    */
-  lost?: Loss | undefined
+  lost?: ReplicaLoss | undefined
 }
 
 /** The hard state of a replica that has never heard of a leader. Its first term is 0, as in Kafka. */
-export const NO_HARD_STATE: HardState = {
+export const NO_HARD_STATE: ReplicaHardState = {
   term: -1,
   vote: null,
   voters: { version: -1, members: [], learners: [] },

@@ -18,20 +18,20 @@
  */
 import { pause } from '../../base/clock.ts'
 import { hasCode, removeIfExists, replaceFile } from '../../base/disk.ts'
-import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
-import { type Base, formatBase, parseBase, writeBase } from './base-file.ts'
+import { JournalEntryKind, type LogIdentity } from '../journal/journal-entry.ts'
+import { formatBase, type LogBase, parseBase, writeBase } from './base-file.ts'
 import { EpochsFile } from './epochs-file.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from './leader-epochs.ts'
 import type { LogEnvironment } from './log-environment.ts'
+import { LogSegment } from './log-segment.ts'
 import { formatProducerSnapshot, type ProducerEntry } from './producers/producer-snapshot.ts'
-import { Segment } from './segment.ts'
 import { parseSegmentName, segmentName } from './segment-names.ts'
 
 /** Time until the next attempt if the disk is full. */
 const RETRY_MS = 200
 
 /** The state of a leader's log at an offset. A follower's log can begin again there. */
-export interface StateBefore {
+export interface LogRestartState {
   readonly offset: number
   /** Leader epoch of the last record before `offset`, or −1 if it is unknown. */
   readonly epochBefore: number
@@ -42,31 +42,35 @@ export interface StateBefore {
 export interface RestartedLog {
   readonly identity: LogIdentity
   readonly path: string
-  readonly active: Segment | undefined
+  readonly active: LogSegment | undefined
   readonly epochsFile: EpochsFile
   makeFolder(): Promise<void>
   /** Empties the log in memory. Returns the old segments. `restart` is the Base for the next checkpoint. */
-  beginAgain(base: Base, restart: string): Segment[]
+  beginAgain(base: LogBase, restart: string): LogSegment[]
   /** Called when all files belong to the new log. */
   endRestart(): void
 }
 
 /** Restarts a log. Resolves when this is durable. The caller appends nothing until then. */
-export async function restartLog(log: RestartedLog, environment: LogEnvironment, base: Base): Promise<void> {
+export async function restartLog(
+  log: RestartedLog,
+  environment: LogEnvironment,
+  base: LogBase,
+): Promise<void> {
   const bytes = formatBase(base)
-  const note = (kind: EntryKind) => {
+  const note = (kind: JournalEntryKind) => {
     const { logStart, epochBefore } = base
     const place = { segment: logStart, position: 0, offset: logStart, epoch: epochBefore }
     return environment.journal.write(log.identity, { ...place, kind }, bytes)
   }
   const old = log.beginAgain(base, bytes.toString('base64'))
-  await Promise.all([note(EntryKind.RESTART), ...old.map(segment => segment.retire())])
+  await Promise.all([note(JournalEntryKind.RESTART), ...old.map(segment => segment.retire())])
   await whenRoom(environment, async () => {
     await log.makeFolder()
     await prepareFiles(environment, log.path, log.active!, base, log.epochsFile)
   })
   log.endRestart()
-  await note(EntryKind.RESTARTED)
+  await note(JournalEntryKind.RESTARTED)
 }
 
 /**
@@ -94,15 +98,15 @@ export async function completeRestart(
   const epochs = new LeaderEpochs()
   epochs.restartAt(base.logStart, base.epochBefore)
   const epochsFile = new EpochsFile(environment.disk, `${path}/${LEADER_EPOCH_FILE}`, epochs)
-  await prepareFiles(environment, path, new Segment(environment, path, base.logStart), base, epochsFile)
+  await prepareFiles(environment, path, new LogSegment(environment, path, base.logStart), base, epochsFile)
 }
 
 /** Removes the files of the old log, and writes those with which the new one begins. Syncs all of them. */
 async function prepareFiles(
   { disk, handles }: LogEnvironment,
   path: string,
-  first: Segment,
-  base: Base,
+  first: LogSegment,
+  base: LogBase,
   epochsFile: EpochsFile,
 ): Promise<void> {
   for (const name of await disk.list(path)) {

@@ -9,7 +9,7 @@ import {
 } from '../../../test/support/fixtures/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { findExpired } from './retention.ts'
+import { findExpiredSegments } from './retention.ts'
 import { segmentName } from './segment-names.ts'
 import { findOffsetAtTimestamp } from './timestamp-search.ts'
 
@@ -17,7 +17,7 @@ const HOUR = 3_600_000
 const NEVER = () => Number.POSITIVE_INFINITY
 
 async function expired(one: OneLog) {
-  return findExpired(one.log, timestampMs => one.clock.wall() - timestampMs, NEVER)
+  return findExpiredSegments(one.log, timestampMs => one.clock.wall() - timestampMs, NEVER)
 }
 
 test('removes segments whose largest timestamp is older than retention.ms', async () => {

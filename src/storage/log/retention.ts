@@ -9,11 +9,11 @@
  * A tiered log has its local limits instead, whatever its policy, and keeps what is not in the bucket.
  */
 import type { AgeOf } from '../../base/retention-clock.ts'
+import type { LogSegment } from './log-segment.ts'
 import type { LogSettings } from './log-settings.ts'
 import type { PartitionLog } from './partition-log.ts'
-import type { Segment } from './segment.ts'
 
-export interface Expiry {
+export interface SegmentExpiry {
   /** The new log start, or the current one if nothing has expired. */
   startOffset: number
   /**
@@ -27,7 +27,7 @@ export interface Expiry {
  * Returns the time at which retention first saw a segment. Retention uses this time if the segment's records
  * have no timestamps.
  */
-export type FirstSeen = (segment: Segment) => number
+export type FirstSeen = (segment: LogSegment) => number
 
 /** The offsets of a tiered partition that local retention needs. */
 export interface TierOffsets {
@@ -41,13 +41,13 @@ export interface TierOffsets {
  * Finds out which segments have expired, and returns the new log start. Does not change the log. `isUrgent`
  * means that the disk is nearly full, so that everything goes that is in the bucket.
  */
-export async function findExpired(
+export async function findExpiredSegments(
   log: PartitionLog,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
   tier: TierOffsets = { startOffset: 0, copiedEnd: 0 },
   isUrgent = false,
-): Promise<Expiry> {
+): Promise<SegmentExpiry> {
   const { settings } = log
   if (!settings.tier) {
     if (!settings.isDeleted) return { startOffset: log.startOffset, needsRoll: false }
@@ -65,7 +65,7 @@ async function findExpiredBelow(
   log: PartitionLog,
   ageOf: AgeOf,
   firstSeen: FirstSeen,
-): Promise<Expiry> {
+): Promise<SegmentExpiry> {
   const { segments } = log
   let startOffset = log.startOffset
   let surplus = surplusBytes(log, bytesMax)
@@ -99,7 +99,7 @@ function surplusBytes({ sizeBytes }: PartitionLog, retentionBytes: number): numb
 
 /** Returns the time until a segment is too old. It is negative afterwards, and infinite without a limit. */
 export async function timeToExpiry(
-  segment: Segment,
+  segment: LogSegment,
   settings: LogSettings,
   ageOf: AgeOf,
   firstSeen: FirstSeen,

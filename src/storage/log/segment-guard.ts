@@ -3,7 +3,7 @@
  * explains why some segments need a guard.
  */
 import { CorruptionError, readIfExists, replaceFile } from '../../base/disk.ts'
-import { Guard, GuardBuilder } from './guard.ts'
+import { GuardBuilder, SegmentGuard } from './guard.ts'
 import type { LogEnvironment } from './log-environment.ts'
 
 /** The members of `Segment` that these functions use. */
@@ -25,13 +25,13 @@ const CHUNK_BYTES = 1 << 20
 export async function loadGuard(
   { disk, logger }: LogEnvironment,
   segment: GuardedSegment,
-): Promise<Guard | undefined> {
+): Promise<SegmentGuard | undefined> {
   const path = segment.file('.guard')
   const bytes = await readIfExists(disk, path)
   if (!bytes) return undefined
-  let guard: Guard
+  let guard: SegmentGuard
   try {
-    guard = Guard.parse(bytes, path)
+    guard = SegmentGuard.parse(bytes, path)
     if (guard.baseOffset !== segment.baseOffset)
       throw new CorruptionError(path, 0, `it belongs to segment ${guard.baseOffset}`)
   } catch (error) {
@@ -39,7 +39,7 @@ export async function loadGuard(
     // The segment is still served. Readers then check only the checksums and the offsets of its batches.
     // These checks reveal most damage.
     logger.error({ event: 'guard-damaged', file: path, position: error.position }, error.message)
-    return Guard.none(segment.baseOffset, segment.sizeBytes)
+    return SegmentGuard.none(segment.baseOffset, segment.sizeBytes)
   }
   // Without this check, a truncated segment would look like one whose last records were removed by
   // compaction.
@@ -60,7 +60,7 @@ export async function writeGuard({ disk }: LogEnvironment, segment: GuardedSegme
 }
 
 /** Warns if a guard that was written again accepts a gap after the last batch, which ends at `from`. */
-export function noteUnprovenGap({ logger }: LogEnvironment, segment: GuardedSegment, from: number): void {
+export function warnOfUnprovenGap({ logger }: LogEnvironment, segment: GuardedSegment, from: number): void {
   const [file, to = from] = [segment.file('.guard'), segment.endOffset]
   if (from >= to) return
   logger.warn(

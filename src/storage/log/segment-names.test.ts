@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import {
   deletedFolderName,
-  findTopicNameFault,
   folderName,
   parseFolderName,
   parseSegmentName,
   requireSegmentName,
   segmentName,
+  validateTopicName,
 } from './segment-names.ts'
 
 const ID = '0123456789abcdef0123456789abcdef'
@@ -76,13 +76,13 @@ test.each([
 })
 
 test('says what is wrong with a topic name', () => {
-  expect(findTopicNameFault('')).toContain('empty')
-  expect(findTopicNameFault('..')).toContain('".."')
-  expect(findTopicNameFault('a/b')).toContain('ASCII')
-  expect(findTopicNameFault('naïve')).toContain('ASCII')
-  expect(findTopicNameFault('a\n')).toContain('ASCII')
-  expect(findTopicNameFault('n'.repeat(250))).toContain('249')
-  expect(findTopicNameFault('n'.repeat(249))).toBeUndefined()
+  expect(validateTopicName('')).toContain('empty')
+  expect(validateTopicName('..')).toContain('".."')
+  expect(validateTopicName('a/b')).toContain('ASCII')
+  expect(validateTopicName('naïve')).toContain('ASCII')
+  expect(validateTopicName('a\n')).toContain('ASCII')
+  expect(validateTopicName('n'.repeat(250))).toContain('249')
+  expect(validateTopicName('n'.repeat(249))).toBeUndefined()
 })
 
 test('builds no path from an invalid name', () => {

@@ -101,7 +101,7 @@ export function requireSegmentName(path: string): SegmentName {
 
 /** Returns the name of a partition's folder. */
 export function folderName(topic: string, partition: number): string {
-  invariant(findTopicNameFault(topic) === undefined, `not a topic name: ${topic}`)
+  invariant(validateTopicName(topic) === undefined, `not a topic name: ${topic}`)
   invariant(
     Number.isInteger(partition) && partition >= 0 && partition <= PARTITION_MAX,
     `not a partition: ${partition}`,
@@ -138,7 +138,7 @@ export function parseFolderName(name: string): FolderName | undefined {
   if (!match) return undefined
   const topic = match[1]!
   const partition = Number(match[2])
-  if (partition > PARTITION_MAX || findTopicNameFault(topic) !== undefined) return undefined
+  if (partition > PARTITION_MAX || validateTopicName(topic) !== undefined) return undefined
   return { topic, partition, stage: live ? 'live' : (match[3] as FolderStage) }
 }
 
@@ -146,7 +146,7 @@ export function parseFolderName(name: string): FolderName | undefined {
  * Returns a message that explains why a topic name is invalid, for the user who creates the topic. Returns
  * undefined if the name is valid.
  */
-export function findTopicNameFault(topic: string): string | undefined {
+export function validateTopicName(topic: string): string | undefined {
   if (topic.length === 0) return 'a topic name must not be empty'
   if (topic === '.' || topic === '..') return `a topic name must not be "${topic}"`
   if (topic.length > TOPIC_LENGTH_MAX)

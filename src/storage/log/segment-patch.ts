@@ -17,15 +17,15 @@
  */
 import { type File, removeIfExists } from '../../base/disk.ts'
 import { batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { isDamage } from './damaged-segments.ts'
+import { isStorageDamage } from './damaged-segments.ts'
 import type { LogEnvironment } from './log-environment.ts'
+import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import type { PartitionLog } from './partition-log.ts'
-import { type Segment, SegmentGoneError } from './segment.ts'
 import {
-  type Boundary,
+  type BatchBoundary,
   findFirstDamage,
   landedEndOf,
-  type Pace,
+  type ReadThrottle,
   type SegmentDamage,
 } from './segment-verification.ts'
 
@@ -35,7 +35,7 @@ export interface PatchSource {
    * cannot read them now, or null if it has compacted or deleted them.
    */
   copiesFrom(offset: number): AsyncIterable<Buffer | null>
-  pace: Pace
+  pace: ReadThrottle
 }
 
 /**
@@ -43,13 +43,13 @@ export interface PatchSource {
  * are no longer what was written, so another attempt will fail too. `busy`: the log's files cannot be changed
  * at the moment.
  */
-export type PatchObstacle = 'no copy' | 'no fit' | 'busy'
+export type PatchFailure = 'no copy' | 'no fit' | 'busy'
 
 export interface PatchResult {
   /** Number of batches that were restored. */
   readonly batches: number
   /** The first damage that is left. Undefined if the segment is whole. */
-  readonly left?: { readonly damage: SegmentDamage; readonly obstacle: PatchObstacle }
+  readonly left?: { readonly damage: SegmentDamage; readonly obstacle: PatchFailure }
 }
 
 const COPY_BYTES = 1 << 20
@@ -62,7 +62,7 @@ const COPY_BYTES = 1 << 20
 export function patchSegment(
   log: PartitionLog,
   environment: LogEnvironment,
-  segment: Segment,
+  segment: LogSegment,
   damage: SegmentDamage,
   source: PatchSource,
 ): Promise<PatchResult> {
@@ -72,13 +72,13 @@ export function patchSegment(
 class SegmentPatch {
   readonly #log: PartitionLog
   readonly #environment: LogEnvironment
-  readonly #segment: Segment
+  readonly #segment: LogSegment
   readonly #source: PatchSource
   readonly #copyPath: string
   /** True if a part of the old file could not be read, so that the copy lacks it. */
   #hasHoles = false
 
-  constructor(log: PartitionLog, environment: LogEnvironment, segment: Segment, source: PatchSource) {
+  constructor(log: PartitionLog, environment: LogEnvironment, segment: LogSegment, source: PatchSource) {
     this.#log = log
     this.#environment = environment
     this.#segment = segment
@@ -88,10 +88,10 @@ class SegmentPatch {
 
   async run(damage: SegmentDamage): Promise<PatchResult> {
     const log = this.#log
-    const failure = (obstacle: PatchObstacle) => ({ batches: 0, left: { damage, obstacle } })
+    const failure = (obstacle: PatchFailure) => ({ batches: 0, left: { damage, obstacle } })
     const isCompacted = await this.#segment
       .mayHaveGaps()
-      .catch(error => isDamage(error) || Promise.reject(error))
+      .catch(error => isStorageDamage(error) || Promise.reject(error))
     const probe = isCompacted ? 'no fit' : await this.#fetch(damage)
     if (typeof probe === 'string') return failure(probe)
     return log.takeTurn(async () => {
@@ -139,7 +139,7 @@ class SegmentPatch {
     for (let position = 0; position < sizeBytes; position += COPY_BYTES) {
       await this.#source.pace(COPY_BYTES)
       const bytes = await this.#segment.read(position, COPY_BYTES).catch(error => {
-        if (!isDamage(error)) throw error
+        if (!isStorageDamage(error)) throw error
         this.#hasHoles = true
         return Buffer.alloc(Math.min(COPY_BYTES, sizeBytes - position))
       })
@@ -155,7 +155,7 @@ class SegmentPatch {
       return bytes.subarray(0, await copy.read(position, bytes))
     }
     const to = landedEndOf(this.#log, this.#segment)
-    let from: Boundary = { position: 0, offset: this.#segment.baseOffset }
+    let from: BatchBoundary = { position: 0, offset: this.#segment.baseOffset }
     let batches = 0
     for (;;) {
       const damage = await findFirstDamage(this.#log, this.#segment, { from, to, read })
@@ -177,10 +177,10 @@ class SegmentPatch {
   }
 
   /** Returns at least one batch of a peer that continues the segment at a boundary, or why there is none. */
-  async #fetch(from: Boundary): Promise<Buffer[] | PatchObstacle> {
+  async #fetch(from: BatchBoundary): Promise<Buffer[] | PatchFailure> {
     const end = landedEndOf(this.#log, this.#segment)
     if (from.offset >= end.offset) return 'no fit'
-    let obstacle: PatchObstacle = 'no copy'
+    let obstacle: PatchFailure = 'no copy'
     for await (const bytes of this.#source.copiesFrom(from.offset)) {
       if (bytes?.length === 0) continue
       const batches = bytes ? await this.#fittingBatches(bytes, from, end) : []
@@ -190,7 +190,7 @@ class SegmentPatch {
     return obstacle
   }
 
-  async #fittingBatches(bytes: Buffer, from: Boundary, end: Boundary): Promise<Buffer[]> {
+  async #fittingBatches(bytes: Buffer, from: BatchBoundary, end: BatchBoundary): Promise<Buffer[]> {
     const batches: Buffer[] = []
     await findFirstDamage(this.#log, this.#segment, {
       from,

@@ -6,35 +6,35 @@
  */
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
 import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
-import { isDamage } from './damaged-segments.ts'
+import { isStorageDamage } from './damaged-segments.ts'
 import type { LogEnvironment } from './log-environment.ts'
+import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { PartitionLog } from './partition-log.ts'
-import { type Segment, SegmentGoneError } from './segment.ts'
-import { noteUnprovenGap } from './segment-guard.ts'
-import { findWrongEpoch, type WalkedBatch, walkSegment } from './segment-walk.ts'
+import { warnOfUnprovenGap } from './segment-guard.ts'
+import { validateBatchEpoch, type WalkedBatch, walkSegment } from './segment-walk.ts'
 import { TimeIndex } from './time-index.ts'
 
 /** A boundary between two batches: its position in the file, and the first offset after it. */
-export interface Boundary {
+export interface BatchBoundary {
   readonly position: number
   readonly offset: number
 }
 
 /** The boundary after the last good batch of a segment, and what is wrong with the bytes that follow. */
-export interface SegmentDamage extends Boundary {
+export interface SegmentDamage extends BatchBoundary {
   readonly reason: string
   /** True if a whole read has failed. The damage may then be in a later batch. */
   readonly isApproximate?: boolean
 }
 
 /** Called before each read with its size in bytes. It delays the read, or throws to end the work. */
-export type Pace = (bytes: number) => Promise<void> | undefined
+export type ReadThrottle = (bytes: number) => Promise<void> | undefined
 
 /** The batches that a walk expects. */
-export interface Stretch {
-  readonly from: Boundary
-  readonly to: Boundary
+export interface ExpectedBatches {
+  readonly from: BatchBoundary
+  readonly to: BatchBoundary
   read(position: number, length: number): Promise<Buffer>
   visit?(batch: WalkedBatch): void
 }
@@ -50,8 +50,8 @@ const CHUNK_BYTES = 256 << 10
 export async function verifySegment(
   log: PartitionLog,
   environment: LogEnvironment,
-  segment: Segment,
-  pace: Pace,
+  segment: LogSegment,
+  pace: ReadThrottle,
   { upgradesGuard = false } = {},
 ): Promise<SegmentDamage | undefined> {
   const to = landedEndOf(log, segment)
@@ -84,18 +84,21 @@ export async function verifySegment(
     if (segment.isDeleted) return
     if (needsIndexes) await segment.restoreIndexes('an index does not match the batches')
     if (needsGuard) await segment.writeGuard()
-    if (needsGuard) noteUnprovenGap(environment, segment, batchesEnd)
+    if (needsGuard) warnOfUnprovenGap(environment, segment, batchesEnd)
   })
   return undefined
 }
 
 /** Returns whether a segment belongs to a usable log, and has offsets that are not below the log start. */
-export function isNeeded(log: PartitionLog, { isDeleted, baseOffset, endOffset }: Segment): boolean {
+export function isSegmentLive(log: PartitionLog, { isDeleted, baseOffset, endOffset }: LogSegment): boolean {
   return log.isUsable && !isDeleted && (endOffset ?? log.endOffset) > Math.max(baseOffset, log.startOffset)
 }
 
 /** Returns the end of the batches of a segment that have landed. */
-export function landedEndOf(log: PartitionLog, { baseOffset, endOffset, sizeBytes }: Segment): Boundary {
+export function landedEndOf(
+  log: PartitionLog,
+  { baseOffset, endOffset, sizeBytes }: LogSegment,
+): BatchBoundary {
   if (endOffset !== undefined && endOffset <= log.durableEnd)
     return { position: sizeBytes, offset: endOffset }
   const place = log.durablePlace
@@ -106,8 +109,8 @@ export function landedEndOf(log: PartitionLog, { baseOffset, endOffset, sizeByte
 /** Checks the checksums, offsets and epochs of some bytes of a segment, wherever they are stored. */
 export async function findFirstDamage(
   { epochs }: PartitionLog,
-  segment: Segment,
-  { from, to, read, visit }: Stretch,
+  segment: LogSegment,
+  { from, to, read, visit }: ExpectedBatches,
 ): Promise<SegmentDamage | undefined> {
   let { position, offset } = from
   const readAll = async (at: number, length: number) => {
@@ -120,7 +123,7 @@ export async function findFirstDamage(
     const check = (batch: WalkedBatch) => {
       const lastOffset = lastOffsetOf(batch.buffer, batch.at)
       if (lastOffset >= to.offset) return `offset ${lastOffset} belongs to a later segment`
-      const wrongEpoch = mayHaveGaps ? undefined : findWrongEpoch(batch, one => epochs.epochAt(one))
+      const wrongEpoch = mayHaveGaps ? undefined : validateBatchEpoch(batch, one => epochs.epochAt(one))
       if (wrongEpoch) return wrongEpoch
       visit?.(batch)
       position = batch.position + batchBytesOf(batch.buffer, batch.at)
@@ -141,7 +144,7 @@ export async function findFirstDamage(
       ? undefined
       : { position, offset, reason: 'the file ends early' }
   } catch (error) {
-    if (!isDamage(error)) throw error
+    if (!isStorageDamage(error)) throw error
     const reason = error instanceof CorruptionError ? error.reason : error.message
     return { position, offset, reason, isApproximate: true }
   }
@@ -165,7 +168,7 @@ class IndexCheck {
     this.#isWrong = isWrong
   }
 
-  static async open(disk: Disk, segment: Segment): Promise<IndexCheck> {
+  static async open(disk: Disk, segment: LogSegment): Promise<IndexCheck> {
     const { baseOffset, sizeBytes: logBytes, path: file } = segment
     try {
       const offsets = await readIfExists(disk, segment.file('.index'))
@@ -178,7 +181,7 @@ class IndexCheck {
         )
       }
     } catch (error) {
-      if (!isDamage(error)) throw error
+      if (!isStorageDamage(error)) throw error
     }
     return new IndexCheck(new OffsetIndex(baseOffset), new TimeIndex(baseOffset), true)
   }

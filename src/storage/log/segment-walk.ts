@@ -12,8 +12,8 @@ import {
   lastOffsetOf,
   leaderEpochOf,
 } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
-import { findOtherFormat, type OtherFormat } from './recovery/other-format.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
+import { findUnsupportedFormat, type UnsupportedFormat } from './recovery/unsupported-format.ts'
 
 export interface WalkedBatch {
   buffer: Buffer
@@ -32,7 +32,7 @@ export interface WalkEnd {
    * The message at `position`, if it is not a record batch of magic 2. Recovery never truncates such a
    * message.
    */
-  otherFormat?: OtherFormat | undefined
+  otherFormat?: UnsupportedFormat | undefined
 }
 
 export interface WalkOptions {
@@ -56,7 +56,7 @@ export interface WalkOptions {
  * Bytes of a segment that may exist only in the journal. At its next start, the broker writes them to the
  * segment's file, beginning at `position`.
  */
-export interface Patch {
+export interface JournaledBytes {
   position: number
   bytes: Buffer
 }
@@ -69,9 +69,9 @@ const CHUNK_BYTES = 1 << 20
  */
 export class SegmentBytes {
   readonly #file: File | undefined
-  readonly #patches: readonly Patch[]
+  readonly #patches: readonly JournaledBytes[]
 
-  constructor(file: File | undefined, patches: readonly Patch[] = []) {
+  constructor(file: File | undefined, patches: readonly JournaledBytes[] = []) {
     this.#file = file
     this.#patches = patches
   }
@@ -107,11 +107,11 @@ export async function walkSegment(bytes: Pick<SegmentBytes, 'read'>, options: Wa
       if (isCut && at > 0 && position + chunk.length < sizeBytes) break // the next chunk has the whole batch
       const place = position + at
       const reason =
-        findDamage(chunk, at, chunk.length) ??
+        findCorruption(chunk, at, chunk.length) ??
         findBreak(chunk, at, offset, options) ??
         options.visit({ buffer: chunk, at, position: place })
       if (reason) {
-        const otherFormat = findOtherFormat(chunk, at, chunk.length, offset)
+        const otherFormat = findUnsupportedFormat(chunk, at, chunk.length, offset)
         return { position: place, offset, reason: otherFormat?.reason ?? reason, otherFormat }
       }
       offset = lastOffsetOf(chunk, at) + 1
@@ -134,7 +134,7 @@ function findBreak(buffer: Buffer, at: number, due: number, options: WalkOptions
  * Returns an explanation if the epoch in a batch's header is wrong, otherwise undefined. `epochAt` returns
  * the correct epoch of an offset.
  */
-export function findWrongEpoch(
+export function validateBatchEpoch(
   { buffer, at }: WalkedBatch,
   epochAt: (offset: number) => number,
 ): string | undefined {

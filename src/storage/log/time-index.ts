@@ -14,7 +14,7 @@
  */
 import { invariant } from '../../base/assert.ts'
 import { CorruptionError, type Disk, hasCode } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { lengthOfEntries, withRoomFor } from './offset-index.ts'
 import { requireSegmentName } from './segment-names.ts'
 
@@ -53,7 +53,7 @@ export class TimeIndex {
     const length = lengthOfEntries(bytes, ENTRY_BYTES, file)
     let lastRelative = 0
     for (let at = 0; at < length; at += ENTRY_BYTES) {
-      const timestamp = readInt64(bytes, at, file)
+      const timestamp = readStoredInt64(bytes, at, file)
       const relative = bytes.readInt32BE(at + 8)
       if (timestamp <= index.#lastTimestamp) {
         throw new CorruptionError(file, at, 'the timestamps do not increase')
@@ -135,7 +135,7 @@ export class TimeIndex {
       `time index offset ${offset} is out of order`,
     )
     this.#bytes = withRoomFor(this.#bytes, this.#length, ENTRY_BYTES, FIRST_CAPACITY)
-    writeInt64(this.#bytes, this.#length, maxTimestamp)
+    writeStoredInt64(this.#bytes, this.#length, maxTimestamp)
     this.#bytes.writeInt32BE(relative, this.#length + 8)
     this.#length += ENTRY_BYTES
     this.#lastTimestamp = maxTimestamp
@@ -151,7 +151,7 @@ export class TimeIndex {
   }
 
   #timestampAt(slot: number): number {
-    return readInt64(this.#bytes, slot * ENTRY_BYTES, '')
+    return readStoredInt64(this.#bytes, slot * ENTRY_BYTES, '')
   }
 
   #offsetAt(slot: number): number {
@@ -178,7 +178,7 @@ export async function readLastEntry(
     } finally {
       await file.close()
     }
-    const timestamp = readInt64(bytes, 0, path)
+    const timestamp = readStoredInt64(bytes, 0, path)
     return timestamp > 0 ? { timestamp, offset: baseOffset + bytes.readInt32BE(8) } : undefined
   } catch (error) {
     if (hasCode(error, 'ENOENT') || error instanceof CorruptionError) return undefined
@@ -191,6 +191,6 @@ export function* describeTimeIndex(bytes: Buffer, file: string): Generator<strin
   const { baseOffset } = requireSegmentName(file)
   const length = lengthOfEntries(bytes, ENTRY_BYTES, file)
   for (let at = 0; at < length; at += ENTRY_BYTES) {
-    yield `timestamp: ${readInt64(bytes, at, file)} offset: ${baseOffset + bytes.readInt32BE(at + 8)}`
+    yield `timestamp: ${readStoredInt64(bytes, at, file)} offset: ${baseOffset + bytes.readInt32BE(at + 8)}`
   }
 }

@@ -7,8 +7,8 @@
 import { currentTimestamp, type OpenBatch } from '../../protocol/record.ts'
 import { batchBytesOf, lastOffsetOf, leaderEpochOf, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { waitForReplacement } from './log-reader.ts'
+import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import type { PartitionLog } from './partition-log.ts'
-import { type Segment, SegmentGoneError } from './segment.ts'
 
 /** A record that was found by its timestamp. */
 export interface TimestampedOffset {
@@ -18,7 +18,7 @@ export interface TimestampedOffset {
 }
 
 /** The batches that a search reads: those of a log, or those of both tiers of a partition. */
-export type RecordSource = Pick<PartitionLog, 'startOffset' | 'inflater' | 'read'>
+export type RecordSource = Pick<PartitionLog, 'startOffset' | 'decompressor' | 'read'>
 
 const CHUNK_BYTES = 1 << 20
 
@@ -87,7 +87,7 @@ async function findLargest(
   limit: number,
   records: RecordSource,
 ): Promise<TimestampedOffset | undefined> {
-  const candidates: { segment: Segment; timestamp: number }[] = []
+  const candidates: { segment: LogSegment; timestamp: number }[] = []
   for (const segment of [...log.segments]) {
     const { timestamp } = await segment.largestTimestamp()
     if (segment.baseOffset < limit && timestamp >= 0) candidates.push({ segment, timestamp })
@@ -169,9 +169,9 @@ async function visitMatches(
   matches: (timestamp: number) => boolean,
   visit: (found: TimestampedOffset) => boolean,
 ): Promise<void> {
-  const { inflater } = log
+  const { decompressor } = log
   const search = (batch: OpenBatch, leaderEpoch: number) =>
-    inflater.walk(batch, () => {
+    decompressor.walk(batch, () => {
       const offset = batch.baseOffset + batch.cursor.offsetDelta
       const timestamp = currentTimestamp(batch)
       const isMatch = matches(timestamp) && offset >= log.startOffset && offset < limit
@@ -181,7 +181,7 @@ async function visitMatches(
     for (const part of parts) {
       for (let at = 0; at < part.length; at += batchBytesOf(part, at)) {
         if (lastOffsetOf(part, at) < log.startOffset || !matches(maxTimestampOf(part, at))) continue
-        if (!(await inflater.open(part, at, batch => search(batch, leaderEpochOf(part, at))))) return
+        if (!(await decompressor.open(part, at, batch => search(batch, leaderEpochOf(part, at))))) return
       }
     }
   }

@@ -15,18 +15,19 @@
  * After a crash before the CUT, nothing has happened. After a crash before the files are synced, the log may
  * still have some of the old records, as if the truncation had not begun. This does no harm, because the
  * follower tells nobody of the truncation before it has ended. The CUT is still necessary: the journal proves
- * that the old records were durable, and a start would report them as missing (`recovery/cut-entries.ts`).
+ * that the old records were durable, and a start would report them as missing
+ * (`recovery/truncation-entries.ts`).
  *
  * The last segment is opened again as a new object. Pieces of it that were read ahead belong to the old
  * object, so no reader gets records that were removed.
  */
 import type { Disk } from '../../base/disk.ts'
 import type { FileHandles } from '../file-handles.ts'
-import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
+import { JournalEntryKind, type LogIdentity } from '../journal/journal-entry.ts'
 import { findBatch } from './checked-batches.ts'
 import type { DamagedSegments } from './damaged-segments.ts'
 import type { LogEnvironment } from './log-environment.ts'
-import { Segment } from './segment.ts'
+import { LogSegment } from './log-segment.ts'
 
 /** The part of a `PartitionLog` that its truncation needs. */
 export interface TruncatedLog {
@@ -34,12 +35,12 @@ export interface TruncatedLog {
   readonly path: string
   readonly term: number
   readonly endOffset: number
-  readonly segments: readonly Segment[]
+  readonly segments: readonly LogSegment[]
   readonly damagedSegments: DamagedSegments
   writeOut(): Promise<void>
   dropTail(): void
   whileReplacing(work: () => Promise<void>): Promise<void>
-  endAt(last: Segment, endOffset: number): void
+  endAt(last: LogSegment, endOffset: number): void
 }
 
 /**
@@ -60,11 +61,11 @@ export async function truncateLog(
   const place = { segment: old.baseOffset, position, offset: endOffset, epoch: log.term }
   // The new object loads them. A full disk must fail here, while the truncation can still be repeated.
   await old.writeIndexes({ final: false })
-  await journal.write(log.identity, { ...place, kind: EntryKind.CUT })
+  await journal.write(log.identity, { ...place, kind: JournalEntryKind.CUT })
   await log.whileReplacing(() => truncateFiles(log, environment, old, position, endOffset))
 }
 
-async function findCut(log: TruncatedLog, segment: Segment, endOffset: number): Promise<number> {
+async function findCut(log: TruncatedLog, segment: LogSegment, endOffset: number): Promise<number> {
   try {
     return (await findBatch(segment, segment.sizeBytes, endOffset)) ?? segment.sizeBytes
   } catch (error) {
@@ -76,13 +77,13 @@ async function findCut(log: TruncatedLog, segment: Segment, endOffset: number): 
 async function truncateFiles(
   log: TruncatedLog,
   environment: LogEnvironment,
-  old: Segment,
+  old: LogSegment,
   position: number,
   endOffset: number,
 ): Promise<void> {
   const gone = log.segments.filter(({ baseOffset }) => baseOffset > old.baseOffset)
   await old.retire()
-  const last = new Segment(environment, log.path, old.baseOffset)
+  const last = new LogSegment(environment, log.path, old.baseOffset)
   last.sizeBytes = position
   await removeFromDisk(environment, last, true, gone)
   const isWhole = await last.loadIndexesDespiteDamage(endOffset, position)
@@ -96,9 +97,9 @@ async function truncateFiles(
  */
 export async function removeFromDisk(
   { disk, handles }: { disk: Disk; handles: FileHandles },
-  last: Segment,
+  last: LogSegment,
   wasWritten: boolean,
-  gone: readonly Segment[],
+  gone: readonly LogSegment[],
 ): Promise<void> {
   // Appends that arrive meanwhile add to the size. Their bytes are not in the file, but refused ones may be.
   const { sizeBytes } = last

@@ -5,7 +5,7 @@
  */
 import { BufferPool, type BufferRef } from '../../base/buffer-pool.ts'
 import { batchBytesMax, writeBatch } from '../engine/batch-codec.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 
 const CHUNK_BYTES_MAX = 1 << 20
 /**
@@ -33,7 +33,7 @@ export class Arena {
     this.#chunk = this.#pool.acquire(this.#chunkBytes)
   }
 
-  encode(batch: readonly Operation[]): EncodedBatch {
+  encode(batch: readonly EngineOperation[]): EncodedBatch {
     const { ref, start } = this.#room(batchBytesMax(batch))
     const end = writeBatch(batch, ref.buffer, start)
     if (ref === this.#chunk) this.#at = end

@@ -1,12 +1,12 @@
 /** Checks the tables and value files of a tree that is not open, and reports damage. Changes nothing. */
 import { CorruptionError, type Disk, hasCode, readWhole } from '../../base/disk.ts'
 import { compareRanges } from '../engine/key-order.ts'
-import { type Finding, findingOf } from '../finding.ts'
+import { findingOf, type StorageFinding } from '../finding.ts'
 import { lsmContext } from './lsm-context.ts'
 import { MANIFEST_NAME, readManifest } from './manifest.ts'
 import { hashKey } from './table/bloom-filter.ts'
-import { PUT_ELSEWHERE } from './table/cursor.ts'
-import { Table } from './table/table.ts'
+import { PUT_POINTER } from './table/cursor.ts'
+import { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { TableCursor } from './table/table-cursor.ts'
 import { bytesInFile, decodePointer } from './table/value-pointer.ts'
@@ -17,7 +17,7 @@ type LevelledTable = TableDescription & { level: number }
  * Yields a finding for each damaged table. If the manifest is damaged, yields only one finding, because the
  * tables are then unknown. Does not check the write-ahead log; `../directory/engine-check.ts` does that.
  */
-export async function* checkLsm(disk: Disk, folder: string): AsyncGenerator<Finding> {
+export async function* checkLsm(disk: Disk, folder: string): AsyncGenerator<StorageFinding> {
   const path = `${folder}/${MANIFEST_NAME}`
   let tables: LevelledTable[]
   try {
@@ -42,7 +42,7 @@ export async function* checkLsm(disk: Disk, folder: string): AsyncGenerator<Find
  */
 async function checkTable(disk: Disk, folder: string, description: LevelledTable): Promise<void> {
   const context = lsmContext(disk, folder, 0)
-  const table = await Table.open(context, description)
+  const table = await SsTable.open(context, description)
   try {
     const cursor = new TableCursor(table, { keeps: false })
     const damage = (reason: string) => new CorruptionError(table.path, 0, reason)
@@ -58,7 +58,7 @@ async function checkTable(disk: Disk, folder: string, description: LevelledTable
       if (Buffer.compare(key, description.from) < 0 || Buffer.compare(key, description.end) >= 0)
         throw damage(`key ${key.toString('hex')} is outside the range that the manifest has for the table`)
       if (!table.mayContain(hashKey(key))) throw damage(`the filter does not know key ${key.toString('hex')}`)
-      if (cursor.kind === PUT_ELSEWHERE) {
+      if (cursor.kind === PUT_POINTER) {
         const pointer = decodePointer(cursor.value, cursor.valueStart)
         const { fileNumber } = pointer
         if (!table.pointedBytes.has(fileNumber)) throw damage(`it does not name value file ${fileNumber}`)

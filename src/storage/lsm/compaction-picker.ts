@@ -44,7 +44,7 @@ export interface LevelLimits {
   ratio: number
 }
 
-export interface Compaction<T extends LevelTable> {
+export interface LsmCompaction<T extends LevelTable> {
   /** Level of the tables in `inputs`. */
   level: number
   /** Level that the merged tables are written to. */
@@ -81,7 +81,7 @@ export function pickCompaction<T extends LevelTable>(
   levels: readonly (readonly T[])[],
   limits: LevelLimits,
   { turns, emptied, hasSnapshots }: PickerState,
-): Compaction<T> | undefined {
+): LsmCompaction<T> | undefined {
   const level = pickLevel(levels, limits)
   if (level === undefined)
     return pickPointing(levels, emptied) ?? (hasSnapshots ? undefined : pickDeleting(levels))
@@ -96,7 +96,7 @@ function pickLevel(levels: readonly (readonly LevelTable[])[], limits: LevelLimi
   let limit = limits.levelBytes
   // The deepest level is skipped, because its tables cannot move further down.
   for (let i = 0; i + 1 < levels.length; i++) {
-    const score = i === 0 ? levels[0]!.length / limits.level0Tables : bytesOf(levels[i]!) / limit
+    const score = i === 0 ? levels[0]!.length / limits.level0Tables : totalTableBytes(levels[i]!) / limit
     if (i > 0) limit *= limits.ratio
     if (score < worst || (score === worst && level !== undefined)) continue
     worst = score
@@ -112,7 +112,7 @@ function pickLevel(levels: readonly (readonly LevelTable[])[], limits: LevelLimi
 function pickPointing<T extends LevelTable>(
   levels: readonly (readonly T[])[],
   emptied: ReadonlySet<number>,
-): Compaction<T> | undefined {
+): LsmCompaction<T> | undefined {
   for (let level = 1; level < levels.length; level++) {
     const table = levels[level]!.find(({ pointedBytes }) =>
       [...pointedBytes.keys()].some(file => emptied.has(file)),
@@ -128,7 +128,7 @@ function pickPointing<T extends LevelTable>(
  * - In a deeper level, the table itself moves down one level. If it overlaps no deeper table, it stays in its
  *   level instead, and is rewritten without the deletes.
  */
-function pickDeleting<T extends LevelTable>(levels: readonly (readonly T[])[]): Compaction<T> | undefined {
+function pickDeleting<T extends LevelTable>(levels: readonly (readonly T[])[]): LsmCompaction<T> | undefined {
   for (const [level, tables] of levels.entries()) {
     const deeper = levels.slice(level + 1).flat()
     const table = tables.find(one => isMostlyDeletes(one) || deletesWhole(one, deeper))
@@ -152,7 +152,7 @@ function compactionOf<T extends LevelTable>(
   level: number,
   target: number,
   inputs: readonly T[],
-): Compaction<T> {
+): LsmCompaction<T> {
   const range = rangeOf(inputs)
   const overlapped = target === level ? [] : levels[target]!.filter(table => overlaps(table, range))
   const whole = rangeOf([...inputs, ...overlapped])
@@ -199,6 +199,6 @@ function overlaps(a: Range, b: Range): boolean {
   return Buffer.compare(a.from, b.end) < 0 && Buffer.compare(b.from, a.end) < 0
 }
 
-export function bytesOf(tables: readonly LevelTable[]): number {
+export function totalTableBytes(tables: readonly LevelTable[]): number {
   return tables.reduce((sum, { bytes }) => sum + bytes, 0)
 }

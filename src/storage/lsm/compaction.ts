@@ -3,13 +3,13 @@
  * them. Then one edit of the manifest replaces the old tables with the new ones.
  */
 import type { LsmShape } from '../engine-shape.ts'
-import { type Compaction, type LevelLimits, type LevelTable, pickCompaction } from './compaction-picker.ts'
+import { type LevelLimits, type LevelTable, type LsmCompaction, pickCompaction } from './compaction-picker.ts'
 import type { TableWork } from './flush.ts'
 import { mergeTables, type TableMerge } from './merge.ts'
-import type { Table } from './table/table.ts'
+import type { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
-import { pickEmptied } from './values/value-garbage.ts'
-import { LEVELS } from './version.ts'
+import { pickFilesToCollect } from './values/value-garbage.ts'
+import { LSM_LEVELS } from './version.ts'
 
 /**
  * Merges that write at least this many bytes run in a thread, which needs 25 MiB of memory. Smaller merges
@@ -18,10 +18,10 @@ import { LEVELS } from './version.ts'
 const THREAD_BYTES_MIN = 16 << 20
 
 interface PickedTable extends LevelTable {
-  table: Table
+  table: SsTable
 }
 
-export interface PickedCompaction extends Compaction<PickedTable> {
+export interface PickedCompaction extends LsmCompaction<PickedTable> {
   /**
    * Numbers of the value files that are being emptied. The compaction copies the values that it finds in them
    * to new files.
@@ -36,7 +36,7 @@ export class Compactor {
   readonly #work: TableWork
   readonly #limits: LevelLimits
   /** For each level, the key at which its last compaction ended. The next compaction begins there. */
-  readonly #turns: (Buffer | undefined)[] = new Array(LEVELS).fill(undefined)
+  readonly #turns: (Buffer | undefined)[] = new Array(LSM_LEVELS).fill(undefined)
   #running: PickedCompaction | undefined
 
   constructor(work: TableWork, limits: LevelLimits) {
@@ -53,7 +53,7 @@ export class Compactor {
       bytes,
       liveBytes,
     }))
-    const emptied = pickEmptied(valueFiles, sizes.valueFileBytes)
+    const emptied = pickFilesToCollect(valueFiles, sizes.valueFileBytes)
     const picked = pickCompaction(
       version.levels.map(tables => tables.map(pickedTable)),
       this.#limits,
@@ -121,7 +121,7 @@ export class Compactor {
   }
 }
 
-function pickedTable(table: Table): PickedTable {
+function pickedTable(table: SsTable): PickedTable {
   const { description, pointedBytes, entries, deletes, tombstones } = table
   return { ...description, table, pointedBytes, entries, deletes, tombstones }
 }

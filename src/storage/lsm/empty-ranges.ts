@@ -10,13 +10,13 @@
  * - This is only a cache in memory. Any range may be forgotten.
  */
 import { compareKeys, compareRanges, successorOf } from '../engine/key-order.ts'
-import { copyOf } from './table/cursor.ts'
-import type { Span } from './table/range-tombstones.ts'
+import { copyOfRange } from './table/cursor.ts'
+import type { KeySpan } from './table/range-tombstones.ts'
 
 /** Each put searches the ranges, so their number is limited. */
 const RANGES_MAX = 256
 
-interface EmptyRange extends Span {
+interface EmptyRange extends KeySpan {
   since: number
   /** Value of `#uses` when the range was last used. */
   usedAt: number
@@ -32,7 +32,7 @@ export class EmptyRanges {
   }
 
   /** Returns a range around a key that is empty for a reader with this sequence number, if one is known. */
-  around(key: Buffer, sequence: number): Span | undefined {
+  around(key: Buffer, sequence: number): KeySpan | undefined {
     const range = this.#ranges[this.#indexOf(key, 0, key.length)]
     if (!range || range.since > sequence) return undefined
     range.usedAt = ++this.#uses
@@ -44,7 +44,7 @@ export class EmptyRanges {
    * span after that; it is asked only about the parts that are new here. Returns false if so, and then adds
    * nothing.
    */
-  add({ from, to }: Span, since: number, hasPut: (span: Span) => boolean): boolean {
+  add({ from, to }: KeySpan, since: number, hasPut: (span: KeySpan) => boolean): boolean {
     const ranges = this.#ranges
     let first = this.#firstEndingAfter(from, 0, from.length)
     if (ranges[first - 1]?.to.equals(from)) first--
@@ -69,12 +69,12 @@ export class EmptyRanges {
   }
 
   /** Must be called for each put, with its key `bytes[start, end)`. */
-  notePut(bytes: Buffer, start: number, end: number): void {
+  onPut(bytes: Buffer, start: number, end: number): void {
     const index = this.#indexOf(bytes, start, end)
     if (index < 0) return
     const ranges = this.#ranges
     const range = ranges[index]!
-    const key = copyOf(bytes, start, end)
+    const key = copyOfRange(bytes, start, end)
     const parts = [
       { ...range, to: key },
       { ...range, from: successorOf(key) },

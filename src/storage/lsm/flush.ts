@@ -7,20 +7,20 @@
  * 3. The memtable and its part of the log are dropped.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Levels } from './levels.ts'
 import type { LsmContext } from './lsm-context.ts'
 import type { Memtable } from './memtable.ts'
 import { mergeRuns } from './merge.ts'
-import type { TableSizes } from './new-table.ts'
 import { SkipListCursor } from './skip-list.ts'
-import type { Snapshots } from './snapshots.ts'
+import type { SnapshotList } from './snapshot-list.ts'
+import type { TableSizes } from './table-writer.ts'
+import type { VersionSet } from './version-set.ts'
 
 /** Dependencies of flushes and compactions. */
 export interface TableWork {
   clock: Clock
   context: LsmContext
-  levels: Levels
-  snapshots: Snapshots
+  levels: VersionSet
+  snapshots: SnapshotList
   sizes: TableSizes
   /** This signal is aborted when the engine is closed. */
   signal: AbortSignal
@@ -30,7 +30,7 @@ export interface TableWork {
  * Writes a memtable to a new table. Resolves when the table is part of the tree. If the promise rejects, the
  * memtable can be flushed again.
  */
-export async function flush(memtable: Memtable, work: TableWork): Promise<void> {
+export async function flushMemtable(memtable: Memtable, work: TableWork): Promise<void> {
   const { levels, snapshots } = work
   const { walEnd: walStart, lastSequence } = memtable
   // A memtable becomes one table, because the number of tables in level 0 decides when to compact.

@@ -11,35 +11,35 @@ import { invariant } from '../../base/assert.ts'
 import { operationBytes, requireSizes } from '../engine/operation-sizes.ts'
 import {
   EngineFailedError,
+  type EngineOperation,
+  type EngineRange,
+  type EngineScan,
+  type EngineSnapshot,
   type EngineStats,
-  type KeyRange,
   type KeyValueEngine,
-  type Operation,
-  type Scan,
   type ScanOptions,
-  type Snapshot,
 } from '../engine.ts'
 import type { LsmShape } from '../engine-shape.ts'
 import type { BatchLog } from '../wal/batch-log.ts'
 import { WalFailedError } from '../wal/wal.ts'
 import type { Arena } from './arena.ts'
 import { EmptyRanges } from './empty-ranges.ts'
-import type { Levels } from './levels.ts'
 import type { LsmContext } from './lsm-context.ts'
+import { LsmMaintenance } from './lsm-maintenance.ts'
 import { type LsmSettings, levelLimitsOf, tableSizesOf } from './lsm-options.ts'
 import { LsmScan, type ScanSource } from './lsm-scan.ts'
-import { Maintenance } from './maintenance.ts'
 import type { Memtable } from './memtable.ts'
 import { Memtables } from './memtables.ts'
 import { SkipListCursor } from './skip-list.ts'
-import { type Moment, Snapshots } from './snapshots.ts'
+import { type LsmReadPoint, SnapshotList } from './snapshot-list.ts'
 import { hashKey } from './table/bloom-filter.ts'
-import type { Span } from './table/range-tombstones.ts'
-import type { Run, Version } from './version.ts'
-import { WriteGate } from './write-gate.ts'
+import type { KeySpan } from './table/range-tombstones.ts'
+import type { LsmVersion, SortedRun } from './version.ts'
+import type { VersionSet } from './version-set.ts'
+import { WriteController } from './write-controller.ts'
 
 /** The state of the tree after the log was replayed at startup. */
-export interface Recovered {
+export interface RecoveredLsm {
   log: BatchLog
   arena: Arena
   /** Memtables, oldest first. New writes go to the last one. */
@@ -51,14 +51,14 @@ export interface Recovered {
 export class LsmEngine implements KeyValueEngine {
   readonly #settings: LsmSettings
   readonly #context: LsmContext
-  readonly #levels: Levels
+  readonly #levels: VersionSet
   readonly #log: BatchLog
   readonly #arena: Arena
   readonly #memtables: Memtables
-  readonly #snapshots = new Snapshots()
+  readonly #snapshots = new SnapshotList()
   readonly #empty = new EmptyRanges()
-  readonly #maintenance: Maintenance
-  readonly #gate: WriteGate
+  readonly #maintenance: LsmMaintenance
+  readonly #gate: WriteController
   /** Sequence number of the newest operation that readers can see. */
   #sequence: number
   #closing: Promise<void> | undefined
@@ -66,7 +66,7 @@ export class LsmEngine implements KeyValueEngine {
   #writtenBytes = 0
   #reads = 0
 
-  constructor(settings: LsmSettings, context: LsmContext, levels: Levels, recovered: Recovered) {
+  constructor(settings: LsmSettings, context: LsmContext, levels: VersionSet, recovered: RecoveredLsm) {
     const { clock, level0Tables } = settings
     this.#settings = settings
     this.#context = context
@@ -76,7 +76,7 @@ export class LsmEngine implements KeyValueEngine {
     this.#sequence = recovered.sequence
     const memtables = new Memtables(recovered.memtables)
     this.#memtables = memtables
-    this.#maintenance = new Maintenance({
+    this.#maintenance = new LsmMaintenance({
       clock,
       context,
       levels,
@@ -86,7 +86,13 @@ export class LsmEngine implements KeyValueEngine {
       sizes: tableSizesOf(settings),
       limits: levelLimitsOf(settings),
     })
-    this.#gate = new WriteGate({ clock, memtables, levels, maintenance: this.#maintenance, level0Tables })
+    this.#gate = new WriteController({
+      clock,
+      memtables,
+      levels,
+      maintenance: this.#maintenance,
+      level0Tables,
+    })
     if (memtables.active.bytes >= settings.memtableBytes) memtables.rotate()
     if (memtables.fullCount > 0) this.#maintenance.start()
   }
@@ -96,7 +102,7 @@ export class LsmEngine implements KeyValueEngine {
     return this.#find(key, undefined)
   }
 
-  async write(batch: readonly Operation[], options?: { durable?: boolean }): Promise<void> {
+  async write(batch: readonly EngineOperation[], options?: { durable?: boolean }): Promise<void> {
     this.#requireWritable()
     requireSizes(batch)
     invariant(this.#log.isKept || !options?.durable, 'without a log, sync makes durable')
@@ -133,12 +139,12 @@ export class LsmEngine implements KeyValueEngine {
     else await this.#flushAll()
   }
 
-  scan(range: KeyRange, options?: ScanOptions): Scan {
+  scan(range: EngineRange, options?: ScanOptions): EngineScan {
     this.#requireOpen()
     return this.#scan(range, options, this.#now())
   }
 
-  snapshot(): Snapshot {
+  snapshot(): EngineSnapshot {
     this.#requireOpen()
     const moment = this.#now()
     this.#snapshots.open(moment)
@@ -206,20 +212,20 @@ export class LsmEngine implements KeyValueEngine {
     if (this.#maintenance.failure) throw this.#maintenance.failure
   }
 
-  #now(): Moment {
+  #now(): LsmReadPoint {
     return { sequence: this.#sequence, ranges: this.#memtables.active.ranges }
   }
 
-  #find(key: Buffer, moment: Moment | undefined): Buffer | undefined | Promise<Buffer | undefined> {
+  #find(key: Buffer, moment: LsmReadPoint | undefined): Buffer | undefined | Promise<Buffer | undefined> {
     this.#reads++
     return findIn(this.#memtables.all, this.#levels.version, key, moment?.sequence ?? this.#sequence, moment)
   }
 
-  #scan(range: KeyRange, options: ScanOptions | undefined, moment: Moment): Scan {
+  #scan(range: EngineRange, options: ScanOptions | undefined, moment: LsmReadPoint): EngineScan {
     const { version } = this.#levels
     const { sequence } = moment
     const memtables = this.#memtables.all
-    const runs: Run[] = []
+    const runs: SortedRun[] = []
     version.retain()
     for (const memtable of memtables) {
       memtable.retain()
@@ -250,7 +256,7 @@ export class LsmEngine implements KeyValueEngine {
   }
 
   /** Returns false if it is certain that no key in a span was put after a sequence number. */
-  #mayHavePutAfter(sequence: number, span: Span): boolean {
+  #mayHavePutAfter(sequence: number, span: KeySpan): boolean {
     if (this.#levels.lastSequence > sequence) return true
     return this.#memtables.all.some(memtable => memtable.hasPutAfter(sequence, span))
   }
@@ -260,7 +266,7 @@ export class LsmEngine implements KeyValueEngine {
    * table, because the disk space of this table can be freed only after the delete is flushed. Returns false
    * if other flushes or compactions are already due.
    */
-  #freesTables(batch: readonly Operation[]): boolean {
+  #freesTables(batch: readonly EngineOperation[]): boolean {
     const { version, level0Tables } = this.#levels
     if (this.#memtables.fullCount > 0 || level0Tables >= this.#settings.level0Tables) return false
     return batch.some(operation => operation.type === 'deleteRange' && version.hasTableIn(operation))
@@ -296,10 +302,10 @@ export class LsmEngine implements KeyValueEngine {
  */
 function findIn(
   memtables: readonly Memtable[],
-  version: Version,
+  version: LsmVersion,
   key: Buffer,
   sequence: number,
-  moment?: Moment,
+  moment?: LsmReadPoint,
 ): Buffer | undefined | Promise<Buffer | undefined> {
   const hash = hashKey(key)
   for (let i = 0; i < memtables.length; i++) {

@@ -5,8 +5,8 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { LevelLimits } from './compaction-picker.ts'
-import type { TableSizes } from './new-table.ts'
 import type { TableCompression } from './table/table-format.ts'
+import type { TableSizes } from './table-writer.ts'
 
 export interface LsmOptions {
   disk: Disk
@@ -69,7 +69,7 @@ const DEFAULTS: Defaults = {
 
 export type LsmSettings = LsmOptions & Defaults
 
-export function settingsOf(options: LsmOptions): LsmSettings {
+export function lsmSettingsOf(options: LsmOptions): LsmSettings {
   return { ...DEFAULTS, ...options }
 }
 

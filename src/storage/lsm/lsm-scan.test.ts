@@ -7,7 +7,7 @@ import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../engine/memory-engine.ts'
-import type { KeyValueEngine, Operation, Scan } from '../engine.ts'
+import type { EngineOperation, EngineScan, KeyValueEngine } from '../engine.ts'
 import { openLsm } from './lsm.ts'
 import type { LsmOptions } from './lsm-options.ts'
 import { MergingCursor } from './merging-cursor.ts'
@@ -21,13 +21,13 @@ function open(options: Partial<LsmOptions> = {}): Promise<KeyValueEngine> {
 }
 
 const keyOf = (number: number) => Buffer.from(String(number).padStart(6, '0'))
-const put = (key: number, value = ''): Operation => ({
+const put = (key: number, value = ''): EngineOperation => ({
   type: 'put',
   key: keyOf(key),
   value: Buffer.from(value),
 })
-const remove = (key: number): Operation => ({ type: 'delete', key: keyOf(key) })
-const removeRange = (from: number, to: number): Operation => ({
+const remove = (key: number): EngineOperation => ({ type: 'delete', key: keyOf(key) })
+const removeRange = (from: number, to: number): EngineOperation => ({
   type: 'deleteRange',
   from: keyOf(from),
   to: keyOf(to),
@@ -37,7 +37,7 @@ function times<T>(count: number, make: (i: number) => T): T[] {
   return Array.from({ length: count }, (_, i) => make(i))
 }
 
-async function linesOf(scan: Scan): Promise<string> {
+async function linesOf(scan: EngineScan): Promise<string> {
   return (await Array.fromAsync(scan)).map(({ key, value }) => `${Number(String(key))}=${value}`).join(' ')
 }
 
@@ -136,7 +136,7 @@ test('a snapshot finds its version of a key without visiting all newer ones', as
 })
 
 /** Returns a batch that leaves long stretches of hidden entries, or puts a key into one. */
-function hidingBatch(random: SeededRandom, value: string): Operation[] {
+function hidingBatch(random: SeededRandom, value: string): EngineOperation[] {
   const [key, count] = [random.below(300), 1 + random.below(120)]
   const batches = [
     () => times(count, i => put(key + i, value)),

@@ -18,15 +18,15 @@ import { isPromise } from '../../base/built-ins.ts'
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { ChunkedScan, FETCH_BYTES } from '../engine/chunked-scan.ts'
 import { compareKeys, compareRanges, isSameKey, successorOf } from '../engine/key-order.ts'
-import { type Entry, type KeyRange, NO_VALUE, type ScanOptions } from '../engine.ts'
+import { type EngineEntry, type EngineRange, NO_VALUE, type ScanOptions } from '../engine.ts'
 import type { EmptyRanges } from './empty-ranges.ts'
 import { MergingCursor } from './merging-cursor.ts'
-import { type Cursor, copyInto, DELETE, type Pending, PUT_ELSEWHERE } from './table/cursor.ts'
-import type { DeletedRanges, Span } from './table/range-tombstones.ts'
+import { copyInto, DELETE, type LsmCursor, type PendingLoad, PUT_POINTER } from './table/cursor.ts'
+import type { DeletedRanges, KeySpan } from './table/range-tombstones.ts'
 import { decodePointer } from './table/value-pointer.ts'
 import { fetchValues } from './values/value-fetch.ts'
 import type { ValueFiles } from './values/value-file.ts'
-import type { Run } from './version.ts'
+import type { SortedRun } from './version.ts'
 
 /** Number of steps without a result after which a scan tries to seek. A seek costs about as much. */
 const STEPS_PER_SKIP = 8
@@ -39,14 +39,14 @@ export interface ScanSource {
   clock: Clock
   values: ValueFiles
   /** Newest first: for each key, the entries of a run are newer than those of all later runs. */
-  runs: readonly Run[]
+  runs: readonly SortedRun[]
   /** Sequence number of the newest operation that the scan sees. */
   sequence: number
   empty: EmptyRanges
   /** Returns the value that the scan sees for a key. */
   find: (key: Buffer) => Buffer | undefined | Promise<Buffer | undefined>
   /** Returns false if it is certain that no key in a span was put after `sequence`. */
-  mayHaveNewerPut: (span: Span) => boolean
+  mayHaveNewerPut: (span: KeySpan) => boolean
   /** Called once, when the scan ends. */
   release: () => void
   /** Adds to the number of returned entries in the engine's statistics. */
@@ -66,11 +66,11 @@ export class LsmScan extends ChunkedScan {
   /** Length in bytes of the key of the previous entry; −1 if there is no previous entry. */
   #keyLength = -1
   /** In a reverse scan, the newest visible version of the current key that was found so far. */
-  #candidate: Entry | undefined
+  #candidate: EngineEntry | undefined
   /** True if the value of `#candidate` is a pointer into a value file. */
   #isCandidatePointing = false
   /** Entries that still have a pointer in place of their large value. */
-  #withPointers: Entry[] = []
+  #withPointers: EngineEntry[] = []
   /** Size of the values of this fetch, with those that are still pointers. */
   #valueBytes = 0
   /** Number of steps since the last entry was added to the result. */
@@ -83,7 +83,7 @@ export class LsmScan extends ChunkedScan {
 
   constructor(
     source: ScanSource,
-    { from, to }: KeyRange,
+    { from, to }: EngineRange,
     { reverse = false, limit, keysOnly = false }: ScanOptions = {},
   ) {
     super(limit)
@@ -99,8 +99,8 @@ export class LsmScan extends ChunkedScan {
     this.#keysOnly = keysOnly
   }
 
-  protected fetch(max: number): readonly Entry[] | Promise<readonly Entry[]> {
-    const entries: Entry[] = []
+  protected fetch(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
+    const entries: EngineEntry[] = []
     this.#valueBytes = 0
     if (this.#isPlaced) return this.#fill(entries, max)
     this.#isPlaced = true
@@ -112,7 +112,7 @@ export class LsmScan extends ChunkedScan {
     this.#source.release()
   }
 
-  #fill(entries: Entry[], max: number): readonly Entry[] | Promise<readonly Entry[]> {
+  #fill(entries: EngineEntry[], max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
     const merged = this.#merged
     while (entries.length < max && this.#valueBytes < FETCH_BYTES) {
       const { current } = merged
@@ -121,7 +121,7 @@ export class LsmScan extends ChunkedScan {
         if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(this.#lastSkipped!)
         break
       }
-      let pending: Pending
+      let pending: PendingLoad
       if (++this.#steps % STEPS_PER_SKIP === 0) pending = this.#skipOrPause(current, entries)
       else {
         if (this.#isReverse) this.#visitBackwards(current, entries)
@@ -137,17 +137,17 @@ export class LsmScan extends ChunkedScan {
     return pending ? pending.then(() => entries) : entries
   }
 
-  #visit(current: Cursor, entries: Entry[]): void {
-    if (current.sequence > this.#source.sequence || !this.#noteKey(current)) return
+  #visit(current: LsmCursor, entries: EngineEntry[]): void {
+    if (current.sequence > this.#source.sequence || !this.#trackKey(current)) return
     if (current.kind === DELETE) return
     const key = current.copyKey()
     if (this.#deleted.length > 0 && this.#isCovered(key, current.sequence)) return
     this.#add(this.#entryOf(key, current), this.#isPointing(current), entries)
   }
 
-  #visitBackwards(current: Cursor, entries: Entry[]): void {
+  #visitBackwards(current: LsmCursor, entries: EngineEntry[]): void {
     if (current.sequence > this.#source.sequence) return
-    if (this.#noteKey(current)) this.#addCandidate(entries)
+    if (this.#trackKey(current)) this.#addCandidate(entries)
     this.#candidate = undefined
     if (current.kind === DELETE) return
     const key = current.copyKey()
@@ -156,7 +156,7 @@ export class LsmScan extends ChunkedScan {
     this.#isCandidatePointing = this.#isPointing(current)
   }
 
-  #skipOrPause(current: Cursor, entries: Entry[]): Pending {
+  #skipOrPause(current: LsmCursor, entries: EngineEntry[]): PendingLoad {
     // In a reverse scan, entries that are too new may have followed the candidate. It ends the stretch.
     if (this.#candidate && current.compareKey(this.#candidate.key) !== 0)
       return void this.#addCandidate(entries)
@@ -167,7 +167,7 @@ export class LsmScan extends ChunkedScan {
   }
 
   /** Seeks over hidden entries from the current one on, if it can. */
-  #skip(current: Cursor, entries: Entry[]): Pending {
+  #skip(current: LsmCursor, entries: EngineEntry[]): PendingLoad {
     const { runs, sequence, empty } = this.#source
     const key = current.copyKey()
     const isSameAsLast = this.#lastSkipped?.equals(key)
@@ -185,9 +185,9 @@ export class LsmScan extends ChunkedScan {
   }
 
   /** Looks up a key with many versions as `get` does, and seeks to the next key. */
-  #skipVersions(current: Cursor, key: Buffer, entries: Entry[]): Pending {
+  #skipVersions(current: LsmCursor, key: Buffer, entries: EngineEntry[]): PendingLoad {
     // A forward scan may have passed the visible version already.
-    const isOpen = this.#noteKey(current) || this.#isReverse
+    const isOpen = this.#trackKey(current) || this.#isReverse
     this.#candidate = undefined
     const pass = (value: Buffer | undefined) => {
       if (value) {
@@ -202,7 +202,7 @@ export class LsmScan extends ChunkedScan {
     return isPromise(found) ? found.then(pass) : pass(found)
   }
 
-  #skipOver({ from, to }: Span, firstRun = 0): Pending {
+  #skipOver({ from, to }: KeySpan, firstRun = 0): PendingLoad {
     return this.#merged.skipTo(this.#isReverse ? from : to, firstRun)
   }
 
@@ -225,20 +225,20 @@ export class LsmScan extends ChunkedScan {
     return compareKeys(span.from, span.to) >= 0 || empty.add(span, sequence, mayHaveNewerPut)
   }
 
-  #entryOf(key: Buffer, current: Cursor): Entry {
+  #entryOf(key: Buffer, current: LsmCursor): EngineEntry {
     return { key, value: this.#keysOnly ? NO_VALUE : current.copyValue() }
   }
 
-  #isPointing(current: Cursor): boolean {
-    return current.kind === PUT_ELSEWHERE && !this.#keysOnly
+  #isPointing(current: LsmCursor): boolean {
+    return current.kind === PUT_POINTER && !this.#keysOnly
   }
 
-  #addCandidate(entries: Entry[]): void {
+  #addCandidate(entries: EngineEntry[]): void {
     if (this.#candidate) this.#add(this.#candidate, this.#isCandidatePointing, entries)
     this.#candidate = undefined
   }
 
-  #add(entry: Entry, isPointing: boolean, entries: Entry[]): void {
+  #add(entry: EngineEntry, isPointing: boolean, entries: EngineEntry[]): void {
     if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(entry.key)
     this.#steps = 0
     entries.push(entry)
@@ -246,7 +246,7 @@ export class LsmScan extends ChunkedScan {
     if (isPointing) this.#withPointers.push(entry)
   }
 
-  #isBeyond({ key, keyStart, keyEnd }: Cursor): boolean {
+  #isBeyond({ key, keyStart, keyEnd }: LsmCursor): boolean {
     const bound = this.#isReverse ? this.#from : this.#to
     if (!bound) return false
     const order = compareRanges(key, keyStart, keyEnd, bound, 0, bound.length)
@@ -264,7 +264,7 @@ export class LsmScan extends ChunkedScan {
    * Remembers the key of the current entry. Returns true if this key differs from the key of the previous
    * entry.
    */
-  #noteKey({ key, keyStart, keyEnd }: Cursor): boolean {
+  #trackKey({ key, keyStart, keyEnd }: LsmCursor): boolean {
     const length = keyEnd - keyStart
     if (length === this.#keyLength && isSameKey(this.#key, 0, length, key, keyStart, keyEnd)) return false
     if (length > this.#key.length) this.#key = Buffer.allocUnsafeSlow(length * 2)

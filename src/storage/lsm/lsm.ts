@@ -19,7 +19,7 @@
  * - Every operation has a sequence number. A key may have several versions, and a read always finds the
  *   newest one first. A snapshot is a sequence number: it sees the operations up to that number.
  * - A `Version` is the set of tables at one moment. The manifest records each change of this set as one edit
- *   (`levels.ts`, `manifest.ts`).
+ *   (`version-set.ts`, `manifest.ts`).
  * - An old file is removed only after the edit that replaces it is durable, and after its last reader has
  *   ended.
  * - A crash cannot leave the tree half-changed. The next start removes all files that the manifest does not
@@ -29,8 +29,8 @@
  * large values in files of their own, so that compactions need not copy them. `table/` uses no code from
  * `values/` or from this folder, and `values/` uses no code from this folder.
  *
- * Flushes and compactions run in the background (`maintenance.ts`), either in short slices on the event loop
- * or in a thread. If they do not keep up with the writers, `write-gate.ts` holds the writers back.
+ * Flushes and compactions run in the background (`lsm-maintenance.ts`), either in short slices on the event
+ * loop or in a thread. If they do not keep up with the writers, `write-controller.ts` holds the writers back.
  */
 import { CorruptionError, parentOf } from '../../base/disk.ts'
 import type { KeyValueEngine } from '../engine.ts'
@@ -38,12 +38,12 @@ import { ReadAround } from '../read-around.ts'
 import { NoLog } from '../wal/batch-log.ts'
 import { openEngineLog } from '../wal/engine-log.ts'
 import { Arena } from './arena.ts'
-import { Levels } from './levels.ts'
 import { lsmContext } from './lsm-context.ts'
-import { LsmEngine, type Recovered } from './lsm-engine.ts'
-import { type LsmOptions, type LsmSettings, settingsOf } from './lsm-options.ts'
-import { MANIFEST_NAME, Manifest } from './manifest.ts'
+import { LsmEngine, type RecoveredLsm } from './lsm-engine.ts'
+import { type LsmOptions, type LsmSettings, lsmSettingsOf } from './lsm-options.ts'
+import { LsmManifest, MANIFEST_NAME } from './manifest.ts'
 import { Memtable } from './memtable.ts'
+import { VersionSet } from './version-set.ts'
 
 /** The names of the files that a tree can have, apart from the manifest and the log. */
 const TREE_FILE = /^\d{20}\.(table|values)$/
@@ -54,20 +54,20 @@ const UNFINISHED_MANIFEST = `${MANIFEST_NAME}.tmp`
  * damaged or missing.
  */
 export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
-  const settings = settingsOf(options)
+  const settings = lsmSettingsOf(options)
   const { disk, clock, folder } = settings
   await disk.makeDirectory(folder)
   await disk.syncDirectory(parentOf(folder))
   const names = await disk.list(folder)
   if (!names.includes(MANIFEST_NAME) && names.some(name => name === 'wal' || TREE_FILE.test(name)))
     throw new CorruptionError(`${folder}/${MANIFEST_NAME}`, 0, 'it is missing')
-  const manifest = await Manifest.read(disk, folder, settings.manifestBytes)
+  const manifest = await LsmManifest.read(disk, folder, settings.manifestBytes)
   // A process that has lost the lock may still remove its leftovers, so their numbers are not used again.
   for (const name of names) if (TREE_FILE.test(name)) manifest.reserve(Number.parseInt(name, 10))
   if (manifest.isNew) await manifest.begin()
   const around = new ReadAround({ clock, storeBytes: () => levels.version.tableBytes })
   const context = lsmContext(disk, folder, settings.cacheBytes, around)
-  const levels: Levels = await Levels.open(context, manifest)
+  const levels: VersionSet = await VersionSet.open(context, manifest)
   try {
     // If a file is damaged, the folder stays as it is. So nothing is written before everything has been read.
     const recovered = await recover(settings, manifest)
@@ -84,7 +84,7 @@ export async function openLsm(options: LsmOptions): Promise<KeyValueEngine> {
  * Removes files that the tree does not need. A crash can leave two kinds of such files: unfinished tables of
  * a flush or compaction, and old tables that were already replaced.
  */
-async function removeLeftovers({ disk, folder }: LsmSettings, levels: Levels): Promise<void> {
+async function removeLeftovers({ disk, folder }: LsmSettings, levels: VersionSet): Promise<void> {
   const needed = new Set([...levels.version.files()].map(({ path }) => path))
   for (const name of await disk.list(folder)) {
     const path = `${folder}/${name}`
@@ -94,7 +94,7 @@ async function removeLeftovers({ disk, folder }: LsmSettings, levels: Levels): P
 }
 
 /** Fills memtables with the batches of the log that are not yet in a table. */
-async function recover(settings: LsmSettings, manifest: Manifest): Promise<Recovered> {
+async function recover(settings: LsmSettings, manifest: LsmManifest): Promise<RecoveredLsm> {
   const { walStart, lastSequence } = manifest.state
   const { disk, clock, folder, memtableBytes, walSegmentBytes } = settings
   const arena = new Arena(memtableBytes)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { describeManifest, Manifest, type ManifestEdit, readManifest } from './manifest.ts'
+import { describeManifest, LsmManifest, type ManifestEdit, readManifest } from './manifest.ts'
 
 const FOLDER = '/engine'
 const PATH = '/engine/manifest'
@@ -15,7 +15,7 @@ function edit(number: number, removed: readonly number[] = []): ManifestEdit {
 
 async function written(edits: readonly ManifestEdit[]): Promise<MemoryDisk> {
   const disk = new MemoryDisk({ folders: [FOLDER] })
-  const manifest = await Manifest.open(disk, FOLDER, 1 << 20)
+  const manifest = await LsmManifest.open(disk, FOLDER, 1 << 20)
   for (const one of edits) await manifest.add(one)
   await manifest.close()
   return disk
@@ -27,7 +27,7 @@ function numbersIn(bytes: Buffer): number[] {
 
 test('returns the result of all edits when it is opened again', async () => {
   const disk = await written([edit(1), edit(2), edit(3, [1, 2])])
-  const { nextNumber, lastSequence, walStart, tables } = (await Manifest.open(disk, FOLDER, 1 << 20)).state
+  const { nextNumber, lastSequence, walStart, tables } = (await LsmManifest.open(disk, FOLDER, 1 << 20)).state
   expect({ nextNumber, lastSequence, walStart }).toEqual({ nextNumber: 4, lastSequence: 30, walStart: 6 })
   expect([...tables.values()]).toEqual(edit(3).added)
 })
@@ -52,7 +52,7 @@ test('every flipped byte is detected, except in the empty edit at the end', asyn
 test('is replaced when it has grown, and a crash leaves the old file or the new one', async () => {
   for (let cut = 1; cut < 40; cut++) {
     const disk = new MemoryDisk({ folders: [FOLDER] })
-    const manifest = await Manifest.open(disk, FOLDER, 400)
+    const manifest = await LsmManifest.open(disk, FOLDER, 400)
     let added = 0
     const first = disk.changes
     disk.beforeChange = change => {
@@ -73,7 +73,7 @@ test('is replaced when it has grown, and a crash leaves the old file or the new 
 
 test('an edit that finds the disk full is refused, and the next one takes its place', async () => {
   const disk = new MemoryDisk({ folders: [FOLDER] })
-  const manifest = await Manifest.open(disk, FOLDER, 1 << 20)
+  const manifest = await LsmManifest.open(disk, FOLDER, 1 << 20)
   await manifest.add(edit(1))
   const heal = disk.fail({ on: 'write', code: 'ENOSPC', bytes: 20 })
   await expect(manifest.add(edit(2))).rejects.toThrow('ENOSPC')

@@ -13,7 +13,7 @@
  */
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError, type Disk, type File, hasCode, readIfExists, replaceFile } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
 import type { TableDescription } from './table/table-builder.ts'
 
@@ -48,7 +48,7 @@ export interface ManifestState {
   tables: ReadonlyMap<number, TableDescription & { level: number }>
 }
 
-export class Manifest {
+export class LsmManifest {
   readonly #disk: Disk
   readonly #path: string
   readonly #bytesMax: number
@@ -69,14 +69,14 @@ export class Manifest {
   }
 
   /** Reads the manifest of a folder. Changes nothing. The caller must call `begin` before it adds an edit. */
-  static async read(disk: Disk, folder: string, bytesMax: number): Promise<Manifest> {
+  static async read(disk: Disk, folder: string, bytesMax: number): Promise<LsmManifest> {
     const path = `${folder}/${MANIFEST_NAME}`
-    return new Manifest(disk, path, bytesMax, await readIfExists(disk, path))
+    return new LsmManifest(disk, path, bytesMax, await readIfExists(disk, path))
   }
 
   /** Reads the manifest of a folder, and begins to change it. */
-  static async open(disk: Disk, folder: string, bytesMax: number): Promise<Manifest> {
-    const manifest = await Manifest.read(disk, folder, bytesMax)
+  static async open(disk: Disk, folder: string, bytesMax: number): Promise<LsmManifest> {
+    const manifest = await LsmManifest.read(disk, folder, bytesMax)
     await manifest.begin()
     return manifest
   }
@@ -216,7 +216,7 @@ function encodeEdit(edit: ManifestEdit, position: number): Buffer {
   bytes.writeUInt32BE(length - HEADER_BYTES, 8)
   let at = bytes.writeUInt16BE(VERSION, HEADER_BYTES)
   const int64 = (value: number) => {
-    writeInt64(bytes, at, value)
+    writeStoredInt64(bytes, at, value)
     at += 8
   }
   const key = (value: Buffer) => {
@@ -245,7 +245,7 @@ function decodeEdit(body: Buffer, path: string): ManifestEdit {
   let at = 2
   const int64 = () => {
     at += 8
-    return readInt64(body, at - 8, path)
+    return readStoredInt64(body, at - 8, path)
   }
   const uint32 = () => {
     at += 4

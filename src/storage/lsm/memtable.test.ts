@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
 import { put, putText } from '../engine/engine.contract.ts'
-import type { Operation } from '../engine.ts'
+import type { EngineOperation } from '../engine.ts'
 import { Arena } from './arena.ts'
 import { Memtable } from './memtable.ts'
 import { SkipListCursor } from './skip-list.ts'
 import { hashKey } from './table/bloom-filter.ts'
-import type { Cursor } from './table/cursor.ts'
+import type { LsmCursor } from './table/cursor.ts'
 
 const arena = new Arena(64 << 10)
 
-function write(memtable: Memtable, batch: readonly Operation[]): void {
+function write(memtable: Memtable, batch: readonly EngineOperation[]): void {
   const encoded = arena.encode(batch)
   memtable.apply(encoded, memtable.lastSequence)
   encoded.ref.release()
@@ -22,7 +22,7 @@ function find(memtable: Memtable, key: string, sequenceMax: number): string | un
   return isFound ? (memtable.foundValue()?.toString() ?? 'deleted') : undefined
 }
 
-function walk(cursor: Cursor, isReverse = false): string[] {
+function walk(cursor: LsmCursor, isReverse = false): string[] {
   const seen: string[] = []
   for (; cursor.isValid; isReverse ? cursor.previous() : cursor.next()) {
     seen.push(`${cursor.copyKey().toString('latin1')}@${cursor.sequence}`)

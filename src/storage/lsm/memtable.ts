@@ -13,13 +13,13 @@
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { EncodedBatch } from './arena.ts'
 import type { EmptyRanges } from './empty-ranges.ts'
-import type { Fragments } from './merging-fragments.ts'
+import type { TombstoneFragments } from './merging-fragments.ts'
 import { RangeTree } from './range-tree.ts'
-import { type EntryPlace, SkipList, SkipListCursor } from './skip-list.ts'
-import type { Moment } from './snapshots.ts'
+import { type EntrySlice, SkipList, SkipListCursor } from './skip-list.ts'
+import type { LsmReadPoint } from './snapshot-list.ts'
 import { hashKey } from './table/bloom-filter.ts'
 import { DELETE, DELETE_RANGE, PUT } from './table/cursor.ts'
-import type { Span } from './table/range-tombstones.ts'
+import type { KeySpan } from './table/range-tombstones.ts'
 
 /** Memory that a deleted range takes at most: two bounds and their nodes. */
 const RANGE_BYTES = 240
@@ -68,7 +68,7 @@ export class Memtable {
   }
 
   /** Returns the deleted ranges that this memtable had at a moment. */
-  rangesAt({ sequence, ranges }: Moment): RangeTree {
+  rangesAt({ sequence, ranges }: LsmReadPoint): RangeTree {
     if (sequence >= this.lastSequence) return this.#ranges
     return sequence >= this.#firstSequence ? ranges : RangeTree.EMPTY
   }
@@ -77,8 +77,8 @@ export class Memtable {
    * Returns the parts of the deleted ranges that a reader can still see, as one run for each snapshot and one
    * for the present. A run has only deletes that the snapshot before it does not see.
    */
-  fragmentsFor(snapshots: readonly Moment[]): Fragments[] {
-    const runs: Fragments[] = []
+  fragmentsFor(snapshots: readonly LsmReadPoint[]): TombstoneFragments[] {
+    const runs: TombstoneFragments[] = []
     let seen = 0
     for (const ranges of [...snapshots.map(moment => this.rangesAt(moment)), this.#ranges]) {
       if (ranges.newest > seen) runs.push(ranges.fragmentsAfter(seen))
@@ -88,7 +88,7 @@ export class Memtable {
   }
 
   /** Returns true if a put that is newer than `sequence` has its key in a span. */
-  hasPutAfter(sequence: number, { from, to }: Span): boolean {
+  hasPutAfter(sequence: number, { from, to }: KeySpan): boolean {
     if (this.lastSequence <= sequence) return false
     const entry = new SkipListCursor(this.entries)
     for (entry.seek(from); entry.isValid && entry.compareKey(to) < 0; entry.next())
@@ -127,7 +127,7 @@ export class Memtable {
   apply({ ref, start, end }: EncodedBatch, sequenceBefore: number, empty?: EmptyRanges): number {
     if (this.#batchBytes === 0) this.#firstSequence = sequenceBefore + 1
     const bytes = ref.buffer
-    const entry: EntryPlace = {
+    const entry: EntrySlice = {
       chunk: this.#addChunk(ref),
       kind: 0,
       keyStart: 0,
@@ -158,7 +158,7 @@ export class Memtable {
       else {
         this.entries.insert(entry, sequence)
         this.#filter.add(hashKey(bytes, entry.keyStart, entry.keyEnd))
-        if (empty && entry.kind === PUT) empty.notePut(bytes, entry.keyStart, entry.keyEnd)
+        if (empty && entry.kind === PUT) empty.onPut(bytes, entry.keyStart, entry.keyEnd)
       }
     }
     this.#batchBytes += end - start
@@ -205,7 +205,7 @@ export class Memtable {
    * Adds a deleted range. The key of the entry is the start of the range, and its value is the end
    * (excluded).
    */
-  #deleteRange(bytes: Buffer, { keyStart, keyEnd, valueStart, valueLength }: EntryPlace, sequence: number) {
+  #deleteRange(bytes: Buffer, { keyStart, keyEnd, valueStart, valueLength }: EntrySlice, sequence: number) {
     const from = { bytes, start: keyStart, end: keyEnd }
     const to = { bytes, start: valueStart, end: valueStart + valueLength }
     this.#ranges = this.#ranges.with(from, to, sequence)

@@ -7,7 +7,7 @@ import {
   tableLines,
   writeTables,
 } from '../../../test/support/fixtures/written-tables.ts'
-import { Table } from './table/table.ts'
+import { SsTable } from './table/table.ts'
 
 test('keeps the versions of a key that a snapshot or the present can see', async () => {
   const batch = [put('a', '1'), put('a', '2'), put('a', '3'), put('b', '4'), remove('b'), put('b', '6')]
@@ -46,7 +46,7 @@ test('cuts tables between keys, and deleted ranges at the same places, so that t
   for (const [i, description] of tables.entries()) {
     const next = tables[i + 1]
     if (next) expect(Buffer.compare(description.end, next.from)).toBeLessThanOrEqual(0)
-    const { tombstones } = await Table.open(contextOn(disk), description)
+    const { tombstones } = await SsTable.open(contextOn(disk), description)
     for (const { from, to } of tombstones.fragments()) {
       expect(Buffer.compare(from, description.from)).toBeGreaterThanOrEqual(0)
       expect(Buffer.compare(to, description.end)).toBeLessThanOrEqual(0)

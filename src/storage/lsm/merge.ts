@@ -11,19 +11,19 @@
 import { freeNow } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { DiskTask } from '../../base/disk.ts'
-import { compareKeys, sharedLength } from '../engine/key-order.ts'
+import { commonPrefixLength, compareKeys } from '../engine/key-order.ts'
 import { lsmContext } from './lsm-context.ts'
 import { MergingCursor } from './merging-cursor.ts'
-import { type Fragments, mergeFragments } from './merging-fragments.ts'
-import { type FileNumbers, NewTable, type NewTableOptions, type TableSizes } from './new-table.ts'
-import type { Cursor } from './table/cursor.ts'
+import { mergeFragments, type TombstoneFragments } from './merging-fragments.ts'
+import type { LsmCursor } from './table/cursor.ts'
 import { LevelCursor } from './table/level-cursor.ts'
-import type { Fragment } from './table/range-tombstones.ts'
-import { Table } from './table/table.ts'
+import type { TombstoneFragment } from './table/range-tombstones.ts'
+import { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { TableCursor } from './table/table-cursor.ts'
+import { type FileNumbers, type TableSizes, TableWriter, type TableWriterOptions } from './table-writer.ts'
 import { TimeSlices } from './time-slices.ts'
-import { type Visibility, VisibleEntries } from './visible-entries.ts'
+import { type SnapshotVisibility, VisibleEntries } from './visible-entries.ts'
 
 /** The input of a merge, as plain data that can be sent to a thread. */
 export interface TableMerge {
@@ -49,9 +49,9 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
     // Each block is read only once, so caching would not help.
     const context = lsmContext(disk, folder, 0)
     const all = [...above, ...below]
-    const tables: Table[] = []
+    const tables: SsTable[] = []
     try {
-      for (const description of all) tables.push(await Table.open(context, description))
+      for (const description of all) tables.push(await SsTable.open(context, description))
       const walk = { keeps: false, sharedByAll: sharedByAll(all) }
       const runs = [
         ...tables.slice(0, above.length).map(table => new TableCursor(table, walk)),
@@ -77,7 +77,7 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
   },
 }
 
-export interface MergeOptions extends NewTableOptions {
+export interface MergeOptions extends TableWriterOptions {
   clock: Clock
   signal: AbortSignal
 }
@@ -87,9 +87,9 @@ export interface MergeOptions extends NewTableOptions {
  * tables. Resolves when the tables and their file names are durable.
  */
 export async function mergeRuns(
-  runs: readonly Cursor[],
-  deleted: readonly Fragments[],
-  visibility: Visibility,
+  runs: readonly LsmCursor[],
+  deleted: readonly TombstoneFragments[],
+  visibility: SnapshotVisibility,
   options: MergeOptions,
 ): Promise<TableDescription[]> {
   const { context, clock, signal } = options
@@ -130,16 +130,16 @@ export async function mergeRuns(
 class MergeOutput {
   readonly finished: TableDescription[] = []
   /** The table that is being written. */
-  table: NewTable | undefined
+  table: TableWriter | undefined
   /** The first fragment that is not yet written. It ends after all keys that are written. */
-  fragment: Fragment | undefined
-  readonly #fragments: Fragments
+  fragment: TombstoneFragment | undefined
+  readonly #fragments: TombstoneFragments
   readonly #visible: VisibleEntries
   readonly #options: MergeOptions
   /** Paths of the files that this merge has created. */
   readonly #created: string[] = []
 
-  constructor(fragments: Fragments, visible: VisibleEntries, options: MergeOptions) {
+  constructor(fragments: TombstoneFragments, visible: VisibleEntries, options: MergeOptions) {
     this.#fragments = fragments
     this.#visible = visible
     this.#options = options
@@ -150,8 +150,8 @@ class MergeOutput {
     return this.table?.isFull ?? false
   }
 
-  async beginTable(): Promise<NewTable> {
-    this.table = await NewTable.begin(this.#options, this.#created)
+  async beginTable(): Promise<TableWriter> {
+    this.table = await TableWriter.begin(this.#options, this.#created)
     return this.table
   }
 
@@ -184,7 +184,7 @@ class MergeOutput {
       await this.#options.context.disk.remove(path).catch(() => {})
   }
 
-  async #write({ from, to, sequences: all }: Fragment): Promise<void> {
+  async #write({ from, to, sequences: all }: TombstoneFragment): Promise<void> {
     const sequences = this.#visible.visibleDeletes(all)
     if (sequences.length === 0) return
     const table = this.table ?? (await this.beginTable())
@@ -193,12 +193,12 @@ class MergeOutput {
 }
 
 /** Iterates over the deleted ranges of tables that are sorted by key, and do not overlap. */
-function* fragmentsOf(tables: readonly Table[]): Fragments {
+function* fragmentsOf(tables: readonly SsTable[]): TombstoneFragments {
   for (const { tombstones } of tables) yield* tombstones.fragments()
 }
 
 /** Returns the length of the common prefix of all keys in the tables. */
 function sharedByAll(tables: readonly TableDescription[]): number {
   const bounds = tables.flatMap(({ from, end }) => [from, end]).sort(Buffer.compare)
-  return sharedLength(bounds[0]!, bounds.at(-1)!)
+  return commonPrefixLength(bounds[0]!, bounds.at(-1)!)
 }

@@ -10,16 +10,16 @@
  * Hot path: called for each entry of a scan or a compaction.
  */
 import { compareAfterWords } from '../engine/key-order.ts'
-import type { Cursor, Pending } from './table/cursor.ts'
+import type { LsmCursor, PendingLoad } from './table/cursor.ts'
 
 export class MergingCursor {
-  readonly #runs: readonly Cursor[]
+  readonly #runs: readonly LsmCursor[]
   readonly #sign: 1 | -1
   /** The run that has the next entry; undefined if there are no more entries. */
-  current: Cursor | undefined
-  #second: Cursor | undefined
+  current: LsmCursor | undefined
+  #second: LsmCursor | undefined
 
-  constructor(runs: readonly Cursor[], isReverse: boolean) {
+  constructor(runs: readonly LsmCursor[], isReverse: boolean) {
     this.#runs = runs
     this.#sign = isReverse ? -1 : 1
   }
@@ -29,20 +29,20 @@ export class MergingCursor {
    * `bound` or greater. In a backward cursor, it is the last entry whose key is less than `bound`. Without a
    * bound, it is the very first or the very last entry.
    */
-  seek(bound: Buffer | undefined): Pending {
+  seek(bound: Buffer | undefined): PendingLoad {
     return this.#seekRuns(this.#runs, bound)
   }
 
   /** Moves the runs from index `first` on to a bound, as `seek` does, unless they have passed it already. */
-  skipTo(bound: Buffer, first = 0): Pending {
-    const isBehind = (run: Cursor) => run.compareKey(bound) < 0 === (this.#sign === 1)
+  skipTo(bound: Buffer, first = 0): PendingLoad {
+    const isBehind = (run: LsmCursor) => run.compareKey(bound) < 0 === (this.#sign === 1)
     return this.#seekRuns(
       this.#runs.filter((run, i) => i >= first && run.isValid && isBehind(run)),
       bound,
     )
   }
 
-  #seekRuns(runs: readonly Cursor[], bound: Buffer | undefined): Pending {
+  #seekRuns(runs: readonly LsmCursor[], bound: Buffer | undefined): PendingLoad {
     const waits: Promise<void>[] = []
     for (const run of runs) {
       const pending = this.#sign === 1 ? run.seek(bound) : run.seekBefore(bound)
@@ -54,7 +54,7 @@ export class MergingCursor {
   }
 
   /** Moves to the next entry in the direction of the cursor. */
-  advance(): Pending {
+  advance(): PendingLoad {
     const current = this.current!
     const pending = this.#sign === 1 ? current.next() : current.previous()
     if (pending) return this.#settleLater(pending)
@@ -79,8 +79,8 @@ export class MergingCursor {
   }
 
   #choose(): void {
-    let first: Cursor | undefined
-    let second: Cursor | undefined
+    let first: LsmCursor | undefined
+    let second: LsmCursor | undefined
     for (const run of this.#runs) {
       if (!run.isValid) continue
       if (first === undefined || compareEntries(run, first) * this.#sign < 0) {
@@ -94,7 +94,7 @@ export class MergingCursor {
 }
 
 /** Compares two entries by key. Versions of the same key are ordered from newest to oldest. */
-function compareEntries(a: Cursor, b: Cursor): number {
+function compareEntries(a: LsmCursor, b: LsmCursor): number {
   if (a.high !== b.high) return a.high < b.high ? -1 : 1
   if (a.low !== b.low) return a.low < b.low ? -1 : 1
   const order = compareAfterWords(a.key, a.keyStart, a.keyEnd, b.key, b.keyStart, b.keyEnd)

@@ -6,12 +6,12 @@
  * fragment of each run in memory.
  */
 import { compareKeys } from '../engine/key-order.ts'
-import type { Fragment } from './table/range-tombstones.ts'
+import type { TombstoneFragment } from './table/range-tombstones.ts'
 
 /** Fragments that are sorted, and do not overlap. */
-export type Fragments = Generator<Fragment, undefined>
+export type TombstoneFragments = Generator<TombstoneFragment, undefined>
 
-export function* mergeFragments(runs: readonly Fragments[]): Fragments {
+export function* mergeFragments(runs: readonly TombstoneFragments[]): TombstoneFragments {
   if (runs.length <= 1) return yield* runs[0] ?? []
   const half = runs.length >> 1
   let a = mergeFragments(runs.slice(0, half))
@@ -36,7 +36,7 @@ export function* mergeFragments(runs: readonly Fragments[]): Fragments {
 }
 
 /** Returns the part of a fragment from a key on, or undefined if the fragment ends there. */
-function restOf({ to, sequences }: Fragment, from: Buffer): Fragment | undefined {
+function restOf({ to, sequences }: TombstoneFragment, from: Buffer): TombstoneFragment | undefined {
   return from !== to && compareKeys(from, to) < 0 ? { from, to, sequences } : undefined
 }
 

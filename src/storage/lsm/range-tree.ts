@@ -12,17 +12,17 @@
  * deletes need no place in the tree: a scan or a snapshot keeps the tree of its own moment.
  */
 import { compareRanges } from '../engine/key-order.ts'
-import type { Fragments } from './merging-fragments.ts'
-import type { DeletedRanges, Span } from './table/range-tombstones.ts'
+import type { TombstoneFragments } from './merging-fragments.ts'
+import type { DeletedRanges, KeySpan } from './table/range-tombstones.ts'
 
 /** A key in a chunk of the memtable: `bytes[start, end)`. */
-export interface KeyPlace {
+export interface KeySlice {
   readonly bytes: Buffer
   readonly start: number
   readonly end: number
 }
 
-interface Bound extends KeyPlace {
+interface Bound extends KeySlice {
   /** Sequence number of the newest delete that covers the keys up to the next bound; 0 if there is none. */
   readonly sequence: number
 }
@@ -70,7 +70,7 @@ export class RangeTree implements DeletedRanges {
   }
 
   /** Returns a tree that also has this delete, which must be newer than all others. */
-  with(from: KeyPlace, to: KeyPlace, sequence: number): RangeTree {
+  with(from: KeySlice, to: KeySlice, sequence: number): RangeTree {
     if (compare(from, to) >= 0) return this
     return new RangeTree(withRange(this.#root, boundOf(from, sequence), to, 0))
   }
@@ -89,7 +89,7 @@ export class RangeTree implements DeletedRanges {
     return sequence
   }
 
-  spanAt(key: Buffer): Span {
+  spanAt(key: Buffer): KeySpan {
     const place = { bytes: key, start: 0, end: key.length }
     let from: Bound | undefined
     let to: Bound | undefined
@@ -101,7 +101,7 @@ export class RangeTree implements DeletedRanges {
   }
 
   /** Iterates in order over the fragments whose delete is newer than `sequence`. */
-  *fragmentsAfter(sequence: number): Fragments {
+  *fragmentsAfter(sequence: number): TombstoneFragments {
     const path: Node[] = []
     for (let node = this.#root; ; ) {
       for (; node && node.newest > sequence; node = node.left) path.push(node)
@@ -117,7 +117,7 @@ export class RangeTree implements DeletedRanges {
 }
 
 /** Adds a range to a subtree. `covering` is the sequence number of the last bound before this subtree. */
-function withRange(tree: Tree, from: Bound, to: KeyPlace, covering: number): Node {
+function withRange(tree: Tree, from: Bound, to: KeySlice, covering: number): Node {
   if (tree && compare(tree.bound, from) < 0)
     return join(tree.left, tree.bound, withRange(tree.right, from, to, tree.bound.sequence))
   if (tree && compare(tree.bound, to) > 0)
@@ -126,14 +126,14 @@ function withRange(tree: Tree, from: Bound, to: KeyPlace, covering: number): Nod
 }
 
 /** Returns the bounds that are less than a key. */
-function before(tree: Tree, key: KeyPlace): Tree {
+function before(tree: Tree, key: KeySlice): Tree {
   if (!tree) return undefined
   if (compare(tree.bound, key) >= 0) return before(tree.left, key)
   return join(tree.left, tree.bound, before(tree.right, key))
 }
 
 /** Returns the bounds that are greater than a key, and a new one at the key for the delete that covers it. */
-function startingAt(tree: Tree, key: KeyPlace, covering: number): Node {
+function startingAt(tree: Tree, key: KeySlice, covering: number): Node {
   if (!tree) return new Node(undefined, boundOf(key, covering), undefined)
   if (compare(tree.bound, key) <= 0) return startingAt(tree.right, key, tree.bound.sequence)
   return join(startingAt(tree.left, key, covering), tree.bound, tree.right)
@@ -171,14 +171,14 @@ function firstOf(node: Node): Node {
   return node.left ? firstOf(node.left) : node
 }
 
-function boundOf({ bytes, start, end }: KeyPlace, sequence: number): Bound {
+function boundOf({ bytes, start, end }: KeySlice, sequence: number): Bound {
   return { bytes, start, end, sequence }
 }
 
-function keyOf({ bytes, start, end }: KeyPlace): Buffer {
+function keyOf({ bytes, start, end }: KeySlice): Buffer {
   return bytes.subarray(start, end)
 }
 
-function compare(a: KeyPlace, b: KeyPlace): number {
+function compare(a: KeySlice, b: KeySlice): number {
   return compareRanges(a.bytes, a.start, a.end, b.bytes, b.start, b.end)
 }

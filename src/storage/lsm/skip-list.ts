@@ -26,7 +26,7 @@
  */
 import { freeNow } from '../../base/buffer-pool.ts'
 import { compareRanges, isSameKey, wordAt } from '../engine/key-order.ts'
-import { Cursor, copyOf, type Pending } from './table/cursor.ts'
+import { copyOfRange, LsmCursor, type PendingLoad } from './table/cursor.ts'
 
 const KEY_WORD_0 = 0
 const KEY_WORD_1 = 1
@@ -54,7 +54,7 @@ const KEY_LENGTH_MASK = 0xffff
 const TWO_32 = 0x1_0000_0000
 
 /** Describes an entry, and where in a chunk its key and value are. */
-export interface EntryPlace {
+export interface EntrySlice {
   /** Index of the chunk in `chunks`. */
   chunk: number
   kind: number
@@ -84,7 +84,7 @@ export class SkipList {
     return this.#wordsUsed * 4
   }
 
-  insert(entry: EntryPlace, sequence: number): void {
+  insert(entry: EntrySlice, sequence: number): void {
     const { chunk, keyStart, keyEnd } = entry
     const bytes = this.chunks[chunk]!
     const levels = this.#randomLevels()
@@ -158,7 +158,7 @@ export class SkipList {
   copyValue(node: number): Buffer {
     const { words } = this
     const start = words[node + VALUE_START]!
-    return copyOf(this.chunks[words[node + CHUNK]!]!, start, start + words[node + VALUE_LENGTH]!)
+    return copyOfRange(this.chunks[words[node + CHUNK]!]!, start, start + words[node + VALUE_LENGTH]!)
   }
 
   clear(): void {
@@ -301,7 +301,7 @@ export class SkipList {
   }
 }
 
-export class SkipListCursor extends Cursor {
+export class SkipListCursor extends LsmCursor {
   readonly #list: SkipList
   #node = 0
   /**
@@ -315,25 +315,25 @@ export class SkipListCursor extends Cursor {
     this.#list = list
   }
 
-  seek(key: Buffer | undefined): Pending {
+  seek(key: Buffer | undefined): PendingLoad {
     this.#moveTo(key ? this.#list.firstFrom(key) : this.#list.words[NEXT]!)
     return undefined
   }
 
-  seekBefore(key: Buffer | undefined): Pending {
+  seekBefore(key: Buffer | undefined): PendingLoad {
     const next = key ? this.#list.firstFrom(key) : 0
     this.#moveTo(next === 0 ? this.#list.last() : this.#list.words[next + PREVIOUS]!)
     return undefined
   }
 
-  next(): Pending {
+  next(): PendingLoad {
     const next = this.#list.words[this.#node + NEXT]!
     this.#prefetch(next)
     this.#moveTo(next)
     return undefined
   }
 
-  previous(): Pending {
+  previous(): PendingLoad {
     this.#moveTo(this.#list.words[this.#node + PREVIOUS]!)
     return undefined
   }

@@ -3,7 +3,7 @@
  * slices. If the engine is closed in the meantime, the work ends with an error.
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
-import type { Pending } from './table/cursor.ts'
+import type { PendingLoad } from './table/cursor.ts'
 
 const SLICE_MS = 2
 /** Number of entries after which the clock is read again. Reading it takes longer than handling an entry. */
@@ -25,7 +25,7 @@ export class TimeSlices {
    * Must be called after each entry that a flush or merge has processed. If this returns a promise, the work
    * must pause until the promise resolves.
    */
-  next(): Pending {
+  next(): PendingLoad {
     if (++this.#entries % ENTRIES_PER_LOOK !== 0) return undefined
     return this.#clock.mono() - this.#began < SLICE_MS ? undefined : this.#pause()
   }

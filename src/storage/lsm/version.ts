@@ -11,28 +11,28 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { compareKeys } from '../engine/key-order.ts'
-import type { KeyRange } from '../engine.ts'
+import type { EngineRange } from '../engine.ts'
 import { hashKey } from './table/bloom-filter.ts'
-import { type Cursor, DELETE, PUT_ELSEWHERE } from './table/cursor.ts'
+import { DELETE, type LsmCursor, PUT_POINTER } from './table/cursor.ts'
 import { firstBeginningFrom, firstEndingAfter, LevelCursor } from './table/level-cursor.ts'
 import type { DeletedRanges } from './table/range-tombstones.ts'
 import type { SharedFile } from './table/shared-file.ts'
-import { BlockSearch, type Table } from './table/table.ts'
+import { BlockSearch, type SsTable } from './table/table.ts'
 import { TableCursor } from './table/table-cursor.ts'
 import type { ValuePointer } from './table/value-pointer.ts'
 import type { ValueFile, ValueFiles } from './values/value-file.ts'
 
 /** Number of levels. */
-export const LEVELS = 7
+export const LSM_LEVELS = 7
 
 export interface LevelledTable {
-  table: Table
+  table: SsTable
   level: number
 }
 
 /** A memtable, a table of level 0, or a deeper level, as a scan reads it. */
-export interface Run {
-  cursor: Cursor
+export interface SortedRun {
+  cursor: LsmCursor
   /** Undefined if the run has no deleted ranges. */
   deleted: DeletedRanges | undefined
 }
@@ -40,15 +40,15 @@ export interface Run {
 /** All reads share this object. This is safe because a search is synchronous. */
 const search = new BlockSearch()
 
-export class Version {
-  readonly levels: readonly (readonly Table[])[]
+export class LsmVersion {
+  readonly levels: readonly (readonly SsTable[])[]
   /** The size of all tables, without value files. */
   readonly tableBytes: number = 0
   readonly #values: ValueFiles
   #references = 1
   #released: Promise<unknown> = Promise.resolve()
 
-  constructor(levels: readonly (readonly Table[])[], values: ValueFiles) {
+  constructor(levels: readonly (readonly SsTable[])[], values: ValueFiles) {
     this.levels = levels
     this.#values = values
     for (const table of this.tables()) {
@@ -57,7 +57,7 @@ export class Version {
     }
   }
 
-  *tables(): Iterable<Table> {
+  *tables(): Iterable<SsTable> {
     for (const level of this.levels) yield* level
   }
 
@@ -99,13 +99,13 @@ export class Version {
   }
 
   /** Returns a new version, without the tables in `removed` and with those in `added`. */
-  with(removed: ReadonlySet<number>, added: readonly LevelledTable[]): Version {
+  with(removed: ReadonlySet<number>, added: readonly LevelledTable[]): LsmVersion {
     const levels = this.levels.map((tables, level) => {
       const kept = tables.filter(({ number }) => !removed.has(number))
       for (const one of added) if (one.level === level) kept.push(one.table)
       return kept.sort(level === 0 ? byAge : byKey)
     })
-    return new Version(levels, this.#values)
+    return new LsmVersion(levels, this.#values)
   }
 
   /**
@@ -134,7 +134,7 @@ export class Version {
         }
         if (search.isFound) {
           if (search.sequence < cover || search.kind === DELETE) return undefined
-          return search.kind === PUT_ELSEWHERE ? this.#findValue(search.pointer()) : search.value()
+          return search.kind === PUT_POINTER ? this.#findValue(search.pointer()) : search.value()
         }
         if (cover > 0) return undefined
       }
@@ -143,8 +143,8 @@ export class Version {
   }
 
   /** Returns true if the range contains all keys of at least one table. */
-  hasTableIn({ from, to }: Required<KeyRange>): boolean {
-    const isInside = ({ description }: Table) =>
+  hasTableIn({ from, to }: Required<EngineRange>): boolean {
+    const isInside = ({ description }: SsTable) =>
       compareKeys(from, description.from) <= 0 && compareKeys(description.end, to) <= 0
     return this.levels.some((tables, level) => {
       if (level === 0) return tables.some(isInside)
@@ -154,8 +154,8 @@ export class Version {
   }
 
   /** Returns the runs of the tables that overlap a range, newest first. */
-  runs({ from, to }: KeyRange, keeps = true): Run[] {
-    const runs: Run[] = []
+  runs({ from, to }: EngineRange, keeps = true): SortedRun[] {
+    const runs: SortedRun[] = []
     for (const table of this.levels[0]!) {
       const { description, tombstones } = table
       if (from && compareKeys(description.end, from) <= 0) continue
@@ -206,7 +206,7 @@ export class Version {
    * Iterates over the tables that may have a key, newest entries first. Begins with the table at index `from`
    * of `level`.
    */
-  *#candidates(key: Buffer, level: number, from: number): Iterable<Table> {
+  *#candidates(key: Buffer, level: number, from: number): Iterable<SsTable> {
     yield* this.levels[level]!.slice(from, level === 0 ? undefined : from + 1)
     for (const tables of this.levels.slice(level + 1)) {
       const table = tables[indexOfKey(tables, key)]
@@ -218,7 +218,7 @@ export class Version {
    * Returns the value that a table has for a key. Returns null if the table says that the key was deleted,
    * and undefined if the table has no entry for the key.
    */
-  async #findInTable(table: Table, key: Buffer, sequenceMax: number): Promise<Buffer | null | undefined> {
+  async #findInTable(table: SsTable, key: Buffer, sequenceMax: number): Promise<Buffer | null | undefined> {
     const cover = table.tombstones.cover(key, sequenceMax)
     const absent = cover > 0 ? null : undefined
     if (!table.mayContain(hashKey(key))) return absent
@@ -227,7 +227,7 @@ export class Version {
       if (!search.find(bytes, key, sequenceMax)) continue
       if (!search.isFound) return absent
       if (search.sequence < cover || search.kind === DELETE) return null
-      return search.kind === PUT_ELSEWHERE ? this.#values.find(search.pointer()) : search.value()
+      return search.kind === PUT_POINTER ? this.#values.find(search.pointer()) : search.value()
     }
     return absent
   }
@@ -237,14 +237,14 @@ export class Version {
  * Returns the index of the only table that can have a key, or −1 if there is none. The tables must not
  * overlap, so they must not be from level 0.
  */
-function indexOfKey(tables: readonly Table[], key: Buffer): number {
+function indexOfKey(tables: readonly SsTable[], key: Buffer): number {
   const index = firstEndingAfter(tables, key)
   const table = tables[index]
   return table && compareKeys(table.description.from, key) <= 0 ? index : -1
 }
 
 /** Returns the deleted ranges of tables that do not overlap, or undefined if they have none. */
-function deletedRangesOf(level: readonly Table[]): DeletedRanges | undefined {
+function deletedRangesOf(level: readonly SsTable[]): DeletedRanges | undefined {
   const tables = level.filter(({ tombstones }) => !tombstones.isEmpty)
   if (tables.length <= 1) return tables[0]?.tombstones
   const tombstonesAt = (key: Buffer) => tables[firstEndingAfter(tables, key)]?.tombstones
@@ -254,10 +254,10 @@ function deletedRangesOf(level: readonly Table[]): DeletedRanges | undefined {
   }
 }
 
-function byAge(a: Table, b: Table): number {
+function byAge(a: SsTable, b: SsTable): number {
   return b.number - a.number
 }
 
-function byKey(a: Table, b: Table): number {
+function byKey(a: SsTable, b: SsTable): number {
   return Buffer.compare(a.description.from, b.description.from)
 }

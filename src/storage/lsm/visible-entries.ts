@@ -14,9 +14,9 @@
  *   that the delete hides.
  */
 import { isSameKey } from '../engine/key-order.ts'
-import { type Cursor, copyInto, DELETE } from './table/cursor.ts'
+import { copyInto, DELETE, type LsmCursor } from './table/cursor.ts'
 
-export interface Visibility {
+export interface SnapshotVisibility {
   /** Sequence numbers of open snapshots, oldest first. */
   snapshots: readonly number[]
   /** True if no deeper level overlaps the entries. Deletes then hide nothing, and can be dropped. */
@@ -36,7 +36,7 @@ export class VisibleEntries {
    */
   #lastViewer = -1
 
-  constructor({ snapshots, isBottom }: Visibility) {
+  constructor({ snapshots, isBottom }: SnapshotVisibility) {
     this.#snapshots = snapshots
     this.#isBottom = isBottom
   }
@@ -45,8 +45,8 @@ export class VisibleEntries {
    * Returns true if the entry must be kept. Must be called once for each entry, in order. `deletes` has the
    * sequence numbers of the deleted ranges that cover the entry, newest first.
    */
-  include(entry: Cursor, deletes: readonly number[] | undefined): boolean {
-    this.#noteKey(entry)
+  include(entry: LsmCursor, deletes: readonly number[] | undefined): boolean {
+    this.#trackKey(entry)
     const viewer = this.#firstViewerOf(entry.sequence)
     const isHidden = viewer === this.#lastViewer
     this.#lastViewer = viewer
@@ -87,7 +87,7 @@ export class VisibleEntries {
     return viewer === (this.#snapshots[0] ?? Number.POSITIVE_INFINITY)
   }
 
-  #noteKey({ key, keyStart, keyEnd }: Cursor): void {
+  #trackKey({ key, keyStart, keyEnd }: LsmCursor): void {
     this.isNewKey =
       this.#lastLength < 0 || !isSameKey(this.#lastKey, 0, this.#lastLength, key, keyStart, keyEnd)
     if (!this.isNewKey) return

@@ -21,8 +21,15 @@ import { isPromise } from '../../base/built-ins.ts'
 import { hasCode } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { prefixRange } from '../engine/prefix-range.ts'
-import type { Entry, KeyRange, KeyValueEngine, Operation, ScanOptions, Snapshot } from '../engine.ts'
-import { readUnsigned, writeUnsigned } from '../int64.ts'
+import type {
+  EngineEntry,
+  EngineOperation,
+  EngineRange,
+  EngineSnapshot,
+  KeyValueEngine,
+  ScanOptions,
+} from '../engine.ts'
+import { readUint64, writeUint64 } from '../int64.ts'
 
 /** Position in a key of a coordinator after the section, the partition index and the kind of entry. */
 export const REST_START = 6
@@ -48,9 +55,9 @@ export interface StateOwner {
   topicId?: Buffer
 }
 
-type StatePlace = Omit<StateOwner, 'incarnation'>
+type StateLocation = Omit<StateOwner, 'incarnation'>
 
-type Source = Pick<Snapshot, 'get' | 'scan'>
+type Source = Pick<EngineSnapshot, 'get' | 'scan'>
 
 export class PartitionState {
   readonly owner: StateOwner
@@ -86,7 +93,7 @@ export class PartitionState {
   ): Promise<PartitionState> {
     const state = new PartitionState(engine, owner, onBroken)
     const found = await state.get(state.#appliedKey)
-    if (found?.toString('latin1', 8) === state.#origin) state.applied = readUnsigned(found, 0)
+    if (found?.toString('latin1', 8) === state.#origin) state.applied = readUint64(found, 0)
     else if (found) await state.clear()
     return state
   }
@@ -105,7 +112,7 @@ export class PartitionState {
   }
 
   /** Returns the state as it is now, for `get` and `scan`. The caller must release it. */
-  snapshot(): Snapshot {
+  snapshot(): EngineSnapshot {
     this.#requireOpen()
     return this.#engine.snapshot()
   }
@@ -127,10 +134,10 @@ export class PartitionState {
   }
 
   /** Applies the operations and the new applied offset in one atomic batch. */
-  async apply(operations: readonly Operation[], nextOffset: number): Promise<void> {
+  async apply(operations: readonly EngineOperation[], nextOffset: number): Promise<void> {
     this.#requireOpen()
     const value = Buffer.allocUnsafe(8 + this.#origin.length)
-    writeUnsigned(value, nextOffset, 0)
+    writeUint64(value, nextOffset, 0)
     value.write(this.#origin, 8, 'latin1')
     const position = { type: 'put', key: this.#appliedKey, value } as const
     await this.#engine.write([...operations, position]).catch(error => this.#refuse(error))
@@ -142,10 +149,10 @@ export class PartitionState {
    * one would be slow.
    */
   async *scan(
-    range: Required<KeyRange>,
+    range: Required<EngineRange>,
     options?: ScanOptions,
     source: Source = this.#engine,
-  ): AsyncIterable<readonly Entry[]> {
+  ): AsyncIterable<readonly EngineEntry[]> {
     this.#requireOpen()
     const scan = source.scan(range, options)
     try {
@@ -203,20 +210,20 @@ export class PartitionState {
 }
 
 /** Returns the operations that remove everything stored for a partition. */
-export function removalOf(owner: StatePlace): Operation[] {
-  return rangesOf(owner).map(range => ({ type: 'deleteRange', ...range }))
+export function removalOf(owner: StateLocation): EngineOperation[] {
+  return stateRangesOf(owner).map(range => ({ type: 'deleteRange', ...range }))
 }
 
 /** Returns the two key ranges that contain all entries of a partition in the store. */
-export function rangesOf(place: StatePlace): Required<KeyRange>[] {
+export function stateRangesOf(place: StateLocation): Required<EngineRange>[] {
   return prefixesOf(place).map(prefixRange)
 }
 
-export function isSamePlace(a: StatePlace, b: StatePlace): boolean {
+export function isSameStateLocation(a: StateLocation, b: StateLocation): boolean {
   return prefixesOf(a)[0]!.equals(prefixesOf(b)[0]!)
 }
 
-function prefixesOf({ kind, partitionIndex, topicId }: StatePlace): Buffer[] {
+function prefixesOf({ kind, partitionIndex, topicId }: StateLocation): Buffer[] {
   const id = topicId ?? Buffer.alloc(4)
   if (!topicId) id.writeUInt32BE(partitionIndex)
   return SECTIONS[kind].map(section => Buffer.concat([Buffer.of(section), id]))

@@ -13,7 +13,13 @@ import { CorruptionError, hasCode } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { EngineStats, KeyValueEngine } from '../engine.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
-import { isSamePlace, PartitionState, rangesOf, removalOf, type StateOwner } from './partition-state.ts'
+import {
+  isSameStateLocation,
+  PartitionState,
+  removalOf,
+  type StateOwner,
+  stateRangesOf,
+} from './partition-state.ts'
 
 const SYNC_MS = 60_000
 /** Upper bound of all keys. No key begins with this byte. */
@@ -112,7 +118,7 @@ export class StateEngine {
   async forget(owner: StateOwner): Promise<void> {
     const engine = this.#engine
     this.#durable.delete(nameOf(owner))
-    const isTaken = [...this.#users].some(({ state }) => isSamePlace(state.owner, owner))
+    const isTaken = [...this.#users].some(({ state }) => isSameStateLocation(state.owner, owner))
     if (!engine || this.#isClosed || isTaken) return
     await engine.write(removalOf(owner)).catch(() => {})
   }
@@ -222,7 +228,7 @@ export class StateEngine {
  * is removed when that partition is opened.
  */
 async function removeOthers(engine: KeyValueEngine, owners: readonly StateOwner[]): Promise<void> {
-  const kept = owners.flatMap(rangesOf)
+  const kept = owners.flatMap(stateRangesOf)
   kept.sort((a, b) => Buffer.compare(a.from, b.from))
   let from: Buffer = Buffer.alloc(0)
   for (const next of [...kept, { from: KEYS_END, to: KEYS_END }]) {

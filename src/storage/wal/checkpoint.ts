@@ -23,14 +23,14 @@ export interface WalCheckpoint {
  * Returns the newest checkpoint, or undefined if there is none. Throws `CorruptionError` if the newest
  * checkpoint is damaged, because its state is stored nowhere else.
  */
-export async function readCheckpoint(disk: Disk, folder: string): Promise<WalCheckpoint | undefined> {
+export async function readWalCheckpoint(disk: Disk, folder: string): Promise<WalCheckpoint | undefined> {
   const sequence = (await listCheckpoints(disk, folder)).at(-1)
   if (sequence === undefined) return undefined
   const path = checkpointPath(folder, sequence)
   return { sequence, state: openSealedFile(MAGIC, VERSION, await readWhole(disk, path), path).body }
 }
 
-export async function writeCheckpoint(
+export async function writeWalCheckpoint(
   disk: Disk,
   folder: string,
   { sequence, state }: { sequence: number; state: Uint8Array },
@@ -47,7 +47,7 @@ export async function removeOldCheckpoints(disk: Disk, folder: string): Promise<
     if (name.endsWith('.tmp')) await disk.remove(`${folder}/${name}`)
 }
 
-export function* describeCheckpoint(bytes: Buffer, path: string): Iterable<string> {
+export function* describeWalCheckpoint(bytes: Buffer, path: string): Iterable<string> {
   yield `state of ${openSealedFile(MAGIC, VERSION, bytes, path).body.length} bytes`
 }
 

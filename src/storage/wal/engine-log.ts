@@ -10,17 +10,17 @@
  */
 import { CorruptionError, type Disk, type File, hasCode } from '../../base/disk.ts'
 import type { BatchLog } from './batch-log.ts'
-import type { Replay } from './recovery.ts'
-import { listSegments } from './segment.ts'
+import type { WalReplay } from './recovery.ts'
 import { openWal, type WalOptions } from './wal.ts'
-import { readWitness, type Witness } from './witness.ts'
+import { listWalSegments } from './wal-segment.ts'
+import { readWitness, type WalWitness } from './witness.ts'
 
 const MARKER = 'wal-needed'
 
 /** `folder` is that of the engine. Throws `CorruptionError` if the log is damaged, or needed and missing. */
 export async function openEngineLog(
   options: WalOptions & { start: number },
-  replay: Replay,
+  replay: WalReplay,
 ): Promise<BatchLog> {
   const { disk, folder } = options
   const witness = await requireEngineLog(disk, folder)
@@ -52,10 +52,11 @@ export async function openEngineLog(
 }
 
 /** Returns the witness of an engine's log. Throws `CorruptionError` if the log is needed, and missing. */
-export async function requireEngineLog(disk: Disk, folder: string): Promise<Witness | undefined> {
+export async function requireEngineLog(disk: Disk, folder: string): Promise<WalWitness | undefined> {
   const [log, marker] = [`${folder}/wal`, `${folder}/${MARKER}`]
   if (!(await disk.exists(marker))) return undefined
-  if ((await disk.exists(log)) && (await listSegments(disk, log)).length > 0) return readWitness(disk, marker)
+  if ((await disk.exists(log)) && (await listWalSegments(disk, log)).length > 0)
+    return readWitness(disk, marker)
   throw new CorruptionError(
     log,
     0,

@@ -11,7 +11,7 @@ import {
   findFrame,
   SECTOR_BYTES,
 } from '../frame.ts'
-import { frameBytes, ownerOf } from './wal-entry.ts'
+import { frameOwnerOf, walFrameBytes } from './wal-entry.ts'
 
 const PIECE_BYTES = 256 << 10
 
@@ -36,7 +36,7 @@ export class FrameWalk {
 
   constructor(file: File, base: number, size: number, position = 0) {
     this.#file = file
-    this.#owner = ownerOf(base)
+    this.#owner = frameOwnerOf(base)
     this.#size = size
     this.#position = position
     this.#piece = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, size))
@@ -73,7 +73,7 @@ export class FrameWalk {
     const header = findFrame(this.#piece, at, this.#owner, position)
     if (!header) return undefined
     const bytes = this.#piece.subarray(at, at + announced)
-    return { ...header, position, end: position + frameBytes(header), bytes }
+    return { ...header, position, end: position + walFrameBytes(header), bytes }
   }
 
   /** Reads another piece of the file, unless the current piece already contains the wanted bytes. */

@@ -5,9 +5,9 @@
  */
 import { CorruptionError, type Disk } from '../../base/disk.ts'
 import { FrameWalk } from './frame-walk.ts'
-import { segmentName } from './segment.ts'
-import type { SegmentIndex } from './segment-index.ts'
-import { entriesOf } from './wal-entry.ts'
+import type { WalSegmentIndex } from './segment-index.ts'
+import { walEntriesOf } from './wal-entry.ts'
+import { walSegmentName } from './wal-segment.ts'
 
 export interface WalEntry {
   sequence: number
@@ -33,10 +33,10 @@ export interface ReadableWal {
    * Returns the segment that contains the entry with this sequence number. Throws `WalGapError` if that
    * segment has been removed.
    */
-  segmentOf(sequence: number): { base: number; index: SegmentIndex | Promise<SegmentIndex | undefined> }
+  segmentOf(sequence: number): { base: number; index: WalSegmentIndex | Promise<WalSegmentIndex | undefined> }
 }
 
-export async function* readEntries(
+export async function* readWalEntries(
   disk: Disk,
   folder: string,
   wal: ReadableWal,
@@ -46,7 +46,7 @@ export async function* readEntries(
   let sequence = from
   while (sequence < end) {
     const { base, index } = wal.segmentOf(sequence)
-    const file = await disk.open(`${folder}/${segmentName(base)}`, { mode: 'read' })
+    const file = await disk.open(`${folder}/${walSegmentName(base)}`, { mode: 'read' })
     try {
       const position = (await index)?.find(sequence) ?? 0
       const walk = new FrameWalk(file, base, await file.size(), position)
@@ -56,7 +56,7 @@ export async function* readEntries(
         // The bytes are copied, because `FrameWalk` reuses its buffer, and the caller may keep the entries.
         const bytes = Buffer.from(frame.bytes)
         next = frame.sequence
-        for (const entry of entriesOf(bytes, 0, frame)) {
+        for (const entry of walEntriesOf(bytes, 0, frame)) {
           if (next++ === sequence) yield { sequence: sequence++, bytes: entry }
         }
       }

@@ -15,15 +15,15 @@
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
 import { alignedTo, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { FrameWalk } from './frame-walk.ts'
-import { listSegments, removeSegment, Segment, segmentName } from './segment.ts'
-import { entriesOf, FRAME_ALIGNMENT, ownerOf } from './wal-entry.ts'
-import type { Witness } from './witness.ts'
+import { FRAME_ALIGNMENT, frameOwnerOf, walEntriesOf } from './wal-entry.ts'
+import { listWalSegments, removeWalSegment, WalSegment, walSegmentName } from './wal-segment.ts'
+import type { WalWitness } from './witness.ts'
 
 /** A function that is called for each entry, in order. The bytes are valid only during the call. */
-export type Replay = (sequence: number, bytes: Buffer) => void
+export type WalReplay = (sequence: number, bytes: Buffer) => void
 
 /** A torn write at the end of the log. Its entries were never acknowledged as durable. */
-export interface WalCut {
+export interface WalTornWrite {
   file: string
   position: number
   /** Sequence number of the first entry that was lost. */
@@ -32,14 +32,14 @@ export interface WalCut {
 
 export interface RecoveredWal {
   /** The segment to which the next frame is written. */
-  current: Segment
+  current: WalSegment
   /** Sequence number of the first entry in each full segment, oldest segment first. */
   sealed: number[]
   /** Sequence number of the next entry that will be appended. */
   end: number
   /** All entries below this sequence number are durable according to a frame in the log. */
   recordedEnd: number
-  cut: WalCut | undefined
+  cut: WalTornWrite | undefined
 }
 
 /**
@@ -50,10 +50,10 @@ export async function recoverWal(
   disk: Disk,
   folder: string,
   start: number,
-  replay: Replay,
-  witness?: Witness,
+  replay: WalReplay,
+  witness?: WalWitness,
 ): Promise<RecoveredWal> {
-  const bases = await listSegments(disk, folder)
+  const bases = await listWalSegments(disk, folder)
   if (bases.length === 0) return await beginLog(disk, folder, start)
   const recovery = new Recovery(disk, folder, start, replay)
   const [read, unread] = await recovery.readSegments(bases)
@@ -75,9 +75,9 @@ export async function inspectWal(
   disk: Disk,
   folder: string,
   start: number,
-  witness?: Witness,
-): Promise<WalCut | undefined> {
-  const bases = await listSegments(disk, folder)
+  witness?: WalWitness,
+): Promise<WalTornWrite | undefined> {
+  const bases = await listWalSegments(disk, folder)
   if (bases.length === 0) return undefined
   const recovery = new Recovery(disk, folder, start, () => {})
   const [, unread] = await recovery.readSegments(bases)
@@ -85,7 +85,7 @@ export async function inspectWal(
 }
 
 async function beginLog(disk: Disk, folder: string, start: number): Promise<RecoveredWal> {
-  const current = await Segment.open(disk, folder, start)
+  const current = await WalSegment.open(disk, folder, start)
   return { current, sealed: [], end: start, recordedEnd: start, cut: undefined }
 }
 
@@ -101,7 +101,7 @@ class Recovery {
   readonly #disk: Disk
   readonly #folder: string
   readonly #start: number
-  readonly #replay: Replay
+  readonly #replay: WalReplay
   /**
    * Sequence number of the next entry to read. When the whole log has been read, the next appended entry gets
    * this number.
@@ -117,7 +117,7 @@ class Recovery {
   #base = 0
   #position = 0
 
-  constructor(disk: Disk, folder: string, start: number, replay: Replay) {
+  constructor(disk: Disk, folder: string, start: number, replay: WalReplay) {
     this.#disk = disk
     this.#folder = folder
     this.#start = start
@@ -153,7 +153,7 @@ class Recovery {
       for (let frame = await walk.next(base); frame; frame = await walk.next(this.end)) {
         this.durableEnd = Math.max(this.durableEnd, frame.durable + 1)
         this.#doubtful.push({ base, position: frame.position, sequence: frame.sequence })
-        for (const bytes of entriesOf(frame.bytes, 0, frame)) {
+        for (const bytes of walEntriesOf(frame.bytes, 0, frame)) {
           if (this.end >= this.#start) this.#replay(this.end, bytes)
           this.end++
         }
@@ -170,7 +170,10 @@ class Recovery {
    * Looks for data after the end of the log. Returns the place where this data begins, or undefined if there
    * is none. Throws `CorruptionError` if the data or the witness shows that durable entries are missing.
    */
-  async findCut(unread: readonly number[], witness: Witness | undefined): Promise<WalCut | undefined> {
+  async findCut(
+    unread: readonly number[],
+    witness: WalWitness | undefined,
+  ): Promise<WalTornWrite | undefined> {
     const path = this.#path(this.#base)
     const rest = (await readWhole(this.#disk, path)).subarray(this.#position)
     const isClean = unread.length === 0 && isZero(rest)
@@ -195,8 +198,8 @@ class Recovery {
   }
 
   /** Removes everything after the end of the log, newest segments first. */
-  async removeCut({ file: path, position }: WalCut, unread: readonly number[]): Promise<void> {
-    for (const base of unread.toReversed()) await removeSegment(this.#disk, this.#path(base))
+  async removeCut({ file: path, position }: WalTornWrite, unread: readonly number[]): Promise<void> {
+    for (const base of unread.toReversed()) await removeWalSegment(this.#disk, this.#path(base))
     await this.#disk.syncDirectory(this.#folder)
     const file = await this.#disk.open(path, { mode: 'write' })
     try {
@@ -208,9 +211,9 @@ class Recovery {
   }
 
   /** Makes everything in the log durable, and then opens the last segment for writing. */
-  async openLast(): Promise<Segment> {
+  async openLast(): Promise<WalSegment> {
     for (const base of new Set(this.#doubtful.map(frame => frame.base))) await this.#rewriteDoubtful(base)
-    const segment = await Segment.open(this.#disk, this.#folder, this.#base, this.#position)
+    const segment = await WalSegment.open(this.#disk, this.#folder, this.#base, this.#position)
     await segment.sync()
     await this.#disk.syncDirectory(this.#folder)
     return segment
@@ -249,7 +252,7 @@ class Recovery {
     }
     for (const { header, at } of framesIn(bytes, {
       alignment: FRAME_ALIGNMENT,
-      owner: ownerOf(base),
+      owner: frameOwnerOf(base),
       start,
     })) {
       const damage = findLostFrame(missing, header, this.#path(base), start + at)
@@ -258,7 +261,7 @@ class Recovery {
   }
 
   #path(base: number): string {
-    return `${this.#folder}/${segmentName(base)}`
+    return `${this.#folder}/${walSegmentName(base)}`
   }
 }
 
@@ -269,7 +272,7 @@ function isZero(bytes: Buffer): boolean {
 
 function missingSegment(folder: string, from: number, to: number): CorruptionError {
   return new CorruptionError(
-    `${folder}/${segmentName(from)}`,
+    `${folder}/${walSegmentName(from)}`,
     0,
     `entries ${from} to ${to - 1} are in no segment and no checkpoint`,
   )

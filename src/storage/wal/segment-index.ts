@@ -6,7 +6,7 @@
  */
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { CorruptionError, type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 
 /**
@@ -18,15 +18,15 @@ const PAIR_BYTES = 16
 const MAGIC = 'LHWX'
 const VERSION = 1
 
-export interface FramePlace {
+export interface FramePosition {
   sequence: number
   position: number
 }
 
-export class SegmentIndex {
-  readonly #places: FramePlace[]
+export class WalSegmentIndex {
+  readonly #places: FramePosition[]
 
-  constructor(places: FramePlace[] = []) {
+  constructor(places: FramePosition[] = []) {
     this.#places = places
   }
 
@@ -52,18 +52,18 @@ export class SegmentIndex {
   async save(disk: Disk, segmentPath: string): Promise<void> {
     const body = Buffer.alloc(this.#places.length * PAIR_BYTES)
     for (const [i, { sequence, position }] of this.#places.entries()) {
-      writeInt64(body, i * PAIR_BYTES, sequence)
-      writeInt64(body, i * PAIR_BYTES + 8, position)
+      writeStoredInt64(body, i * PAIR_BYTES, sequence)
+      writeStoredInt64(body, i * PAIR_BYTES + 8, position)
     }
     await replaceFile(disk, indexPath(segmentPath), sealFile(MAGIC, VERSION, body))
   }
 
   /** Reads the index of a segment. Returns undefined if the index is missing or damaged. */
-  static async load(disk: Disk, segmentPath: string): Promise<SegmentIndex | undefined> {
+  static async load(disk: Disk, segmentPath: string): Promise<WalSegmentIndex | undefined> {
     const path = indexPath(segmentPath)
     const bytes = await readIfExists(disk, path)
     try {
-      return bytes && new SegmentIndex([...placesOf(bytes, path)])
+      return bytes && new WalSegmentIndex([...placesOf(bytes, path)])
     } catch (error) {
       if (error instanceof CorruptionError) return undefined
       throw error
@@ -75,12 +75,12 @@ export function indexPath(segmentPath: string): string {
   return segmentPath.replace(/\.wal$/, '.windex')
 }
 
-function* placesOf(bytes: Buffer, path: string): Iterable<FramePlace> {
+function* placesOf(bytes: Buffer, path: string): Iterable<FramePosition> {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, path)
   if (body.length % PAIR_BYTES !== 0)
     throw new CorruptionError(path, bytes.length, 'its last pair is cut off')
   for (let at = 0; at < body.length; at += PAIR_BYTES) {
-    yield { sequence: readInt64(body, at, path), position: readInt64(body, at + 8, path) }
+    yield { sequence: readStoredInt64(body, at, path), position: readStoredInt64(body, at + 8, path) }
   }
 }
 

@@ -18,15 +18,20 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { type Disk, type File, hasCode, parentOf } from '../../base/disk.ts'
 import { FRAME_HEADER_BYTES, sealFrame } from '../frame.ts'
 import type { BatchLog } from './batch-log.ts'
-import { readCheckpoint, removeOldCheckpoints, type WalCheckpoint, writeCheckpoint } from './checkpoint.ts'
-import { OwnWrites } from './own-writes.ts'
-import { readEntries, type WalEntry, WalGapError } from './reader.ts'
-import { type Replay, recoverWal, type WalCut } from './recovery.ts'
-import { removeSegment, Segment, segmentName } from './segment.ts'
-import { SegmentIndex } from './segment-index.ts'
+import {
+  readWalCheckpoint,
+  removeOldCheckpoints,
+  type WalCheckpoint,
+  writeWalCheckpoint,
+} from './checkpoint.ts'
+import { InlineWritePolicy } from './inline-write-policy.ts'
+import { readWalEntries, type WalEntry, WalGapError } from './reader.ts'
+import { recoverWal, type WalReplay, type WalTornWrite } from './recovery.ts'
+import { WalSegmentIndex } from './segment-index.ts'
 import type { SyncPolicy } from './sync-policy.ts'
-import { ENTRY_HEADER_BYTES, frameBytes, writeEntry } from './wal-entry.ts'
-import { formatWitness, type Witness } from './witness.ts'
+import { WAL_ENTRY_HEADER_BYTES, walFrameBytes, writeWalEntry } from './wal-entry.ts'
+import { removeWalSegment, WalSegment, walSegmentName } from './wal-segment.ts'
+import { formatWitness, type WalWitness } from './witness.ts'
 
 const SEGMENT_BYTES = 64 << 20
 const ROUND_BYTES_MAX = 4 << 20
@@ -48,7 +53,7 @@ export interface WalOptions {
   start?: number
   pool?: BufferPool
   /** What an earlier run has written to `Wal.witnessFile`. A log that ends before it is damaged. */
-  witness?: Witness | undefined
+  witness?: WalWitness | undefined
 }
 
 export interface OpenedWal {
@@ -56,7 +61,7 @@ export interface OpenedWal {
   /** The newest checkpoint; undefined if there is none. Entries that it covers are not replayed. */
   checkpoint: WalCheckpoint | undefined
   /** The torn write that was removed from the end of the log; undefined if there was none. */
-  cut: WalCut | undefined
+  cut: WalTornWrite | undefined
 }
 
 /** The error with which every append is rejected after a write or a sync has failed. */
@@ -85,13 +90,13 @@ interface Append {
  */
 export async function openWal(
   options: WalOptions,
-  replay: Replay = () => {},
+  replay: WalReplay = () => {},
   onCheckpoint: (checkpoint: WalCheckpoint) => void = () => {},
 ): Promise<OpenedWal> {
   const { disk, folder } = options
   await disk.makeDirectory(folder)
   await disk.syncDirectory(parentOf(folder))
-  const checkpoint = await readCheckpoint(disk, folder)
+  const checkpoint = await readWalCheckpoint(disk, folder)
   if (checkpoint) onCheckpoint(checkpoint)
   const start = Math.max(options.start ?? 0, checkpoint?.sequence ?? 0)
   const { current, sealed, end, recordedEnd, cut } = await recoverWal(
@@ -113,15 +118,15 @@ export class Wal implements BatchLog {
   readonly #pool: BufferPool
   readonly #policy: SyncPolicy
   readonly #segmentBytes: number
-  #current: Segment
+  #current: WalSegment
   /**
    * Full segments, oldest first. If a segment is not synced yet, `unsynced` keeps it open until it is synced.
    */
-  #sealed: { base: number; unsynced: Segment | undefined }[]
+  #sealed: { base: number; unsynced: WalSegment | undefined }[]
   #waiting: Append[] = []
   #syncWaiters: Append[] = []
   #isRunning = false
-  readonly #ownWrites: OwnWrites
+  readonly #ownWrites: InlineWritePolicy
   #isClosed = false
   #failure: WalFailedError | undefined
   #end: number
@@ -137,13 +142,13 @@ export class Wal implements BatchLog {
 
   constructor(
     options: WalOptions,
-    current: Segment,
+    current: WalSegment,
     sealed: readonly number[],
     end: number,
     recordedEnd: number,
   ) {
     this.#options = options
-    this.#ownWrites = new OwnWrites(options.disk, options.clock)
+    this.#ownWrites = new InlineWritePolicy(options.disk, options.clock)
     this.#pool = options.pool ?? new BufferPool()
     this.#policy = options.sync ?? { when: 'asked' }
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES
@@ -184,7 +189,7 @@ export class Wal implements BatchLog {
   append(parts: readonly Uint8Array[], { durable = false }: { durable?: boolean } = {}): Promise<number> {
     if (this.#failure) return Promise.reject(this.#failure)
     if (this.#isClosed) return Promise.reject(new Error('the write-ahead log is closed'))
-    let bytes = ENTRY_HEADER_BYTES
+    let bytes = WAL_ENTRY_HEADER_BYTES
     for (const part of parts) bytes += part.length
     return new Promise((resolve, reject) => {
       this.#waiting.push({ parts, bytes, durable, resolve, reject })
@@ -209,15 +214,18 @@ export class Wal implements BatchLog {
    * begins. Throws `WalGapError` if one of these entries has been removed from the log.
    */
   read(from: number): AsyncIterable<WalEntry> {
-    return readEntries(this.#options.disk, this.#options.folder, this, from)
+    return readWalEntries(this.#options.disk, this.#options.folder, this, from)
   }
 
   /** Returns the segment that contains the entry with this sequence number. Only readers call this method. */
-  segmentOf(sequence: number): { base: number; index: SegmentIndex | Promise<SegmentIndex | undefined> } {
+  segmentOf(sequence: number): {
+    base: number
+    index: WalSegmentIndex | Promise<WalSegmentIndex | undefined>
+  } {
     if (sequence < this.start) throw new WalGapError(sequence, this.start)
     if (sequence >= this.#current.base) return this.#current
     const { base } = this.#sealed.findLast(segment => segment.base <= sequence)!
-    return { base, index: SegmentIndex.load(this.#options.disk, this.#path(base)) }
+    return { base, index: WalSegmentIndex.load(this.#options.disk, this.#path(base)) }
   }
 
   /**
@@ -230,7 +238,7 @@ export class Wal implements BatchLog {
     if (sequence > this.#durableEnd) await this.sync()
     if (sequence > this.#durableEnd)
       throw new RangeError(`there is no entry ${sequence - 1} to make a checkpoint of`)
-    await writeCheckpoint(disk, folder, { sequence, state })
+    await writeWalCheckpoint(disk, folder, { sequence, state })
     await removeOldCheckpoints(disk, folder)
     await this.release(sequence)
   }
@@ -243,7 +251,7 @@ export class Wal implements BatchLog {
     while (this.#sealed.length > 0 && (this.#sealed[1]?.base ?? this.#current.base) <= sequence) {
       const { base, unsynced } = this.#sealed.shift()!
       await unsynced?.close()
-      await removeSegment(this.#options.disk, this.#path(base))
+      await removeWalSegment(this.#options.disk, this.#path(base))
     }
   }
 
@@ -342,7 +350,7 @@ export class Wal implements BatchLog {
       sequence: this.#end,
       durable: this.#durableEnd - 1,
     }
-    const bytes = frameBytes(header)
+    const bytes = walFrameBytes(header)
     const isFull = this.#current.position > 0 && this.#current.position + bytes > this.#segmentBytes
     if (isFull && header.entries > 0) await this.#roll()
     if (round.sync && !this.#current.isAllocated(bytes)) {
@@ -354,7 +362,7 @@ export class Wal implements BatchLog {
     try {
       const frame = ref.buffer.subarray(0, bytes)
       let at = FRAME_HEADER_BYTES
-      for (const { parts } of round.appends) at = writeEntry(frame, at, parts)
+      for (const { parts } of round.appends) at = writeWalEntry(frame, at, parts)
       sealFrame(frame, header, owner, position)
       if (round.sync) await this.#writeSynced(frame)
       else if (this.#ownWrites.mayWrite(bytes)) this.#ownWrites.run(() => this.#current.writeNow(frame))
@@ -394,7 +402,7 @@ export class Wal implements BatchLog {
 
   async #roll(): Promise<void> {
     const { disk, folder } = this.#options
-    const next = await Segment.open(disk, folder, this.#end)
+    const next = await WalSegment.open(disk, folder, this.#end)
     const full = this.#current
     this.#sealed.push({ base: full.base, unsynced: full.hasUnsynced ? full : undefined })
     this.#current = next
@@ -428,7 +436,7 @@ export class Wal implements BatchLog {
   }
 
   #path(base: number): string {
-    return `${this.#options.folder}/${segmentName(base)}`
+    return `${this.#options.folder}/${walSegmentName(base)}`
   }
 }
 

@@ -6,13 +6,13 @@
  * number that is old or torn only proves less.
  */
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
-import { readInt64, writeInt64 } from '../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../int64.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 
 const MAGIC = 'LHWN'
 const VERSION = 1
 
-export interface Witness {
+export interface WalWitness {
   path: string
   /** All entries below this sequence number were durable. */
   durableEnd: number
@@ -20,15 +20,20 @@ export interface Witness {
 
 export function formatWitness(durableEnd: number): Buffer {
   const body = Buffer.alloc(8)
-  writeInt64(body, 0, durableEnd)
+  writeStoredInt64(body, 0, durableEnd)
   return sealFile(MAGIC, VERSION, body)
 }
 
 /** Returns undefined if the file is missing, empty or torn. */
-export async function readWitness(disk: Disk, path: string): Promise<Witness | undefined> {
+export async function readWitness(disk: Disk, path: string): Promise<WalWitness | undefined> {
   const bytes = await readIfExists(disk, path)
   try {
-    return bytes && { path, durableEnd: readInt64(openSealedFile(MAGIC, VERSION, bytes, path).body, 0, path) }
+    return (
+      bytes && {
+        path,
+        durableEnd: readStoredInt64(openSealedFile(MAGIC, VERSION, bytes, path).body, 0, path),
+      }
+    )
   } catch (error) {
     if (error instanceof CorruptionError) return undefined
     throw error

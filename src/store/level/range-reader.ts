@@ -3,10 +3,10 @@
  * to another key of the range.
  */
 import { bytes } from '../encodings.ts'
-import { type ReadOptions, type Results, rangeOf } from '../view.ts'
+import { encodedRangeOf, type ReadOptions, type Results } from '../store-view.ts'
 
 /** The range of an iterator. If `gte` or `lte` is there, `gt` or `lt` has no effect. */
-export interface LevelRange {
+export interface IteratorRange {
   gte?: Buffer
   gt?: Buffer
   lte?: Buffer
@@ -23,8 +23,8 @@ const READ_AHEAD_MAX = 128
 
 export class RangeReader<Item> {
   readonly #open: Open<Item>
-  readonly #lower: Pick<LevelRange, 'gte' | 'gt'>
-  readonly #upper: Pick<LevelRange, 'lte' | 'lt'>
+  readonly #lower: Pick<IteratorRange, 'gte' | 'gt'>
+  readonly #upper: Pick<IteratorRange, 'lte' | 'lt'>
   readonly #isReverse: boolean
   /** The range of the next read. Undefined if it has begun, or if there is nothing to read. */
   #range: ReadOptions<Buffer> | undefined
@@ -33,7 +33,7 @@ export class RangeReader<Item> {
   #next = 0
   #size = 1
 
-  constructor({ gte, gt, lte, lt, reverse = false, limit = -1 }: LevelRange, open: Open<Item>) {
+  constructor({ gte, gt, lte, lt, reverse = false, limit = -1 }: IteratorRange, open: Open<Item>) {
     this.#open = open
     this.#lower = gte !== undefined ? { gte } : gt !== undefined ? { gt } : {}
     this.#upper = lte !== undefined ? { lte } : lt !== undefined ? { lt } : {}
@@ -63,7 +63,7 @@ export class RangeReader<Item> {
     this.close()
     this.#ahead = []
     this.#next = 0
-    const { from, to } = rangeOf({ ...this.#lower, ...this.#upper }, bytes)
+    const { from, to } = encodedRangeOf({ ...this.#lower, ...this.#upper }, bytes)
     if ((from && target.compare(from) < 0) || (to && target.compare(to) >= 0)) return
     const range = this.#isReverse ? { ...this.#lower, lte: target } : { gte: target, ...this.#upper }
     this.#range = { ...range, reverse: this.#isReverse }

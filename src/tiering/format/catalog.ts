@@ -3,11 +3,11 @@
  * it has met, so the number of requests grows with the partitions, and not with their pieces.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
+import { isObjectMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { UnknownVersionError } from '../../storage/sealed-file.ts'
-import { Archive, type ArchiveCache } from './archive.ts'
-import type { Manifest } from './manifest.ts'
-import { TOPICS } from './names.ts'
+import type { RemoteManifest } from './manifest.ts'
+import { TOPICS_PREFIX } from './names.ts'
+import { type RemoteMetadataCache, RemotePartition } from './remote-partition.ts'
 
 export interface StoredTopic {
   /** A very long name is cut off. The manifests have all of it. */
@@ -19,41 +19,45 @@ export interface StoredTopic {
 export interface StoredPartition {
   readonly topic: StoredTopic
   readonly partition: number
-  readonly archive: Archive
+  readonly archive: RemotePartition
 }
 
 /** Enough to find several small partitions with one request. */
 const LISTED_OBJECTS = 100
 
 /** Returns the topics, sorted by name. */
-export async function listTopics(store: ObjectStore): Promise<StoredTopic[]> {
-  const topics = (await listFolders(store, TOPICS)).flatMap(folder => {
+export async function listStoredTopics(store: ObjectStore): Promise<StoredTopic[]> {
+  const topics = (await listFolders(store, TOPICS_PREFIX)).flatMap(folder => {
     const [, name, topicId] = /^([\w.-]+)-([\w-]{22})$/.exec(folder) ?? []
-    return name && topicId ? { name, topicId, prefix: `${TOPICS}${folder}/` } : []
+    return name && topicId ? { name, topicId, prefix: `${TOPICS_PREFIX}${folder}/` } : []
   })
   return topics.sort((a, b) => (`${a.name} ${a.topicId}` < `${b.name} ${b.topicId}` ? -1 : 1))
 }
 
 /** Returns the partitions that have objects, sorted by number. */
-export async function listPartitions(
+export async function listStoredPartitions(
   store: ObjectStore,
   topic: StoredTopic,
-  cache: ArchiveCache,
+  cache: RemoteMetadataCache,
 ): Promise<StoredPartition[]> {
   const numbers = (await listFolders(store, topic.prefix)).filter(name => /^(?:0|[1-9]\d{0,9})$/.test(name))
   return numbers
     .map(Number)
     .sort((a, b) => a - b)
-    .map(partition => ({ topic, partition, archive: new Archive(store, topic.prefix, partition, cache) }))
+    .map(partition => ({
+      topic,
+      partition,
+      archive: new RemotePartition(store, topic.prefix, partition, cache),
+    }))
 }
 
 /** Returns the manifest of the newest mark, or undefined without a mark. A broker may write meanwhile. */
-export async function newestManifest(archive: Archive): Promise<Manifest | undefined> {
+export async function newestManifest(archive: RemotePartition): Promise<RemoteManifest | undefined> {
   for (let mark = await archive.newestMark(); mark !== ''; ) {
     try {
       return await archive.manifest(mark)
     } catch (error) {
-      const next = isMissing(error) ? await archive.newestMark() : mark
+      const next = isObjectMissing(error) ? await archive.newestMark() : mark
       if (next === mark) throw error
       mark = next
     }
@@ -63,7 +67,7 @@ export async function newestManifest(archive: Archive): Promise<Manifest | undef
 
 /** Returns whether an error concerns one object, and not the whole store. */
 export function isUnreadable(error: unknown): error is Error {
-  return isMissing(error) || error instanceof CorruptionError || error instanceof UnknownVersionError
+  return isObjectMissing(error) || error instanceof CorruptionError || error instanceof UnknownVersionError
 }
 
 /** Resolves with undefined if the read fails because of one object. */

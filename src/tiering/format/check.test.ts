@@ -2,14 +2,14 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryObjectStore } from '../../../test/support/fakes/memory-object-store.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { Archive, ArchiveCache } from './archive.ts'
-import { listPartitions, listTopics } from './catalog.ts'
-import { checkArchive } from './check.ts'
+import { listStoredPartitions, listStoredTopics } from './catalog.ts'
+import { checkRemotePartition } from './check.ts'
 import { DeleteDelay } from './delete-delay.ts'
-import { Draft } from './draft.ts'
-import type { Manifest } from './manifest.ts'
+import type { RemoteManifest } from './manifest.ts'
+import { ManifestBuilder } from './manifest-builder.ts'
 import { pageName, pieceName, topicPrefix } from './names.ts'
 import { PieceBuilder } from './piece.ts'
+import { RemoteMetadataCache, RemotePartition } from './remote-partition.ts'
 import { deleteDropped, sweepOrphans } from './sweep.ts'
 
 const ID = 'A'.repeat(22)
@@ -23,7 +23,7 @@ const origin = {
   retention: [],
 }
 
-async function commit(draft: Draft): Promise<Manifest> {
+async function commit(draft: ManifestBuilder): Promise<RemoteManifest> {
   const manifest = await draft.write(origin)
   await draft.archive.putMark(manifest.id)
   return manifest
@@ -32,8 +32,8 @@ async function commit(draft: Draft): Promise<Manifest> {
 /** Writes a partition with one record in each piece. */
 async function fill(pieces: number) {
   const store = new MemoryObjectStore(new ManualClock())
-  const archive = new Archive(store, topicPrefix('orders', ID), 0, new ArchiveCache())
-  const draft = new Draft(archive, undefined, `1-${'0'.repeat(16)}`, () => 0)
+  const archive = new RemotePartition(store, topicPrefix('orders', ID), 0, new RemoteMetadataCache())
+  const draft = new ManifestBuilder(archive, undefined, `1-${'0'.repeat(16)}`, () => 0)
   for (let baseOffset = 0; baseOffset < pieces; baseOffset++) {
     const built = new PieceBuilder(baseOffset)
     built.add(buildBatch([{ value: 'x', timestamp: 0 }], { baseOffset }))
@@ -48,7 +48,7 @@ test('a missing piece is damage, unless a broker has dropped it during the check
   const get = store.get.bind(store)
   store.get = async (name, range) => {
     if (name.endsWith(pieceName(expired!))) {
-      const draft = new Draft(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
+      const draft = new ManifestBuilder(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
       await draft.dropBelow(1)
       await commit(draft)
       await archive.delete(pieceName(expired!))
@@ -56,7 +56,7 @@ test('a missing piece is damage, unless a broker has dropped it during the check
     return get(name, range)
   }
   await archive.delete(pieceName(lost!))
-  expect(await checkArchive(archive, { isQuick: false, onBytes() {} })).toMatchObject([
+  expect(await checkRemotePartition(archive, { isQuick: false, onBytes() {} })).toMatchObject([
     { kind: 'damage', span: { startOffset: 1, endOffset: 2 } },
   ])
 })
@@ -66,7 +66,7 @@ test('a quick check follows the pages, and downloads no piece that has the right
 }, async () => {
   const { store, archive, manifest } = await fill(1_200)
   await archive.delete(pieceName({ id: manifest.id, startOffset: 7 }))
-  const findings = await checkArchive(archive, { isQuick: true, onBytes() {} })
+  const findings = await checkRemotePartition(archive, { isQuick: true, onBytes() {} })
   expect(findings).toMatchObject([{ span: { startOffset: 7 } }])
   expect(store.requests.get).toBe(2) // the page, and the missing piece
 })
@@ -76,7 +76,7 @@ test('a damaged page leaves the store with its pieces once its offsets are delet
 }, async () => {
   const { store, archive, manifest } = await fill(1_100)
   await archive.put(pageName(manifest.pages[0]!), [Buffer.from('junk')])
-  const draft = new Draft(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
+  const draft = new ManifestBuilder(archive, manifest, `2-${'0'.repeat(16)}`, () => 0)
   await draft.dropBelow(1_000)
   const trimmed = await commit(draft)
   for (const dropped of trimmed.dropped) await deleteDropped(archive, dropped)
@@ -93,9 +93,9 @@ test('finds topics and partitions with a number of requests that does not grow w
       for (const partition of [1, 10, 2])
         for (let i = 0; i < pieces; i++) await store.put(`${topicPrefix(topic, ID)}${partition}/${i}`, [])
     await store.put('topics/README', [])
-    const topics = await listTopics(store)
+    const topics = await listStoredTopics(store)
     expect(topics.map(({ name }) => name)).toEqual(['orders', 'orders-1'])
-    const partitions = await listPartitions(store, topics[0]!, new ArchiveCache())
+    const partitions = await listStoredPartitions(store, topics[0]!, new RemoteMetadataCache())
     expect(partitions.map(({ partition }) => partition)).toEqual([1, 2, 10])
     return store.requests.list
   }
@@ -104,9 +104,9 @@ test('finds topics and partitions with a number of requests that does not grow w
 
 test('a mark without its objects is damage, with a hint that a purge can leave one', async () => {
   const { store } = await fill(1)
-  const archive = new Archive(store, topicPrefix('orders', ID), 0, new ArchiveCache())
+  const archive = new RemotePartition(store, topicPrefix('orders', ID), 0, new RemoteMetadataCache())
   for (const name of store.objects.keys()) if (!name.includes('marks/')) store.objects.delete(name)
-  expect(await checkArchive(archive, { isQuick: true, onBytes() {} })).toMatchObject([
+  expect(await checkRemotePartition(archive, { isQuick: true, onBytes() {} })).toMatchObject([
     { kind: 'damage', reason: expect.stringContaining('only its mark is left') },
   ])
 })

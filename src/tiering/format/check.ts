@@ -7,18 +7,25 @@
  * read afterwards still needs it. An object that no manifest names is no damage, because a sweep deletes it.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing, listPages } from '../../base/objects/object-store.ts'
+import { isObjectMissing, listPages } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { batchBytesOf, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../protocol/record-batch-check.ts'
 import { UnknownVersionError } from '../../storage/sealed-file.ts'
-import type { Archive } from './archive.ts'
 import { isUnreadable, newestManifest } from './catalog.ts'
-import { isPage, type Manifest, type Page, type Piece, type Span, spansOf } from './manifest.ts'
+import {
+  isPage,
+  type ManifestPage,
+  type ManifestSpan,
+  type Piece,
+  type RemoteManifest,
+  spansOf,
+} from './manifest.ts'
 import { hasOnlyLateMarks } from './marks.ts'
-import { idOfNotice, indexName, pieceName, versionOfName } from './names.ts'
+import { idOfPurgeNotice, indexName, pieceName, versionOfName } from './names.ts'
 import { checkedBlocks } from './piece.ts'
-import { namesIn } from './sweep.ts'
+import type { RemotePartition } from './remote-partition.ts'
+import { objectNamesIn } from './sweep.ts'
 
 /** Each holds a piece in memory. */
 const CONCURRENT_PIECES = 4
@@ -28,7 +35,7 @@ export interface RemoteFinding {
   readonly kind: 'damage' | 'unknown' | 'note'
   readonly reason: string
   /** The offsets that cannot be read. Missing if the finding concerns the whole partition. */
-  readonly span?: Pick<Span, 'startOffset' | 'endOffset'>
+  readonly span?: Pick<ManifestSpan, 'startOffset' | 'endOffset'>
 }
 
 export interface RemoteCheckOptions {
@@ -38,8 +45,11 @@ export interface RemoteCheckOptions {
 }
 
 /** Rejects if the store fails, because that says nothing about its objects. */
-export async function checkArchive(archive: Archive, options: RemoteCheckOptions): Promise<RemoteFinding[]> {
-  let manifest: Manifest | undefined
+export async function checkRemotePartition(
+  archive: RemotePartition,
+  options: RemoteCheckOptions,
+): Promise<RemoteFinding[]> {
+  let manifest: RemoteManifest | undefined
   try {
     manifest = await newestManifest(archive)
   } catch (error) {
@@ -55,14 +65,14 @@ export async function checkArchive(archive: Archive, options: RemoteCheckOptions
     for (const { name, bytes } of objects) sizes.set(name.slice(archive.prefix.length), bytes)
 
   const findings: RemoteFinding[] = []
-  const visit = async (span: Page | Piece) => {
+  const visit = async (span: ManifestPage | Piece) => {
     try {
       if (isPage(span)) return await forEachConcurrently(CONCURRENT_PIECES, await archive.page(span), visit)
       const isListed = sizes.get(pieceName(span)) === span.bytes && sizes.has(indexName(span))
       if (!options.isQuick || !isListed) await checkPiece(archive, span)
     } catch (error) {
       const { startOffset, endOffset } = span
-      if (!isMissing(error) || (await isNeeded(archive, span)))
+      if (!isObjectMissing(error) || (await isNeeded(archive, span)))
         findings.push({ ...findingOf(error), span: { startOffset, endOffset } })
     }
     options.onBytes(span.bytes)
@@ -74,12 +84,12 @@ export async function checkArchive(archive: Archive, options: RemoteCheckOptions
 }
 
 /** Returns the batches of a piece, after checking each one. It needs no index. */
-export async function readBatches(archive: Archive, piece: Piece): Promise<Buffer> {
+export async function readPieceBatches(archive: RemotePartition, piece: Piece): Promise<Buffer> {
   const bytes = await archive.piece(piece)
   const damage = (at: number, reason: string) =>
     new CorruptionError(archive.urlOf(pieceName(piece)), at, reason)
   for (let at = 0, next = piece.startOffset; at < bytes.length; at += batchBytesOf(bytes, at)) {
-    const reason = findDamage(bytes, at, bytes.length)
+    const reason = findCorruption(bytes, at, bytes.length)
     if (reason) throw damage(at, reason)
     const last = lastOffsetOf(bytes, at)
     if (last < next || last >= piece.endOffset) throw damage(at, `the offset ${last} does not belong here`)
@@ -89,13 +99,13 @@ export async function readBatches(archive: Archive, piece: Piece): Promise<Buffe
 }
 
 /** The checksum of a batch leaves out its offset and its epoch. That of a block has them. */
-async function checkPiece(archive: Archive, piece: Piece): Promise<void> {
-  const bytes = await readBatches(archive, piece)
+async function checkPiece(archive: RemotePartition, piece: Piece): Promise<void> {
+  const bytes = await readPieceBatches(archive, piece)
   Array.from(checkedBlocks(bytes, await archive.index(piece), archive.urlOf(pieceName(piece))))
 }
 
 /** Returns whether the newest manifest names a page or a piece. */
-async function isNeeded(archive: Archive, span: Page | Piece): Promise<boolean> {
+async function isNeeded(archive: RemotePartition, span: ManifestPage | Piece): Promise<boolean> {
   const newest = await newestManifest(archive)
   if (!newest) return false
   const [found] = isPage(span)
@@ -105,7 +115,7 @@ async function isNeeded(archive: Archive, span: Page | Piece): Promise<boolean> 
 }
 
 /** Parsing finds the gaps between pieces. This one is before the first. */
-function findGap(manifest: Manifest): RemoteFinding[] {
+function findGap(manifest: RemoteManifest): RemoteFinding[] {
   const span = {
     startOffset: manifest.startOffset,
     endOffset: (spansOf(manifest)[0] ?? manifest).startOffset,
@@ -114,15 +124,15 @@ function findGap(manifest: Manifest): RemoteFinding[] {
   return span.startOffset < span.endOffset ? [{ kind: 'damage', reason, span }] : []
 }
 
-async function findOrphans(archive: Archive, manifest: Manifest, sizes: Map<string, number>) {
+async function findOrphans(archive: RemotePartition, manifest: RemoteManifest, sizes: Map<string, number>) {
   try {
-    for await (const names of namesIn(archive, manifest)) for (const name of names) sizes.delete(name)
+    for await (const names of objectNamesIn(archive, manifest)) for (const name of names) sizes.delete(name)
   } catch (error) {
     if (isUnreadable(error)) return [] // nobody knows what that page names
     throw error
   }
   const count = [...sizes.keys()].filter(
-    name => versionOfName(name) !== undefined && !idOfNotice(name),
+    name => versionOfName(name) !== undefined && !idOfPurgeNotice(name),
   ).length
   const objects = count === 1 ? '1 object is' : `${count} objects are`
   const reason = `${objects} in no manifest, as during an upload or after a crash. The leader deletes such objects`

@@ -13,23 +13,23 @@ import { crc32c } from '../../base/crc32c.ts'
 import type { ReadBounds } from '../../cluster/partitions/remote-reader.ts'
 import { addBatches, type LogSlice } from '../../storage/log/log-reader.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
-import type { Archive } from './archive.ts'
-import { isPage, type Manifest, type Piece, type Span, spansOf } from './manifest.ts'
+import { isPage, type ManifestSpan, type Piece, type RemoteManifest, spansOf } from './manifest.ts'
 import { indexName, manifestName, pageName, pieceName } from './names.ts'
 import { confineAborted, type PieceIndex } from './piece.ts'
-import type { Chunk, PieceCache } from './piece-cache.ts'
+import type { PieceCache, PieceChunk } from './piece-cache.ts'
+import type { RemotePartition } from './remote-partition.ts'
 
 /** The offsets of a partition that are read from the bucket. */
-export interface History {
-  readonly archive: Archive
+export interface RemoteHistory {
+  readonly archive: RemotePartition
   /** The id of the manifest. */
   readonly manifest: string
   readonly endOffset: number
 }
 
 /** The blocks of a chunk from `first` to before `end`. */
-export interface Place {
-  readonly chunk: Chunk
+export interface BlockRange {
+  readonly chunk: PieceChunk
   readonly piece: Piece
   readonly index: PieceIndex
   readonly first: number
@@ -40,7 +40,7 @@ export interface Place {
 }
 
 /** A manifest, a page or an index that is not in memory. It stands for `bytes` of batches. */
-export interface Miss {
+export interface MetadataMiss {
   readonly name: string
   readonly bytes: number
   load(): Promise<unknown>
@@ -54,17 +54,21 @@ export interface RemoteSlice extends LogSlice {
 /** A read takes a block that may not fit, if it exceeds the room by no more than this. */
 const OVERSHOOT_BYTES = 128 << 10
 
-export function manifestOf({ archive, manifest: id }: History): Manifest | Miss {
+export function manifestOf({ archive, manifest: id }: RemoteHistory): RemoteManifest | MetadataMiss {
   const name = manifestName(id)
-  return archive.peek<Manifest>(name) ?? { name, bytes: Infinity, load: () => archive.manifest(id) }
+  return archive.peek<RemoteManifest>(name) ?? { name, bytes: Infinity, load: () => archive.manifest(id) }
 }
 
 /** Yields the places from the first batch at or after an offset on. Skips what compaction has emptied. */
-export function* placesFrom(history: History, offset: number, cache: PieceCache): Generator<Place | Miss> {
+export function* blockRangesFrom(
+  history: RemoteHistory,
+  offset: number,
+  cache: PieceCache,
+): Generator<BlockRange | MetadataMiss> {
   const { archive } = history
   const manifest = manifestOf(history)
   if ('load' in manifest) return yield manifest
-  const isWanted = (span: Span) =>
+  const isWanted = (span: ManifestSpan) =>
     span.endOffset > offset && span.startOffset < history.endOffset && span.bytes > 0
   for (const span of spansOf(manifest).filter(isWanted)) {
     const pieces = isPage(span) ? archive.peek<readonly Piece[]>(pageName(span)) : [span]
@@ -78,7 +82,13 @@ export function* placesFrom(history: History, offset: number, cache: PieceCache)
   }
 }
 
-function* placesIn(archive: Archive, piece: Piece, index: PieceIndex, offset: number, chunkBytes: number) {
+function* placesIn(
+  archive: RemotePartition,
+  piece: Piece,
+  index: PieceIndex,
+  offset: number,
+  chunkBytes: number,
+) {
   const { blocks } = index
   const [store, name] = [archive.store, archive.prefix + pieceName(piece)]
   const numberOf = (slot: number) => Math.floor(blocks[slot]!.position / chunkBytes)
@@ -90,7 +100,15 @@ function* placesIn(archive: Archive, piece: Piece, index: PieceIndex, offset: nu
     const [position, endPosition] = [blocks[start]!.position, blocks[end]?.position ?? piece.bytes]
     const chunk = { store, name, position, length: endPosition - position }
     const bytes = endPosition - blocks[first]!.position
-    yield { chunk, piece, index, first, end, endOffset: blocks[end - 1]!.endOffset, bytes } satisfies Place
+    yield {
+      chunk,
+      piece,
+      index,
+      first,
+      end,
+      endOffset: blocks[end - 1]!.endOffset,
+      bytes,
+    } satisfies BlockRange
   }
 }
 
@@ -98,7 +116,12 @@ function* placesIn(archive: Archive, piece: Piece, index: PieceIndex, offset: nu
  * Adds the batches of a place to a slice, as far as they fit. It ends before a damaged block. If that is the
  * first one, the cache drops the chunk.
  */
-export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSlice, bounds: ReadBounds) {
+export async function readBlockRange(
+  cache: PieceCache,
+  place: BlockRange,
+  slice: RemoteSlice,
+  bounds: ReadBounds,
+) {
   const { bytesMax, limit, needsOne } = bounds
   const { nextOffset: from, bytes: bytesBefore } = slice
   const room = bytesMax - bytesBefore
@@ -127,13 +150,13 @@ export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSl
 }
 
 /** Returns whether the first block of a place is intact in the bytes of its chunk. */
-export function isIntact(place: Place, chunk: Buffer): boolean {
+export function isFirstBlockIntact(place: BlockRange, chunk: Buffer): boolean {
   const at = place.index.blocks[place.first]!.position - place.chunk.position
   return intactBytesOf(place, chunk.subarray(at), place.first + 1) > 0
 }
 
 /** Returns the bytes of the blocks up to `end`, or up to the first one that is damaged. */
-function intactBytesOf(place: Place, blocks: Buffer, end: number): number {
+function intactBytesOf(place: BlockRange, blocks: Buffer, end: number): number {
   let bytes = 0
   for (let slot = place.first; slot < end; slot++) {
     const next = lengthOf(place, slot + 1)
@@ -144,6 +167,6 @@ function intactBytesOf(place: Place, blocks: Buffer, end: number): number {
 }
 
 /** Returns the bytes from the first block of a place to before the block `end`. */
-function lengthOf({ piece, index: { blocks }, first }: Place, end: number): number {
+function lengthOf({ piece, index: { blocks }, first }: BlockRange, end: number): number {
   return (blocks[end]?.position ?? piece.bytes) - blocks[first]!.position
 }

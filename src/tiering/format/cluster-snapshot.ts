@@ -139,7 +139,10 @@ export function kvPartName(name: string, index: number): string {
 }
 
 /** Returns the objects of snapshots below a prefix, cluster by cluster. The newest of each come first. */
-export async function listSnapshots(store: ObjectStore, prefix = 'clusters/'): Promise<SnapshotObject[]> {
+export async function listClusterSnapshots(
+  store: ObjectStore,
+  prefix = 'clusters/',
+): Promise<SnapshotObject[]> {
   const found: SnapshotObject[] = []
   for await (const page of listPages(store, prefix)) {
     for (const { name } of page) {
@@ -162,7 +165,7 @@ export async function findKvParts(
   { name, clusterUuid }: SnapshotObject,
   beforeMs = Infinity,
 ) {
-  const all = await listSnapshots(store, name.slice(0, name.lastIndexOf('/') + 1))
+  const all = await listClusterSnapshots(store, name.slice(0, name.lastIndexOf('/') + 1))
   const newest = all.find(
     one => one.kind === 'kv' && one.clusterUuid === clusterUuid && one.timeMs < beforeMs,
   )
@@ -174,7 +177,7 @@ export async function findKvParts(
 }
 
 /** Returns the file of a snapshot. Equal snapshots have equal bytes. */
-export async function encodeSnapshot(snapshot: ClusterSnapshot, budget: TurnBudget): Promise<Buffer> {
+export async function encodeClusterSnapshot(snapshot: ClusterSnapshot, budget: TurnBudget): Promise<Buffer> {
   const lines: Buffer[] = []
   for (const [list, entries] of Object.entries(snapshot)) {
     for (let at = 0; at < entries.length; at += ENTRIES_PER_LINE) {
@@ -185,7 +188,7 @@ export async function encodeSnapshot(snapshot: ClusterSnapshot, budget: TurnBudg
   return sealFile(MAGIC, VERSION, Buffer.concat(lines))
 }
 
-export async function readSnapshot(store: ObjectStore, name: string): Promise<ClusterSnapshot> {
+export async function readClusterSnapshot(store: ObjectStore, name: string): Promise<ClusterSnapshot> {
   const { body } = openSealedFile(MAGIC, VERSION, await store.get(name), `${store.url}/${name}`)
   const snapshot = emptySnapshot()
   for (const line of body.toString().split('\n').slice(0, -1)) {

@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 
-export interface Waiting {
+export interface PendingDeletion {
   readonly name: string
   /** The time that earlier processes have counted and stored. */
   readonly waitedMs?: number
@@ -23,7 +23,7 @@ export class DeleteDelay {
   }
 
   /** Sets the objects that wait. One that is left out, and comes back later, waits anew. */
-  track(objects: readonly Waiting[]): void {
+  track(objects: readonly PendingDeletion[]): void {
     const now = this.#clock.mono()
     this.#since = new Map(
       objects.map(({ name, waitedMs = 0 }) => [name, this.#since.get(name) ?? now - waitedMs]),

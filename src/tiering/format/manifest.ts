@@ -93,30 +93,30 @@ const ManifestBody = message('RemoteManifest', {
 })
 
 /** A range of offsets with its size and its times. */
-export type Span = Readonly<Decoded<typeof span>>
+export type ManifestSpan = Readonly<Decoded<typeof span>>
 /** Whole batches in one object. Compaction may have removed some of them, or all. */
 export type Piece = Readonly<Decoded<typeof piece>>
-export type Page = Readonly<Decoded<typeof page>>
-export type OpenTransaction = Readonly<Decoded<typeof transaction>>
-export type Manifest = Readonly<DecodedOf<typeof ManifestBody>>
-export type Dropped = Manifest['dropped'][number]
+export type ManifestPage = Readonly<Decoded<typeof page>>
+export type ManifestTransaction = Readonly<Decoded<typeof transaction>>
+export type RemoteManifest = Readonly<DecodedOf<typeof ManifestBody>>
+export type Dropped = RemoteManifest['dropped'][number]
 
-export function isPage(span: Span): span is Page {
+export function isPage(span: ManifestSpan): span is ManifestPage {
   return 'pieceCount' in span
 }
 
 /** Returns the pages and the pieces that a manifest lists itself, in the order of their offsets. */
-export function spansOf({ pages, pieces }: Manifest): (Page | Piece)[] {
+export function spansOf({ pages, pieces }: RemoteManifest): (ManifestPage | Piece)[] {
   return [...pages, ...pieces]
 }
 
 /** Returns the end of the records that may have replaced older ones with their keys. */
-export function compactedBy({ cleanedTo, cleaningTo }: Manifest): number {
+export function compactedBy({ cleanedTo, cleaningTo }: RemoteManifest): number {
   return Math.max(cleanedTo, cleaningTo)
 }
 
 /** Returns the span that adjacent spans cover together. */
-export function joinSpans(spans: readonly Span[]): Span {
+export function joinSpans(spans: readonly ManifestSpan[]): ManifestSpan {
   let [bytes, largestTimestamp, retainedFromMs] = [0, -1, -1]
   for (const one of spans) {
     bytes += one.bytes
@@ -127,13 +127,13 @@ export function joinSpans(spans: readonly Span[]): Span {
   return { startOffset, endOffset, bytes, largestTimestamp, retainedFromMs }
 }
 
-export function formatManifest(manifest: Manifest): Buffer {
+export function formatManifest(manifest: RemoteManifest): Buffer {
   requireAdjacent(spansOf(manifest), manifest.endOffset, `the new manifest ${manifest.id}`)
   return sealFile(MANIFEST_MAGIC, VERSION, encode(ManifestBody, 0, manifest))
 }
 
 /** Throws `CorruptionError` or `UnknownVersionError`, in which `file` names the object. */
-export function parseManifest(bytes: Buffer, file: string): Manifest {
+export function parseManifest(bytes: Buffer, file: string): RemoteManifest {
   const manifest = decode(ManifestBody, 0, openSealedFile(MANIFEST_MAGIC, VERSION, bytes, file).body)
   requireAdjacent(spansOf(manifest), manifest.endOffset, file)
   return manifest
@@ -150,7 +150,7 @@ export function parsePage(bytes: Buffer, file: string): readonly Piece[] {
   return pieces
 }
 
-function requireAdjacent(spans: readonly Span[], lastEnd: number | undefined, file: string): void {
+function requireAdjacent(spans: readonly ManifestSpan[], lastEnd: number | undefined, file: string): void {
   for (const [i, { startOffset, endOffset }] of spans.entries()) {
     const next = spans[i + 1]?.startOffset ?? lastEnd ?? endOffset
     if (startOffset < endOffset && endOffset === next) continue

@@ -5,11 +5,11 @@
  * A mark is put only after a controller has accepted its manifest. So a mark that is at least as new as a
  * cluster's own, and is not its own, proves that there is another cluster: a rival.
  */
-import { isMissing, PAGE_OBJECTS } from '../../base/objects/object-store.ts'
-import type { Archive } from './archive.ts'
-import { HOLD, idOfMark, idOfNotice, MARKS, manifestName, versionOfName } from './names.ts'
+import { isObjectMissing, PAGE_OBJECTS } from '../../base/objects/object-store.ts'
+import { HOLD_NAME, idOfMark, idOfPurgeNotice, MARKS_PREFIX, manifestName, versionOfName } from './names.ts'
+import type { RemotePartition } from './remote-partition.ts'
 
-export interface Marks {
+export interface ManifestMarks {
   /** The ids of the marked manifests, newest first. */
   readonly ids: readonly string[]
   /** The ids of the manifests whose purge is announced. */
@@ -22,11 +22,11 @@ export interface Marks {
 const FIRST_PAGE_OBJECTS = 8
 
 /** Lists the marks from a version on. */
-export async function listMarks({ store, prefix }: Archive, fromVersion = 0): Promise<Marks> {
+export async function listMarks({ store, prefix }: RemotePartition, fromVersion = 0): Promise<ManifestMarks> {
   const names: string[] = []
   const isWanted = (name: string) => (versionOfName(name) ?? Infinity) >= fromVersion
   for (let limit = FIRST_PAGE_OBJECTS, after: string | undefined; ; limit = PAGE_OBJECTS) {
-    const page = await store.list(prefix + MARKS, limit, after)
+    const page = await store.list(prefix + MARKS_PREFIX, limit, after)
     const wanted = page.map(({ name }) => name.slice(prefix.length)).filter(isWanted)
     names.push(...wanted)
     if (wanted.length < limit) break
@@ -34,16 +34,16 @@ export async function listMarks({ store, prefix }: Archive, fromVersion = 0): Pr
   }
   return {
     ids: names.flatMap(name => idOfMark(name) ?? []),
-    purged: names.flatMap(name => idOfNotice(name) ?? []),
-    isHeld: names.includes(HOLD),
+    purged: names.flatMap(name => idOfPurgeNotice(name) ?? []),
+    isHeld: names.includes(HOLD_NAME),
   }
 }
 
 /** Asks the store, and not the cache, whether it has a manifest. */
-function hasManifest(archive: Archive, id: string): Promise<boolean> {
+function hasManifest(archive: RemotePartition, id: string): Promise<boolean> {
   return archive.store.get(archive.prefix + manifestName(id)).then(
     () => true,
-    error => (isMissing(error) ? false : Promise.reject(error)),
+    error => (isObjectMissing(error) ? false : Promise.reject(error)),
   )
 }
 
@@ -51,7 +51,7 @@ function hasManifest(archive: Archive, id: string): Promise<boolean> {
  * Returns whether the marks may have arrived after their purge: it takes all marked manifests, and the
  * objects that the newest one has added. A store that has lost all of these looks the same.
  */
-export async function hasOnlyLateMarks(archive: Archive): Promise<boolean> {
+export async function hasOnlyLateMarks(archive: RemotePartition): Promise<boolean> {
   const { ids } = await listMarks(archive)
   const manifests = new Set(ids.map(manifestName))
   for await (const names of archive.names())
@@ -68,10 +68,10 @@ export interface OwnHistory {
 }
 
 /** Lists the marks that matter to a cluster. `rival` is the newest one of another cluster. */
-export async function findRival(
-  archive: Archive,
+export async function findForeignMark(
+  archive: RemotePartition,
   own: OwnHistory,
-): Promise<Marks & { rival: string | undefined }> {
+): Promise<ManifestMarks & { rival: string | undefined }> {
   const marks = await listMarks(archive, own.fromVersion)
   for (const id of marks.ids) {
     // A mark may arrive after its purge. Its manifest is gone then.

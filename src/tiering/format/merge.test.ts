@@ -4,7 +4,7 @@ import { batchHeader } from '../../../test/support/fixtures/producer-batches.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { joinSpans, type Piece } from './manifest.ts'
-import { type MergeLimits, mergeLimitsOf, mergeRun, planMerges } from './merge.ts'
+import { type MergeLimits, mergeLimitsOf, mergePieces, planMerges } from './merge.ts'
 import { pieceName } from './names.ts'
 
 /** Uploads a piece of one byte each millisecond, and merges after each upload. */
@@ -42,7 +42,7 @@ async function threePieces() {
     await memory.clock.advance(10)
   }
   const run = await memory.pieces()
-  return { memory, run, aborted, merge: () => memory.edit(draft => mergeRun(draft, run, memory.turns)) }
+  return { memory, run, aborted, merge: () => memory.edit(draft => mergePieces(draft, run, memory.turns)) }
 }
 
 test('a merged piece has the batches, the aborted transactions and the age of its parts', async () => {

@@ -10,8 +10,8 @@
  */
 import type { TurnBudget } from '../../base/clock.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
-import type { Draft } from './draft.ts'
 import type { Piece } from './manifest.ts'
+import type { ManifestBuilder } from './manifest-builder.ts'
 import { confineAborted, PieceBuilder, type PieceIndex } from './piece.ts'
 import { readPiece, replacePieces } from './rewrite.ts'
 
@@ -65,7 +65,11 @@ function longestRun(pieces: readonly Piece[], limits: MergeLimits): Piece[] {
 }
 
 /** Replaces a run with one piece. Does nothing if the draft has lost a part since the run was planned. */
-export async function mergeRun(draft: Draft, run: readonly Piece[], turns: TurnBudget): Promise<void> {
+export async function mergePieces(
+  draft: ManifestBuilder,
+  run: readonly Piece[],
+  turns: TurnBudget,
+): Promise<void> {
   const { startOffset } = run[0]!
   const present = draft.piecesFrom(startOffset)
   for (const planned of run) {

@@ -21,10 +21,10 @@ interface Placed {
   readonly startOffset: number
 }
 
-export const TOPICS = 'topics/'
-export const MARKS = 'marks/'
+export const TOPICS_PREFIX = 'topics/'
+export const MARKS_PREFIX = 'marks/'
 /** A listing of the marks begins with it. */
-export const HOLD = `${MARKS}0-hold`
+export const HOLD_NAME = `${MARKS_PREFIX}0-hold`
 const NOTICE = '.purge'
 
 /** A mark has this number minus its version, so that a listing begins with the newest one. */
@@ -35,7 +35,7 @@ const OWN_NAME = /^(?:manifest-|(?:page-)?\d{20}\.)(\d+)-[0-9a-f]{16}(?:\.log|\.
 const MARK_NAME = /^marks\/(\d{15})-([0-9a-f]{16})$/
 
 export function topicPrefix(name: string, topicId: string): string {
-  return `${TOPICS}${name.slice(0, NAME_LENGTH_MAX)}-${topicId}/`
+  return `${TOPICS_PREFIX}${name.slice(0, NAME_LENGTH_MAX)}-${topicId}/`
 }
 
 export function newObjectId(version: number, random: Random): string {
@@ -68,7 +68,7 @@ export function idOfManifest(name: string): string | undefined {
 }
 
 export function markName(id: string): string {
-  return `${MARKS}${VERSION_MAX - versionOfId(id)}-${id.split('-')[1]}`
+  return `${MARKS_PREFIX}${VERSION_MAX - versionOfId(id)}-${id.split('-')[1]}`
 }
 
 /** Returns the id of the manifest that a mark stands for, or undefined if the name is not that of a mark. */
@@ -77,17 +77,17 @@ export function idOfMark(name: string): string | undefined {
   return match ? `${VERSION_MAX - Number(match[1])}-${match[2]}` : undefined
 }
 
-export function noticeName(id: string): string {
+export function purgeNoticeName(id: string): string {
   return markName(id) + NOTICE
 }
 
-export function idOfNotice(name: string): string | undefined {
+export function idOfPurgeNotice(name: string): string | undefined {
   return name.endsWith(NOTICE) ? idOfMark(name.slice(0, -NOTICE.length)) : undefined
 }
 
 /** Returns the version that wrote an object. Undefined if the name is not one of ours. */
 export function versionOfName(name: string): number | undefined {
-  const id = idOfMark(name) ?? idOfNotice(name) ?? OWN_NAME.exec(name)?.[1]
+  const id = idOfMark(name) ?? idOfPurgeNotice(name) ?? OWN_NAME.exec(name)?.[1]
   return id === undefined ? undefined : versionOfId(id)
 }
 

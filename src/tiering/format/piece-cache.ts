@@ -19,7 +19,7 @@ import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../base/o
 import { Semaphore } from '../../base/semaphore.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 
-export interface Chunk extends ByteRange {
+export interface PieceChunk extends ByteRange {
   readonly store: ObjectStore
   readonly name: string
 }
@@ -39,7 +39,7 @@ export interface PieceCacheOptions {
 }
 
 interface Held {
-  readonly chunk: Chunk
+  readonly chunk: PieceChunk
   readonly buffer: Buffer
   readonly ref: BufferRef
   readonly arrivedAt: number
@@ -115,18 +115,18 @@ export class PieceCache {
     return this.#isWriting ? this.#changes : undefined
   }
 
-  has(chunk: Chunk): boolean {
+  has(chunk: PieceChunk): boolean {
     const key = keyOf(chunk)
     return this.#held.has(key) || this.#files.has(key)
   }
 
   /** Returns a chunk if it is in memory. The bytes are valid until the caller awaits something. */
-  peek(chunk: Chunk): Buffer | undefined {
+  peek(chunk: PieceChunk): Buffer | undefined {
     return this.#held.get(keyOf(chunk))?.buffer
   }
 
   /** Resolves when the cache has a chunk. Rejects with the error of the store. */
-  async load(chunk: Chunk): Promise<void> {
+  async load(chunk: PieceChunk): Promise<void> {
     if (this.has(chunk)) return
     const reserve = async () => {
       while (!this.#isClosed && !this.#reserve(chunk, true)) {
@@ -140,7 +140,7 @@ export class PieceCache {
   }
 
   /** Begins to load a chunk that no reader needs yet. Returns false if there is no memory to spare. */
-  prefetch(chunk: Chunk): Promise<void> | boolean {
+  prefetch(chunk: PieceChunk): Promise<void> | boolean {
     if (this.has(chunk) || this.#loading.has(keyOf(chunk))) return true
     return !this.#isClosed && !this.#line.isBusy && this.#reserve(chunk, false) && this.#get(chunk, undefined)
   }
@@ -149,7 +149,10 @@ export class PieceCache {
    * Returns a part of a chunk, or less if the chunk is damaged. The range counts from the start of the piece.
    * The caller releases the reference.
    */
-  async read(chunk: Chunk, { position, length }: ByteRange): Promise<{ buffer: Buffer; ref: BufferRef }> {
+  async read(
+    chunk: PieceChunk,
+    { position, length }: ByteRange,
+  ): Promise<{ buffer: Buffer; ref: BufferRef }> {
     this.counters.servedBytes += length
     const [key, at] = [keyOf(chunk), position - chunk.position]
     const held = this.#held.get(key)
@@ -166,14 +169,14 @@ export class PieceCache {
   }
 
   /** Notes that a reader has reached the end of a chunk, so that its memory is free for others. */
-  markRead(chunk: Chunk): void {
+  markRead(chunk: PieceChunk): void {
     const held = this.#held.get(keyOf(chunk))
     if (held) held.isRead = true
     this.#wakeLine()
   }
 
   /** Forgets a chunk that is damaged. */
-  drop(chunk: Chunk): void {
+  drop(chunk: PieceChunk): void {
     this.#release(keyOf(chunk))
     this.#files.delete(keyOf(chunk))
   }
@@ -196,7 +199,7 @@ export class PieceCache {
   /**
    * Takes memory for a chunk, if others can give it up. A chunk that is larger than the limit is held alone.
    */
-  #reserve(chunk: Chunk, isNeeded: boolean): boolean {
+  #reserve(chunk: PieceChunk, isNeeded: boolean): boolean {
     const { clock, memory, bytesPerSecond } = this.#options
     const now = clock.mono()
     this.#tickLater()
@@ -215,7 +218,7 @@ export class PieceCache {
     return true
   }
 
-  #get(chunk: Chunk, reserving: Promise<void> | undefined): Promise<void> {
+  #get(chunk: PieceChunk, reserving: Promise<void> | undefined): Promise<void> {
     const key = keyOf(chunk)
     const get = async () => {
       await reserving
@@ -325,7 +328,7 @@ export class PieceCache {
   }
 }
 
-function keyOf({ store, name, position, length }: Chunk): string {
+function keyOf({ store, name, position, length }: PieceChunk): string {
   return `${store.url} ${name} ${position} ${length}`
 }
 

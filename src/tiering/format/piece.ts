@@ -40,13 +40,13 @@ const IndexBody = message('RemoteIndex', {
 })
 
 export type PieceIndex = Readonly<DecodedOf<typeof IndexBody>>
-export type Block = PieceIndex['blocks'][number]
+export type PieceBlock = PieceIndex['blocks'][number]
 
-export function formatIndex(index: PieceIndex): Buffer {
+export function formatPieceIndex(index: PieceIndex): Buffer {
   return sealFile(MAGIC, VERSION, encode(IndexBody, 0, index))
 }
 
-export function parseIndex(bytes: Buffer, file: string): PieceIndex {
+export function parsePieceIndex(bytes: Buffer, file: string): PieceIndex {
   return decode(IndexBody, 0, openSealedFile(MAGIC, VERSION, bytes, file).body)
 }
 
@@ -91,7 +91,7 @@ export function confineAborted(
 export class PieceBuilder {
   readonly startOffset: number
   readonly parts: Buffer[] = []
-  readonly blocks: Block[] = []
+  readonly blocks: PieceBlock[] = []
   /** The end of the last batch. The caller raises it if the piece covers further offsets. */
   endOffset: number
   bytes = 0
@@ -119,7 +119,7 @@ export class PieceBuilder {
     this.bytes += batches.length
   }
 
-  #blockAt(position: number): Block {
+  #blockAt(position: number): PieceBlock {
     const last = this.blocks.at(-1)
     if (last && position - last.position < BLOCK_BYTES) return last
     const block = { position, endOffset: this.endOffset, largestTimestamp: -1, crc: 0 }

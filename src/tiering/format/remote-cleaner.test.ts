@@ -11,7 +11,7 @@ import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { baseOffsetOf, batchPositions } from '../../protocol/record-batch.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
-import { mergeRun } from './merge.ts'
+import { mergePieces } from './merge.ts'
 import { pageName } from './names.ts'
 
 function tableOf(entries: readonly Entry[]): Record<string, string> {
@@ -156,7 +156,7 @@ async function walk(seed: number): Promise<void> {
     if (!step && random.below(3) === 0) {
       const pieces = await log.pieces()
       const run = pieces.splice(random.below(pieces.length), 4)
-      await log.edit(draft => mergeRun(draft, run, log.turns))
+      await log.edit(draft => mergePieces(draft, run, log.turns))
     }
     step ??= await log.begin(random.below(3_000) + 1)
     log.store.fault = () => (random.below(40) === 0 ? 'down' : undefined)

@@ -17,7 +17,7 @@
  */
 import type { TurnBudget } from '../../base/clock.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
-import type { Inflater } from '../../protocol/inflater.ts'
+import type { Decompressor } from '../../protocol/decompressor.ts'
 import {
   BASE_TIMESTAMP_AT,
   batchBytesOf,
@@ -30,16 +30,16 @@ import {
   type CleaningRules,
   cleanBatch,
   emptyBatch,
-  isPast,
+  isPastDeleteHorizon,
 } from '../../storage/log/compaction/cleaner-batch.ts'
-import { CleanerKeys, readKeys } from '../../storage/log/compaction/cleaner-keys.ts'
 import { CleanerTransactions } from '../../storage/log/compaction/cleaner-transactions.ts'
 import { isDueForCleaning, planCleaning } from '../../storage/log/compaction/compaction.ts'
+import { addToOffsetMap, OffsetMap } from '../../storage/log/compaction/offset-map.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
-import type { Archive } from './archive.ts'
-import type { Draft } from './draft.ts'
-import { isPage, type Manifest, type Piece, type Span, spansOf } from './manifest.ts'
+import { isPage, type ManifestSpan, type Piece, type RemoteManifest, spansOf } from './manifest.ts'
+import type { ManifestBuilder } from './manifest-builder.ts'
 import { PieceBuilder } from './piece.ts'
+import type { RemotePartition } from './remote-partition.ts'
 import { readPiece, replacePieces } from './rewrite.ts'
 
 const NO_HORIZON = -1
@@ -51,7 +51,7 @@ export interface DirtyRange {
   readonly dirtyTo: number
 }
 
-export interface RemotePlan {
+export interface RemoteCleaningPlan {
   /** Undefined if no cleaning is due. */
   readonly due: DirtyRange | undefined
   /** The time at which one may become due, even if nothing else changes. */
@@ -60,18 +60,18 @@ export interface RemotePlan {
 
 /** Decides whether a partition needs a cleaning. Reads at most three pages. */
 export async function planRemoteCleaning(
-  archive: Archive,
-  manifest: Manifest,
+  archive: RemotePartition,
+  manifest: RemoteManifest,
   { settings, startOffset: localStart }: { settings: LogSettings; startOffset: number },
   { nowMs, ageOf }: Pick<CleaningRules, 'nowMs' | 'ageOf'>,
-): Promise<RemotePlan> {
+): Promise<RemoteCleaningPlan> {
   const { startOffset, endOffset, cleanedTo, lastHorizonMs } = manifest
   // A new leader's disk may begin earlier than that of the last one.
   if (localStart < cleanedTo) return { due: undefined, reviewAtMs: Infinity }
   const { minCompactionLagMs, maxCompactionLagMs, deleteRetentionMs } = settings
-  const isDirty = (span: Span) => span.endOffset > cleanedTo
-  const isLocal = (span: Span) => span.endOffset > localStart
-  const isYoung = (span: Span) =>
+  const isDirty = (span: ManifestSpan) => span.endOffset > cleanedTo
+  const isLocal = (span: ManifestSpan) => span.endOffset > localStart
+  const isYoung = (span: ManifestSpan) =>
     isDirty(span) && minCompactionLagMs > 0 && ageOf(span.largestTimestamp) < minCompactionLagMs
   const spans = spansOf(manifest)
   for (const isBeyond of [isDirty, isLocal, isYoung]) {
@@ -87,7 +87,8 @@ export async function planRemoteCleaning(
   const untouchableFrom = spans.find(isLocal)?.startOffset ?? endOffset
   const plan = planCleaning({ startOffset, cleanedTo, untouchableFrom, segments, settings }, nowMs)
   // Waiting for the last horizon costs at most one more cleaning, however many horizons there are.
-  const hasExpired = lastHorizonMs !== NO_HORIZON && isPast(lastHorizonMs, { ageOf, deleteRetentionMs })
+  const hasExpired =
+    lastHorizonMs !== NO_HORIZON && isPastDeleteHorizon(lastHorizonMs, { ageOf, deleteRetentionMs })
   const expiry = hasExpired ? { dirtyFrom: cleanedTo, dirtyTo: cleanedTo } : undefined
   const dirty = segments.filter(span => isDirty(span) && span.endOffset <= plan.dirtyTo)
   const reviewAtMs = Math.min(
@@ -103,14 +104,14 @@ export interface RemoteCleaningOptions extends DirtyRange {
   /** A step ends with the piece that makes it read this many bytes. */
   readonly stepBytes: number
   readonly deleteRetentionMs: number
-  readonly inflater: Inflater
+  readonly decompressor: Decompressor
   readonly wallMs: () => number
   readonly ageOf: AgeOf
   readonly turns: TurnBudget
 }
 
 /** How far a cleaning has come. If the version of a step is not accepted, its progress must be discarded. */
-export class Progress {
+export class CleaningProgress {
   /** The end of the pieces that are rewritten. */
   offset = 0
   /** The producers that have batches before `offset`, but no marker after these. */
@@ -123,19 +124,19 @@ export class Progress {
 
 export class RemoteCleaning {
   readonly #options: RemoteCleaningOptions
-  readonly #keys: CleanerKeys
+  readonly #keys: OffsetMap
   /** The end of the offsets that this cleaning covers. It is lowered when the table of keys is full. */
   cleanedTo: number
 
   constructor(options: RemoteCleaningOptions) {
     this.#options = options
-    this.#keys = new CleanerKeys(options.keyBytesMax)
+    this.#keys = new OffsetMap(options.keyBytesMax)
     this.#keys.latestOffset = options.dirtyFrom - 1
     this.cleanedTo = options.dirtyTo
   }
 
   /** Does a bounded part of the work in a draft. A step that has failed can be repeated in another draft. */
-  async step(draft: Draft, before: Progress): Promise<Progress> {
+  async step(draft: ManifestBuilder, before: CleaningProgress): Promise<CleaningProgress> {
     const progress = { ...before, openProducers: new Set(before.openProducers) }
     let [bytes, pieces] = [0, 0]
     const hasRoomFor = (piece: Piece) => {
@@ -161,13 +162,13 @@ export class RemoteCleaning {
     return { ...progress, isDone: true }
   }
 
-  async #readKeys(archive: Archive, piece: Piece): Promise<void> {
-    const { turns, inflater } = this.#options
+  async #readKeys(archive: RemotePartition, piece: Piece): Promise<void> {
+    const { turns, decompressor } = this.#options
     const { blocks, aborted } = await readPiece(archive, piece, turns)
     const transactions = new CleanerTransactions(aborted)
     for (const block of blocks) {
       for (const at of batchPositions(block)) {
-        if (!(await readKeys(block, at, { keys: this.#keys, transactions, inflater }))) {
+        if (!(await addToOffsetMap(block, at, { keys: this.#keys, transactions, decompressor }))) {
           this.cleanedTo = this.#keys.latestOffset + 1
           return
         }
@@ -177,7 +178,7 @@ export class RemoteCleaning {
     this.#keys.latestOffset = piece.endOffset - 1
   }
 
-  async #clean(draft: Draft, piece: Piece, progress: Progress): Promise<void> {
+  async #clean(draft: ManifestBuilder, piece: Piece, progress: CleaningProgress): Promise<void> {
     const { turns, dirtyFrom: markersTo, wallMs } = this.#options
     const { blocks, aborted } = await readPiece(draft.archive, piece, turns)
     const rules = {
@@ -222,5 +223,5 @@ function waitOf(batch: Buffer, cleaned: Buffer, rules: CleaningRules): number {
   if (isControl(cleaned, 0) || !hasDeleteHorizon(cleaned, 0)) return NO_HORIZON
   const horizonMs = readInt64(cleaned, BASE_TIMESTAMP_AT)
   // A batch keeps its horizon when its tombstones are gone.
-  return hasDeleteHorizon(batch, 0) && isPast(horizonMs, rules) ? NO_HORIZON : horizonMs
+  return hasDeleteHorizon(batch, 0) && isPastDeleteHorizon(horizonMs, rules) ? NO_HORIZON : horizonMs
 }

@@ -8,11 +8,11 @@
  * - It asks for each chunk once, and ignores errors. The reader meets them when it gets there.
  */
 import { LRUCache } from 'lru-cache'
-import { type History, placesFrom } from './chunks.ts'
+import { blockRangesFrom, type RemoteHistory } from './chunks.ts'
 import type { PieceCache } from './piece-cache.ts'
 
 interface Stream {
-  history: History
+  history: RemoteHistory
   /** The offsets of the last read. */
   from: number
   to: number
@@ -39,7 +39,7 @@ export class RemoteReadAhead {
   }
 
   /** Notes that a reader has got the offsets from `from` to before `to`. */
-  note(history: History, from: number, to: number): void {
+  onRead(history: RemoteHistory, from: number, to: number): void {
     const key = history.archive.urlOf('')
     const streams = this.#streams.get(key) ?? []
     const known = streams.find(one => one.from <= from && from <= one.to)
@@ -56,7 +56,7 @@ export class RemoteReadAhead {
     const { history } = stream
     let leftBytes = stream.windowBytes
     let isInOrder = true
-    for (const step of placesFrom(history, stream.to, this.#cache)) {
+    for (const step of blockRangesFrom(history, stream.to, this.#cache)) {
       if (leftBytes <= 0 || this.#requests.size >= REQUESTS_MAX) return
       leftBytes -= Math.max(step.bytes, PIECE_BYTES_MIN)
       if ('load' in step) {

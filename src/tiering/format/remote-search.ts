@@ -9,11 +9,11 @@ import {
   searchFrom,
   type TimestampedOffset,
 } from '../../storage/log/timestamp-search.ts'
-import type { History } from './chunks.ts'
-import { isPage, type Page, type Piece, spansOf } from './manifest.ts'
+import type { RemoteHistory } from './chunks.ts'
+import { isPage, type ManifestPage, type Piece, spansOf } from './manifest.ts'
 
-export interface Search {
-  readonly history: History
+export interface RemoteSearch {
+  readonly history: RemoteHistory
   readonly records: RecordSource
   /** Records at or after this offset are ignored. */
   readonly limit: number
@@ -23,10 +23,14 @@ export interface Search {
 
 type Found = TimestampedOffset | undefined
 type BlockSpan = Pick<Piece, 'startOffset' | 'endOffset' | 'largestTimestamp'>
-type Node = Page | Piece | BlockSpan
+type Node = ManifestPage | Piece | BlockSpan
 
 /** Returns the first record that has this timestamp or a later one. */
-export async function findRemoteAt(search: Search, timestamp: number, parent?: Page | Piece): Promise<Found> {
+export async function findRemoteAt(
+  search: RemoteSearch,
+  timestamp: number,
+  parent?: ManifestPage | Piece,
+): Promise<Found> {
   for (const node of await childrenOf(search, parent)) {
     if (node.largestTimestamp < timestamp) continue
     const end = Math.min(node.endOffset, search.limit)
@@ -42,7 +46,11 @@ export async function findRemoteAt(search: Search, timestamp: number, parent?: P
  * Returns the first record with the largest timestamp, or `best` if none is ahead of it. The record that gave
  * a span its timestamp may be deleted, so the search goes on while another span can beat what it has found.
  */
-export async function findRemoteLargest(search: Search, best: Found, parent?: Page | Piece): Promise<Found> {
+export async function findRemoteLargest(
+  search: RemoteSearch,
+  best: Found,
+  parent?: ManifestPage | Piece,
+): Promise<Found> {
   const nodes = await childrenOf(search, parent)
   for (const node of nodes.sort((a, b) => b.largestTimestamp - a.largestTimestamp)) {
     const bound = { offset: node.startOffset, timestamp: node.largestTimestamp, leaderEpoch: -1 }
@@ -56,7 +64,10 @@ export async function findRemoteLargest(search: Search, best: Found, parent?: Pa
 }
 
 /** Returns the parts of a page, a piece or else the manifest, as far as they are only in the bucket. */
-async function childrenOf({ history, records, request }: Search, parent?: Page | Piece): Promise<Node[]> {
+async function childrenOf(
+  { history, records, request }: RemoteSearch,
+  parent?: ManifestPage | Piece,
+): Promise<Node[]> {
   const { archive } = history
   const children = await request(async (): Promise<readonly Node[]> => {
     if (!parent) return spansOf(await archive.manifest(history.manifest))

@@ -4,11 +4,11 @@
  * A new piece gets new checksums, which would hide damage for good. So every byte is checked when it is read.
  */
 import type { TurnBudget } from '../../base/clock.ts'
-import type { Archive } from './archive.ts'
-import type { Draft } from './draft.ts'
 import { joinSpans, type Piece } from './manifest.ts'
+import type { ManifestBuilder } from './manifest-builder.ts'
 import { pieceName } from './names.ts'
 import { checkedBlocks, type PieceBuilder, type PieceIndex } from './piece.ts'
+import type { RemotePartition } from './remote-partition.ts'
 
 export interface WholePiece {
   /** The batches of each block. */
@@ -17,7 +17,11 @@ export interface WholePiece {
 }
 
 /** Rejects with `CorruptionError` if the piece is not as it was written. */
-export async function readPiece(archive: Archive, piece: Piece, turns: TurnBudget): Promise<WholePiece> {
+export async function readPiece(
+  archive: RemotePartition,
+  piece: Piece,
+  turns: TurnBudget,
+): Promise<WholePiece> {
   const index = await archive.index(piece)
   const blocks = []
   for (const block of checkedBlocks(await archive.piece(piece), index, archive.urlOf(pieceName(piece)))) {
@@ -29,7 +33,7 @@ export async function readPiece(archive: Archive, piece: Piece, turns: TurnBudge
 
 /** Writes `built` in the place of adjacent pieces. It inherits their offsets and their age. */
 export async function replacePieces(
-  draft: Draft,
+  draft: ManifestBuilder,
   old: readonly Piece[],
   built: PieceBuilder,
   aborted: PieceIndex['aborted'],

@@ -8,11 +8,10 @@
  * for the delay, because it may belong to a history that was given up, or to another cluster.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing } from '../../base/objects/object-store.ts'
+import { isObjectMissing } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import type { Archive } from './archive.ts'
 import type { DeleteDelay } from './delete-delay.ts'
-import type { Dropped, Manifest, Piece } from './manifest.ts'
+import type { Dropped, Piece, RemoteManifest } from './manifest.ts'
 import {
   indexName,
   manifestName,
@@ -22,18 +21,22 @@ import {
   versionOfId,
   versionOfName,
 } from './names.ts'
+import type { RemotePartition } from './remote-partition.ts'
 
 const CONCURRENT_DELETES = 8
 
 /** Deletes a dropped object. A page goes after its pieces, so that a crash leaves none of them unnamed. */
-export async function deleteDropped(archive: Archive, dropped: Dropped): Promise<void> {
+export async function deleteDropped(archive: RemotePartition, dropped: Dropped): Promise<void> {
   const names = (await piecesOf(archive, dropped)).flatMap(namesOfPiece)
   await forEachConcurrently(CONCURRENT_DELETES, names, name => archive.delete(name))
   await archive.delete(dropped.name)
 }
 
 /** Yields the names of all objects that a manifest needs, or that it keeps for readers of earlier ones. */
-export async function* namesIn(archive: Archive, manifest: Manifest): AsyncGenerator<string[]> {
+export async function* objectNamesIn(
+  archive: RemotePartition,
+  manifest: RemoteManifest,
+): AsyncGenerator<string[]> {
   yield [manifestName(manifest.id), markName(manifest.id), ...manifest.pieces.flatMap(namesOfPiece)]
   for (const page of manifest.pages)
     yield [pageName(page), ...(await archive.page(page)).flatMap(namesOfPiece)]
@@ -41,14 +44,17 @@ export async function* namesIn(archive: Archive, manifest: Manifest): AsyncGener
     yield [one.name, ...(await piecesOf(archive, one)).flatMap(namesOfPiece)]
 }
 
-export async function allNamesIn(archive: Archive, manifest: Manifest | undefined): Promise<Set<string>> {
+export async function allObjectNamesIn(
+  archive: RemotePartition,
+  manifest: RemoteManifest | undefined,
+): Promise<Set<string>> {
   const named = new Set<string>()
   if (manifest)
-    for await (const names of namesIn(archive, manifest)) for (const name of names) named.add(name)
+    for await (const names of objectNamesIn(archive, manifest)) for (const name of names) named.add(name)
   return named
 }
 
-export interface Sweep {
+export interface SweepResult {
   /** Whether there are objects of later versions. If these are orphans, they need another version first. */
   readonly hasLater: boolean
   /** Whether orphans wait for their delay. */
@@ -57,11 +63,11 @@ export interface Sweep {
 
 /** Lists all objects, and deletes the orphans that an earlier sweep has found at least one delay ago. */
 export async function sweepOrphans(
-  archive: Archive,
-  manifest: Manifest | undefined,
+  archive: RemotePartition,
+  manifest: RemoteManifest | undefined,
   delay: DeleteDelay,
-): Promise<Sweep> {
-  const named = await allNamesIn(archive, manifest)
+): Promise<SweepResult> {
+  const named = await allObjectNamesIn(archive, manifest)
   const marked = versionOfId(manifest?.id ?? '')
   const waiting: { name: string }[] = []
   let hasLater = false
@@ -82,10 +88,10 @@ function namesOfPiece(piece: Piece): string[] {
   return [pieceName(piece), indexName(piece)]
 }
 
-async function piecesOf(archive: Archive, { name, takesPieces }: Dropped): Promise<readonly Piece[]> {
+async function piecesOf(archive: RemotePartition, { name, takesPieces }: Dropped): Promise<readonly Piece[]> {
   if (!takesPieces) return []
   return archive.pageNamed(name).catch(error => {
-    if (isMissing(error)) return [] // an earlier leader has deleted it
+    if (isObjectMissing(error)) return [] // an earlier leader has deleted it
     if (error instanceof CorruptionError) return [] // its pieces become orphans
     throw error
   })

@@ -14,18 +14,18 @@
 import type { TurnBudget } from '../../base/clock.ts'
 import { batchBytesOf, batchPositions, lastOffsetOf, stampBatch } from '../../protocol/record-batch.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
-import type { Archive } from './archive.ts'
 import { ifReadable } from './catalog.ts'
-import type { Draft } from './draft.ts'
-import { compactedBy, type Manifest, type Piece } from './manifest.ts'
+import { compactedBy, type Piece, type RemoteManifest } from './manifest.ts'
+import type { ManifestBuilder } from './manifest-builder.ts'
 import { listMarks } from './marks.ts'
 import { idOfManifest, indexName, pieceName, versionOfId } from './names.ts'
 import { PieceBuilder, type PieceIndex } from './piece.ts'
+import type { RemotePartition } from './remote-partition.ts'
 import { readPiece } from './rewrite.ts'
 
 export interface UndeleteOptions {
   /** Writes the few pieces that join two manifests. It may belong to another archive. */
-  readonly draft: Draft
+  readonly draft: ManifestBuilder
   readonly turns: TurnBudget
   /** Older manifests are not used. */
   readonly fromVersion?: number
@@ -35,19 +35,19 @@ export interface UndeleteOptions {
   readonly endOffset?: number
 }
 
-export interface Undeleted {
+export interface UndeleteResult {
   /** It is only in memory, so its id is empty. It lists all its pieces itself. */
-  readonly manifest: Manifest
+  readonly manifest: RemoteManifest
   /** The offsets in it whose records were deleted before they were uploaded. */
   readonly gaps: readonly Piece[]
 }
 
 /** Lists all objects of the partition, and reads up to all manifests that led to `newest`. */
 export async function undelete(
-  archive: Archive,
-  newest: Manifest,
+  archive: RemotePartition,
+  newest: RemoteManifest,
   options: UndeleteOptions,
-): Promise<Undeleted> {
+): Promise<UndeleteResult> {
   const { first, fromVersion = 0, endOffset = Infinity } = options
   const present = new Set<string>()
   for await (const names of archive.names()) for (const name of names) present.add(name)
@@ -70,13 +70,13 @@ export async function undelete(
 }
 
 /** Returns the offset from which a manifest has all records as they were uploaded. */
-function untouchedFrom(manifest: Manifest): number {
+function untouchedFrom(manifest: RemoteManifest): number {
   const { startOffset, endOffset } = manifest
   return startOffset < endOffset ? Math.max(startOffset, compactedBy(manifest)) : Infinity
 }
 
 /** Returns the ids of the earlier manifests, oldest first, also from before tiering was last switched off. */
-async function ancestorsOf(archive: Archive, newest: Manifest): Promise<string[]> {
+async function ancestorsOf(archive: RemotePartition, newest: RemoteManifest): Promise<string[]> {
   const lastOnes = [newest]
   for (const id of (await listMarks(archive)).purged) {
     const last = await ifReadable(archive.manifest(id))
@@ -95,15 +95,15 @@ class JoinedHistory {
   readonly pieces: Piece[] = []
   readonly gaps: Piece[] = []
   /** Describes `pieces`, but for its lists of objects. Undefined without pieces. */
-  manifest: Manifest | undefined
-  readonly #archive: Archive
-  readonly #draft: Draft
+  manifest: RemoteManifest | undefined
+  readonly #archive: RemotePartition
+  readonly #draft: ManifestBuilder
   readonly #turns: TurnBudget
   readonly #limit: number
   /** The aborted transactions whose markers are after the end. */
   #crossing: PieceIndex['aborted'] = []
 
-  constructor(archive: Archive, { draft, turns, endOffset = Infinity }: UndeleteOptions) {
+  constructor(archive: RemotePartition, { draft, turns, endOffset = Infinity }: UndeleteOptions) {
     this.#archive = archive
     this.#draft = draft
     this.#turns = turns
@@ -115,7 +115,7 @@ class JoinedHistory {
   }
 
   /** Returns the pieces of a manifest between the end and the limit, or none if one of them is gone. */
-  async lackingOf(manifest: Manifest, isPresent = (_: Piece) => true): Promise<Piece[]> {
+  async lackingOf(manifest: RemoteManifest, isPresent = (_: Piece) => true): Promise<Piece[]> {
     const pieces: Piece[] = []
     for await (const piece of this.#archive.piecesFrom(manifest, this.end)) {
       if (Math.max(piece.startOffset, this.end) >= this.#limit) break
@@ -126,7 +126,7 @@ class JoinedHistory {
     return pieces
   }
 
-  async extend(next: Manifest, pieces: readonly Piece[]): Promise<void> {
+  async extend(next: RemoteManifest, pieces: readonly Piece[]): Promise<void> {
     if (pieces.length === 0) return
     const [before, seam] = [this.manifest, this.end]
     // Whoever reads the piece reports a damaged index.
@@ -152,7 +152,7 @@ class JoinedHistory {
   }
 
   /** Covers a gap. Without its abort markers, a consumer would drop later records of their producers. */
-  async #bridge({ epochs, transactions }: Manifest, endOffset: number): Promise<void> {
+  async #bridge({ epochs, transactions }: RemoteManifest, endOffset: number): Promise<void> {
     const { retainedFromMs } = this.pieces.at(-1)!
     const built = new PieceBuilder(this.end)
     for (const { producerId, lastOffset } of this.#crossing.filter(one => one.lastOffset < endOffset)) {

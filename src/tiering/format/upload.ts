@@ -19,8 +19,8 @@ import {
 } from '../../protocol/record-batch.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { Draft } from './draft.ts'
-import type { OpenTransaction } from './manifest.ts'
+import type { ManifestTransaction } from './manifest.ts'
+import type { ManifestBuilder } from './manifest-builder.ts'
 import { PieceBuilder, type PieceIndex } from './piece.ts'
 
 const READ_BYTES = 1 << 20
@@ -40,7 +40,7 @@ export interface UploadRange {
  * range, or has removed some of it in the meantime.
  */
 export async function uploadPiece(
-  draft: Draft,
+  draft: ManifestBuilder,
   log: PartitionLog,
   { startOffset, limit, bytesMax }: UploadRange,
   turns: TurnBudget,
@@ -58,7 +58,7 @@ export async function uploadPiece(
       if (slice.bytes === 0 || (built.bytes > 0 && built.bytes + slice.bytes > bytesMax)) break
       for (const part of slice.parts) {
         built.add(part)
-        producers.note(part)
+        producers.track(part)
       }
       await turns.pause()
     }
@@ -117,7 +117,7 @@ export async function bytesFrom(log: PartitionLog, offset: number): Promise<numb
 /** Adds the epochs of a piece to those before it. The log itself forgets them with its segments. */
 function epochsUpTo(
   { startOffset, endOffset }: PieceBuilder,
-  known: Draft['fields']['epochs'],
+  known: ManifestBuilder['fields']['epochs'],
   log: PartitionLog,
 ) {
   const epochs = [...known]
@@ -131,15 +131,15 @@ function epochsUpTo(
 
 /** Follows the producers through the batches of a piece, for a restore. */
 class Producers {
-  readonly #open: Map<number, OpenTransaction>
+  readonly #open: Map<number, ManifestTransaction>
   #largestId: number
 
-  constructor({ transactions, largestProducerId }: Draft['fields']) {
+  constructor({ transactions, largestProducerId }: ManifestBuilder['fields']) {
     this.#open = new Map(transactions.map(one => [one.producerId, one]))
     this.#largestId = largestProducerId
   }
 
-  note(batches: Buffer): void {
+  track(batches: Buffer): void {
     for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
       const producerId = producerIdOf(batches, at)
       this.#largestId = Math.max(this.#largestId, producerId)

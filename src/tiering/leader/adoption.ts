@@ -18,26 +18,26 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing } from '../../base/objects/object-store.ts'
+import { isObjectMissing } from '../../base/objects/object-store.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { Archive } from '../format/archive.ts'
 import { newestManifest } from '../format/catalog.ts'
-import { Draft } from '../format/draft.ts'
-import { compactedBy, type Manifest } from '../format/manifest.ts'
-import { findRival } from '../format/marks.ts'
-import { HOLD, newObjectId, noticeName, pieceName, versionOfId } from '../format/names.ts'
-import { type Undeleted, undelete } from '../format/undelete.ts'
+import { compactedBy, type RemoteManifest } from '../format/manifest.ts'
+import { ManifestBuilder } from '../format/manifest-builder.ts'
+import { findForeignMark } from '../format/marks.ts'
+import { HOLD_NAME, newObjectId, pieceName, purgeNoticeName, versionOfId } from '../format/names.ts'
+import type { RemotePartition } from '../format/remote-partition.ts'
+import { type UndeleteResult, undelete } from '../format/undelete.ts'
 import { buildLostMarker } from './lost-marker.ts'
 import { requireRetention } from './older-settings.ts'
 import { ownHistory } from './own-history.ts'
-import { originOf, recordOf } from './record-of.ts'
-import { intactFrom } from './successor.ts'
+import { intactFrom } from './successor-manifest.ts'
 import type { TierContext } from './tier-context.ts'
+import { originOf, tierRecordOf } from './tier-record-of.ts'
 
 export interface AdoptionOptions {
   /** Whether to go on although records are lost. */
@@ -48,7 +48,7 @@ export interface AdoptionOptions {
 
 interface Adoption {
   /** The history that goes on. Undefined if it begins again. */
-  readonly manifest: Manifest | undefined
+  readonly manifest: RemoteManifest | undefined
   /** The start and the epoch of the new tier record. */
   readonly startOffset: number
   readonly epoch: number
@@ -62,10 +62,10 @@ const UNKNOWN_RETENTION =
   'an earlier version has not stored which retention was in force, so check that of this topic now'
 
 /** Returns the outcome in words. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
-export async function adopt(
+export async function adoptHistory(
   context: TierContext,
   partition: Partition,
-  archive: Archive,
+  archive: RemotePartition,
   { isForced, discards }: AdoptionOptions,
 ): Promise<string> {
   const { cluster, clock, random } = context
@@ -74,7 +74,7 @@ export async function adopt(
   await tier.refresh()
   await tier.catchUp()
   const { record: base } = tier
-  const { rival, purged, isHeld } = await findRival(
+  const { rival, purged, isHeld } = await findForeignMark(
     archive,
     ownHistory(cluster.metadata.tiers, topicId, index),
   )
@@ -84,7 +84,8 @@ export async function adopt(
   }
   const version = Math.max(base.version, versionOfId(rival ?? '')) + 1
   const id = newObjectId(version, random)
-  const draftOn = (manifest?: Manifest) => new Draft(archive, manifest, id, () => clock.wall())
+  const draftOn = (manifest?: RemoteManifest) =>
+    new ManifestBuilder(archive, manifest, id, () => clock.wall())
   const { manifest, startOffset, epoch, losses, outcome } = await plan(context, partition, draftOn(), rival, {
     isForced,
     discards,
@@ -98,7 +99,7 @@ export async function adopt(
   }
   const draft = draftOn(manifest)
   await draft.dropBelow(startOffset)
-  const record = { ...recordOf(await draft.write(originOf(cluster, partition)), version), epoch }
+  const record = { ...tierRecordOf(await draft.write(originOf(cluster, partition)), version), epoch }
   const lowersStart = startOffset < base.startOffset && tier.startOffset === base.startOffset
   if (manifest && isBehind(base, rival) && !discards) await endTransactions(partition, manifest, clock)
   const isAdoption = rival !== undefined || !manifest
@@ -113,7 +114,7 @@ export async function adopt(
   if (tier.record.manifest !== id)
     throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
   await archive.putMark(id)
-  for (const name of [HOLD, ...purged.map(noticeName)]) await archive.delete(name)
+  for (const name of [HOLD_NAME, ...purged.map(purgeNoticeName)]) await archive.delete(name)
   await tier.catchUp()
   await admitConsumers(cluster, partition)
   const doubts = manifest?.retention.length === 0 ? [UNKNOWN_RETENTION] : []
@@ -129,7 +130,7 @@ function isBehind({ manifest }: TierRecord, rival = ''): boolean {
 async function plan(
   { cluster, turns }: TierContext,
   partition: Partition,
-  draft: Draft,
+  draft: ManifestBuilder,
   rival: string | undefined,
   { isForced, discards }: AdoptionOptions,
 ): Promise<Adoption> {
@@ -176,7 +177,7 @@ async function plan(
 export async function admitIfComplete(
   { cluster }: TierContext,
   partition: Partition,
-  archive: Archive,
+  archive: RemotePartition,
 ): Promise<void> {
   const { tier, log, lastStableOffset } = partition
   if (tier?.heldAt === undefined || !(await lastRecordsIn(log, lastStableOffset, log.committedEnd))) return
@@ -199,8 +200,8 @@ async function admitConsumers({ gapRecorder }: TierContext['cluster'], partition
  */
 async function requireComparable(
   { log, tier }: Partition,
-  archive: Archive,
-  manifest: Manifest,
+  archive: RemotePartition,
+  manifest: RemoteManifest,
 ): Promise<void> {
   if (!log.settings.isCompacted) return
   const from = Math.max(tier!.uploadStart, manifest.startOffset)
@@ -229,7 +230,7 @@ async function jumpPast({ replica, log, tier }: Partition, endOffset: number): P
  */
 async function endTransactions(
   partition: Partition,
-  { transactions }: Manifest,
+  { transactions }: RemoteManifest,
   clock: Clock,
 ): Promise<void> {
   const { replica, log } = partition
@@ -242,10 +243,10 @@ async function endTransactions(
 }
 
 /** Returns undefined if the manifest is missing or damaged. */
-function findManifest(archive: Archive, id: string): Promise<Manifest | undefined> {
+function findManifest(archive: RemotePartition, id: string): Promise<RemoteManifest | undefined> {
   archive.forgetManifest(id)
   return archive.manifest(id).catch(error => {
-    if (isMissing(error) || error instanceof CorruptionError) return undefined
+    if (isObjectMissing(error) || error instanceof CorruptionError) return undefined
     throw error
   })
 }
@@ -264,8 +265,8 @@ function planFreshStart({ tier }: Partition, id: string): Adoption {
 
 async function planAdoption(
   { tier, log, highWatermark }: Partition,
-  archive: Archive,
-  { manifest, gaps }: Undeleted,
+  archive: RemotePartition,
+  { manifest, gaps }: UndeleteResult,
 ): Promise<Adoption> {
   const { record: base, localStart } = tier!
   const { endOffset } = manifest
@@ -312,7 +313,7 @@ async function planAdoption(
   // must also if it has all the batches, but would abort those of a transaction that the original has
   // committed.
   const givesWay = (await differsBefore(endOffset)) || manifest.transactions.some(one => !one.isAborted)
-  const epoch = givesWay ? -1 : recordOf(manifest, base.version).epoch
+  const epoch = givesWay ? -1 : tierRecordOf(manifest, base.version).epoch
   return { manifest, startOffset, epoch, losses, outcome }
 }
 
@@ -338,8 +339,8 @@ async function headAt(log: PartitionLog, offset: number): Promise<Buffer | undef
 
 /** Returns whether the bucket has a batch. For one that compaction may have changed, the epoch decides. */
 async function hasBatch(
-  archive: Archive,
-  manifest: Manifest,
+  archive: RemotePartition,
+  manifest: RemoteManifest,
   head: Buffer,
   { isCompacted }: { isCompacted: boolean },
 ) {

@@ -5,12 +5,12 @@
  */
 import { expect, test } from 'vitest'
 import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
-import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
+import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
-import { Draft } from '../format/draft.ts'
 import { joinSpans, spansOf } from '../format/manifest.ts'
+import { ManifestBuilder } from '../format/manifest-builder.ts'
 
 const NO_SNAPSHOTS = { settings: { 'loggerhead.remote.snapshot.interval.ms': 0 } }
 const DEFAULT_DELAY = { settings: { 'loggerhead.remote.delete.delay.ms': 3_600_000 } }
@@ -18,12 +18,12 @@ const PARTITIONS = casesByEffort({ quick: 300, ci: 2_000, long: 10_000 })
 const PIECE_BYTES = 32 << 20
 
 /** Lets the topic have a history of full pieces. Only their lines in the manifest exist. */
-async function inventHistory(scene: TierScene, pieces: number): Promise<void> {
-  const { client, brokers } = scene.cluster
-  const partition = scene.leader('t')
+async function inventHistory(fixture: TierFixture, pieces: number): Promise<void> {
+  const { client, brokers } = fixture.cluster
+  const partition = fixture.leader('t')
   const { tier, topicId, replica } = partition
   const archive = brokers.get(1)!.tiering.running!.tiers.archiveOf(partition)
-  const draft = new Draft(archive, undefined, '1-0000000000000000', () => client.clock.wall())
+  const draft = new ManifestBuilder(archive, undefined, '1-0000000000000000', () => client.clock.wall())
   const times = {
     largestTimestamp: client.clock.wall(),
     retainedFromMs: client.clock.wall(),
@@ -54,16 +54,16 @@ async function inventHistory(scene: TierScene, pieces: number): Promise<void> {
     manifest: draft.id,
     epoch: -1,
   })
-  await scene.cluster.until(() => replica.log.startOffset === pieces)
+  await fixture.cluster.until(() => replica.log.startOffset === pieces)
 }
 
 /** Returns the requests of a leader that has just started, and then uploads one record. */
 async function costOfRound(pieces: number) {
   const cost = { requests: [] as string[], bytes: 0 }
-  await TierScene.play(async scene => {
-    const { cluster, bucket } = scene
-    await scene.createTopic('t')
-    await inventHistory(scene, pieces)
+  await TierFixture.play(async fixture => {
+    const { cluster, bucket } = fixture
+    await fixture.createTopic('t')
+    await inventHistory(fixture, pieces)
     await cluster.pause(1_000)
     await cluster.brokers.get(1)!.close()
     bucket.fault = ({ method, name }) => void (name.includes('/topics/') && cost.requests.push(method))
@@ -71,8 +71,8 @@ async function costOfRound(pieces: number) {
       cost.bytes += bucket.objects.get(name)?.length ?? 0
     }
     await cluster.start(1)
-    await scene.produce('t', ['new'])
-    await scene.untilRemote('t')
+    await fixture.produce('t', ['new'])
+    await fixture.untilRemote('t')
   }, DEFAULT_DELAY)
   return cost
 }
@@ -86,12 +86,12 @@ test('a round needs the same requests with 100 pieces and with 100,000, and one 
 })
 
 test('an idle partition needs neither the store nor the controller, except for rare listings', () =>
-  TierScene.play(async scene => {
-    const { cluster, bucket } = scene
-    await scene.createTopic('t', { 'retention.ms': 1e12, 'retention.bytes': 1e12 }, 2)
-    await scene.produce('t', ['a'])
+  TierFixture.play(async fixture => {
+    const { cluster, bucket } = fixture
+    await fixture.createTopic('t', { 'retention.ms': 1e12, 'retention.bytes': 1e12 }, 2)
+    await fixture.produce('t', ['a'])
     await cluster.pause(20_000)
-    const { log } = scene.nodeOf(1).metadataLog.replica
+    const { log } = fixture.nodeOf(1).metadataLog.replica
     const [before, end] = [{ ...bucket.requests }, log.endOffset]
     await cluster.pause(60_000)
     expect(bucket.requests).toEqual(before)
@@ -101,11 +101,11 @@ test('an idle partition needs neither the store nor the controller, except for r
   }, NO_SNAPSHOTS))
 
 test(`${PARTITIONS} partitions share the batches of the metadata log`, () =>
-  TierScene.play(
-    async scene => {
-      const { cluster } = scene
-      await scene.createTopic('t', {}, PARTITIONS)
-      const { partitions, metadataLog } = scene.nodeOf(1)
+  TierFixture.play(
+    async fixture => {
+      const { cluster } = fixture
+      await fixture.createTopic('t', {}, PARTITIONS)
+      const { partitions, metadataLog } = fixture.nodeOf(1)
       const all = partitions.ofTopic('t')
       const from = metadataLog.replica.log.endOffset
       const timestamp = cluster.client.clock.wall()

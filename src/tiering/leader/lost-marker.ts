@@ -3,11 +3,11 @@
  * a consumer would also drop the producer's later transactions.
  */
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
-import type { Manifest } from '../format/manifest.ts'
+import type { RemoteManifest } from '../format/manifest.ts'
 
 /** Builds the marker. A partition fences producers and coordinators whose epochs are below the given ones. */
 export function buildLostMarker(
-  { producerId, isAborted }: Manifest['transactions'][number],
+  { producerId, isAborted }: RemoteManifest['transactions'][number],
   { producerEpoch = 0, coordinatorEpoch = 0 },
   wallMs: number,
 ): Buffer {

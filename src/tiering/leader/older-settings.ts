@@ -8,12 +8,12 @@
  * - That command deletes nothing that the copy would keep: the backup may be meant to undo a wrong setting.
  */
 
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { Archive } from '../format/archive.ts'
-import type { Manifest } from '../format/manifest.ts'
-import { findRival } from '../format/marks.ts'
+import type { RemoteManifest } from '../format/manifest.ts'
+import { findForeignMark } from '../format/marks.ts'
+import type { RemotePartition } from '../format/remote-partition.ts'
 import {
   changesToKeep,
   KEEP_ALL,
@@ -28,13 +28,13 @@ import type { TieredCluster } from './tier-context.ts'
 export function requireRetention(
   { metadata }: TieredCluster,
   partition: Partition,
-  manifest: Manifest,
+  manifest: RemoteManifest,
 ): void {
   const { topic, log, tier } = partition
   // Earlier versions stored only the topic's own settings, and only with an upload. A limit that the original
   // has removed may have given way to any default.
   if (manifest.retention.length === 0 && manifest.id === tier!.record.manifest) return
-  const overrides = metadata.configsOf(ConfigResource.TOPIC, topic)
+  const overrides = metadata.configsOf(ConfigResourceCode.TOPIC, topic)
   const removed = Object.fromEntries(Object.entries(KEEP_ALL).filter(([name]) => overrides.has(name)))
   const own = retentionConfigsOf(log.settings)
   const original = { ...own, ...removed, ...valuesByName([...manifest.configs, ...manifest.retention]) }
@@ -55,10 +55,10 @@ export function requireRetention(
 export async function untieredOutcome(
   { metadata }: TieredCluster,
   partition: Partition,
-  archive: Archive,
+  archive: RemotePartition,
 ): Promise<string> {
   const { topic, topicId, index } = partition
-  const { rival, purged } = await findRival(archive, ownHistory(metadata.tiers, topicId, index))
+  const { rival, purged } = await findForeignMark(archive, ownHistory(metadata.tiers, topicId, index))
   if (!rival) return ''
   if (purged.includes(rival))
     return `left out: the original has uploaded records, and then deleted the topic or ended its tiering; to get them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`

@@ -14,7 +14,7 @@ const ROUNDS_MAX = 256
 const LINGER_MS = 250
 
 /** Sends the proposal of a round that has uploaded everything. */
-export type Together = (propose: () => Promise<void>) => Promise<void>
+export type BatchProposal = (propose: () => Promise<void>) => Promise<void>
 
 export class RoundSlots {
   readonly #clock: Clock
@@ -31,7 +31,7 @@ export class RoundSlots {
   }
 
   /** Runs a round when a slot is free. The round calls `together` at most once. */
-  run(round: (together: Together) => Promise<void>): Promise<void> {
+  run(round: (together: BatchProposal) => Promise<void>): Promise<void> {
     return this.#rounds.run(async () => {
       this.#queued++
       await this.#uploading.acquire()

@@ -1,6 +1,6 @@
 /** The stores of the mounted topics. Mounts from one store share it, and it is closed with the last one. */
 import type { ObjectStore } from '../../base/objects/object-store.ts'
-import { TOPICS } from '../format/names.ts'
+import { TOPICS_PREFIX } from '../format/names.ts'
 
 export class SourceStores {
   readonly #open: (url: string) => ObjectStore
@@ -29,5 +29,5 @@ export class SourceStores {
 }
 
 function storeUrlOf(topicUrl: string): string {
-  return topicUrl.slice(0, topicUrl.lastIndexOf(`/${TOPICS}`))
+  return topicUrl.slice(0, topicUrl.lastIndexOf(`/${TOPICS_PREFIX}`))
 }

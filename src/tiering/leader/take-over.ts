@@ -14,16 +14,20 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { producerIdAfterLoss } from '../../cluster/partitions/producer-ids.ts'
-import type { Archive } from '../format/archive.ts'
-import type { Manifest } from '../format/manifest.ts'
+import type { RemoteManifest } from '../format/manifest.ts'
 import { versionOfId } from '../format/names.ts'
+import type { RemotePartition } from '../format/remote-partition.ts'
 import { buildLostMarker } from './lost-marker.ts'
-import { recordOf } from './record-of.ts'
+import { tierRecordOf } from './tier-record-of.ts'
 
 /** Leaves room for elections. A term is an int32. */
 const EPOCH_MAX = 2_100_000_000
 
-export async function takeOver(partition: Partition, archive: Archive, clock: Clock): Promise<void> {
+export async function takeOverManifest(
+  partition: Partition,
+  archive: RemotePartition,
+  clock: Clock,
+): Promise<void> {
   const { replica, tier } = partition
   await tier!.catchUp()
   const base = tier!.record
@@ -36,7 +40,7 @@ export async function takeOver(partition: Partition, archive: Archive, clock: Cl
   if (id === '' || (id === base.manifest && !isRestore)) return
   const manifest = await archive.manifest(id)
   // After a restore, the names of new objects must have later versions than those that were copied.
-  const record = recordOf(manifest, Math.max(base.version + 1, versionOfId(id)))
+  const record = tierRecordOf(manifest, Math.max(base.version + 1, versionOfId(id)))
   const { startOffset, endOffset, epoch } = record
   if (epoch > EPOCH_MAX)
     throw new Error(`${archive.urlOf('')} has the leader epoch ${epoch}, which is too high`)
@@ -59,7 +63,11 @@ export async function takeOver(partition: Partition, archive: Archive, clock: Cl
 }
 
 /** Ends the transactions whose markers were lost. The end of the log tells how many it has already. */
-function appendMarkers({ replica, log, tier }: Partition, { transactions }: Manifest, clock: Clock): void {
+function appendMarkers(
+  { replica, log, tier }: Partition,
+  { transactions }: RemoteManifest,
+  clock: Clock,
+): void {
   const appended = log.endOffset - tier!.uploadStart
   for (const one of appended < 0 ? [] : transactions.slice(appended))
     replica.append(buildLostMarker(one, { producerEpoch: one.producerEpoch }, clock.wall()))

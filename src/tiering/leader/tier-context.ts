@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { Random } from '../../base/random.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
-import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import type { GapRecorder } from '../../cluster/partitions/gap-recorder.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { TierRecords } from '../../cluster/partitions/tier-records.ts'
@@ -28,7 +28,7 @@ export interface TieringSettings {
 export interface TieredCluster {
   readonly clusterId: string
   readonly isController: boolean
-  readonly metadata: Metadata
+  readonly metadata: MetadataImage
   readonly partitions: Iterable<Partition>
   readonly tierRecords: TierRecords
   readonly gapRecorder: GapRecorder

@@ -10,17 +10,17 @@
 import type { AgeOf } from '../../base/retention-clock.ts'
 import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
-import type { Span } from '../format/manifest.ts'
+import type { ManifestSpan } from '../format/manifest.ts'
 import { bytesFrom } from '../format/upload.ts'
 
 /** A part of the partition that expires as a whole. */
-export type Expirable = Pick<Span, 'endOffset' | 'bytes' | 'retainedFromMs'>
+export type Expirable = Pick<ManifestSpan, 'endOffset' | 'bytes' | 'retainedFromMs'>
 
 /**
  * Returns the new start, which may be the present one. `remote` divides the record's part of the partition.
  * If it is coarse, the result is lower than it could be, and never higher.
  */
-export async function findStart(
+export async function findRetentionStart(
   log: PartitionLog,
   record: TierRecord,
   remote: readonly Expirable[],

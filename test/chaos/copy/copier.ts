@@ -17,8 +17,8 @@ import { nodeWorld } from '../../../src/base/node/node-world.ts'
 import { parseAddress } from '../../../src/client/address.ts'
 import { fetchCommitted } from '../../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
-import { type ReadBatch, Reader } from '../../../src/client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
+import { PartitionFetcher, type ReadBatch } from '../../../src/client/partition-fetcher.ts'
 import { TransactionalClient } from '../../support/clients/transactional-client.ts'
 import { sleep } from '../../support/harness/process.ts'
 
@@ -68,12 +68,15 @@ const places = connections.view.topics
 const committed = new Map(
   (await fetchCommitted(connections, group)).map(({ partition, offset }) => [partition, offset]),
 )
-const ends = await requireOffsets(connections, places, Place.END)
+const ends = await requireOffsets(connections, places, OffsetSpec.END)
 const positions = places.map((place, index) => {
   return { ...place, offset: committed.get(index) ?? 0, endOffset: ends[index]! }
 })
 const waiting = positions.map((): ReadBatch['records'][number][] => [])
-for await (const { partition, records, nextOffset } of new Reader(connections, positions).batches()) {
+for await (const { partition, records, nextOffset } of new PartitionFetcher(
+  connections,
+  positions,
+).batches()) {
   const queue = waiting[partition]!
   queue.push(...records)
   const isLast = nextOffset >= ends[partition]!

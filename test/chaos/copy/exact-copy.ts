@@ -7,10 +7,10 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Address, formatAddress } from '../../../src/base/network.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../../src/client/partition-fetcher.ts'
 import { Producer } from '../../../src/client/producer.ts'
-import { Reader } from '../../../src/client/reader.ts'
-import { createTopics, settle } from '../../../src/client/topics.ts'
+import { createTopics, waitForMetadata } from '../../../src/client/topics.ts'
 import { itemsIn, resolveTransactions } from '../../support/checkers/transaction-log.ts'
 import { brokerNode } from '../../support/harness/broker.ts'
 import type { Draw } from '../../support/harness/draw.ts'
@@ -87,7 +87,7 @@ export class ExactCopy {
     const topics = [from, to].map(name => ({ name, partitions, replicationFactor: -1, configs }))
     await withClient(this.#addresses, async client => {
       await createTopics(client, topics)
-      await settle(client, [from], ({ errorCode }) => errorCode === 0)
+      await waitForMetadata(client, [from], ({ errorCode }) => errorCode === 0)
       const producer = new Producer(client)
       for (let number = 0; number < recordCount; number++) {
         const value = Buffer.from(`${Math.floor(number / partitions)} `.padEnd(valueBytes, '.'))
@@ -148,16 +148,16 @@ export class ExactCopy {
       partition,
     }))
     return withClient(this.#addresses, async client => {
-      const ends = await requireOffsets(client, places, Place.END)
+      const ends = await requireOffsets(client, places, OffsetSpec.END)
       // The last transactions are decided, but their markers may still be on their way.
       const isStable = async () => {
-        const stable = await requireOffsets(client, places, Place.END, 'read-committed')
+        const stable = await requireOffsets(client, places, OffsetSpec.END, 'read-committed')
         return stable.every((end, index) => end >= ends[index]!)
       }
       await until('all transactions to end', isStable, progressMs)
       const positions = places.map((place, index) => ({ ...place, offset: 0, endOffset: ends[index]! }))
       const read = places.map((): number[] => [])
-      for await (const { partition, records } of new Reader(client, positions, committed).batches())
+      for await (const { partition, records } of new PartitionFetcher(client, positions, committed).batches())
         read[partition]!.push(...records.map(({ value }) => numberIn(String(value))))
       return read.flatMap((numbers, partition) =>
         findFaults(`partition ${partition} for a consumer`, numbers),

@@ -4,20 +4,20 @@
  */
 
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
-import { Status } from '../../../src/kv/errors.ts'
+import { KvStatus } from '../../../src/kv/errors.ts'
 import type { DecodedMessage, EncodableMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
-import { type Region, regionMessages } from '../../../src/services/etcd/grpc/loggerhead-services.ts'
+import { type RegionMessage, regionMessages } from '../../../src/services/etcd/grpc/loggerhead-services.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
 import { sleep, until } from '../../support/harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 
 type Messages = typeof regionMessages
-type Row = DecodedMessage<typeof Region>
+type Row = DecodedMessage<typeof RegionMessage>
 
 const answerMs = 10_000
 const replicas = 3
 /** With these errors, the store refuses a change that no longer fits its regions or its brokers. */
-const outdated = new Set<number>([Status.FAILED_PRECONDITION, Status.NOT_FOUND])
+const outdated = new Set<number>([KvStatus.FAILED_PRECONDITION, KvStatus.NOT_FOUND])
 
 export interface RegionChangerOptions {
   /** One for each broker, in the form `host:port`. */

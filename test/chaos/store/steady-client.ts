@@ -6,7 +6,7 @@
  */
 
 import type { CallHeaders } from '../../../src/base/node/rpc-client.ts'
-import { type CallOptions, type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
+import { type EtcdCallOptions, type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { CompareResult, CompareTarget } from '../../../src/kv/messages.ts'
 import type { Values } from '../../support/checkers/linearizability.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
@@ -52,7 +52,7 @@ interface Answer {
 /** A write, and what is known of it if nobody answers. */
 interface Write {
   readonly unanswered: Pick<Answer, 'seen' | 'written'>
-  send(client: EtcdClient, options: CallOptions): Promise<Answer>
+  send(client: EtcdClient, options: EtcdCallOptions): Promise<Answer>
 }
 
 interface Found {

@@ -4,7 +4,7 @@
  */
 import { RpcError, RpcUnreachableError } from '../../../src/base/node/rpc-client.ts'
 import { EtcdClient } from '../../../src/cli/kv/etcd-client.ts'
-import { Status } from '../../../src/kv/errors.ts'
+import { KvStatus } from '../../../src/kv/errors.ts'
 
 const connectMs = 1_000
 /** Shorter than the time for which a node tries to answer. */
@@ -12,9 +12,9 @@ const shortMs = 2_000
 
 /** After these errors, the request may have been carried out or not. */
 const unknownOutcomes = new Set<number>([
-  Status.DEADLINE_EXCEEDED,
-  Status.UNAVAILABLE,
-  Status.RESOURCE_EXHAUSTED, // a full disk
+  KvStatus.DEADLINE_EXCEEDED,
+  KvStatus.UNAVAILABLE,
+  KvStatus.RESOURCE_EXHAUSTED, // a full disk
 ])
 
 export class StoreConnection {

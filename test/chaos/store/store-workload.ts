@@ -6,7 +6,7 @@
 
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
-import { Status } from '../../../src/kv/errors.ts'
+import { KvStatus } from '../../../src/kv/errors.ts'
 import type { Draw } from '../../support/harness/draw.ts'
 import { sleep, until } from '../../support/harness/process.ts'
 import { AckTimes } from '../ack-times.ts'
@@ -158,5 +158,5 @@ export class StoreWorkload {
 
 /** Ignores that a revision is too old or too new. */
 function unlessOutOfRange(error: unknown): undefined {
-  if (!(error instanceof RpcError && error.code === Status.OUT_OF_RANGE)) throw error
+  if (!(error instanceof RpcError && error.code === KvStatus.OUT_OF_RANGE)) throw error
 }

@@ -10,7 +10,7 @@ import { CreateAcls } from '../../../src/protocol/messages/create-acls.ts'
 import { SaslAuthenticate } from '../../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import { SyncGroup } from '../../../src/protocol/messages/sync-group.ts'
-import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
+import { AclOperation, CLUSTER_NAME, ResourceType } from '../../../src/security/acl.ts'
 import { RawClient } from '../../support/clients/raw-client.ts'
 import { unsignedJwt } from '../../support/fakes/users.ts'
 import { certificateText } from '../../support/fixtures/certificates.ts'
@@ -165,7 +165,7 @@ function allowEverything(client: RawClient) {
     resourceName: resourceType === CLUSTER ? CLUSTER_NAME : '*',
     principal: 'User:allowed',
     host: '*',
-    operation: Operation.ALL,
+    operation: AclOperation.ALL,
     permissionType: 3,
   }))
   return client.request(CreateAcls, 3, { creations })

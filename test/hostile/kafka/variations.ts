@@ -1,6 +1,6 @@
 /** Derives the hostile forms of a request from its schema. A new API or field needs no edit here. */
 import { SeededRandom } from '../../../src/base/random.ts'
-import type { Handler } from '../../../src/broker/dispatch/handler.ts'
+import type { KafkaHandler } from '../../../src/broker/dispatch/handler.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import type { AnyField } from '../../../src/protocol/schema.ts'
 import { WholeValues } from '../../attack/plausible-values.ts'
@@ -32,7 +32,7 @@ const parentOf = (path: string) => path.replace(/\.?\w+$/, '')
  * Yields the forms for the newest version, and for each older one that has a string or an array of its own.
  */
 export function* hostileFramesOf(
-  { api, versions, refusedBelow }: Handler,
+  { api, versions, refusedBelow }: KafkaHandler,
   topicIds: readonly string[],
 ): Generator<HostileFrames> {
   const seen = new Set<string>()

@@ -1,12 +1,12 @@
 /** Derives hostile requests for NFS and NBD from their tables of procedures, options and commands. */
 import { MOUNT, NFS } from '../../../src/services/files/nfs/messages.ts'
-import { Reader } from '../../../src/services/files/nfs/xdr.ts'
+import { XdrReader } from '../../../src/services/files/nfs/xdr.ts'
 import {
   ALLOCATION,
-  Command,
   GREETING,
-  Magic,
-  Option,
+  NbdCommand,
+  NbdMagic,
+  NbdOption,
   uint,
 } from '../../../src/services/volumes/nbd/protocol.ts'
 import { encodeCall, marked, type ProcedureName } from '../../support/clients/nfs-client.ts'
@@ -30,7 +30,7 @@ export function* nfsRequestsOf({ ports }: Target, handles: readonly Buffer[]): G
   )
   for (const [name, { args }] of Object.entries({ ...MOUNT.procedures, ...NFS.procedures })) {
     // In XDR, the number 1 is valid everywhere, and makes each optional field present.
-    const ones = args.read(new Reader(Buffer.alloc(1_024, uint(4, 1))))
+    const ones = args.read(new XdrReader(Buffer.alloc(1_024, uint(4, 1))))
     const send = (value: unknown) => {
       try {
         return overTcp(port, pipelined(marked(encodeCall(name as ProcedureName, value as never)), 64))
@@ -77,15 +77,15 @@ export function* nbdRequestsOf({ ports }: Target): Generator<Series> {
     overTcp(ports.volumes!, Buffer.concat([uint(4, 3), ...parts]), ignoredBytes)
   const text = (value: string) => Buffer.concat([uint(4, Buffer.byteLength(value)), Buffer.from(value)])
   const head = (option: number, bytes: number) =>
-    Buffer.concat([uint(8, Magic.OPTION), uint(4, option), uint(4, bytes)])
+    Buffer.concat([uint(8, NbdMagic.OPTION), uint(4, option), uint(4, bytes)])
   const example = { name: `${LARGE}/holder`, queries: [ALLOCATION.name as string] }
   const optionOf = (option: number, { name, queries } = example) => {
     const rest =
-      option >= Option.LIST_META_CONTEXT ? [uint(4, queries.length), ...queries.map(text)] : [uint(2, 0)]
+      option >= NbdOption.LIST_META_CONTEXT ? [uint(4, queries.length), ...queries.map(text)] : [uint(2, 0)]
     const data = Buffer.concat([text(name), ...rest])
     return Buffer.concat([head(option, data.length), data])
   }
-  for (const [name, option] of Object.entries(Option)) {
+  for (const [name, option] of Object.entries(NbdOption)) {
     yield series(
       `nbd ${name}`,
       'declared sizes',
@@ -103,11 +103,17 @@ export function* nbdRequestsOf({ ports }: Target): Generator<Series> {
         builders.map(build => () => send(GREETING.length, optionOf(option, build() as typeof example))),
       )
   }
-  const handshake = [head(Option.STRUCTURED_REPLY, 0), optionOf(Option.SET_META_CONTEXT), optionOf(Option.GO)]
+  const handshake = [
+    head(NbdOption.STRUCTURED_REPLY, 0),
+    optionOf(NbdOption.SET_META_CONTEXT),
+    optionOf(NbdOption.GO),
+  ]
   const erasesData = (name: string) => Number(/TRIM|ZEROES/.test(name))
-  for (const [name, command] of Object.entries(Command).sort(([a], [b]) => erasesData(a) - erasesData(b))) {
+  for (const [name, command] of Object.entries(NbdCommand).sort(
+    ([a], [b]) => erasesData(a) - erasesData(b),
+  )) {
     const requestOf = (size: number) =>
-      Buffer.concat([uint(4, Magic.REQUEST), uint(4, command), uint(8, 1), uint(8, 0), uint(4, size)])
+      Buffer.concat([uint(4, NbdMagic.REQUEST), uint(4, command), uint(8, 1), uint(8, 0), uint(4, size)])
     yield series(
       `nbd ${name}`,
       'declared sizes',

@@ -10,7 +10,7 @@ import type { GenericSchema } from 'valibot'
 import { silentLogger } from '../../../src/base/logger.ts'
 import { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
 import { nodeWorld } from '../../../src/base/node/node-world.ts'
-import { configOf } from '../../../src/embedded/broker-options.ts'
+import { brokerConfigOf } from '../../../src/embedded/broker-options.ts'
 import { startServedBroker } from '../../../src/server/served-broker.ts'
 import type { ApiRoute } from '../../../src/services/api/route.ts'
 import { PROXY_ROUTES } from '../../../src/services/bus/proxy/proxy.ts'
@@ -147,7 +147,10 @@ async function undocumentedRoutes(): Promise<HttpRoute[]> {
   const shapeOf = (schema: GenericSchema) =>
     shapeOfJsonSchema(toJsonSchema(schema, { errorMode: 'ignore' }), '', {})
   const closed = { 'loggerhead.kv.listeners': '', 'loggerhead.schemas.listeners': '' }
-  const config = configOf({ dataDir: '/data', config: { listeners: 'PLAINTEXT://127.0.0.1:0', ...closed } })
+  const config = brokerConfigOf({
+    dataDir: '/data',
+    config: { listeners: 'PLAINTEXT://127.0.0.1:0', ...closed },
+  })
   const served = await startServedBroker({
     ...nodeWorld(),
     disk: new MemoryDisk(),

@@ -1,5 +1,6 @@
 /**
- * Lets every kind of reader in the event bus deliver records that inflate from some kilobytes to megabytes.
+ * Lets every kind of reader in the event bus deliver records that decompress from some kilobytes to
+ * megabytes.
  */
 
 import { once } from 'node:events'
@@ -19,7 +20,7 @@ import { overHttp } from './transport.ts'
 const HUGE_BYTES = 30e6
 /** Just below the size up to which the bus looks into data. */
 const TEXT_BYTES = 8e6
-/** Records are inflated on other threads, so the runner would take the broker for idle too early. */
+/** Records are decompressed on other threads, so the runner would take the broker for idle too early. */
 const FLOOD_MS = 15_000
 const LAST = '"the last record"'
 const fill = (unit: string, bytes: number) => unit.repeat(bytes / Buffer.byteLength(unit))

@@ -3,17 +3,17 @@ import { frameMessage, prefixOf } from '../../../src/base/grpc/grpc-messages.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { KvAuthorizer } from '../../../src/kv/access/kv-authorizer.ts'
 import { TxnRequest } from '../../../src/kv/messages.ts'
-import { messageToJson } from '../../../src/protocol/protobuf/json-message.ts'
+import { protobufToJson } from '../../../src/protocol/protobuf/json-message.ts'
 import {
   bytesHeadOf,
   encodeMessage,
   type ProtobufFields,
 } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { etcdServices } from '../../../src/services/etcd/grpc/etcd-services.ts'
+import type { KvServingNode } from '../../../src/services/etcd/grpc/kv-serving-node.ts'
 import type { EtcdMethod } from '../../../src/services/etcd/grpc/method.ts'
-import type { StoreNode } from '../../../src/services/etcd/grpc/store-node.ts'
 import { GATEWAY_ROUTES } from '../../../src/services/etcd/http/gateway.ts'
-import { KEY_API_PARAMETERS, KEY_API_ROUTES } from '../../../src/services/etcd/http/store-web.ts'
+import { KEY_API_PARAMETERS, KEY_API_ROUTES } from '../../../src/services/etcd/http/kv-http-api.ts'
 import { openMemoryRegion, storeOf } from '../../support/fakes/memory-region.ts'
 import { MemoryAccounts } from '../../support/fakes/store-accounts.ts'
 import { type HttpRoute, httpRequestsOf, optionalNames } from './http-requests.ts'
@@ -29,7 +29,7 @@ export async function storeRequestsOf(target: Target): Promise<Series[]> {
   )
   const routes = Array.from(GATEWAY_ROUTES, ([path, { service, name }]): HttpRoute => {
     const { request } = services[service]![name]!
-    const encode = (message: never) => JSON.stringify(messageToJson(request, message))
+    const encode = (message: never) => JSON.stringify(protobufToJson(request, message))
     return { port: 'kv', line: `POST ${path}`, body: shapeOf(request), encode }
   })
   const query = optionalNames(KEY_API_PARAMETERS)
@@ -42,7 +42,7 @@ export async function storeRequestsOf(target: Target): Promise<Series[]> {
 async function listServices() {
   const { region, clock } = await openMemoryRegion()
   const authorizer = new KvAuthorizer(new MemoryAccounts(clock))
-  const node = { store: storeOf(region, clock) } as StoreNode
+  const node = { store: storeOf(region, clock) } as KvServingNode
   return etcdServices(node, { clock, random: new SeededRandom(1), progressMs: 1_000, authorizer })
 }
 

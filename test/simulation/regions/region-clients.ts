@@ -6,7 +6,7 @@
  */
 import { type Clock, pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
-import type { Session } from '../../../src/kv/machine/sessions.ts'
+import type { WriteSession } from '../../../src/kv/machine/sessions.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import type { ClusterNode } from '../cluster-nodes.ts'
 import type { Call, StoreHistory, Watch } from './checker.ts'
@@ -148,7 +148,7 @@ export class RegionClients {
     return this.#send(this.#note(request), undefined, node)
   }
 
-  async #send(call: Call, session?: Session, node = this.#access.anyNode()): Promise<Call> {
+  async #send(call: Call, session?: WriteSession, node = this.#access.anyNode()): Promise<Call> {
     const sending = { session, valueBytes: this.#load.valueBytes }
     if (!('range' in call.request)) this.onWrite(node)
     const { result, error } = await this.#access.call(
@@ -224,7 +224,7 @@ export class RegionClients {
     }
   }
 
-  async #repeatAnswered({ request, floor, compacted, reply }: Call, session: Session): Promise<void> {
+  async #repeatAnswered({ request, floor, compacted, reply }: Call, session: WriteSession): Promise<void> {
     const again = await this.#send({ request, floor, compacted }, session)
     const [first, second] = [reply, again.reply ?? again.error ?? reply].map(one => JSON.stringify(one))
     const hasWritten = /"previous"/.test(first!) // a request that only reads may be carried out again

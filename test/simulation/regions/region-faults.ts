@@ -6,7 +6,7 @@
  */
 import { pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
-import { identityOf } from '../../../src/cluster/partitions/partitions.ts'
+import { logIdentityOf } from '../../../src/cluster/partitions/partitions.ts'
 import type { Simulation } from '../../support/harness/simulation/simulation.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from '../cluster-nodes.ts'
 
@@ -114,7 +114,7 @@ export class RegionFaults {
     const successor = this.#pick(topic.partitions[index]!.voters).nodeId
     const ask = () => {
       const { leaders, transfers } = node.broker?.context.cluster.quorum?.replicas ?? {}
-      const claim = leaders?.find(identityOf(topic, index))
+      const claim = leaders?.find(logIdentityOf(topic, index))
       if (!claim || successor === node.id) return
       this.#simulation.note(
         `FAULT leader transfer of ${topic.name}-${index}, node ${node.id} to ${successor}`,

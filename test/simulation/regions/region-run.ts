@@ -65,7 +65,7 @@ class RegionRun {
   readonly #done = { splits: 0, merges: 0, moves: 0 }
   /** The store is merged if it has more regions. */
   readonly #regionsWanted: number
-  #handOvers = 0
+  #migrations = 0
   #isQuiet = false
 
   constructor(seed: number) {
@@ -147,7 +147,7 @@ class RegionRun {
     })
     await this.#until(() => unfinished)
     await this.#until(() => this.#clients.findLateWatch())
-    await this.#until(() => (this.#handOvers > 0 ? 'a hand-over has not ended' : undefined), 3 * QUIET_MS)
+    await this.#until(() => (this.#migrations > 0 ? 'a hand-over has not ended' : undefined), 3 * QUIET_MS)
     await this.#until(() => this.#findLocks())
     await this.#until(() => this.#findInStores(findProblem))
   }
@@ -155,20 +155,20 @@ class RegionRun {
   async #keepHandingOver(): Promise<void> {
     while (!this.#isQuiet) {
       const count = this.#random.below(4) === 0 ? 2 : 1
-      for (let begun = 0; begun < count && this.#handOvers < HAND_OVERS_MAX; begun++) void this.#handOver()
+      for (let begun = 0; begun < count && this.#migrations < HAND_OVERS_MAX; begun++) void this.#handOver()
       await pause(this.#nodes.clock, HAND_OVER_MS)
     }
   }
 
   async #handOver(): Promise<void> {
     const node = this.#access.anyNode()
-    this.#handOvers++
+    this.#migrations++
     this.#faults.noteCoordinator(node)
     const work = (store: KvStore) =>
       this.#change(store.regions, text => this.#simulation.note(`node ${node.id} ${text}`))
     const { result } = await this.#access.call(work, REFUSALS, node)
     if (result) this.#done[result]++
-    this.#handOvers--
+    this.#migrations--
   }
 
   async #change(admin: RegionAdmin, note: (text: string) => void): Promise<'splits' | 'merges' | 'moves'> {

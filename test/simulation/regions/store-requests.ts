@@ -1,5 +1,5 @@
 /** Sends the plain requests of `store-model` to a real store, and turns what comes back into plain data. */
-import type { Session } from '../../../src/kv/machine/sessions.ts'
+import type { WriteSession } from '../../../src/kv/machine/sessions.ts'
 import {
   CompareResult,
   CompareTarget,
@@ -40,7 +40,7 @@ export interface Delivery {
 }
 
 export interface Sending {
-  readonly session?: Session | undefined
+  readonly session?: WriteSession | undefined
   /** Values are filled up to this size, so that logs grow and get checkpoints. */
   readonly valueBytes?: number
 }

@@ -9,11 +9,11 @@
  * - In the end, the bucket has only what the manifests name.
  */
 import { readFetched } from '../../../src/client/fetched-records.ts'
-import type { Metadata } from '../../../src/cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
 import type { BatchRecord } from '../../../src/protocol/record.ts'
-import { Archive, ArchiveCache } from '../../../src/tiering/format/archive.ts'
-import type { Manifest } from '../../../src/tiering/format/manifest.ts'
+import type { RemoteManifest } from '../../../src/tiering/format/manifest.ts'
 import * as names from '../../../src/tiering/format/names.ts'
+import { RemoteMetadataCache, RemotePartition } from '../../../src/tiering/format/remote-partition.ts'
 import { ManualClock } from '../../support/fakes/manual-clock.ts'
 import { MemoryObjectStore, type StoreCall } from '../../support/fakes/memory-object-store.ts'
 import type { Witness, Witnessed } from './witness.ts'
@@ -48,7 +48,7 @@ export class BucketWatch {
    * Returns an object that nobody needs, or a missing mark. A purge waits for uploads only for `delayMs`, so
    * an object that arrives later may stay.
    */
-  async findRemains({ tiers }: Metadata, delayMs: number): Promise<string | undefined> {
+  async findRemains({ tiers }: MetadataImage, delayMs: number): Promise<string | undefined> {
     if (tiers.purges.size > 0) return `${tiers.purges.size} purges are not finished`
     for (const seen of this.#witness.all) {
       const archive = archiveOf(seen, this.#bucket.objects)
@@ -72,7 +72,7 @@ export class BucketWatch {
     const [overwritten] = this.#bucket.overwritten
     if (overwritten) this.#fail(`${overwritten} was overwritten`)
     const seen = this.#witness.all.find(one => name.startsWith(prefixOf(one)))
-    if (!seen || (method === 'put' && !name.includes(names.MARKS))) return
+    if (!seen || (method === 'put' && !name.includes(names.MARKS_PREFIX))) return
     if (method === 'delete') this.counts.deletedObjects++
     this.#witness.noteOffsets()
     const own = name.slice(prefixOf(seen).length)
@@ -93,7 +93,7 @@ export class BucketWatch {
 
   async #checkDelay(seen: Witnessed, name: string): Promise<void> {
     const [path, version] = [prefixOf(seen) + name, names.versionOfName(name)]
-    if (version === undefined || names.idOfNotice(name)) return // holds and notices have no data
+    if (version === undefined || names.idOfPurgeNotice(name)) return // holds and notices have no data
     const purge = seen.purges.find(one => version <= one.version)
     const wasLast = purge && this.#needed.get(purge.manifest)?.includes(name)
     const releasedAt = this.#releases.get(path) ?? this.#firstArrivals.get(path) ?? -Infinity
@@ -116,7 +116,11 @@ export class BucketWatch {
     if (missing) throw new Error(`the newest manifest ${id} names ${missing}, which is missing`)
   }
 
-  async #checkRecords({ log, highestStart }: Witnessed, archive: Archive, manifest: Manifest): Promise<void> {
+  async #checkRecords(
+    { log, highestStart }: Witnessed,
+    archive: RemotePartition,
+    manifest: RemoteManifest,
+  ): Promise<void> {
     const { id, startOffset, endOffset, transactions } = manifest
     this.counts.versions++
     this.counts.crossingTransactions += transactions.length
@@ -145,7 +149,7 @@ export class BucketWatch {
 }
 
 /** Returns the objects that a reader of a manifest needs. */
-async function namesOf(archive: Archive, manifest: Manifest): Promise<string[]> {
+async function namesOf(archive: RemotePartition, manifest: RemoteManifest): Promise<string[]> {
   const found = [
     names.markName(manifest.id),
     names.manifestName(manifest.id),
@@ -157,9 +161,14 @@ async function namesOf(archive: Archive, manifest: Manifest): Promise<string[]> 
 }
 
 /** Returns a copy of a partition's objects. It responds without a timer, and so in no simulated time. */
-export function archiveOf(seen: Witnessed, objects: ReadonlyMap<string, Buffer>): Archive {
+export function archiveOf(seen: Witnessed, objects: ReadonlyMap<string, Buffer>): RemotePartition {
   const copy = new MemoryObjectStore(new ManualClock())
   const prefix = prefixOf(seen)
   for (const [name, bytes] of objects) if (name.startsWith(prefix)) copy.objects.set(name, bytes)
-  return new Archive(copy, names.topicPrefix(seen.topic, seen.topicId), seen.index, new ArchiveCache())
+  return new RemotePartition(
+    copy,
+    names.topicPrefix(seen.topic, seen.topicId),
+    seen.index,
+    new RemoteMetadataCache(),
+  )
 }

@@ -10,12 +10,12 @@ import { pause } from '../../../src/base/clock.ts'
 import { errorOf } from '../../../src/client/error-response.ts'
 import { readFetched } from '../../../src/client/fetched-records.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place } from '../../../src/client/offsets.ts'
+import { OffsetSpec } from '../../../src/client/offsets.ts'
 import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { ListOffsets } from '../../../src/protocol/messages/list-offsets.ts'
 import type { BatchRecord } from '../../../src/protocol/record.ts'
-import type { Stage } from '../../workloads/environment.ts'
+import type { WorkloadEnvironment } from '../../workloads/environment.ts'
 import type { Reading } from './committed-log.ts'
 import type { Witness, Witnessed } from './witness.ts'
 
@@ -25,13 +25,13 @@ const FETCHES_MAX = 6
 
 export class Consumers {
   readonly counts = { recordsFromBucket: 0, abortedInBucket: 0, outOfRange: 0, timestamps: 0 }
-  readonly #stage: Stage
+  readonly #stage: WorkloadEnvironment
   readonly #witness: Witness
   readonly #fail: (text: string) => void
   /** The highest start that a client has heard of, by the leader epoch from which on it counts. */
   readonly #starts = new Map<Witnessed, Map<number, number>>()
 
-  constructor(stage: Stage, witness: Witness, fail: (text: string) => void) {
+  constructor(stage: WorkloadEnvironment, witness: Witness, fail: (text: string) => void) {
     this.#stage = stage
     this.#witness = witness
     this.#fail = fail
@@ -106,7 +106,7 @@ export class Consumers {
   }
 
   async #startOf(client: KafkaClient, seen: Witnessed): Promise<number> {
-    const { offset, checkStart } = await this.#listOffset(client, seen, Place.START)
+    const { offset, checkStart } = await this.#listOffset(client, seen, OffsetSpec.START)
     // The request names no topic id, so another topic with this name may have responded.
     if (seen.topic !== 'recreated') checkStart(offset)
     return offset

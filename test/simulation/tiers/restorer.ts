@@ -12,8 +12,8 @@ import type { Random } from '../../../src/base/random.ts'
 import { restoreCluster } from '../../../src/cli/restore/restore.ts'
 import { adoptBucket } from '../../../src/client/admin/adoption.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
-import { Reader } from '../../../src/client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../../src/client/partition-fetcher.ts'
 import { KafkaError } from '../../../src/protocol/errors.ts'
 import type { BatchRecord } from '../../../src/protocol/record.ts'
 import { repairCopy } from '../../../src/storage/directory/restore-copy.ts'
@@ -58,7 +58,7 @@ export class Restorer {
   stateTimes = { fromMs: 0, toMs: 0 }
   /** Why there is no copy yet. */
   lastError = 'none'
-  readonly #scene: Parts
+  readonly #fixture: Parts
   readonly #witness: Witness
   readonly #random: Random
   readonly #bucket: MemoryObjectStore
@@ -66,18 +66,18 @@ export class Restorer {
   #copy: Copy | undefined
   #objects: Map<string, Buffer> | undefined
 
-  constructor(kind: RestoreKind, scene: Parts, witness: Witness) {
+  constructor(kind: RestoreKind, fixture: Parts, witness: Witness) {
     this.kind = kind
-    this.#scene = scene
+    this.#fixture = fixture
     this.#witness = witness
-    this.#random = scene.random
-    this.#bucket = scene.simulation.bucket
-    this.#node = scene.nodes.machines[this.#random.below(scene.nodes.machines.length)]!
+    this.#random = fixture.random
+    this.#bucket = fixture.simulation.bucket
+    this.#node = fixture.nodes.machines[this.#random.below(fixture.nodes.machines.length)]!
   }
 
   /** Runs beside the faults. In some runs, it leaves the bucket to `saveAtRest`. */
   async save(): Promise<void> {
-    const { clock } = this.#scene.nodes
+    const { clock } = this.#fixture.nodes
     await pause(clock, this.#random.below(FAULTS_MS))
     while (this.kind !== 'bucket' && !this.#copy) await this.#tryCopy().then(() => pause(clock, POLL_MS))
     if (this.#random.below(3) === 0) return
@@ -88,7 +88,7 @@ export class Restorer {
   /** Keeps the bucket of a quiet cluster, whose next snapshot must have all that the groups have done. */
   async saveAtRest(): Promise<void> {
     if (this.#objects) return
-    const { clock } = this.#scene.nodes
+    const { clock } = this.#fixture.nodes
     const quietSince = clock.mono()
     await pause(clock, 3 * SNAPSHOT_INTERVAL_MS)
     this.#keepBucket(quietSince)
@@ -96,7 +96,7 @@ export class Restorer {
 
   /** Loses all disks, and starts the founders again: on the copy, or as an empty cluster. */
   async replaceCluster(): Promise<void> {
-    const { nodes, until, connect } = this.#scene
+    const { nodes, until, connect } = this.#fixture
     nodes.keepDown(nodes.machines)
     for (const node of nodes.machines) {
       node.host.loseDisk()
@@ -125,17 +125,17 @@ export class Restorer {
 
   /** Brings back what the bucket has. */
   async restore(): Promise<void> {
-    const client = await this.#scene.connect('restorer')
+    const client = await this.#fixture.connect('restorer')
     const [problem] = this.#copy ? await this.#adopt(client) : await this.#restoreFromBucket(client)
-    if (problem) this.#scene.fail(`the restore from a ${this.kind} has failed: ${problem}`)
+    if (problem) this.#fixture.fail(`the restore from a ${this.kind} has failed: ${problem}`)
   }
 
   /** Compares the restored topics with their logs. */
   async check(): Promise<void> {
-    const client = await this.#scene.connect('restored records')
+    const client = await this.#fixture.connect('restored records')
     for (const topic of this.#topics) {
       const fault = await this.#findFault(client, this.#witness.first(topic))
-      if (fault) this.#scene.fail(`after the restore of ${topic} from a ${this.kind}: ${fault}`)
+      if (fault) this.#fixture.fail(`after the restore of ${topic} from a ${this.kind}: ${fault}`)
     }
   }
 
@@ -145,19 +145,19 @@ export class Restorer {
   }
 
   #keepBucket(fromMs: number): void {
-    this.#scene.simulation.note('the bucket is kept')
+    this.#fixture.simulation.note('the bucket is kept')
     this.#objects = new Map(this.#bucket.objects)
-    if (!this.#copy) this.stateTimes = { fromMs, toMs: this.#scene.nodes.clock.mono() }
+    if (!this.#copy) this.stateTimes = { fromMs, toMs: this.#fixture.nodes.clock.mono() }
   }
 
   async #tryCopy(): Promise<void> {
     if (!this.#node.broker) return
-    const { clock } = this.#scene.nodes
+    const { clock } = this.#fixture.nodes
     const logs = SUBSCRIBED.map(topic => this.#witness.first(topic).log)
     const [fromMs, stable] = [clock.mono(), logs.map(log => log.stableOffset)]
     const putBack = this.kind === 'backup' ? await this.#backUp() : this.#takeSnapshot()
     if (!putBack) return
-    this.#scene.simulation.note(`there is a ${this.kind} of node ${this.#node.id}`)
+    this.#fixture.simulation.note(`there is a ${this.kind} of node ${this.#node.id}`)
     this.stateTimes = { fromMs, toMs: clock.mono() }
     const ends = SUBSCRIBED.map(
       (topic, at) => [topic, { least: stable[at]!, most: logs[at]!.endOffset }] as const,
@@ -166,7 +166,7 @@ export class Restorer {
   }
 
   async #backUp(): Promise<Copy['putBack'] | undefined> {
-    const backup = await tryBackup(this.#node, this.#scene.nodes.clock, this.#scene.fail)
+    const backup = await tryBackup(this.#node, this.#fixture.nodes.clock, this.#fixture.fail)
     if (typeof backup !== 'string') return () => restoreHost(this.#node.host, backup)
     this.lastError = backup
     return undefined
@@ -212,12 +212,14 @@ export class Restorer {
     const { startOffset: from = 0, endOffset: uploaded = 0 } = id === '' ? {} : await archive.manifest(id)
     const { least = 0, most = 0 } = this.#copy?.ends.get(topic) ?? {}
     const [to, horizon] = [Math.max(uploaded, least), Math.max(uploaded, most)]
-    const [start] = await requireOffsets(client, [place], Place.START)
+    const [start] = await requireOffsets(client, [place], OffsetSpec.START)
     if (start !== from) return `it begins at ${start}, and not at ${from}`
     for (const isolation of ['read-uncommitted', 'read-committed'] as const) {
-      const [endOffset] = await requireOffsets(client, [place], Place.END, isolation)
+      const [endOffset] = await requireOffsets(client, [place], OffsetSpec.END, isolation)
       const all: BatchRecord[] = []
-      const reader = new Reader(client, [{ ...place, offset: from, endOffset: endOffset! }], { isolation })
+      const reader = new PartitionFetcher(client, [{ ...place, offset: from, endOffset: endOffset! }], {
+        isolation,
+      })
       for await (const batch of reader.batches()) all.push(...batch.records)
       const records = all.filter(({ offset }) => offset < to)
       this.counts.records += records.length

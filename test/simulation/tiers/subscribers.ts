@@ -8,13 +8,13 @@
 
 import { commitOffsets, fetchCommitted } from '../../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
-import { Reader } from '../../../src/client/reader.ts'
-import type { Delivery } from '../../../src/client/share/held-records.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../../src/client/partition-fetcher.ts'
+import type { ShareDelivery } from '../../../src/client/share/held-records.ts'
 import { ShareConsumer } from '../../../src/client/share/share-consumer.ts'
 import type { BatchRecord } from '../../../src/protocol/record.ts'
 import { Actors } from '../../workloads/actors.ts'
-import type { Stage } from '../../workloads/environment.ts'
+import type { WorkloadEnvironment } from '../../workloads/environment.ts'
 import { configure, readAll } from '../../workloads/topics.ts'
 import { textOf } from './committed-log.ts'
 import type { Witness } from './witness.ts'
@@ -46,7 +46,7 @@ const nameOf = (topic: string, record: BatchRecord) => `${textOf(record)} of ${t
 
 export class Subscribers {
   readonly counts = { jobs: 0, jobsFromBucket: 0, commits: 0 }
-  readonly #stage: Stage
+  readonly #stage: WorkloadEnvironment
   readonly #witness: Witness
   readonly #errors: string[]
   readonly #fail: (text: string) => void
@@ -58,7 +58,7 @@ export class Subscribers {
   #missing = 'nothing is missing'
 
   /** `errors` gets the errors that a client may never get. */
-  constructor(stage: Stage, witness: Witness, errors: string[], fail: (text: string) => void) {
+  constructor(stage: WorkloadEnvironment, witness: Witness, errors: string[], fail: (text: string) => void) {
     this.#stage = stage
     this.#witness = witness
     this.#errors = errors
@@ -144,7 +144,7 @@ export class Subscribers {
   }
 
   async #work(client: KafkaClient): Promise<void> {
-    const deliver = (job: Delivery) => {
+    const deliver = (job: ShareDelivery) => {
       this.#receive('queue', job.source.topic, job.record)
       const finish = () => {
         job.acknowledge('accept')
@@ -152,7 +152,7 @@ export class Subscribers {
       }
       client.clock.after(this.#isDraining ? 0 : this.#stage.random.below(WORK_MS), finish, 'job')
     }
-    const confirmed = ({ source, record }: Delivery) => {
+    const confirmed = ({ source, record }: ShareDelivery) => {
       this.#confirm('queue', source.topic, record)
       this.counts.jobs++
     }
@@ -174,8 +174,8 @@ export class Subscribers {
     const isolation = 'read-committed'
     await client.requireTopic(topic)
     const offset = (await fetchCommitted(client, 'group')).find(one => one.topic === topic)?.offset ?? 0
-    const [endOffset] = await requireOffsets(client, [place], Place.END, isolation)
-    const reader = new Reader(client, [{ ...place, offset, endOffset: endOffset! }], { isolation })
+    const [endOffset] = await requireOffsets(client, [place], OffsetSpec.END, isolation)
+    const reader = new PartitionFetcher(client, [{ ...place, offset, endOffset: endOffset! }], { isolation })
     const received: BatchRecord[] = []
     for await (const { records } of reader.batches()) received.push(...records)
     for (const record of received) this.#receive('group', topic, record)

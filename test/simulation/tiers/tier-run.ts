@@ -125,7 +125,7 @@ export class TierRun {
     // A copy must have every partition, and the snapshot of a follower's disk is of no one moment.
     const kinds =
       brokers === 1 ? RESTORE_KINDS : ([isLarge || movesPartitions ? 'bucket' : 'backup'] as const)
-    const scene = {
+    const fixture = {
       ...stage,
       simulation: this.simulation,
       nodes: this.#nodes,
@@ -133,8 +133,8 @@ export class TierRun {
     }
     const until = this.#until.bind(this)
     this.restorer = new Restorer(
-      kinds[scene.random.below(kinds.length)]!,
-      { ...scene, until, fail },
+      kinds[fixture.random.below(kinds.length)]!,
+      { ...fixture, until, fail },
       this.#witness,
     )
     this.#violated.promise.catch(() => {})

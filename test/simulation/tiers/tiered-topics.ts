@@ -23,16 +23,16 @@ const SETTLE_MS = 30_000
 
 export class TieredTopics implements Workload {
   readonly moved = { trimmed: 1, switched: 1 }
-  readonly #scene: Scene
+  readonly #fixture: Scene
   readonly #witness: Witness
   readonly #bucket: BucketWatch
   readonly #clients: TierWorkload
 
-  constructor(scene: Scene) {
-    this.#scene = scene
-    this.#witness = new Witness(scene.clock, scene.fail, NAMES)
-    this.#bucket = new BucketWatch(scene.simulation.bucket, this.#witness, scene.fail)
-    this.#clients = new TierWorkload(scene, this.#witness, scene.fail)
+  constructor(fixture: Scene) {
+    this.#fixture = fixture
+    this.#witness = new Witness(fixture.clock, fixture.fail, NAMES)
+    this.#bucket = new BucketWatch(fixture.simulation.bucket, this.#witness, fixture.fail)
+    this.#clients = new TierWorkload(fixture, this.#witness, fixture.fail)
   }
 
   get counts() {
@@ -63,14 +63,14 @@ export class TieredTopics implements Workload {
   }
 
   async check(): Promise<void> {
-    await this.#scene.until(SETTLE_MS, () => this.#witness.findOpenTransaction())
+    await this.#fixture.until(SETTLE_MS, () => this.#witness.findOpenTransaction())
     await this.#clients.createTopics()
     await this.#clients.readAll()
-    for (const error of this.#clients.errors) this.#scene.fail(error)
+    for (const error of this.#clients.errors) this.#fixture.fail(error)
   }
 
   /** Lets the cached chunks expire, because they count as responses that a broker still holds. */
   async finish(): Promise<void> {
-    this.#scene.simulation.schedule.skip(CACHED_MS)
+    this.#fixture.simulation.schedule.skip(CACHED_MS)
   }
 }

@@ -8,7 +8,7 @@ import { Producer } from '../../../src/client/producer.ts'
 import { deleteTopics, trimPartitions } from '../../../src/client/topics.ts'
 import { TransactionalClient } from '../../support/clients/transactional-client.ts'
 import { Actors } from '../../workloads/actors.ts'
-import type { Stage } from '../../workloads/environment.ts'
+import type { WorkloadEnvironment } from '../../workloads/environment.ts'
 import { atPace, configure, createTopic, readAll } from '../../workloads/topics.ts'
 import { Consumers } from './consumers.ts'
 import type { Witness } from './witness.ts'
@@ -42,13 +42,13 @@ export class TierWorkload {
   readonly counts = { trims: 0, retentionChanges: 0, switches: 0, deletedTopics: 0 }
   /** The errors that a client may never get. */
   readonly errors: string[] = []
-  readonly #stage: Stage
+  readonly #stage: WorkloadEnvironment
   readonly #witness: Witness
   readonly #newKeys: { topic: string; key: Buffer }[] = []
   #actors: Actors
   #values = 0
 
-  constructor(stage: Stage, witness: Witness, fail: (text: string) => void) {
+  constructor(stage: WorkloadEnvironment, witness: Witness, fail: (text: string) => void) {
     this.#stage = stage
     this.#witness = witness
     this.#actors = new Actors(stage, this.errors)

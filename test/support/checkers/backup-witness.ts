@@ -10,9 +10,9 @@ import { pause } from '../../../src/base/clock.ts'
 import { errorOf, requireSuccess } from '../../../src/client/error-response.ts'
 import { commitOffsets, fetchCommitted } from '../../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
+import { PartitionFetcher } from '../../../src/client/partition-fetcher.ts'
 import { Producer } from '../../../src/client/producer.ts'
-import { Reader } from '../../../src/client/reader.ts'
 import { createTopics } from '../../../src/client/topics.ts'
 import { KafkaError } from '../../../src/protocol/errors.ts'
 import { InitProducerId } from '../../../src/protocol/messages/init-producer-id.ts'
@@ -232,12 +232,12 @@ export class BackupWitness {
    */
   async #read(topic: string, partition: number, offset = 0): Promise<string[]> {
     const places = [{ topic, partition }]
-    const [endOffset] = await requireOffsets(this.#client, places, Place.END)
-    const [stable] = await requireOffsets(this.#client, places, Place.END, 'read-committed')
+    const [endOffset] = await requireOffsets(this.#client, places, OffsetSpec.END)
+    const [stable] = await requireOffsets(this.#client, places, OffsetSpec.END, 'read-committed')
     if (stable! < endOffset!) throw new Error(`${topic} has an open transaction at offset ${stable}`)
     const positions = [{ topic, partition, offset, endOffset: endOffset! }]
     const values: string[] = []
-    for await (const { records } of new Reader(this.#client, positions, {
+    for await (const { records } of new PartitionFetcher(this.#client, positions, {
       isolation: 'read-committed',
     }).batches())
       values.push(...records.map(({ value }) => String(value)))

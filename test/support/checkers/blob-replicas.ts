@@ -1,6 +1,6 @@
 /** Looks into the replicas of a blob log. */
 import { crc32 } from 'node:zlib'
-import type { HostedReplica } from '../../../src/blob-log/node/hosted-replica.ts'
+import type { HostedBlobReplica } from '../../../src/blob-log/node/hosted-blob-replica.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 
 /** Returns a broker's partition of a blob log, if it has one. */
@@ -8,8 +8,8 @@ export function blobPartitionOf(broker: Broker | undefined, topic: string) {
   return broker?.context.cluster.partitions.find(topic, 0)
 }
 
-export async function blobReplicaOf(broker: Broker, topic: string): Promise<HostedReplica> {
-  return (await broker.context.machines.open(blobPartitionOf(broker, topic)!)) as HostedReplica
+export async function blobReplicaOf(broker: Broker, topic: string): Promise<HostedBlobReplica> {
+  return (await broker.context.machines.open(blobPartitionOf(broker, topic)!)) as HostedBlobReplica
 }
 
 /** Returns a line for each key of the service in an index: its letter, its rest, and its value's checksum. */

@@ -9,7 +9,7 @@ import { expect } from 'vitest'
 import type { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
 import type { SeededRandom } from '../../../src/base/random.ts'
 import { put, SortedModel, texts } from '../../../src/storage/engine/engine.contract.ts'
-import { EngineFailedError, type KeyValueEngine, type Operation } from '../../../src/storage/engine.ts'
+import { EngineFailedError, type EngineOperation, type KeyValueEngine } from '../../../src/storage/engine.ts'
 
 export type OpenEngine = (disk: MemoryDisk) => Promise<KeyValueEngine>
 
@@ -123,16 +123,16 @@ class State {
   #text: string | undefined
   /** The state before `#batch` was applied. */
   #before: State | undefined
-  readonly #batch: readonly Operation[]
+  readonly #batch: readonly EngineOperation[]
 
-  constructor(before?: State, batch: readonly Operation[] = []) {
+  constructor(before?: State, batch: readonly EngineOperation[] = []) {
     this.#before = before
     this.#batch = batch
     if (!before) this.#model = new SortedModel()
   }
 
   get model(): SortedModel {
-    const batches: (readonly Operation[])[] = []
+    const batches: (readonly EngineOperation[])[] = []
     let known: State = this
     for (; !known.#model; known = known.#before!) batches.push(known.#batch)
     if (known !== this) {
@@ -170,8 +170,8 @@ async function compare(engine: KeyValueEngine, { states, durable, written }: Mom
 /** The number of keys. It is small, so that most batches replace or delete existing entries. */
 const KEYS = 200
 
-function randomBatch(random: SeededRandom): Operation[] {
-  return Array.from({ length: 1 + random.below(8) }, (): Operation => {
+function randomBatch(random: SeededRandom): EngineOperation[] {
+  return Array.from({ length: 1 + random.below(8) }, (): EngineOperation => {
     const kind = random.below(40)
     const key = keyOf(random.below(KEYS))
     if (kind === 0) {

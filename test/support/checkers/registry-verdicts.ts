@@ -12,13 +12,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { type Random, SeededRandom } from '../../../src/base/random.ts'
 import {
-  Budget,
-  type Checks,
-  type Dependency,
-  type Format,
   type Schema,
+  SchemaBudget,
+  type SchemaDependency,
   SchemaError,
+  type SchemaFormat,
   type SchemaSource,
+  type SchemaStrictness,
   type SchemaType,
 } from '../../../src/schemas/format.ts'
 import { byEffort } from '../harness/effort.ts'
@@ -55,7 +55,7 @@ interface Comparison {
 
 export interface Suite<Parsed extends Schema = Schema> {
   readonly type: SchemaType
-  readonly format: Format<Parsed>
+  readonly format: SchemaFormat<Parsed>
   readonly pairOf: (random: Random) => Pair
   readonly recording: URL
   /** The seeds for which our verdict is known to differ. The docs must name the reason. */
@@ -161,11 +161,11 @@ export function kindsIn(messages: readonly string[]): string[] {
 /**
  * Returns our verdict. Like a registry, it reads dependencies and older versions from stored texts.
  */
-export function verdictOf<Parsed extends Schema>(format: Format<Parsed>, pair: Pair): Verdict {
+export function verdictOf<Parsed extends Schema>(format: SchemaFormat<Parsed>, pair: Pair): Verdict {
   const register = (source: Source) => {
-    const dependencies: Dependency[] = []
-    const parse = (text: string, checks?: Checks) =>
-      format.parse({ text, dependencies: [...dependencies] }, new Budget(), checks)
+    const dependencies: SchemaDependency[] = []
+    const parse = (text: string, checks?: SchemaStrictness) =>
+      format.parse({ text, dependencies: [...dependencies] }, new SchemaBudget(), checks)
     const schema = unlessRefused(() => {
       for (const { name, text } of source.dependencies)
         dependencies.push({ name, text: parse(text).canonical() })
@@ -184,7 +184,7 @@ export function verdictOf<Parsed extends Schema>(format: Format<Parsed>, pair: P
     JSON.stringify(older.dependencies) === JSON.stringify(newer.dependencies)
   const isSameText = older.texts.canonical === newer.texts.canonical
   const kindsOf = (reader: Parsed, writer: Parsed, side: 'reader' | 'writer') =>
-    distinct(format.differences(reader, writer, side, new Budget()).map(({ kind }) => kind))
+    distinct(format.differences(reader, writer, side, new SchemaBudget()).map(({ kind }) => kind))
   const comparison = {
     isSame: hasSameReferences && (isSameText || stored.identity() === newer.schema.identity()),
     backward: kindsOf(newer.schema, stored, 'reader'),

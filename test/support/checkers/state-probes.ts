@@ -1,6 +1,7 @@
 /**
  * Creates each kind of state in a broker or a cluster, as its clients would, and finds out later which of its
- * parts are there. The later broker may be another one, so a probe remembers nothing but `Scene.notes`.
+ * parts are there. The later broker may be another one, so a probe remembers nothing but
+ * `StateFixture.notes`.
  */
 import { S3 } from '@aws-sdk/client-s3'
 import { expect } from 'vitest'
@@ -9,7 +10,7 @@ import { nodeWorld } from '../../../src/base/node/node-world.ts'
 import { parseAddress } from '../../../src/client/address.ts'
 import { createAccessKey, listAccessKeys } from '../../../src/client/admin/access-keys.ts'
 import { createAcls, findAcls } from '../../../src/client/admin/acls.ts'
-import { alterConfigs, type ConfigResource, describeConfigs } from '../../../src/client/admin/configs.ts'
+import { type AdminConfigResource, alterConfigs, describeConfigs } from '../../../src/client/admin/configs.ts'
 import { createToken, listTokens } from '../../../src/client/admin/delegation-tokens.ts'
 import { describeProducers } from '../../../src/client/admin/producers.ts'
 import { alterQuotas, findQuotas } from '../../../src/client/admin/quotas.ts'
@@ -29,13 +30,13 @@ import { JoinGroup } from '../../../src/protocol/messages/join-group.ts'
 import { Produce } from '../../../src/protocol/messages/produce.ts'
 import { SyncGroup } from '../../../src/protocol/messages/sync-group.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../../src/security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../../src/security/acl.ts'
 import { ConsumerMember, QueueMember, StreamsMember } from '../clients/heartbeat-member.ts'
 import { NbdClient } from '../clients/nbd-client.ts'
 import { NfsClient } from '../clients/nfs-client.ts'
 import { TransactionalClient } from '../clients/transactional-client.ts'
 import { openLiveSink } from '../fakes/live-sink.ts'
-import type { Scene } from '../fixtures/state-fixture.ts'
+import type { StateFixture } from '../fixtures/state-fixture.ts'
 
 /** Whether a kind is there, or each of its parts. */
 type Found = boolean | Record<string, boolean>
@@ -43,13 +44,18 @@ type Found = boolean | Record<string, boolean>
 interface Probe {
   /** The entries in the broker's own lists that hold this state. */
   readonly sources?: readonly string[]
-  create(scene: Scene): Promise<unknown>
-  find(scene: Scene): Promise<Found> | Found
+  create(fixture: StateFixture): Promise<unknown>
+  find(fixture: StateFixture): Promise<Found> | Found
 }
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const PATTERN = { resourceType: ResourceType.TOPIC, resourceName: 't', patternType: PatternType.LITERAL }
-const RIGHT = { principal: 'User:ann', host: '*', operation: Operation.READ, permission: Permission.ALLOW }
+const RIGHT = {
+  principal: 'User:ann',
+  host: '*',
+  operation: AclOperation.READ,
+  permission: AclPermission.ALLOW,
+}
 const EARLIEST_LOCAL = -4
 const SOON = { interval: 20 }
 
@@ -129,9 +135,9 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       const history = [{ topic: 'history', partition: 0 }]
       await expect.poll(() => requireOffsets(admin, history, EARLIEST_LOCAL), SOON).toEqual([1])
     },
-    find: async scene => ({
-      'local records': await hasRecord(scene, 'orders', 'tea'),
-      'tiered records': await hasRecord(scene, 'history', 'old'),
+    find: async fixture => ({
+      'local records': await hasRecord(fixture, 'orders', 'tea'),
+      'tiered records': await hasRecord(fixture, 'history', 'old'),
     }),
   },
   'end offsets': {
@@ -192,13 +198,13 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     '3',
   ),
   'sequences of producers': {
-    async create(scene) {
-      const producer = { producerId: await takeProducerId(scene), producerEpoch: 0, baseSequence: 0 }
+    async create(fixture) {
+      const producer = { producerId: await takeProducerId(fixture), producerEpoch: 0, baseSequence: 0 }
       const records = buildBatch([{ key: 'o-3', value: 'salt', timestamp: Date.now() }], producer)
       const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
-      const leader = await toLeader(scene, 'orders')
+      const leader = await toLeader(fixture, 'orders')
       await leader.request(Produce, { acks: -1, timeoutMs: 30_000, topicData }, { version: 9 })
-      scene.notes.producerId = producer.producerId
+      fixture.notes.producerId = producer.producerId
     },
     find: async ({ admin, notes }) =>
       (await describeProducers(admin, [ORDERS])).producers.some(one => one.producerId === notes.producerId),
@@ -243,84 +249,86 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       await kv.put('with a lease', 'value', { lease })
       notes.lease = String(lease.id)
     },
-    find: async scene => ({
-      leases: Number((await askStore(scene, 'lease/timetolive', { ID: scene.notes.lease })).TTL) > 0,
-      keys: String((await scene.broker.kv.get('with a lease'))?.lease) === scene.notes.lease,
+    find: async fixture => ({
+      leases: Number((await askStore(fixture, 'lease/timetolive', { ID: fixture.notes.lease })).TTL) > 0,
+      keys: String((await fixture.broker.kv.get('with a lease'))?.lease) === fixture.notes.lease,
     }),
   },
   'counters of metrics, producer ids and revisions': {
     // The console stores nothing. It shows counters, and histories that a reset keeps like them.
     // The API for certificates stores nothing either.
     sources: ['record PRODUCER_IDS', 'service console', 'service certificates'],
-    async create(scene) {
-      await scene.client.request(DescribeQuorum, 0, { topics: [] })
-      scene.notes.lastProducerId = await takeProducerId(scene)
-      scene.notes.revision = (await scene.broker.kv.put('counted', 'value')).revision
+    async create(fixture) {
+      await fixture.client.request(DescribeQuorum, 0, { topics: [] })
+      fixture.notes.lastProducerId = await takeProducerId(fixture)
+      fixture.notes.revision = (await fixture.broker.kv.put('counted', 'value')).revision
     },
-    async find(scene) {
-      const { header } = await askStore(scene, 'maintenance/status')
+    async find(fixture) {
+      const { header } = await askStore(fixture, 'maintenance/status')
       return {
         metrics: /^kafka_network_requestmetrics_requests_total.*DescribeQuorum.* [1-9]/m.test(
-          await scene.broker.metrics(),
+          await fixture.broker.metrics(),
         ),
-        'producer ids': (await takeProducerId(scene)) > Number(scene.notes.lastProducerId),
-        revisions: Number(header.revision) >= Number(scene.notes.revision),
+        'producer ids': (await takeProducerId(fixture)) > Number(fixture.notes.lastProducerId),
+        revisions: Number(header.revision) >= Number(fixture.notes.revision),
       }
     },
   },
   'roles of the store, and `auth enable`': {
     sources: ['record STORE_ROLE', 'record STORE_USER', 'record STORE_LOGIN'],
-    async create(scene) {
-      await askStore(scene, 'auth/role/add', { name: 'readers' })
-      await askStore(scene, 'auth/user/grant', { user: 'admin', role: 'readers' })
-      await askStore(scene, 'auth/enable')
+    async create(fixture) {
+      await askStore(fixture, 'auth/role/add', { name: 'readers' })
+      await askStore(fixture, 'auth/user/grant', { user: 'admin', role: 'readers' })
+      await askStore(fixture, 'auth/enable')
     },
-    find: async scene => ({
-      roles: 'roles' in (await askStore(scene, 'auth/role/list')),
-      grants: 'roles' in (await askStore(scene, 'auth/user/get', { name: 'admin' })),
+    find: async fixture => ({
+      roles: 'roles' in (await askStore(fixture, 'auth/role/list')),
+      grants: 'roles' in (await askStore(fixture, 'auth/user/get', { name: 'admin' })),
     }),
   },
   'alarms of the store': {
-    create: scene =>
-      askStore(scene, 'maintenance/alarm', { action: 'ACTIVATE', memberID: '1', alarm: 'NOSPACE' }),
-    find: async scene => 'alarms' in (await askStore(scene, 'maintenance/alarm', { action: 'GET' })),
+    create: fixture =>
+      askStore(fixture, 'maintenance/alarm', { action: 'ACTIVATE', memberID: '1', alarm: 'NOSPACE' }),
+    find: async fixture => 'alarms' in (await askStore(fixture, 'maintenance/alarm', { action: 'GET' })),
   },
   'schemas, with the settings of subjects': {
     sources: ['service registry'],
-    async create(scene) {
-      const url = scene.broker.schemaRegistryUrl
-      await send(scene, 'POST', `${url}/subjects/orders-value/versions`, { schema: '"int"' })
-      await send(scene, 'PUT', `${url}/config/orders-value`, { compatibility: 'FULL' })
+    async create(fixture) {
+      const url = fixture.broker.schemaRegistryUrl
+      await send(fixture, 'POST', `${url}/subjects/orders-value/versions`, { schema: '"int"' })
+      await send(fixture, 'PUT', `${url}/config/orders-value`, { compatibility: 'FULL' })
     },
-    find: async scene => ({
-      schemas: await exists(scene, `${scene.broker.schemaRegistryUrl}/subjects/orders-value/versions/1`),
-      settings: await exists(scene, `${scene.broker.schemaRegistryUrl}/config/orders-value`),
+    find: async fixture => ({
+      schemas: await exists(fixture, `${fixture.broker.schemaRegistryUrl}/subjects/orders-value/versions/1`),
+      settings: await exists(fixture, `${fixture.broker.schemaRegistryUrl}/config/orders-value`),
     }),
   },
   'push subscriptions, with their retries, and mirrors': {
     sources: ['service bus'],
-    async create(scene) {
-      const { broker } = scene
+    async create(fixture) {
+      const { broker } = fixture
       await broker.createTopic('invoices')
       await broker.produce('invoices', { value: 'refused' })
       const sink = (await openLiveSink(500)).url
       await broker.subscribe('billing', { topics: ['invoices'], sink, from: 'earliest', retry: ['1d'] })
       await expect.poll(() => broker.subscription('billing'), SOON).toMatchObject({ retries: 1 })
       const mirror = { prefix: 'services/', topic: 'instances' }
-      await send(scene, 'PUT', `${broker.eventsUrl}/events/v1/mirrors/services`, mirror)
+      await send(fixture, 'PUT', `${broker.eventsUrl}/events/v1/mirrors/services`, mirror)
     },
-    async find(scene) {
-      const status = await scene.broker.subscription('billing')
+    async find(fixture) {
+      const status = await fixture.broker.subscription('billing')
       return {
         subscriptions: status !== undefined,
         progress: status?.backlog === 0 && status.retries === 1,
-        mirrors: await exists(scene, `${scene.broker.eventsUrl}/events/v1/mirrors/services`),
+        mirrors: await exists(fixture, `${fixture.broker.eventsUrl}/events/v1/mirrors/services`),
       }
     },
   },
   'consumer instances of the REST Proxy': {
-    create: scene => send(scene, 'POST', `${scene.broker.eventsUrl}/consumers/readers`, { name: 'one' }),
-    find: scene => exists(scene, `${scene.broker.eventsUrl}/consumers/readers/instances/one/subscription`),
+    create: fixture =>
+      send(fixture, 'POST', `${fixture.broker.eventsUrl}/consumers/readers`, { name: 'one' }),
+    find: fixture =>
+      exists(fixture, `${fixture.broker.eventsUrl}/consumers/readers/instances/one/subscription`),
   },
   'buckets, with their configuration': {
     sources: ['service objects'],
@@ -329,10 +337,10 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       await s3.createBucket({ Bucket: 'created' })
       await s3.putBucketVersioning({ Bucket: 'uploads', VersioningConfiguration: { Status: 'Enabled' } })
     },
-    find: async scene => ({
-      buckets: await hasBucket(scene, 'created'),
+    find: async fixture => ({
+      buckets: await hasBucket(fixture, 'created'),
       configuration:
-        (await new S3(scene.broker.s3).getBucketVersioning({ Bucket: 'uploads' })).Status === 'Enabled',
+        (await new S3(fixture.broker.s3).getBucketVersioning({ Bucket: 'uploads' })).Status === 'Enabled',
     }),
   },
   'objects, uploads and undelivered notifications': {
@@ -359,17 +367,17 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
   },
   'volumes and file systems, with their contents': {
     sources: ['service volumes', 'service files'],
-    async create(scene) {
-      const url = scene.broker.httpUrl
+    async create(fixture) {
+      const url = fixture.broker.httpUrl
       const rules = [{ range: '127.0.0.0/8' }, { range: '::1' }]
-      await send(scene, 'PUT', `${url}/volumes/one`, { size: 512, rules })
-      await withVolume(scene, 'one/host', async volume => {
+      await send(fixture, 'PUT', `${url}/volumes/one`, { size: 512, rules })
+      await withVolume(fixture, 'one/host', async volume => {
         await volume.write(0, Buffer.from('old'))
-        await send(scene, 'POST', `${url}/volumes/one/snapshot`, { name: 'monday' })
+        await send(fixture, 'POST', `${url}/volumes/one/snapshot`, { name: 'monday' })
         await volume.write(0, Buffer.from('new'))
       })
-      await send(scene, 'PUT', `${url}/files/one`, { rules })
-      await withFiles(scene, async files => {
+      await send(fixture, 'PUT', `${url}/files/one`, { rules })
+      await withFiles(fixture, async files => {
         const handle = await files.create(await files.mount('/one'), 'letter')
         await files.call('WRITE', {
           handle,
@@ -378,13 +386,13 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
           stability: 'FILE_SYNC',
           data: Buffer.from('dear'),
         })
-        scene.notes.handle = handle.toString('hex')
+        fixture.notes.handle = handle.toString('hex')
       })
     },
-    async find(scene) {
-      const read = (name: string) => withVolume(scene, name, async one => String(await one.read(0, 3)))
-      const range = { handle: Buffer.from(String(scene.notes.handle), 'hex'), offset: 0, count: 4 }
-      const readFile = () => withFiles(scene, async files => String((await files.call('READ', range)).data))
+    async find(fixture) {
+      const read = (name: string) => withVolume(fixture, name, async one => String(await one.read(0, 3)))
+      const range = { handle: Buffer.from(String(fixture.notes.handle), 'hex'), offset: 0, count: 4 }
+      const readFile = () => withFiles(fixture, async files => String((await files.call('READ', range)).data))
       return {
         blocks: await yields(read('one'), 'new'),
         snapshots: await yields(read('one@monday'), 'old'),
@@ -394,7 +402,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
   },
   'deleted buckets of the options': {
     create: ({ broker }) => new S3(broker.s3).deleteBucket({ Bucket: 'doomed' }),
-    find: async scene => !(await hasBucket(scene, 'doomed')),
+    find: async fixture => !(await hasBucket(fixture, 'doomed')),
   },
   'topics and memory of services': {
     create: ({ serviceAddress, headers }) =>
@@ -403,16 +411,16 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       (await (await fetch(`${serviceAddress}/count`, { headers })).text()).includes('"count":1'),
   },
   'connections and fetch sessions': {
-    async create(scene) {
-      Object.assign(scene.notes, {
-        sessionId: (await fetchInSession(scene, 0, 0)).sessionId,
+    async create(fixture) {
+      Object.assign(fixture.notes, {
+        sessionId: (await fetchInSession(fixture, 0, 0)).sessionId,
         sessionEpoch: 0,
       })
     },
-    async find(scene) {
-      const { notes } = scene
+    async find(fixture) {
+      const { notes } = fixture
       notes.sessionEpoch = Number(notes.sessionEpoch) + 1
-      return (await fetchInSession(scene, Number(notes.sessionId), notes.sessionEpoch)).errorCode === 0
+      return (await fetchInSession(fixture, Number(notes.sessionId), notes.sessionEpoch)).errorCode === 0
     },
   },
   'members, id, feature level and certificates of the cluster': {
@@ -423,26 +431,26 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       'record CERTIFICATE',
       'record LOGIN_KEYS',
     ],
-    create: async scene => Object.assign(scene.notes, await describeCluster(scene)),
-    async find(scene) {
-      const parts = Object.entries(await describeCluster(scene))
-      return Object.fromEntries(parts.map(([name, value]) => [name, value === scene.notes[name]]))
+    create: async fixture => Object.assign(fixture.notes, await describeCluster(fixture)),
+    async find(fixture) {
+      const parts = Object.entries(await describeCluster(fixture))
+      return Object.fromEntries(parts.map(([name, value]) => [name, value === fixture.notes[name]]))
     },
   },
 }
 
-export async function createKinds(scene: Scene): Promise<void> {
-  for (const [, { create }] of probesFor(scene)) await create(scene)
+export async function createKinds(fixture: StateFixture): Promise<void> {
+  for (const [, { create }] of probesFor(fixture)) await create(fixture)
 }
 
 /** Returns for each kind `kept`, `lost`, or `kept, except` and the parts that are lost. */
 export async function findKinds(
-  scene: Scene,
+  fixture: StateFixture,
   isWanted = (_kind: string) => true,
 ): Promise<Record<string, string>> {
   const outcomes: Record<string, string> = {}
-  for (const [name, { find }] of probesFor(scene).filter(([name]) => isWanted(name))) {
-    const found = await find(scene)
+  for (const [name, { find }] of probesFor(fixture).filter(([name]) => isWanted(name))) {
+    const found = await find(fixture)
     const parts = typeof found === 'boolean' ? [[name, found]] : Object.entries(found)
     const lost = parts.flatMap(([part, isThere]) => (isThere ? [] : part))
     if (lost.length === parts.length) outcomes[name] = 'lost'
@@ -451,24 +459,24 @@ export async function findKinds(
   return outcomes
 }
 
-function probesFor({ serviceAddress }: Scene) {
+function probesFor({ serviceAddress }: StateFixture) {
   return Object.entries(PROBES).filter(([name]) => serviceAddress || name !== 'topics and memory of services')
 }
 
 function joined(parts: Record<string, Probe>): Probe {
   return {
-    async create(scene) {
-      for (const { create } of Object.values(parts)) await create(scene)
+    async create(fixture) {
+      for (const { create } of Object.values(parts)) await create(fixture)
     },
-    async find(scene) {
+    async find(fixture) {
       const found: Record<string, boolean> = {}
-      for (const [name, { find }] of Object.entries(parts)) found[name] = (await find(scene)) === true
+      for (const [name, { find }] of Object.entries(parts)) found[name] = (await find(fixture)) === true
       return found
     },
   }
 }
 
-function setting(resource: ConfigResource, name: string, value: string): Probe {
+function setting(resource: AdminConfigResource, name: string, value: string): Probe {
   return {
     async create({ admin }) {
       const error = await alterConfigs(admin, resource, [{ operation: 'set', name, value }])
@@ -485,31 +493,31 @@ const yields = <T>(work: Promise<T>, expected: T) =>
     () => false,
   )
 
-async function toLeader({ admin }: Scene, topic: string) {
+async function toLeader({ admin }: StateFixture, topic: string) {
   return admin.toLeader((await admin.requireTopic(topic)).partitions[0]!.leader)
 }
 
-async function hasRecord({ broker }: Scene, topic: string, value: string): Promise<boolean> {
+async function hasRecord({ broker }: StateFixture, topic: string, value: string): Promise<boolean> {
   const records = broker.topic(topic) ? await broker.records(topic, { isolation: 'read_uncommitted' }) : []
   return records.some(record => record.value === value)
 }
 
-async function hasBucket({ broker }: Scene, name: string): Promise<boolean> {
+async function hasBucket({ broker }: StateFixture, name: string): Promise<boolean> {
   return (await new S3(broker.s3).listBuckets()).Buckets!.some(({ Name }) => Name === name)
 }
 
-async function takeProducerId({ client }: Scene): Promise<number> {
+async function takeProducerId({ client }: StateFixture): Promise<number> {
   const request = { transactionalId: null, transactionTimeoutMs: 0 }
   return (await client.request(InitProducerId, 4, request)).producerId
 }
 
-function fetchInSession({ client }: Scene, sessionId: number, sessionEpoch: number) {
+function fetchInSession({ client }: StateFixture, sessionId: number, sessionEpoch: number) {
   const topics = [{ topic: 'payments', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
   const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 1, forgottenTopicsData: [] }
   return client.request(Fetch, 11, { ...request, sessionId, sessionEpoch, topics })
 }
 
-async function describeCluster({ broker, client }: Scene) {
+async function describeCluster({ broker, client }: StateFixture) {
   const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
   const { finalizedFeatures } = await client.request(ApiVersions, 3, software)
   const { clusterId, brokers } = await client.request(DescribeCluster, 2, {
@@ -525,7 +533,7 @@ async function describeCluster({ broker, client }: Scene) {
 }
 
 /** Sends JSON, and returns the answer. Throws if the request fails. */
-async function send({ headers }: Scene, method: string, url: string, request?: object) {
+async function send({ headers }: StateFixture, method: string, url: string, request?: object) {
   const type = url.includes('/consumers/') ? 'application/vnd.kafka.v2+json' : 'application/json'
   const body = request ? JSON.stringify(request) : null
   const response = await fetch(url, { method, headers: { ...headers, 'content-type': type }, body })
@@ -533,20 +541,20 @@ async function send({ headers }: Scene, method: string, url: string, request?: o
   return (await response.json()) as { header: { revision: string }; TTL?: string }
 }
 
-const exists = async ({ headers }: Scene, url: string) => (await fetch(url, { headers })).ok
+const exists = async ({ headers }: StateFixture, url: string) => (await fetch(url, { headers })).ok
 
 /** Sends a request to the JSON gateway of the key-value store, which leaves out empty lists. */
-const askStore = (scene: Scene, path: string, request = {}) =>
-  send(scene, 'POST', `${scene.broker.kvUrl}/v3/${path}`, request)
+const askStore = (fixture: StateFixture, path: string, request = {}) =>
+  send(fixture, 'POST', `${fixture.broker.kvUrl}/v3/${path}`, request)
 
 const routeTo = (url: string) => [nodeWorld().network, parseAddress(new URL(url).host)!] as const
 
-async function withVolume<T>(scene: Scene, name: string, use: (volume: NbdClient) => Promise<T>) {
-  const volume = await NbdClient.open(...routeTo(scene.broker.volumesUrl), name)
+async function withVolume<T>(fixture: StateFixture, name: string, use: (volume: NbdClient) => Promise<T>) {
+  const volume = await NbdClient.open(...routeTo(fixture.broker.volumesUrl), name)
   return use(volume).finally(() => volume.disconnect())
 }
 
-async function withFiles<T>(scene: Scene, use: (files: NfsClient) => Promise<T>) {
-  const files = await NfsClient.connect(...routeTo(scene.broker.filesUrl))
+async function withFiles<T>(fixture: StateFixture, use: (files: NfsClient) => Promise<T>) {
+  const files = await NfsClient.connect(...routeTo(fixture.broker.filesUrl))
   return use(files).finally(() => files.close())
 }

@@ -59,7 +59,7 @@ export async function successMessages(client: RawClient, settle = async () => {}
     }
     await settle()
   }
-  for (const scene of [topics, groups, settings, security, cluster]) await scene(ask)
+  for (const fixture of [topics, groups, settings, security, cluster]) await fixture(ask)
   return runs
     .filter(({ messages }) => messages !== '')
     .map(({ name, since, until, messages }) => `${name} ${since}-${until}: ${messages}`)

@@ -8,31 +8,31 @@
  */
 import type { Address, Connection, Network } from '../../../src/base/network.ts'
 import {
+  AuthFlavor,
   authSys,
   callBody,
   callHead,
-  Flavor,
   LAST_FRAGMENT,
   MOUNT,
   NFS,
+  type NfsStatus,
   replyHead,
-  type Status,
 } from '../../../src/services/files/nfs/messages.ts'
-import { Reader, type ValueOf, Writer, type Xdr } from '../../../src/services/files/nfs/xdr.ts'
+import { type Xdr, XdrReader, type XdrValue, XdrWriter } from '../../../src/services/files/nfs/xdr.ts'
 
 const PROCEDURES = { ...MOUNT.procedures, ...NFS.procedures }
 export type ProcedureName = keyof typeof PROCEDURES
-export type ArgsOf<Name extends ProcedureName> = ValueOf<(typeof PROCEDURES)[Name]['args']>
-type OutcomeOf<Name extends ProcedureName> = ValueOf<(typeof PROCEDURES)[Name]['result']>
-export type ResultOf<Name extends ProcedureName> = Exclude<OutcomeOf<Name>, Status>
+export type ArgsOf<Name extends ProcedureName> = XdrValue<(typeof PROCEDURES)[Name]['args']>
+type OutcomeOf<Name extends ProcedureName> = XdrValue<(typeof PROCEDURES)[Name]['result']>
+export type ResultOf<Name extends ProcedureName> = Exclude<OutcomeOf<Name>, NfsStatus>
 
 export interface CallOptions {
   /** The default counts up on each connection, from a start that depends on its address and port. */
   xid?: number
   /** The default is user 0 in group 0. Null means AUTH_NONE. */
-  user?: Partial<ValueOf<typeof authSys>> | null
+  user?: Partial<XdrValue<typeof authSys>> | null
   /** Replaces fields of the header, for calls that the server must refuse. */
-  header?: Partial<ValueOf<typeof callBody> & { rpcVersion: number }>
+  header?: Partial<XdrValue<typeof callBody> & { rpcVersion: number }>
 }
 
 /** An error of NFS, such as NOENT, or of RPC, such as PROG_UNAVAIL. It is the whole message too. */
@@ -47,7 +47,7 @@ export class NfsError extends Error {
 }
 
 export function encodeXdr<Value>(type: Xdr<Value>, value: Value): Buffer {
-  const writer = new Writer()
+  const writer = new XdrWriter()
   type.write(writer, value)
   return Buffer.concat(writer.finish())
 }
@@ -60,9 +60,9 @@ export function encodeCall<Name extends ProcedureName>(
 ): Buffer {
   const { xid = 1, user, header } = options
   const { program, procedures } = name in NFS.procedures ? NFS : MOUNT
-  const verifier = { flavor: Flavor.NONE, body: Buffer.alloc(0) }
+  const verifier = { flavor: AuthFlavor.NONE, body: Buffer.alloc(0) }
   const body = encodeXdr(authSys, { stamp: 0, machine: 'test', uid: 0, gid: 0, gids: [], ...user })
-  const credential = user === null ? verifier : { flavor: Flavor.SYS, body }
+  const credential = user === null ? verifier : { flavor: AuthFlavor.SYS, body }
   const procedure = Object.keys(procedures).indexOf(name)
   return Buffer.concat([
     encodeXdr(callHead, { xid, type: 'call', rpcVersion: header?.rpcVersion ?? 2 }),
@@ -112,12 +112,12 @@ export class NfsClient {
   }
 
   /** Sends any bytes, and returns the results in the answer with an xid. */
-  async exchange(xid: number, bytes: Buffer): Promise<Reader> {
+  async exchange(xid: number, bytes: Buffer): Promise<XdrReader> {
     if (this.isClosed) throw new Error('the connection has closed')
     const answer = Promise.withResolvers<Buffer>()
     this.#waiting.set(xid, answer)
     this.#connection.send([bytes])
-    const reader = new Reader(await answer.promise)
+    const reader = new XdrReader(await answer.promise)
     const { status } = replyHead.read(reader).body
     if (status.kind !== 'SUCCESS') throw Object.assign(new NfsError(status.kind), status)
     return reader

@@ -5,11 +5,11 @@
  */
 import type { GroupCoordinator } from '../../../src/coordinator/group-coordinator.ts'
 import {
-  readAssignment,
-  readSubscription,
-  writeAssignment,
+  readClassicAssignment,
+  readClassicSubscription,
+  writeClassicAssignment,
 } from '../../../src/coordinator/groups/consumer/embedded-protocol.ts'
-import { taskListsOf, tasksOf } from '../../../src/coordinator/groups/streams/streams-records.ts'
+import { taskItemsOf, taskListsOf } from '../../../src/coordinator/groups/streams/streams-records.ts'
 import { encode } from '../../../src/protocol/codec.ts'
 import { ErrorCode, errorName, KafkaError } from '../../../src/protocol/errors.ts'
 import { ConsumerProtocolSubscription } from '../../../src/protocol/internal/consumer-protocol.ts'
@@ -216,7 +216,7 @@ export class ScriptedThread extends HeartbeatMember {
     for (const { userEndpoint, activePartitions } of response.partitionsByUserEndpoint ?? [])
       more.push(`${userEndpoint.host} has [${itemsOf(activePartitions).join(' ')}]`)
     const { activeTasks, standbyTasks = [], warmupTasks = [] } = response
-    const told = activeTasks && [...tasksOf({ activeTasks, standbyTasks, warmupTasks })]
+    const told = activeTasks && [...taskItemsOf({ activeTasks, standbyTasks, warmupTasks })]
     return {
       ...response,
       more,
@@ -321,7 +321,7 @@ export class ScriptedClassic extends ScriptedMember {
       { version: 5 },
     )
     if (!this.#succeeds(synced.errorCode, 'sync')) return
-    this.told = itemsOf(readAssignment(synced.assignment)!.assignedPartitions).sort()
+    this.told = itemsOf(readClassicAssignment(synced.assignment)!.assignedPartitions).sort()
     this.#mustJoin = this.owned.some(item => !this.told.includes(item))
     this.owned = this.told
     this.#say(`generation ${this.epoch}, [${this.told.join(' ')}]${assignments.length > 0 ? ', leader' : ''}`)
@@ -329,7 +329,7 @@ export class ScriptedClassic extends ScriptedMember {
 
   /** A partition that another member still owns is left out. That member joins again when it has lost it. */
   #assign(members: readonly { memberId: string; metadata: Buffer }[]) {
-    const read = members.map(({ metadata }) => readSubscription(metadata)!)
+    const read = members.map(({ metadata }) => readClassicSubscription(metadata)!)
     const all = [...new Set(read.flatMap(({ topics }) => topics))].flatMap(topic =>
       Array.from({ length: this.stage.topics.findTopic(topic)?.partitions ?? 0 }, (_, n) => `${topic}${n}`),
     )
@@ -337,7 +337,7 @@ export class ScriptedClassic extends ScriptedMember {
       const others = read.flatMap(({ ownedPartitions }, j) => (i === j ? [] : itemsOf(ownedPartitions)))
       const own = all.filter((item, n) => n % members.length === i && !others.includes(item))
       const userData = 'userData' in this.options ? Buffer.of(0, 0, 0, 1, 7) : undefined
-      const bytes = writeAssignment(named(own))
+      const bytes = writeClassicAssignment(named(own))
       return { memberId, assignment: userData ? Buffer.concat([bytes.subarray(0, -4), userData]) : bytes }
     })
   }

@@ -1,6 +1,6 @@
 /** Requests that each make a broker keep one more item of some kind of state. They need the topic `t`. */
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { ConfigResource } from '../../../src/cluster/metadata/metadata.ts'
+import { ConfigResourceCode } from '../../../src/cluster/metadata/metadata-image.ts'
 import { AddOffsetsToTxn } from '../../../src/protocol/messages/add-offsets-to-txn.ts'
 import { AlterConfigs } from '../../../src/protocol/messages/alter-configs.ts'
 import { ConsumerGroupHeartbeat } from '../../../src/protocol/messages/consumer-group-heartbeat.ts'
@@ -68,7 +68,7 @@ export const fillers = {
   },
   async 'settings of groups'(client, resourceName) {
     const configs = [{ name: 'streams.rack.aware.assignment.tags', value: resourceName }]
-    const resources = [{ resourceType: ConfigResource.GROUP, resourceName, configs }]
+    const resources = [{ resourceType: ConfigResourceCode.GROUP, resourceName, configs }]
     return (await client.ask(AlterConfigs, { resources, validateOnly: false })).responses[0]!.errorCode
   },
   /** A session has one partition for every 64 characters of the name. */

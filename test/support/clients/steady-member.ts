@@ -1,7 +1,7 @@
 /** A member of a classic group that rejoins whenever it must, with a connection of its own. */
 import { nodeWorld } from '../../../src/base/node/node-world.ts'
 import { parseAddress } from '../../../src/client/address.ts'
-import { GroupMember, type MemberOptions } from '../../../src/client/group-member.ts'
+import { GroupMembership, type GroupMembershipOptions } from '../../../src/client/group-membership.ts'
 import { KafkaClient } from '../../../src/client/kafka-client.ts'
 import type { TopicPartition } from '../../../src/client/topic-partition.ts'
 import { LeaveGroup } from '../../../src/protocol/messages/leave-group.ts'
@@ -11,13 +11,13 @@ export class SteadyMember {
   /** While this is pending, the member does not rejoin, as if it were busy with its records. */
   work: Promise<void> | undefined
   readonly #client: KafkaClient
-  readonly #member: GroupMember
+  readonly #member: GroupMembership
   readonly #group: string
   #hasLeft = false
 
-  constructor(address: string, clientId: string, options: MemberOptions) {
+  constructor(address: string, clientId: string, options: GroupMembershipOptions) {
     this.#client = new KafkaClient({ bootstrap: [parseAddress(address)!], world: nodeWorld(), clientId })
-    this.#member = new GroupMember(this.#client, {
+    this.#member = new GroupMembership(this.#client, {
       ...options,
       rebalancing: () => void this.join().catch(() => {}),
     })

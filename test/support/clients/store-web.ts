@@ -2,13 +2,13 @@ import type { HttpResponse } from '../../../src/base/http/http.ts'
 import { silentLogger } from '../../../src/base/logger.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { KvAuthorizer } from '../../../src/kv/access/kv-authorizer.ts'
-import { Region } from '../../../src/kv/replica/region.ts'
+import { RegionReplica } from '../../../src/kv/replica/region-replica.ts'
 import { AuditLog } from '../../../src/security/audit-log.ts'
 import { kvMethods } from '../../../src/services/etcd/grpc/kv-service.ts'
+import type { KvServingNode } from '../../../src/services/etcd/grpc/kv-serving-node.ts'
 import { leaseMethods } from '../../../src/services/etcd/grpc/lease-service.ts'
 import type { EtcdMethods } from '../../../src/services/etcd/grpc/method.ts'
-import type { StoreNode } from '../../../src/services/etcd/grpc/store-node.ts'
-import { StoreWeb, type StoreWebOptions } from '../../../src/services/etcd/http/store-web.ts'
+import { KvHttpApi, type KvHttpApiOptions } from '../../../src/services/etcd/http/kv-http-api.ts'
 import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from '../fakes/manual-clock.ts'
 import { storeOf } from '../fakes/memory-region.ts'
@@ -21,7 +21,7 @@ interface Sent {
 }
 
 export async function openWeb(
-  { transactions = 2, ...options }: Partial<StoreWebOptions> & { transactions?: number } = {},
+  { transactions = 2, ...options }: Partial<KvHttpApiOptions> & { transactions?: number } = {},
   services: Record<string, EtcdMethods> = {},
 ) {
   const clock = new ManualClock()
@@ -30,7 +30,7 @@ export async function openWeb(
   const openStore = async () => {
     const limits = { timeoutMs: 1_000, logBytesMin: 1 << 20 }
     const engine = openMemoryEngine()
-    const region = await Region.open({ log, engine, clock, random, logger: silentLogger, ...limits })
+    const region = await RegionReplica.open({ log, engine, clock, random, logger: silentLogger, ...limits })
     return storeOf(region, clock, { transactions })
   }
   let store = await openStore()
@@ -40,7 +40,7 @@ export async function openWeb(
   }
   let leaderId = 1
   let opened = 0
-  const node: StoreNode = {
+  const node: KvServingNode = {
     get store() {
       return store
     },
@@ -61,7 +61,7 @@ export async function openWeb(
     'etcdserverpb.KV': kvMethods(node, authorizer),
     'etcdserverpb.Lease': leaseMethods(node, random, authorizer),
   }
-  const web = new StoreWeb({
+  const web = new KvHttpApi({
     open: async () => {
       opened++
       return { node, services: { ...served, ...services } }

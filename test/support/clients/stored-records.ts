@@ -1,7 +1,7 @@
 /** Reads what a topic holds, so that a test can compare it with what it has sent. */
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { readBounds } from '../../../src/client/offsets.ts'
-import { Reader } from '../../../src/client/reader.ts'
+import { PartitionFetcher } from '../../../src/client/partition-fetcher.ts'
 
 /** Returns the records as texts, in the order of partitions and offsets. */
 export async function storedRecords(client: KafkaClient, topic: string) {
@@ -16,7 +16,7 @@ export async function storedRecords(client: KafkaClient, topic: string) {
     offset: start,
     endOffset: end,
   }))
-  const batches = await Array.fromAsync(new Reader(client, positions).batches())
+  const batches = await Array.fromAsync(new PartitionFetcher(client, positions).batches())
   return batches
     .toSorted((a, b) => a.partition - b.partition)
     .flatMap(({ partition, records }) =>

@@ -9,8 +9,8 @@
 import { ConnectionError } from '../../../src/client/connection-error.ts'
 import { errorOf, requireSuccess } from '../../../src/client/error-response.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { askLeaders } from '../../../src/client/leader-requests.ts'
-import { byTopic, keyOf, type TopicPartition } from '../../../src/client/topic-partition.ts'
+import { sendToLeaders } from '../../../src/client/leader-requests.ts'
+import { byTopic, type TopicPartition, topicPartitionKey } from '../../../src/client/topic-partition.ts'
 import { KafkaError } from '../../../src/protocol/errors.ts'
 import { AddOffsetsToTxn } from '../../../src/protocol/messages/add-offsets-to-txn.ts'
 import { AddPartitionsToTxn } from '../../../src/protocol/messages/add-partitions-to-txn.ts'
@@ -20,7 +20,11 @@ import { InitProducerId } from '../../../src/protocol/messages/init-producer-id.
 import { Produce } from '../../../src/protocol/messages/produce.ts'
 import { TxnOffsetCommit } from '../../../src/protocol/messages/txn-offset-commit.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
-import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, type Producer } from '../../../src/protocol/record-batch.ts'
+import {
+  NO_PRODUCER_EPOCH,
+  NO_PRODUCER_ID,
+  type ProducerIdAndEpoch,
+} from '../../../src/protocol/record-batch.ts'
 import type {
   Api,
   Decoded,
@@ -37,8 +41,8 @@ const versions = {
   new: { init: 5, produce: 13, offsets: 5, end: 5 },
 } as const
 /**
- * Errors that `askLeaders` does not retry, but that pass: a broker may hear of a new partition later than the
- * client, and the disk of a partition's only replica may be full for a while.
+ * Errors that `sendToLeaders` does not retry, but that pass: a broker may hear of a new partition later than
+ * the client, and the disk of a partition's only replica may be full for a while.
  */
 const passing = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'KAFKA_STORAGE_ERROR'])
 
@@ -62,7 +66,7 @@ export class TransactionalClient {
   mayFenceItself = false
   readonly #client: KafkaClient
   readonly #options: TransactionalClientOptions
-  #producer: Producer = { producerId: NO_PRODUCER_ID, producerEpoch: NO_PRODUCER_EPOCH }
+  #producer: ProducerIdAndEpoch = { producerId: NO_PRODUCER_ID, producerEpoch: NO_PRODUCER_EPOCH }
   /** The next sequence of each partition. */
   readonly #sequences = new Map<string, number>()
   /** The partitions and groups that the client itself has added to the transaction. */
@@ -99,7 +103,7 @@ export class TransactionalClient {
     values: readonly Buffer[],
     recordKey: Buffer | null = null,
   ): Promise<number> {
-    const key = keyOf(place)
+    const key = topicPartitionKey(place)
     if (this.protocol === 'old') await this.#addPartition(place)
     const baseSequence = this.#sequences.get(key) ?? 0
     this.#sequences.set(key, baseSequence + values.length)
@@ -118,7 +122,7 @@ export class TransactionalClient {
 
   async #produce(place: TopicPartition, records: Buffer): Promise<number | KafkaError> {
     const { transactionalId, requestTimeoutMs: timeoutMs } = this.#options
-    const [outcome] = await askLeaders<TopicPartition, number>(this.#client, [place], async connection => {
+    const [outcome] = await sendToLeaders<TopicPartition, number>(this.#client, [place], async connection => {
       const { topic: name, partition: index } = place
       const topicId = this.#client.view.topicIdOf(name)
       const topicData = [{ name, topicId, partitionData: [{ index, records }] }]
@@ -126,7 +130,7 @@ export class TransactionalClient {
       const sent = connection.request(Produce, request, this.#with(this.#versions.produce))
       const { errorCode, baseOffset } = (await this.#noting(sent)).responses[0]!.partitionResponses[0]!
       if (errorCode !== 0) this.#isDoubtful = true
-      return new Map([[keyOf(place), errorOf(errorCode) ?? baseOffset]])
+      return new Map([[topicPartitionKey(place), errorOf(errorCode) ?? baseOffset]])
     })
     return outcome!
   }
@@ -187,14 +191,14 @@ export class TransactionalClient {
     return { version, timeoutMs: this.#options.requestTimeoutMs }
   }
 
-  #begin(producer: Producer): void {
+  #begin(producer: ProducerIdAndEpoch): void {
     this.#producer = producer
     this.#sequences.clear()
     this.#isDoubtful = false
   }
 
   async #addPartition({ topic, partition }: TopicPartition): Promise<void> {
-    const key = keyOf({ topic, partition })
+    const key = topicPartitionKey({ topic, partition })
     if (this.#added.has(key)) return
     const request = {
       v3AndBelowTransactionalId: this.#options.transactionalId,

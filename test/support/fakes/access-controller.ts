@@ -1,8 +1,8 @@
 import type { AccessChange } from '../../../src/cluster/metadata/access-records.ts'
-import type { Metadata } from '../../../src/cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
 
 /** Returns a controller that applies changes of users, rules and tokens to the metadata at once. */
-export function accessController(metadata: Metadata) {
+export function accessController(metadata: MetadataImage) {
   return {
     metadata,
     isController: true,

@@ -1,5 +1,5 @@
 import { EventEmitter, once } from 'node:events'
-import { type Address, type Connection, READ_BYTES_MAX } from '../../../src/base/network.ts'
+import { type Address, type Connection, SOCKET_READ_BYTES_MAX } from '../../../src/base/network.ts'
 
 /**
  * A simulated connection. The test acts as the peer: it sees which bytes are sent, and decides how many of
@@ -12,7 +12,7 @@ export class FakeConnection implements Connection {
   readonly #changes = new EventEmitter()
   readonly sent: Buffer[] = []
   isPaused = false
-  nextReadBytes = READ_BYTES_MAX
+  nextReadBytes = SOCKET_READ_BYTES_MAX
   isEnded = false
   isDestroyed = false
   /** Whether the peer immediately reads everything that is sent. */
@@ -56,7 +56,7 @@ export class FakeConnection implements Connection {
   }
 
   limitNextRead(bytes: number): void {
-    this.nextReadBytes = Math.min(bytes, READ_BYTES_MAX)
+    this.nextReadBytes = Math.min(bytes, SOCKET_READ_BYTES_MAX)
   }
 
   end(): void {

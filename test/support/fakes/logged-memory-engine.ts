@@ -5,13 +5,13 @@
 import type { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
 import { decodeBatch, encodeBatch } from '../../../src/storage/engine/batch-codec.ts'
 import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
-import { EngineFailedError, type KeyValueEngine, type Operation } from '../../../src/storage/engine.ts'
+import { EngineFailedError, type EngineOperation, type KeyValueEngine } from '../../../src/storage/engine.ts'
 import { openWal, WalFailedError } from '../../../src/storage/wal/wal.ts'
 import { ManualClock } from './manual-clock.ts'
 
 export async function openLoggedMemoryEngine(disk: MemoryDisk, folder = '/engine'): Promise<KeyValueEngine> {
   const memory = openMemoryEngine()
-  const replayed: Operation[][] = []
+  const replayed: EngineOperation[][] = []
   const replay = (sequence: number, bytes: Buffer) =>
     replayed.push(decodeBatch(Buffer.from(bytes), `entry ${sequence}`))
   const { wal, checkpoint } = await openWal(
@@ -23,7 +23,7 @@ export async function openLoggedMemoryEngine(disk: MemoryDisk, folder = '/engine
 
   const takeCheckpoint = async () => {
     const sequence = wal.end
-    const state: Operation[] = []
+    const state: EngineOperation[] = []
     for await (const { key, value } of memory.scan({})) state.push({ type: 'put', key, value })
     await wal.checkpoint(sequence, encodeBatch(state))
   }

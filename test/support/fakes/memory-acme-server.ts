@@ -13,8 +13,8 @@ import {
   verify,
   type webcrypto,
 } from 'node:crypto'
-import { Authority } from '../../../src/base/certificates/authority.ts'
 import { makeCertificate } from '../../../src/base/certificates/certificate.ts'
+import { CertificateAuthority } from '../../../src/base/certificates/certificate-authority.ts'
 import { type DerValue, partsOf, readDer } from '../../../src/base/certificates/der-reader.ts'
 import { type Clock, pause } from '../../../src/base/clock.ts'
 import type { Network } from '../../../src/base/network.ts'
@@ -91,7 +91,7 @@ export class MemoryAcmeServer {
   readonly failedValidations: string[] = []
   /** The limits that have refused a request, and the rules of the protocol that a request has broken. */
   readonly offences: string[] = []
-  readonly root: Authority
+  readonly root: CertificateAuthority
   readonly #clock: Clock
   readonly #random: Random
   readonly #network: Network
@@ -104,7 +104,7 @@ export class MemoryAcmeServer {
     this.#clock = clock
     this.#random = random
     this.#network = network
-    this.root = Authority.create('ACME', clock.wall(), random)
+    this.root = CertificateAuthority.create('ACME', clock.wall(), random)
   }
 
   /** `world` is that of the host `ACME_HOST`. */

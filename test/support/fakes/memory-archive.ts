@@ -2,11 +2,11 @@
 import { TurnBudget } from '../../../src/base/clock.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { ZERO_UUID } from '../../../src/protocol/schema.ts'
-import { Archive, ArchiveCache } from '../../../src/tiering/format/archive.ts'
-import { Draft } from '../../../src/tiering/format/draft.ts'
-import type { Manifest, Piece } from '../../../src/tiering/format/manifest.ts'
+import type { Piece, RemoteManifest } from '../../../src/tiering/format/manifest.ts'
+import { ManifestBuilder } from '../../../src/tiering/format/manifest-builder.ts'
 import { newObjectId } from '../../../src/tiering/format/names.ts'
 import { PieceBuilder, type PieceIndex } from '../../../src/tiering/format/piece.ts'
+import { RemoteMetadataCache, RemotePartition } from '../../../src/tiering/format/remote-partition.ts'
 import { readPiece } from '../../../src/tiering/format/rewrite.ts'
 import { deleteDropped } from '../../../src/tiering/format/sweep.ts'
 import { ManualClock } from './manual-clock.ts'
@@ -25,18 +25,18 @@ const ORIGIN = {
 export class MemoryArchive {
   readonly clock = new ManualClock()
   readonly store = new MemoryObjectStore(this.clock)
-  readonly archive = new Archive(this.store, 't/', 0, new ArchiveCache())
+  readonly archive = new RemotePartition(this.store, 't/', 0, new RemoteMetadataCache())
   /** A budget whose clock never advances, so that nothing waits for it. */
   readonly turns = new TurnBudget(new ManualClock())
-  manifest: Manifest | undefined
+  manifest: RemoteManifest | undefined
   readonly #random = new SeededRandom(1)
   #version = 0
 
   /** Makes a version, and deletes at once what it drops. If `edit` rejects, nothing changes. */
-  async edit<T>(edit: (draft: Draft) => Promise<T>): Promise<T> {
+  async edit<T>(edit: (draft: ManifestBuilder) => Promise<T>): Promise<T> {
     const base = this.manifest && { ...this.manifest, dropped: [] }
     const id = newObjectId(++this.#version, this.#random)
-    const draft = new Draft(this.archive, base, id, () => this.clock.wall())
+    const draft = new ManifestBuilder(this.archive, base, id, () => this.clock.wall())
     const result = await edit(draft)
     if (!draft.isChanged) return result
     this.manifest = await draft.write(ORIGIN)

@@ -2,7 +2,7 @@
  * Runs the commands and queries of a state machine on a sorted map, and counts their work. It is as strict
  * as a blob log: a scan does not see the command's own changes, and arguments pass through JSON.
  */
-import type { BlobLog, BlobMachine, Transaction, View } from '../../../src/blob-log/blob-log.ts'
+import type { BlobLog, BlobMachine, BlobTransaction, BlobView } from '../../../src/blob-log/blob-log.ts'
 
 export class MemoryBlobLog<Machine extends BlobMachine> {
   /** The keys as Latin-1, which has the order of their bytes. */
@@ -15,7 +15,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
   #work = { calls: 0, entries: 0, records: 0 }
   readonly values = new Map<string, Buffer>()
 
-  readonly #view: View = {
+  readonly #view: BlobView = {
     get: async key => this.#find(key),
     getEach: eachOf(key => this.#find(key)),
     has: async key => this.#find(key) !== undefined,
@@ -67,7 +67,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
     const changes = new Map<string, Buffer | undefined>()
     const get = (key: Buffer) =>
       changes.has(key.toString('latin1')) ? changes.get(key.toString('latin1')) : this.#find(key)
-    const transaction: Transaction = {
+    const transaction: BlobTransaction = {
       get: async key => get(key),
       getEach: eachOf(get),
       has: async key => get(key) !== undefined,
@@ -113,7 +113,7 @@ function sent(value: unknown): unknown {
   return { ...JSON.parse(JSON.stringify(rest)), ...(data && { data }) }
 }
 
-function eachOf(find: (key: Buffer) => Buffer | undefined): View['getEach'] {
+function eachOf(find: (key: Buffer) => Buffer | undefined): BlobView['getEach'] {
   return async (keys, take) => {
     for (const [index, value] of keys.map(find).entries()) if (value) take(value, index)
   }

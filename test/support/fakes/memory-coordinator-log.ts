@@ -1,12 +1,12 @@
 import type { CoordinatorLog } from '../../../src/coordinator/coordinator-log.ts'
 import { KafkaError } from '../../../src/protocol/errors.ts'
 import {
-  isEnd,
+  isTransactionMarker,
   type LoggedEntry,
   type LoggedRecord,
-  type NewRecord,
+  type StateRecord,
 } from '../../../src/protocol/logged-entry.ts'
-import type { Producer } from '../../../src/protocol/record-batch.ts'
+import type { ProducerIdAndEpoch } from '../../../src/protocol/record-batch.ts'
 import type { TransactionEnd } from '../../../src/protocol/record-control.ts'
 
 /** A coordinator's log in memory. Tests can delay its appends or make them fail. */
@@ -33,7 +33,7 @@ export class MemoryCoordinatorLog implements CoordinatorLog {
   }
 
   get records(): LoggedRecord[] {
-    return this.batches.flat().filter((entry): entry is LoggedRecord => !isEnd(entry))
+    return this.batches.flat().filter((entry): entry is LoggedRecord => !isTransactionMarker(entry))
   }
 
   async *read(fromOffset: number): AsyncIterable<readonly LoggedEntry[]> {
@@ -43,7 +43,7 @@ export class MemoryCoordinatorLog implements CoordinatorLog {
     }
   }
 
-  async append(records: readonly NewRecord[], producer?: Producer): Promise<number> {
+  async append(records: readonly StateRecord[], producer?: ProducerIdAndEpoch): Promise<number> {
     if (this.#held !== null) await new Promise<void>(resolve => this.#held?.push(resolve))
     const { failure } = this
     this.failure = null
@@ -72,7 +72,7 @@ export class MemoryCoordinatorLog implements CoordinatorLog {
     this.startOffset = offset
   }
 
-  findFault({ producerId }: Producer): KafkaError | undefined {
+  validateAppend({ producerId }: ProducerIdAndEpoch): KafkaError | undefined {
     return this.fenced.has(producerId) ? new KafkaError('INVALID_PRODUCER_EPOCH') : undefined
   }
 

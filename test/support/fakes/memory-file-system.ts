@@ -2,10 +2,10 @@
 import { ipPrefixOf } from '../../../src/base/ip-address.ts'
 import { type FileSystemMachine, fileSystemMachine } from '../../../src/services/files/state/machine.ts'
 import {
-  type Answer,
-  type Caller,
+  type FileCaller,
+  type FileCommandResult,
   FileType,
-  type NewAttributes,
+  type NewFileAttributes,
 } from '../../../src/services/files/state/model.ts'
 import { MemoryBlobLog } from './memory-blob-log.ts'
 
@@ -15,9 +15,9 @@ type Input<Procedure extends (...all: never[]) => unknown> = Omit<Parameters<Pro
 type Success<Name extends keyof Queries> = Extract<Awaited<ReturnType<Queries[Name]>>, { status: 'OK' }>
 
 export class MemoryFileSystem extends MemoryBlobLog<FileSystemMachine> {
-  caller: Caller = { address: ipPrefixOf('10.0.0.1')!, uid: 0, gid: 0, groups: [] }
+  caller: FileCaller = { address: ipPrefixOf('10.0.0.1')!, uid: 0, gid: 0, groups: [] }
   /** Sends the last call of `send` again. */
-  repeat!: () => Promise<Answer>
+  repeat!: () => Promise<FileCommandResult>
   #calls = 0
 
   static async create(options: Partial<Input<Commands['initialize']>> = {}) {
@@ -31,9 +31,9 @@ export class MemoryFileSystem extends MemoryBlobLog<FileSystemMachine> {
     return this
   }
 
-  send<Name extends keyof Commands>(name: Name, input: Input<Commands[Name]>): Promise<Answer> {
+  send<Name extends keyof Commands>(name: Name, input: Input<Commands[Name]>): Promise<FileCommandResult> {
     const whole = { ...input, caller: this.caller, call: `call ${this.#calls++}` }
-    this.repeat = () => this.write(name, whole as never) as Promise<Answer>
+    this.repeat = () => this.write(name, whole as never) as Promise<FileCommandResult>
     return this.repeat()
   }
 
@@ -44,7 +44,7 @@ export class MemoryFileSystem extends MemoryBlobLog<FileSystemMachine> {
   }
 
   /** Creates a file, or a directory if the name ends with a slash. Returns its inode. */
-  async add(directory: number, name: string, attributes: NewAttributes = {}): Promise<number> {
+  async add(directory: number, name: string, attributes: NewFileAttributes = {}): Promise<number> {
     const type = name.endsWith('/') ? FileType.DIRECTORY : FileType.FILE
     return succeeded(await this.send('create', { directory, name: name.replace('/', ''), type, attributes }))
       .inode!

@@ -2,21 +2,21 @@
 import { silentLogger } from '../../../src/base/logger.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { KvError } from '../../../src/kv/errors.ts'
-import type { LimitValues } from '../../../src/kv/limits.ts'
+import type { KvLimitValues } from '../../../src/kv/limits.ts'
 import { Regions } from '../../../src/kv/regions/regions.ts'
-import { Region, type RegionOptions } from '../../../src/kv/replica/region.ts'
+import { RegionReplica, type RegionReplicaOptions } from '../../../src/kv/replica/region-replica.ts'
+import { KvSpaceMonitor } from '../../../src/kv/server/kv-space-monitor.ts'
 import { KvStore } from '../../../src/kv/server/kv-store.ts'
-import { StoreSpace } from '../../../src/kv/server/store-space.ts'
 import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
 import { storeLimits } from './store-limits.ts'
 
 export async function openMemoryRegion(
-  options: Partial<RegionOptions> = {},
-): Promise<{ readonly region: Region; readonly clock: ManualClock }> {
+  options: Partial<RegionReplicaOptions> = {},
+): Promise<{ readonly region: RegionReplica; readonly clock: ManualClock }> {
   const clock = new ManualClock()
-  const region = await Region.open({
+  const region = await RegionReplica.open({
     log: new MemoryRegionLog(),
     engine: openMemoryEngine(),
     clock,
@@ -31,9 +31,9 @@ export async function openMemoryRegion(
 
 /** Returns a store that limits the size and the operations of a transaction, and what else is given. */
 export function storeOf(
-  region: Region,
+  region: RegionReplica,
   clock: ManualClock,
-  values: Partial<LimitValues> = {},
+  values: Partial<KvLimitValues> = {},
   regions = neverSplit(region, clock),
 ): KvStore {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
@@ -43,12 +43,12 @@ export function storeOf(
     regions,
     limits,
     clock,
-    space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
+    space: new KvSpaceMonitor({ region, limits, clock, memberId: 1n, ...disk }),
   })
 }
 
 /** Returns the parts for regions of a store that has none. `memory-regions` has a store that is split. */
-function neverSplit(region: Region, clock: ManualClock): Regions {
+function neverSplit(region: RegionReplica, clock: ManualClock): Regions {
   const refuse = () => Promise.reject(new KvError('NO_LEADER'))
   const place = { leaderOf: () => 1, replicasOf: () => [1] }
   return new Regions({

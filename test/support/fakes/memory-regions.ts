@@ -4,8 +4,8 @@
  */
 import { silentLogger } from '../../../src/base/logger.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
-import { type Command, decodeCommand } from '../../../src/kv/machine/command.ts'
-import { Request } from '../../../src/kv/regions/messages.ts'
+import { decodeCommand, type KvCommand } from '../../../src/kv/machine/command.ts'
+import { RegionRequest } from '../../../src/kv/regions/messages.ts'
 import { Regions } from '../../../src/kv/regions/regions.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { decodeStored } from '../../../src/protocol/protobuf/protobuf-message.ts'
@@ -13,10 +13,10 @@ import { ManualClock } from './manual-clock.ts'
 import { openMemoryRegion, storeOf } from './memory-region.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
 
-export interface SentRequest extends Request {
+export interface SentRequest extends RegionRequest {
   readonly region: number
   /** The first command, if there is one. */
-  readonly command: Command | undefined
+  readonly command: KvCommand | undefined
 }
 
 type Interceptor = (request: SentRequest, serve: () => Promise<Buffer>) => Promise<Buffer> | undefined
@@ -88,7 +88,7 @@ export class MemoryRegions {
   async #open(): Promise<void> {
     const { clock } = this
     const call = (region: number, encoded: Buffer) => {
-      const request = decodeStored(Request, encoded)
+      const request = decodeStored(RegionRequest, encoded)
       const command = request.commands[0] && decodeCommand(request.commands[0])
       const serve = () => regions.serverOf(region)!.serve(encoded)
       for (const intercept of this.#interceptors) {

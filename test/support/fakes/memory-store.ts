@@ -1,9 +1,9 @@
 /** A key-value store in memory, with short ways to fill it, and counts of the work that its engine does. */
-import type { LimitValues } from '../../../src/kv/limits.ts'
-import { encodeCommand, type NewCommand } from '../../../src/kv/machine/command.ts'
-import type { Session } from '../../../src/kv/machine/sessions.ts'
+import type { KvLimitValues } from '../../../src/kv/limits.ts'
+import { encodeCommand, type NewKvCommand } from '../../../src/kv/machine/command.ts'
+import type { WriteSession } from '../../../src/kv/machine/sessions.ts'
 import { TxnRequest } from '../../../src/kv/messages.ts'
-import type { Region } from '../../../src/kv/replica/region.ts'
+import type { RegionReplica } from '../../../src/kv/replica/region-replica.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import {
   decodeMessage,
@@ -21,7 +21,7 @@ type NewTxn = EncodableMessage<typeof TxnRequest>
 export interface MemoryStoreOptions {
   readonly engine?: KeyValueEngine
   readonly log?: MemoryRegionLog
-  readonly limits?: Partial<LimitValues>
+  readonly limits?: Partial<KvLimitValues>
 }
 
 /** Returns the key with a number. Such keys have the order of their numbers. */
@@ -34,7 +34,7 @@ export function allOf(prefix = 'key/'): { readonly key: Buffer; readonly rangeEn
 
 export class MemoryStore {
   readonly store: KvStore
-  readonly region: Region
+  readonly region: RegionReplica
   readonly clock: ManualClock
   readonly log: MemoryRegionLog
 
@@ -64,7 +64,7 @@ export class MemoryStore {
   async fill(count: number, put: { value?: Buffer; lease?: bigint; prefix?: string } = {}): Promise<void> {
     const { prefix, ...fields } = put
     const together = (put.value?.length ?? 0) > 10_000 ? 1 : 100
-    const commands: NewCommand[] = []
+    const commands: NewKvCommand[] = []
     for (let first = 0; first < count; first += together) {
       const length = Math.min(together, count - first)
       const success = Array.from({ length }, (_, i) => ({
@@ -76,12 +76,12 @@ export class MemoryStore {
   }
 
   /** Writes commands straight to the log, and waits until they are applied. */
-  async commit(commands: readonly NewCommand[]): Promise<void> {
+  async commit(commands: readonly NewKvCommand[]): Promise<void> {
     await this.log.append(commands.map(one => ({ origin: Buffer.alloc(0), command: encodeCommand(one) })))
     await this.region.whenCurrent()
   }
 
-  transact(txn: NewTxn, session?: Session) {
+  transact(txn: NewTxn, session?: WriteSession) {
     return this.store.transact(decodeMessage(TxnRequest, encodeMessage(TxnRequest, txn)), session)
   }
 

@@ -3,7 +3,7 @@ import type { PartitionRules } from '../../../src/cluster/partitions/partition.t
 /** Rules that accept every valid batch unchanged. */
 export const PLAIN_RULES: PartitionRules = {
   batchBytesMax: 1 << 20,
-  inflatedRecordBytesMax: Number.POSITIVE_INFINITY,
+  decompressedRecordBytesMax: Number.POSITIVE_INFINITY,
   requireKeys: false,
   timestampBeforeMaxMs: Number.POSITIVE_INFINITY,
   timestampAfterMaxMs: Number.POSITIVE_INFINITY,

@@ -2,10 +2,10 @@
  * Simulates a replica of a group, for random walks (`raft-walk.ts`) and transcripts (`raft-script.ts`). Its
  * log is a list in memory. Its disk syncs only when the test says so.
  */
-import type { GroupLog } from '../../../src/cluster/raft/log-matching.ts'
-import type { Message, TermStart } from '../../../src/cluster/raft/message.ts'
-import type { HardState, Output } from '../../../src/cluster/raft/output.ts'
+import type { RaftLog } from '../../../src/cluster/raft/log-matching.ts'
+import type { RaftMessage, TermStart } from '../../../src/cluster/raft/raft-message.ts'
 import { RaftNode } from '../../../src/cluster/raft/raft-node.ts'
+import type { HardState, RaftOutput } from '../../../src/cluster/raft/raft-output.ts'
 import type { ReplicaId, Voters } from '../../../src/cluster/raft/voters.ts'
 import { LeaderEpochs } from '../../../src/storage/log/leader-epochs.ts'
 
@@ -18,7 +18,7 @@ export interface RaftRecord {
 
 /** A message, and the records that travel beside an append. */
 export interface Packet {
-  readonly message: Message
+  readonly message: RaftMessage
   readonly records: readonly (RaftRecord | null)[]
 }
 
@@ -53,8 +53,8 @@ export class Replica {
     this.group = new RaftNode(id, this.log, { term: 0, vote: null, voters })
   }
 
-  /** Carries out what the group asks for, in the order that `Output` prescribes. */
-  carryOut(output: Output | null, received?: Packet): void {
+  /** Carries out what the group asks for, in the order that `RaftOutput` prescribes. */
+  carryOut(output: RaftOutput | null, received?: Packet): void {
     if (!output) return
     const { log } = this
     if (output.truncateTo !== null) log.truncate(output.truncateTo)
@@ -145,7 +145,7 @@ export class Replica {
 }
 
 /** The log of a replica in memory: a list of records, and the epoch list that the broker uses. */
-export class RecordList implements GroupLog {
+export class RecordList implements RaftLog {
   records: (RaftRecord | null)[] = []
   epochs = new LeaderEpochs()
   startOffset = 0

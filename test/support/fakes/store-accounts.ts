@@ -3,19 +3,23 @@ import type { Clock } from '../../../src/base/clock.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { completeUserChanges } from '../../../src/cluster/controller/user-lifecycle.ts'
 import type { AccessChange } from '../../../src/cluster/metadata/access-records.ts'
-import { Metadata } from '../../../src/cluster/metadata/metadata.ts'
+import { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
 import { AccessCommand, decideAccess, type NewAccessCommand } from '../../../src/kv/access/access-command.ts'
-import type { Accounts } from '../../../src/kv/access/accounts.ts'
+import type { KvAccounts } from '../../../src/kv/access/kv-accounts.ts'
 import { LoginTokens } from '../../../src/kv/access/login-tokens.ts'
 import { decodeMessage, encodeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../../src/security/credentials.ts'
-import { type LoginOrigin, PasswordLogins, readBasic } from '../../../src/security/password-logins.ts'
+import {
+  type LoginOrigin,
+  PasswordAuthenticator,
+  parseBasicAuth,
+} from '../../../src/security/password-authenticator.ts'
 import { signedLoginsOn } from './signed-logins.ts'
 
-export class MemoryAccounts implements Accounts {
-  readonly metadata = new Metadata()
+export class MemoryAccounts implements KvAccounts {
+  readonly metadata = new MetadataImage()
   readonly access = this.metadata.storeAccess
-  readonly passwords: PasswordLogins
+  readonly passwords: PasswordAuthenticator
   readonly tokens: LoginTokens
   readonly #random = new SeededRandom(2)
   needsLogin = false
@@ -27,7 +31,7 @@ export class MemoryAccounts implements Accounts {
 
   constructor(clock: Clock, lifetimeMs = 300_000) {
     const { credentials } = this.metadata
-    this.passwords = new PasswordLogins({
+    this.passwords = new PasswordAuthenticator({
       credentials,
       clock,
       random: new SeededRandom(1),
@@ -75,7 +79,7 @@ export class MemoryAccounts implements Accounts {
   }
 
   async userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
-    const login = readBasic(authorization)
+    const login = parseBasicAuth(authorization)
     return login && (await this.hasPassword(login.user, login.password, origin)) ? login.user : undefined
   }
 
@@ -99,7 +103,7 @@ export class MemoryAccounts implements Accounts {
     return changes
   }
 
-  noteRefusal(user: string | undefined): void {
+  recordDenial(user: string | undefined): void {
     this.refused.push(user)
   }
 }

@@ -1,9 +1,9 @@
-import { Limits, type LimitValues } from '../../../src/kv/limits.ts'
+import { KvLimits, type KvLimitValues } from '../../../src/kv/limits.ts'
 
 /** Returns limits for a key-value store. Those that are not given are never reached. */
-export function storeLimits(values: Partial<LimitValues> = {}): Limits {
+export function storeLimits(values: Partial<KvLimitValues> = {}): KvLimits {
   const none = Number.POSITIVE_INFINITY
-  return new Limits({
+  return new KvLimits({
     requestBytes: none,
     requests: none,
     requestMemory: none,

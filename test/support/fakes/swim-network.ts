@@ -3,8 +3,13 @@
  * the seed determines everything. Tests and `npm run bench -- gossip` use it.
  */
 import { type Random, SeededRandom } from '../../../src/base/random.ts'
-import { type Message, NOBODY, type Report, type Status } from '../../../src/cluster/gossip/message.ts'
-import { type Output, Swim } from '../../../src/cluster/gossip/swim.ts'
+import { Swim, type SwimOutput } from '../../../src/cluster/gossip/swim.ts'
+import {
+  NO_NODE,
+  type SwimMessage,
+  type SwimReport,
+  type SwimStatus,
+} from '../../../src/cluster/gossip/swim-message.ts'
 
 export const PERIOD_MS = 1_000
 /** Time advances in these steps, and a message takes one of them. */
@@ -13,7 +18,7 @@ const STEP_MS = 10
 export interface Packet {
   readonly from: number
   readonly to: number
-  readonly message: Message
+  readonly message: SwimMessage
 }
 
 export class SwimNetwork {
@@ -41,12 +46,12 @@ export class SwimNetwork {
   /** Creates the members from 1 to `size`, which know each other. */
   constructor(size: number, seed: number) {
     this.#random = new SeededRandom(seed)
-    const reports = Array.from({ length: size }, (_, index): Report => {
-      return { nodeId: index + 1, incarnation: 0, status: 'alive', accuser: NOBODY, load: null }
+    const reports = Array.from({ length: size }, (_, index): SwimReport => {
+      return { nodeId: index + 1, incarnation: 0, status: 'alive', accuser: NO_NODE, load: null }
     })
-    const probe = { prober: NOBODY, target: NOBODY, sequence: 0 }
+    const probe = { prober: NO_NODE, target: NO_NODE, sequence: 0 }
     for (const { nodeId } of reports)
-      this.start(nodeId, 0).receive(NOBODY, { type: 'gossip', probe, reports }, 0)
+      this.start(nodeId, 0).receive(NO_NODE, { type: 'gossip', probe, reports }, 0)
   }
 
   /** Starts a process that knows nobody. */
@@ -61,7 +66,7 @@ export class SwimNetwork {
   }
 
   /** Passes an input to a member, and carries out its output. */
-  step(from: number, input: (member: Swim, now: number) => Output): void {
+  step(from: number, input: (member: Swim, now: number) => SwimOutput): void {
     const member = this.members.get(from)!
     const { messages, changed } = input(member, this.now)
     for (const { to, message } of messages) this.#packets.push({ from, to, message })
@@ -87,7 +92,7 @@ export class SwimNetwork {
   }
 
   /** Returns the members that run, and for which another one has this status. */
-  seeing(nodeId: number, status: Status): number[] {
+  seeing(nodeId: number, status: SwimStatus): number[] {
     const others = [...this.members].filter(([id]) => id !== nodeId && !this.hung.has(id))
     return others.filter(([, member]) => member.find(nodeId)?.status === status).map(([id]) => id)
   }

@@ -2,11 +2,15 @@
 import type { Clock } from '../../../src/base/clock.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { Users } from '../../../src/broker/authentication/users.ts'
-import type { Metadata } from '../../../src/cluster/metadata/metadata.ts'
+import type { MetadataImage } from '../../../src/cluster/metadata/metadata-image.ts'
 import type { Config } from '../../../src/settings/load.ts'
 import { ManualClock } from './manual-clock.ts'
 
-export function usersOf(config: Config, { credentials }: Metadata, clock: Clock = new ManualClock()): Users {
+export function usersOf(
+  config: Config,
+  { credentials }: MetadataImage,
+  clock: Clock = new ManualClock(),
+): Users {
   return new Users({
     config,
     settings: config,

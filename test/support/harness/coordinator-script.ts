@@ -14,13 +14,13 @@
  *     describe, records, delete      show the group, show the new records of the log, delete the group
  */
 import type { GroupCoordinator } from '../../../src/coordinator/group-coordinator.ts'
-import { readAssignment } from '../../../src/coordinator/groups/consumer/embedded-protocol.ts'
+import { readClassicAssignment } from '../../../src/coordinator/groups/consumer/embedded-protocol.ts'
 import {
   GROUP_SETTINGS,
   type GroupSettings,
   STREAMS_SETTINGS,
 } from '../../../src/coordinator/groups/group-settings.ts'
-import { alterShareOffsets } from '../../../src/coordinator/groups/share/share-requests.ts'
+import { serveAlterShareOffsets } from '../../../src/coordinator/groups/share/share-requests.ts'
 import type { ShareStateCalls } from '../../../src/coordinator/groups/share/share-states.ts'
 import type { ShareKey } from '../../../src/coordinator/share-state/share-state.ts'
 import { errorName, KafkaError } from '../../../src/protocol/errors.ts'
@@ -202,7 +202,7 @@ export class CoordinatorScript implements Stage {
       startOffset,
     }
     await this.coordinator
-      .shareOffsets(GROUP_ID, partition => alterShareOffsets(partition, GROUP_ID, [start]))
+      .shareOffsets(GROUP_ID, partition => serveAlterShareOffsets(partition, GROUP_ID, [start]))
       .catch(error => this.say(`alter: ${error.error}`))
   }
 
@@ -215,7 +215,7 @@ export class CoordinatorScript implements Stage {
     const { group } = this
     if (!group) return this.say('no group')
     const members = (await this.describe()).members.map(({ memberId, memberAssignment }) => {
-      const items = itemsOf(readAssignment(memberAssignment)!.assignedPartitions)
+      const items = itemsOf(readClassicAssignment(memberAssignment)!.assignedPartitions)
       return `, ${memberId.replace(/-.*/, '')} [${items.sort().join(' ')}]`
     })
     this.say(`${group.type} group, ${group.state}, epoch ${group.generation}${members.join('')}`)

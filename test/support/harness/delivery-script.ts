@@ -18,9 +18,9 @@ import {
   SharePartition,
 } from '../../../src/coordinator/delivery/share-partition.ts'
 import {
-  type Deliveries,
   DeliveryState,
-  mergeBatches,
+  mergeStateBatches,
+  type StateBatches,
 } from '../../../src/coordinator/delivery/state-batches.ts'
 import { KafkaError } from '../../../src/protocol/errors.ts'
 
@@ -55,7 +55,7 @@ export class DeliveryScript {
     },
   }
   log: LogBatch[] = []
-  stored: Deliveries = { startOffset: 0, deliveryCompleteCount: 0, stateBatches: [] }
+  stored: StateBatches = { startOffset: 0, deliveryCompleteCount: 0, stateBatches: [] }
   now = 0
   core = new SharePartition(this.stored, this.group, 0)
 
@@ -87,9 +87,9 @@ export class DeliveryScript {
     if (this.core.wakeAt <= this.now) this.core.tick(this.now)
   }
 
-  save(): Deliveries {
+  save(): StateBatches {
     const update = this.core.takeUpdate()
-    const stateBatches = mergeBatches(
+    const stateBatches = mergeStateBatches(
       [...this.stored.stateBatches, ...update.stateBatches],
       update.startOffset,
     )

@@ -12,8 +12,8 @@
  * - Records whose deletion a majority has stored are never served again.
  */
 import { SeededRandom } from '../../../src/base/random.ts'
-import type { Output } from '../../../src/cluster/raft/output.ts'
 import type { RaftNode } from '../../../src/cluster/raft/raft-node.ts'
+import type { RaftOutput } from '../../../src/cluster/raft/raft-output.ts'
 import type { ReplicaId, Voters } from '../../../src/cluster/raft/voters.ts'
 import { type Packet, Replica as RaftReplica } from '../fakes/raft-replica.ts'
 
@@ -173,7 +173,7 @@ export class RaftWalk {
   // --- One replica
 
   /** Carries out what a group asks for, sends its messages, and checks what must always hold. */
-  #carryOut(replica: Replica, output: Output | null): void {
+  #carryOut(replica: Replica, output: RaftOutput | null): void {
     replica.carryOut(output)
     this.#settle(replica)
   }

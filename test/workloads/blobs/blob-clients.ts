@@ -5,18 +5,18 @@
  *     start ─► run, with faults ─► check ─► clear
  */
 import { pause } from '../../../src/base/clock.ts'
-import { type BlobKind, type BlobStage, type RestoreCheck, rest } from '../environment.ts'
+import { type BlobEnvironment, type BlobKind, type RestoreCheck, rest } from '../environment.ts'
 
 export const NO_ANSWER = 'no answer'
 
 export abstract class BlobClients {
   abstract readonly counts: { written: number }
-  protected readonly stage: BlobStage
+  protected readonly stage: BlobEnvironment
   /** The name of the bucket, the volume or the file system. */
   protected readonly name: string
   #goesOn = () => false
 
-  constructor(stage: BlobStage, name: string) {
+  constructor(stage: BlobEnvironment, name: string) {
     this.stage = stage
     this.name = name
   }

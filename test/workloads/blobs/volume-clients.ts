@@ -2,21 +2,21 @@
  * Two machines that compete for a volume, and an operator who takes snapshots, rolls back and releases.
  * docs/internals/testing.md has the rules.
  */
-import { BLOCK_BYTES } from '../../../src/services/volumes/state/header.ts'
+import { VOLUME_BLOCK_BYTES } from '../../../src/services/volumes/state/header.ts'
 import { findMisfitIn } from '../../support/checkers/linearizability.ts'
 import { NbdClient } from '../../support/clients/nbd-client.ts'
-import type { BlobStage, RestoreCheck } from '../environment.ts'
+import type { BlobEnvironment, RestoreCheck } from '../environment.ts'
 import { BlobClients, NO_ANSWER } from './blob-clients.ts'
 
 /** A value fills half a block, so that some writes need a merge. The value 0 means zeros. */
-const HALF_BYTES = BLOCK_BYTES / 2
+const HALF_BYTES = VOLUME_BLOCK_BYTES / 2
 /** A connection has one request at a time in each lane. A lane is longer than a command. */
 const LANES = 3
 const LANE_HALVES = 40
 const HALVES = LANES * LANE_HALVES
 
 type Halves = readonly number[]
-type Volume = Awaited<ReturnType<BlobStage['volume']>>
+type Volume = Awaited<ReturnType<BlobEnvironment['volume']>>
 
 interface Connection {
   readonly holder: number

@@ -5,7 +5,7 @@
 import { createHmac } from 'node:crypto'
 import { pause } from '../../../src/base/clock.ts'
 import { MemorySink, type ReceivedRequest, type SinkAction } from '../../support/fakes/memory-sink.ts'
-import type { EventStage } from '../environment.ts'
+import type { EventEnvironment } from '../environment.ts'
 import type { Delivery } from './history.ts'
 
 const FAULTS: readonly SinkAction[] = [
@@ -26,14 +26,14 @@ const WORK_MS = 20
 export class FaultySink {
   /** The secret of the subscription, once it is known. */
   secret = ''
-  readonly #stage: EventStage
+  readonly #stage: EventEnvironment
   readonly #deliveries: Delivery[]
   /** How often each event is still to fail. */
   readonly #failures = new Map<number, number>()
   #sink: MemorySink | undefined
   #downUntilMs = 0
 
-  constructor(stage: EventStage, deliveries: Delivery[]) {
+  constructor(stage: EventEnvironment, deliveries: Delivery[]) {
     this.#stage = stage
     this.#deliveries = deliveries
   }

@@ -1,8 +1,8 @@
 /** Sends the requests of the workload, each to any broker and on a connection of its own. */
-import { withinTime } from '../../../src/base/clock.ts'
+import { withTimeout } from '../../../src/base/clock.ts'
 import { PortClient, type SentHeaders } from '../../support/clients/port-client.ts'
 import type { Actors } from '../actors.ts'
-import type { EventStage } from '../environment.ts'
+import type { EventEnvironment } from '../environment.ts'
 
 /** A client outlasts an election, and gives up on a node that stays paused. */
 const TIMEOUT_MS = 2_500
@@ -20,12 +20,12 @@ interface Call {
 }
 
 export class HttpCallers {
-  readonly #stage: EventStage
+  readonly #stage: EventEnvironment
   readonly #actors: Actors
   readonly #errors: string[]
 
   /** `errors` gets the responses that a client may never get. */
-  constructor(stage: EventStage, actors: Actors, errors: string[]) {
+  constructor(stage: EventEnvironment, actors: Actors, errors: string[]) {
     this.#stage = stage
     this.#actors = actors
     this.#errors = errors
@@ -36,7 +36,7 @@ export class HttpCallers {
     const client = this.#connect(port)
     const sent = body === undefined ? '' : JSON.stringify(body)
     const fetching = client.fetch(line, sent, { 'content-type': 'application/json', ...headers })
-    const response = await withinTime(this.#stage.clock, timeoutMs, fetching, LATE, 'call').catch(error => ({
+    const response = await withTimeout(this.#stage.clock, timeoutMs, fetching, LATE, 'call').catch(error => ({
       status: 503,
       body: String(error),
     }))
@@ -78,7 +78,7 @@ export class HttpCallers {
       if (status !== '200' && status !== '503')
         this.#errors.push(`a stream has the status ${status}: ${rest}`)
     }
-    await withinTime(this.#stage.clock, forMs, read(), LATE, 'follow').catch(this.#actors.note)
+    await withTimeout(this.#stage.clock, forMs, read(), LATE, 'follow').catch(this.#actors.note)
     isOpen = false
     void client.close()
   }

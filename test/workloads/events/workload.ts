@@ -8,7 +8,7 @@
  * changes keys, and a mirror copies some of them.
  */
 import { Actors } from '../actors.ts'
-import type { EventStage } from '../environment.ts'
+import type { EventEnvironment } from '../environment.ts'
 import { createTopic, readAll } from '../topics.ts'
 import { checkEvents } from './checker.ts'
 import { FaultySink } from './faulty-sink.ts'
@@ -34,7 +34,7 @@ const fromBase64 = (text: string) => String(Buffer.from(text, 'base64'))
 export class EventWorkload {
   readonly history = emptyHistory()
   readonly topic: string
-  readonly #stage: EventStage
+  readonly #stage: EventEnvironment
   readonly #actors: Actors
   readonly #callers: HttpCallers
   readonly #sinks: FaultySink[] = []
@@ -44,7 +44,7 @@ export class EventWorkload {
   #writes = 0
 
   /** The names of all topics, subscriptions and keys begin with `name`. */
-  constructor(stage: EventStage, name: string) {
+  constructor(stage: EventEnvironment, name: string) {
     this.#stage = stage
     this.topic = name
     this.#actors = new Actors(stage, this.history.errors)

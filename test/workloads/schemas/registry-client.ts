@@ -1,5 +1,5 @@
 /** Turns the requests of a history into calls of Confluent's REST API, and notes them with their answers. */
-import type { RegistryStage } from '../environment.ts'
+import type { RegistryEnvironment } from '../environment.ts'
 import type { Answer, Call, Request, SchemaHistory, Version } from './history.ts'
 
 type ApiRequest = Exclude<Request, { kind: 'put' }>
@@ -33,13 +33,13 @@ export function definitionOf(subject: string, name: string) {
 }
 
 export class RegistryClient {
-  readonly #stage: RegistryStage
+  readonly #stage: RegistryEnvironment
   readonly #history: SchemaHistory
   /** Why the last call had no answer. */
   lastError = 'none'
   #lastTime = 0
 
-  constructor(stage: RegistryStage, history: SchemaHistory) {
+  constructor(stage: RegistryEnvironment, history: SchemaHistory) {
     this.#stage = stage
     this.#history = history
   }

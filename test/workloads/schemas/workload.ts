@@ -17,7 +17,7 @@ import { SCHEMAS_TOPIC } from '../../../src/protocol/internal/topic-names.ts'
 import { Produce } from '../../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
 import { Actors } from '../actors.ts'
-import type { RegistryStage } from '../environment.ts'
+import type { RegistryEnvironment } from '../environment.ts'
 import { createTopic, readAll } from '../topics.ts'
 import { type Call, emptyHistory, type Send } from './history.ts'
 import { definitionOf, RegistryClient, SCHEMA_TYPES } from './registry-client.ts'
@@ -46,7 +46,7 @@ export class SchemaWorkload {
   readonly history = emptyHistory()
   /** The topic that demands schemas. */
   readonly topic: string
-  readonly #stage: RegistryStage
+  readonly #stage: RegistryEnvironment
   readonly #segmentMs: number
   readonly #actors: Actors
   readonly #registry: RegistryClient
@@ -59,7 +59,7 @@ export class SchemaWorkload {
   #running: Promise<unknown> | undefined
 
   /** The names of the topic and of all subjects begin with `name`. */
-  constructor(stage: RegistryStage, name: string) {
+  constructor(stage: RegistryEnvironment, name: string) {
     this.#stage = stage
     this.#segmentMs = SEGMENT_MS * (stage.pace ?? 1)
     this.topic = name

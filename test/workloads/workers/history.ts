@@ -4,7 +4,7 @@
  * All times are milliseconds of one monotonic clock. A broker has acted on a request at an unknown moment
  * after it was sent, and before its response was received.
  */
-import type { Outcome } from '../../../src/client/share/held-records.ts'
+import type { AcknowledgeOutcome } from '../../../src/client/share/held-records.ts'
 
 export interface Place {
   readonly partition: number
@@ -30,7 +30,7 @@ export interface Delivery extends Job {
 
 /** Without a confirmation or a refusal, nobody knows whether it counts. */
 export interface Acknowledgement {
-  readonly outcome: Outcome
+  readonly outcome: AcknowledgeOutcome
   readonly sentAt: number
   confirmedAt?: number
   isRefused?: boolean

@@ -7,27 +7,27 @@ import { pause } from '../../../src/base/clock.ts'
 import type { BrokerConnection } from '../../../src/client/broker-connection.ts'
 import { errorOf, requireSuccess } from '../../../src/client/error-response.ts'
 import { AcquiredReader } from '../../../src/client/share/acquired-records.ts'
-import type { Outcome } from '../../../src/client/share/held-records.ts'
+import type { AcknowledgeOutcome } from '../../../src/client/share/held-records.ts'
 import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { ShareAcknowledge } from '../../../src/protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../../src/protocol/messages/share-fetch.ts'
 import type { DecodedResponseOf } from '../../../src/protocol/schema.ts'
-import type { Stage } from '../environment.ts'
+import type { WorkloadEnvironment } from '../environment.ts'
 import type { Delivery, WorkerHistory } from './history.ts'
 
 export const LOCK_MS = 1_000
 
 /** The common parts of all workers. */
 export interface Crew {
-  readonly stage: Stage
+  readonly stage: WorkloadEnvironment
   readonly history: WorkerHistory
   readonly group: string
   readonly topic: string
   /** Whether the workers now behave well, so that the lag falls. */
   readonly isSettling: boolean
   /** Decides what becomes of the record at an offset, and after how many milliseconds. */
-  planFor(offset: number): { outcome: Outcome; workMs: number }
+  planFor(offset: number): { outcome: AcknowledgeOutcome; workMs: number }
 }
 
 export interface SessionOptions {
@@ -40,7 +40,7 @@ export interface SessionOptions {
 
 interface Held {
   readonly delivery: Delivery
-  readonly outcome: Outcome
+  readonly outcome: AcknowledgeOutcome
   readonly dueAt: number
   readonly renews: boolean
   /** The broker's timer does not end the lock before this time. */
@@ -118,7 +118,7 @@ export class Session {
     requireSuccess(response.errorCode, response.errorMessage)
     this.#noteAlive(sentAt, due)
     const parts = response.responses.flatMap(({ partitions }) => partitions)
-    for (const part of parts) this.#noteAnswer(part.partitionIndex, part.acknowledgeErrorCode, due)
+    for (const part of parts) this.#onAnswer(part.partitionIndex, part.acknowledgeErrorCode, due)
     const deliveries = (await Promise.all(parts.map(part => this.#receive(part, sentAt, maxRecords)))).flat()
     if (deliveries.length > 0) await this.#findTerms(deliveries)
     for (const { errorCode, errorMessage } of parts) requireSuccess(errorCode, errorMessage)
@@ -137,7 +137,7 @@ export class Session {
     requireSuccess(response.errorCode, response.errorMessage)
     this.#noteAlive(sentAt, due)
     for (const { partitionIndex, errorCode } of response.responses.flatMap(({ partitions }) => partitions)) {
-      this.#noteAnswer(partitionIndex, errorCode, due)
+      this.#onAnswer(partitionIndex, errorCode, due)
       // A late renewal succeeds too, if somebody else has finished the record.
       for (const one of errorCode === ErrorCode.NONE ? renewed : [])
         if (one.delivery.partition === partitionIndex && clock.mono() < one.lockedUntil)
@@ -177,7 +177,7 @@ export class Session {
     for (const one of [...this.#held, ...due]) one.delivery.heldUntil = Math.min(sentAt, one.lockedUntil)
   }
 
-  #noteAnswer(partition: number, errorCode: number, due: readonly Held[]): void {
+  #onAnswer(partition: number, errorCode: number, due: readonly Held[]): void {
     for (const { delivery } of due) {
       if (delivery.partition !== partition) continue
       if (errorCode === ErrorCode.NONE) delivery.acknowledgement!.confirmedAt = this.#crew.stage.clock.mono()

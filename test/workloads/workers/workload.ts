@@ -9,16 +9,16 @@
  */
 import { errorOf } from '../../../src/client/error-response.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../src/client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../../src/client/offsets.ts'
 import { Producer } from '../../../src/client/producer.ts'
-import type { Delivery as Lock, Outcome } from '../../../src/client/share/held-records.ts'
+import type { AcknowledgeOutcome, ShareDelivery as Lock } from '../../../src/client/share/held-records.ts'
 import { ShareConsumer } from '../../../src/client/share/share-consumer.ts'
-import { type Assignment, ShareMember } from '../../../src/client/share/share-member.ts'
+import { type ShareAssignment, ShareMember } from '../../../src/client/share/share-member.ts'
 import { DescribeShareGroupOffsets } from '../../../src/protocol/messages/describe-share-group-offsets.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
 import { TransactionalClient } from '../../support/clients/transactional-client.ts'
 import { Actors } from '../actors.ts'
-import type { Stage } from '../environment.ts'
+import type { WorkloadEnvironment } from '../environment.ts'
 import { configure, createTopic, partitionsOf, readAll } from '../topics.ts'
 import { type Delivery, emptyHistory, type WorkerHistory } from './history.ts'
 import { type Crew, LOCK_MS, Session } from './session.ts'
@@ -35,7 +35,15 @@ const WORKERS = ['a', 'b', 'c', 'd']
 const DELIVERY_LIMIT = 4
 /** Each record at a multiple of this offset always fails. */
 const POISON = 13
-const OUTCOMES: readonly Outcome[] = ['accept', 'accept', 'accept', 'accept', 'release', 'release', 'reject']
+const OUTCOMES: readonly AcknowledgeOutcome[] = [
+  'accept',
+  'accept',
+  'accept',
+  'accept',
+  'release',
+  'release',
+  'reject',
+]
 const PAUSE_MS = 200
 const LIFE_MS = 4_000
 /** The workers and the dead-letter topic may come this much later than the producers. */
@@ -44,7 +52,7 @@ const TRANSACTION_MS = 3_000
 const HEADER_PREFIX = '__dlq.errors.'
 
 export class WorkerWorkload implements Crew {
-  readonly stage: Stage
+  readonly stage: WorkloadEnvironment
   readonly history: WorkerHistory
   readonly group: string
   readonly topic: string
@@ -58,7 +66,7 @@ export class WorkerWorkload implements Crew {
   #running: Promise<unknown> | undefined
 
   /** The group and its topic have the name `name`. */
-  constructor(stage: Stage, name: string) {
+  constructor(stage: WorkloadEnvironment, name: string) {
     this.stage = stage
     this.group = name
     this.topic = name
@@ -126,7 +134,7 @@ export class WorkerWorkload implements Crew {
     }
   }
 
-  planFor(offset: number): { outcome: Outcome; workMs: number } {
+  planFor(offset: number): { outcome: AcknowledgeOutcome; workMs: number } {
     const { random } = this.stage
     const outcome = offset % POISON === 0 ? 'release' : OUTCOMES[random.below(OUTCOMES.length)]!
     const workMsMax = random.below(10) === 0 ? 3 * LOCK_MS : PAUSE_MS
@@ -199,8 +207,8 @@ export class WorkerWorkload implements Crew {
   async #work(client: KafkaClient, name: string): Promise<void> {
     const { clock, random } = this.stage
     const [worker, memberId] = [`${name}${++this.#names}`, newUuid(random)]
-    let assignment: Assignment = []
-    const assigned = (next: Assignment) => (assignment = next)
+    let assignment: ShareAssignment = []
+    const assigned = (next: ShareAssignment) => (assignment = next)
     const options = { group: this.group, topics: [this.topic], memberId, assigned, failed: this.#actors.note }
     const member = new ShareMember(client, options)
     try {
@@ -269,7 +277,7 @@ export class WorkerWorkload implements Crew {
       const offsets = await describeOffsets(client, this.group)
       const receivedAt = clock.mono()
       const places = partitionsOf(this.letterTopic, PARTITIONS)
-      const ends = this.#mayHaveLetterTopic ? await requireOffsets(client, places, Place.END) : []
+      const ends = this.#mayHaveLetterTopic ? await requireOffsets(client, places, OffsetSpec.END) : []
       for (const { partitionIndex: partition, startOffset: offset } of offsets)
         this.history.starts.push({ partition, offset, sentAt, receivedAt, letters: ends[partition] ?? 0 })
       const lags = offsets.map(({ lag }) => lag)

@@ -9,7 +9,7 @@ import { type Clock, nextTurn } from '../../clock.ts'
 import { HttpError } from '../../http/http.ts'
 import { type BodySource, refusalOf } from '../../http/http-exchange.ts'
 import type { Semaphore } from '../../semaphore.ts'
-import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
+import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
 
 /** The limits that the bodies of one server share. */
 export interface Http1Bodies {
@@ -80,7 +80,7 @@ export class Http1Body implements BodySource {
 
   async *readParts(): AsyncGenerator<Buffer> {
     const { clock } = this.#bodies
-    const stall = new StallWatch()
+    const stall = new StallMonitor()
     let position = 0
     const check = () => {
       stall.check(this.#wake !== undefined, position)

@@ -37,15 +37,15 @@ import {
   STREAMING_BYTES,
 } from '../../rpc.ts'
 import { Semaphore } from '../../semaphore.ts'
-import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
+import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
 import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
 import { faultHandlerOf, guardEmitter } from '../socket-guard.ts'
 import { afterTick } from '../time/real-time.ts'
 import { certificateSubjectOf } from '../tls-acceptor.ts'
+import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
-import { TinyPieces } from './tiny-pieces.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
@@ -96,7 +96,7 @@ export class Http1Server {
   readonly #turns: TurnQueue
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   readonly #paddings = new WeakMap<Socket, PaddingLimit>()
-  readonly #pieces: TinyPieces
+  readonly #pieces: ChunkFloodLimiter
   /** The connections of each address, the oldest first. */
   readonly #byAddress = new Map<string | undefined, Set<Socket>>()
   #server: Server | undefined
@@ -113,7 +113,7 @@ export class Http1Server {
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
     this.#budget = new TurnQueue(clock)
     this.#turns = new TurnQueue(clock)
-    this.#pieces = new TinyPieces(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
+    this.#pieces = new ChunkFloodLimiter(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
 
   get connectionsMax(): number {
@@ -184,7 +184,7 @@ export class Http1Server {
       const padding = this.#paddings.get(socket)
       padding?.expect(request)
       if ('transfer-encoding' in request.headers)
-        this.#pieces.watch(request, chunk => padding?.noteChunk(chunk))
+        this.#pieces.watch(request, chunk => padding?.recordChunk(chunk))
       const last = { url: request.url ?? '', isAnswered: false }
       this.#lastRequests.set(socket, last)
       response.once('finish', () => {
@@ -327,7 +327,7 @@ function sinkOf(
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
       if (target.write(framed ?? chunk)) return framed ? resolve() : afterTick(resolve)
-      const stall = new StallWatch()
+      const stall = new StallMonitor()
       const check = () => {
         stall.check(true, 0)
         if (stall.isDead || (stall.isStalled && account.isInTheWay)) response.destroy()

@@ -10,12 +10,12 @@ import type { GrpcServer } from '../../grpc/grpc-server.ts'
 import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../../http/http.ts'
 import type { Address, Listener } from '../../network.ts'
 import { admitSocket } from '../admitted-socket.ts'
-import { bindAddressOf } from '../name-cache.ts'
+import { bindAddressOf } from '../dns-cache.ts'
 import { NodeClock } from '../node-clock.ts'
 import { NodeNetwork } from '../node-network.ts'
 import { faultHandlerOf, guardAccept } from '../socket-guard.ts'
 import { TlsAcceptor } from '../tls-acceptor.ts'
-import { Evictions } from './evictions.ts'
+import { ConnectionEvictor } from './connection-evictor.ts'
 import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
 
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
@@ -110,7 +110,7 @@ function admission(
   acceptor: TlsAcceptor | undefined,
   accept: (socket: Socket, leave?: () => void) => Promise<void>,
 ): (accepted: Socket) => void {
-  const evictions = evicts && new Evictions(http1.connectionsMax, evicts.prefers)
+  const evictions = evicts && new ConnectionEvictor(http1.connectionsMax, evicts.prefers)
   return accepted => {
     const leave = admitSocket(accepted, admit)
     // The process has no descriptor to spare. This client has lost, but its next attempt finds one.

@@ -7,7 +7,7 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import type { TinyPieces } from './tiny-pieces.ts'
+import type { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 
 /** More than one read of a socket, and the headers and trailers of a request. */
 const PADDING_BYTES_MAX = 112 << 10
@@ -25,7 +25,7 @@ export class PaddingLimit {
   #bytes = 0
 
   /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
-  constructor(socket: Socket & { parser?: Parser }, pieces: TinyPieces) {
+  constructor(socket: Socket & { parser?: Parser }, pieces: ChunkFloodLimiter) {
     const { parser } = socket
     const slot = parser?.constructor.kOnExecute ?? -1
     const afterRead = parser?.[slot]
@@ -34,7 +34,7 @@ export class PaddingLimit {
       afterRead(parsed)
       if (typeof parsed !== 'number') return
       this.#bytes += parsed
-      if (this.#bytes > UNCOUNTED_BYTES_MAX) pieces.note(parsed / CHUNK_FRAME_BYTES)
+      if (this.#bytes > UNCOUNTED_BYTES_MAX) pieces.record(parsed / CHUNK_FRAME_BYTES)
       if (this.#bytes > PADDING_BYTES_MAX) socket.destroy()
     }
   }
@@ -45,7 +45,7 @@ export class PaddingLimit {
   }
 
   /** Makes room for a chunk of a body. The floor keeps a client from saving up room with tiny chunks. */
-  noteChunk({ length }: Buffer): void {
+  recordChunk({ length }: Buffer): void {
     this.#bytes = Math.max(this.#bytes - length - CHUNK_FRAME_BYTES, -PADDING_BYTES_MAX)
   }
 }

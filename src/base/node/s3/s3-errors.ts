@@ -33,7 +33,7 @@ const REMEDIES: Record<string, string> = {
 }
 
 /** Returns the error for the caller. `what` names the request. */
-export function explain(what: string, failure: S3Failure): ObjectStoreError {
+export function translateS3Error(what: string, failure: S3Failure): ObjectStoreError {
   if (failure instanceof ObjectStoreError) return failure
   const { name, code = '' } = failure
   const status = failure.$metadata?.httpStatusCode
@@ -50,6 +50,6 @@ export function explain(what: string, failure: S3Failure): ObjectStoreError {
 }
 
 /** Returns the error for a successful response that no S3 API would send, such as a web page. */
-export function notS3(what: string): ObjectStoreError {
+export function notS3Error(what: string): ObjectStoreError {
   return new ObjectStoreError('refused', `${what}: the response is not that of an S3 API; ${ENDPOINT}`)
 }

@@ -21,18 +21,18 @@ import {
 import { backoffMs } from '../../backoff.ts'
 import { freeNow } from '../../buffer-pool.ts'
 import { type Clock, TurnBudget } from '../../clock.ts'
-import { type BucketOptions, type Secret, urlOf } from '../../objects/bucket.ts'
+import { type BucketOptions, type BucketSecret, bucketUrlOf } from '../../objects/bucket.ts'
 import {
   type ByteRange,
-  isMissing,
+  isObjectMissing,
   type ListedObject,
   type ObjectStore,
   ObjectStoreError,
 } from '../../objects/object-store.ts'
-import { type StoreCall, StoreCalls, slicesOf } from '../../objects/store-calls.ts'
-import { DIAL_OPTIONS } from '../name-cache.ts'
+import { type ObjectStoreCall, ObjectStoreCalls, sliceBuffers } from '../../objects/object-store-calls.ts'
+import { DIAL_OPTIONS } from '../dns-cache.ts'
 import { nodeClock } from '../node-clock.ts'
-import { explain, notS3, type S3Failure } from './s3-errors.ts'
+import { notS3Error, type S3Failure, translateS3Error } from './s3-errors.ts'
 
 const ATTEMPTS_MAX = 3
 /** The mean wait before the second attempt. It is longer if the store asks us to slow down. */
@@ -50,16 +50,16 @@ export class S3ObjectStore implements ObjectStore {
   readonly #bucket: string
   readonly #root: string
   readonly #client: S3Client
-  readonly #calls: StoreCalls
+  readonly #calls: ObjectStoreCalls
   readonly #budget: TurnBudget
   #region: string
 
   constructor(options: BucketOptions, clock: Clock = nodeClock) {
     const { endpoint, credentials, caFile } = options
-    this.url = urlOf(options)
+    this.url = bucketUrlOf(options)
     this.#bucket = options.bucket
     this.#root = options.prefix && `${options.prefix}/`
-    this.#calls = new StoreCalls(clock, options.timeoutMs)
+    this.#calls = new ObjectStoreCalls(clock, options.timeoutMs)
     this.#budget = new TurnBudget(clock)
     this.#region = options.region || process.env.AWS_REGION || 'us-east-1'
     // Node lets a process end although an agent has idle connections.
@@ -89,7 +89,7 @@ export class S3ObjectStore implements ObjectStore {
     await this.#send('PUT', name, async ({ signal, progress }, what) => {
       // The socket asks for the next slice when it has sent the last one.
       function* slices() {
-        for (const slice of slicesOf(parts, SLICE_BYTES)) {
+        for (const slice of sliceBuffers(parts, SLICE_BYTES)) {
           progress()
           yield slice
         }
@@ -97,7 +97,7 @@ export class S3ObjectStore implements ObjectStore {
       const Body = Readable.from(slices(), { objectMode: false })
       const command = new PutObjectCommand({ ...input, Body })
       const { ETag } = await this.#client.send(command, { abortSignal: signal })
-      if (ETag === undefined) throw notS3(what)
+      if (ETag === undefined) throw notS3Error(what)
     })
   }
 
@@ -136,8 +136,8 @@ export class S3ObjectStore implements ObjectStore {
       next = await this.#send('LIST', prefix, async ({ signal }, what) => {
         const page = await this.#client.send(command, { abortSignal: signal })
         const token = page.NextContinuationToken
-        if (page.IsTruncated === undefined) throw notS3(what)
-        if (page.IsTruncated && (!token || token === command.input.ContinuationToken)) throw notS3(what)
+        if (page.IsTruncated === undefined) throw notS3Error(what)
+        if (page.IsTruncated && (!token || token === command.input.ContinuationToken)) throw notS3Error(what)
         for (const { Key = '', Size = 0 } of page.Contents ?? []) {
           const name = Key.slice(this.#root.length)
           // Consoles create empty objects that stand for folders.
@@ -153,7 +153,7 @@ export class S3ObjectStore implements ObjectStore {
     await this.#send('DELETE', name, ({ signal }) =>
       this.#client.send(new DeleteObjectCommand(this.#locate(name)), { abortSignal: signal }),
     ).catch(error => {
-      if (!isMissing(error)) throw error
+      if (!isObjectMissing(error)) throw error
     })
   }
 
@@ -168,7 +168,7 @@ export class S3ObjectStore implements ObjectStore {
 
   async #md5Of(parts: readonly Buffer[]): Promise<string> {
     const hash = createHash('md5')
-    for (const slice of slicesOf(parts, SLICE_BYTES)) {
+    for (const slice of sliceBuffers(parts, SLICE_BYTES)) {
       hash.update(slice)
       const pause = this.#budget.pause()
       if (pause) await pause
@@ -177,7 +177,7 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   /** Runs a request until it succeeds, a few times at most. Every request of this class can be repeated. */
-  async #send<T>(method: string, name: string, request: (call: StoreCall, what: string) => Promise<T>) {
+  async #send<T>(method: string, name: string, request: (call: ObjectStoreCall, what: string) => Promise<T>) {
     const what = `${method} ${this.url}/${name}`
     for (let attempt = 1; ; attempt++) {
       const signedFor = this.#region
@@ -185,7 +185,7 @@ export class S3ObjectStore implements ObjectStore {
         return await this.#calls.run(what, call => request(call, what))
       } catch (caught) {
         const failure = caught as S3Failure
-        const error = explain(what, failure)
+        const error = translateS3Error(what, failure)
         const region = failure.$response?.headers?.['x-amz-bucket-region'] ?? failure.Region
         if (region && /^[\w-]+$/.test(region)) this.#region = region
         // The SDK notes how far our clock is off, and signs the next request with the store's time.
@@ -208,7 +208,7 @@ function follows(name: string, after: string): boolean {
 
 /** Returns the keys for the next minute. So a new key in a file needs no restart. */
 async function readKeys(keys: NonNullable<BucketOptions['credentials']>, clock: Clock) {
-  const read = async (key: Secret) =>
+  const read = async (key: BucketSecret) =>
     typeof key === 'string' ? key : (await promises.readFile(key.file, 'utf8')).trim()
   try {
     const [accessKeyId, secretAccessKey] = [await read(keys.accessKeyId), await read(keys.secretAccessKey)]

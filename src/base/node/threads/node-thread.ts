@@ -4,7 +4,7 @@
  *
  * Invariant: a task that may have ended a thread, by using up its memory, never runs on the event loop.
  */
-import type { Task, Thread } from '../../thread.ts'
+import type { Thread, ThreadTask } from '../../thread.ts'
 import { TaskThread, ThreadLostError } from '../task-thread.ts'
 import { programOf } from './programs.ts'
 
@@ -21,7 +21,7 @@ export class NodeThread implements Thread {
     this.#thread = this.#create()
   }
 
-  async run<Input, Output>(task: Task<Input, Output>, input: Input): Promise<Output> {
+  async run<Input, Output>(task: ThreadTask<Input, Output>, input: Input): Promise<Output> {
     if (this.#isClosed) throw new ThreadLostError('it is closed')
     const thread = this.#thread
     try {

@@ -2,18 +2,18 @@
 import { ipPrefixOf } from '../../../base/ip-address.ts'
 import {
   type Acl,
+  AclOperation,
+  AclPermission,
+  aclCodeName,
   CLUSTER_NAME,
-  nameOf,
-  Operation,
   PatternType,
-  Permission,
   ResourceType,
 } from '../../../security/acl.ts'
 import type { AclFilter } from '../../../security/acl-filter.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { UsageError } from '../../failure.ts'
 
-export interface AclOptions extends ClusterOptions {
+export interface AclOptions extends ClusterFlags {
   allowPrincipal: string[]
   denyPrincipal: string[]
   allowHost: string[]
@@ -36,8 +36,8 @@ export function newRulesFrom(options: AclOptions): Acl[] {
   const resources = resourcesFrom(options)
   const operations = operationsFrom(options)
   const subjects = [
-    ...subjectsFrom(Permission.ALLOW, options.allowPrincipal, options.allowHost),
-    ...subjectsFrom(Permission.DENY, options.denyPrincipal, options.denyHost),
+    ...subjectsFrom(AclPermission.ALLOW, options.allowPrincipal, options.allowHost),
+    ...subjectsFrom(AclPermission.DENY, options.denyPrincipal, options.denyHost),
   ]
   if (resources.length === 0)
     throw new UsageError('acl create needs a resource: --topic, --group, --cluster, or another one')
@@ -64,17 +64,21 @@ export function newRulesFrom(options: AclOptions): Acl[] {
 /** Returns filters that select the rules which match all given options. */
 export function filtersFrom(options: AclOptions): AclFilter[] {
   const patternType = patternTypeFrom(options) ?? PatternType.ANY
-  const allowed = subjectsFrom(Permission.ALLOW, options.allowPrincipal, options.allowHost)
-  const denied = subjectsFrom(Permission.DENY, options.denyPrincipal, options.denyHost)
+  const allowed = subjectsFrom(AclPermission.ALLOW, options.allowPrincipal, options.allowHost)
+  const denied = subjectsFrom(AclPermission.DENY, options.denyPrincipal, options.denyHost)
   const anyResource = { resourceType: ResourceType.ANY, resourceName: null }
   const resources = orAny<Pick<AclFilter, 'resourceType' | 'resourceName'>>(
     resourcesFrom(options),
     anyResource,
   )
-  const subjects = orAny([...allowed, ...denied], { permission: Permission.ANY, principal: null, host: null })
+  const subjects = orAny([...allowed, ...denied], {
+    permission: AclPermission.ANY,
+    principal: null,
+    host: null,
+  })
   return resources.flatMap(resource =>
     subjects.flatMap(subject =>
-      orAny(operationsFrom(options), Operation.ANY).map(operation => ({
+      orAny(operationsFrom(options), AclOperation.ANY).map(operation => ({
         ...{ patternType, operation },
         ...resource,
         ...subject,
@@ -91,8 +95,8 @@ export function selectsAll(filters: readonly AclFilter[]): boolean {
       patternType === PatternType.ANY &&
       principal === null &&
       host === null &&
-      operation === Operation.ANY &&
-      permission === Permission.ANY,
+      operation === AclOperation.ANY &&
+      permission === AclPermission.ANY,
   )
 }
 
@@ -145,7 +149,7 @@ function requireAddress(host: string | null): string {
 }
 
 function operationsFrom({ operation }: AclOptions): number[] {
-  return operation.flatMap(text => text.split(',')).map(text => codeFrom(Operation, text, 'operation'))
+  return operation.flatMap(text => text.split(',')).map(text => codeFrom(AclOperation, text, 'operation'))
 }
 
 function patternTypeFrom({ resourcePatternType: text }: AclOptions): number | undefined {
@@ -163,5 +167,5 @@ function codeFrom(table: Readonly<Record<string, number>>, text: string, option:
 
 /** Returns the name of a code as users type it, such as `describe-configs`. */
 export function wordFor(table: Readonly<Record<string, number>>, code: number): string {
-  return nameOf(table, code).toLowerCase().replaceAll('_', '-')
+  return aclCodeName(table, code).toLowerCase().replaceAll('_', '-')
 }

@@ -6,38 +6,38 @@
 import type { Command } from 'commander'
 import { electLeaders } from '../../../client/admin/elections.ts'
 import { topicContents } from '../../../client/admin/log-dirs.ts'
-import { readPlaces } from '../../../client/admin/reassignments.ts'
-import type { TopicView } from '../../../client/cluster-view.ts'
+import { readPlacements } from '../../../client/admin/reassignments.ts'
+import type { KnownTopic } from '../../../client/cluster-view.ts'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
-import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
-import { copiesOf, type Move, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { copiesOf, type PartitionMove, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import type { LayoutBroker, PlacedPartition } from '../../../cluster/balance/replica-layout.ts'
 import { mayGrowWithVoters } from '../../../protocol/internal/topic-names.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
-import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
-import { executeMoves, type Moved } from '../../balance/execute-moves.ts'
-import { linesOf, summaryOf } from '../../balance/summary.ts'
-import { seeNodes } from '../../cluster-health.ts'
+import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
+import { executeMoves, type MovesResult } from '../../balance/execute-moves.ts'
+import { planSummaryLines, summaryOf } from '../../balance/summary.ts'
+import { probeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText, UsageError } from '../../failure.ts'
 import { parseCount, parseList } from '../../numbers.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, partitionsText, tableLines } from '../../output/table.ts'
-import { collect } from '../../repeated.ts'
+import { collectRepeated } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
-export interface PlanOptions extends ClusterOptions {
+export interface BalancePlanOptions extends ClusterFlags {
   dry?: boolean
   yes?: boolean
 }
 
-interface BalanceOptions extends PlanOptions {
+interface BalanceOptions extends BalancePlanOptions {
   replicas?: string
   without?: string
   topic: string[]
@@ -54,13 +54,13 @@ Examples:
   loggerhead cluster balance --replicas 3 --topic orders     change the replication factor of one topic`
 
 export function registerBalance(cluster: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('balance')
       .description('distribute partitions evenly over the brokers')
       .option('--replicas <count>', 'the number of replicas of each partition (default: as it is)')
       .option('--without <ids>', 'brokers that shall have no partitions, separated by commas')
-      .option('--topic <name>', 'only this topic; may be repeated', collect, [])
+      .option('--topic <name>', 'only this topic; may be repeated', collectRepeated, [])
       .option('--dry', 'show what would move without moving it')
       .option('--yes', 'do not ask'),
   )
@@ -82,7 +82,7 @@ export async function balance(
   const without = options.without === undefined ? [] : parseList(options.without, '--without')
   const topics =
     options.topic.length > 0 ? await requireTopics(client, options.topic) : await findTopics(client)
-  const partitions = await readPlaces(client, topics)
+  const partitions = await readPlacements(client, topics)
   const drained = (await readDrained(client)) ?? []
   const brokers = await findBrokers(client, topics, without, drained)
   if (drained.length > 0 && !options.json)
@@ -102,7 +102,7 @@ export async function balance(
     drained: isWhole ? without : [],
   })
   if (isDone && !isWhole)
-    await handBack(client, await readPlaces(client, await requireTopics(client, options.topic)))
+    await handBack(client, await readPlacements(client, await requireTopics(client, options.topic)))
 }
 
 /** Tells the cluster that its balancer may move these partitions, even if a person has placed them. */
@@ -119,7 +119,7 @@ async function handBack(client: KafkaClient, partitions: readonly PlacedPartitio
 interface Plan {
   /** The partitions before the moves. */
   readonly partitions: readonly PlacedPartition[]
-  readonly moves: readonly Move[]
+  readonly moves: readonly PartitionMove[]
   /** The brokers that shall have no partitions from now on. */
   readonly drained: readonly number[]
 }
@@ -131,10 +131,10 @@ interface Plan {
 export async function followPlan(
   client: KafkaClient,
   terminal: Terminal,
-  options: PlanOptions,
+  options: BalancePlanOptions,
   { partitions, moves: planned, drained }: Plan,
 ): Promise<boolean> {
-  const moves = inOrder(planned)
+  const moves = sortPartitions(planned)
   const copied = moves.filter(one => copiesOf(one).length > 0)
   const copiedTopics = [...new Set(copied.map(one => one.topic))]
   const { sizes } = await topicContents(client, copiedTopics, { countsKeys: false })
@@ -142,11 +142,17 @@ export async function followPlan(
   const value = (done: boolean) => ({ ...plan, moves, done })
   if (options.dry) {
     const each = moves.map(({ topic, partition, from, to }) => [`${topic}-${partition}`, `${from}`, `${to}`])
-    const lines = () => [...linesOf(plan), '', ...tableLines(['PARTITION', 'FROM', 'TO'], each)]
-    await printResult(terminal, options, value(false), moves.length > 0 ? lines : () => linesOf(plan))
+    const lines = () => [...planSummaryLines(plan), '', ...tableLines(['PARTITION', 'FROM', 'TO'], each)]
+    await printResult(
+      terminal,
+      options,
+      value(false),
+      moves.length > 0 ? lines : () => planSummaryLines(plan),
+    )
     return false
   }
-  if (moves.length > 0 && !(await isConfirmed(terminal, options, linesOf(plan), 'Move them?'))) return false
+  if (moves.length > 0 && !(await isConfirmed(terminal, options, planSummaryLines(plan), 'Move them?')))
+    return false
   // Otherwise, the cluster's balancer would fill these brokers again.
   await changeDrained(client, 'append', drained)
   const { left, blocked, failures } = await move(client, terminal, moves)
@@ -155,7 +161,7 @@ export async function followPlan(
   if (left > 0 || failures.length > 0) return false
   await requireInPlace(client, moves, drained)
   await printResult(terminal, options, value(true), () => [
-    moves.length > 0 ? `${partitionsText(moves.length)} moved.` : linesOf(plan)[0]!,
+    moves.length > 0 ? `${partitionsText(moves.length)} moved.` : planSummaryLines(plan)[0]!,
   ])
   return true
 }
@@ -166,38 +172,38 @@ export async function followPlan(
  */
 async function requireInPlace(
   client: KafkaClient,
-  moves: readonly Move[],
+  moves: readonly PartitionMove[],
   drained: readonly number[],
 ): Promise<void> {
-  const targets = new Map(moves.map(one => [keyOf(one), one.to]))
+  const targets = new Map(moves.map(one => [topicPartitionKey(one), one.to]))
   // The controller knows the end of a move before the other brokers do.
   const pauses = client.pauses()
   for (;;) {
     const misplaced = partitionsOf(await findTopics(client)).filter(one => {
-      const to = targets.get(keyOf(one)) ?? one.replicas
+      const to = targets.get(topicPartitionKey(one)) ?? one.replicas
       return to.join() !== one.replicas.join() || to.some(id => drained.includes(id))
     })
     if (misplaced.length === 0) return
     if (!(await pauses.next()))
       throw new InputError(
-        `${namesText(inOrder(misplaced).map(partitionName))}: not where the plan says, because somebody has cancelled a move or created a partition meanwhile; repeat this command`,
+        `${namesText(sortPartitions(misplaced).map(partitionName))}: not where the plan says, because somebody has cancelled a move or created a partition meanwhile; repeat this command`,
       )
   }
 }
 
 /** Returns all topics except the internal ones that are on every broker. */
-export async function findTopics(client: KafkaClient): Promise<TopicView[]> {
+export async function findTopics(client: KafkaClient): Promise<KnownTopic[]> {
   return (await client.refresh(null)).filter(({ name }) => !isOnEveryBroker(name))
 }
 
 /** Returns the brokers that can have partitions. */
 async function findBrokers(
   client: KafkaClient,
-  topics: readonly TopicView[],
+  topics: readonly KnownTopic[],
   without: readonly number[],
   drained: readonly number[],
-): Promise<Broker[]> {
-  const nodes = await seeNodes(client, topics)
+): Promise<LayoutBroker[]> {
+  const nodes = await probeNodes(client, topics)
   const unknown = without.find(id => !nodes.some(({ nodeId }) => nodeId === id))
   if (unknown !== undefined) throw new UsageError(`--without ${unknown}: there is no such broker`)
   const wanted = nodes.filter(({ nodeId }) => ![...without, ...drained].includes(nodeId))
@@ -207,7 +213,7 @@ async function findBrokers(
     throw new InputError(
       `broker ${lost.nodeId} cannot be reached: start it again, or give its partitions to others with --without ${lost.nodeId}`,
     )
-  return locate(
+  return locateBrokers(
     client,
     wanted.filter(({ isReached }) => isReached),
   )
@@ -215,7 +221,7 @@ async function findBrokers(
 
 function requireEnough(
   partitions: readonly PlacedPartition[],
-  brokers: readonly Broker[],
+  brokers: readonly LayoutBroker[],
   factor: number | undefined,
 ): void {
   const count = brokers.length
@@ -233,8 +239,12 @@ function requireEnough(
  * Moves partitions, waits for all moves in the cluster, and shows the progress. Sets the exit code to 1 if
  * not all have moved.
  */
-export async function move(client: KafkaClient, terminal: Terminal, moves: readonly Move[]): Promise<Moved> {
-  const progress = new Progress(terminal, client.clock)
+export async function move(
+  client: KafkaClient,
+  terminal: Terminal,
+  moves: readonly PartitionMove[],
+): Promise<MovesResult> {
+  const progress = new ProgressLine(terminal, client.clock)
   const watcher = {
     isStopped: false,
     progress: (left: number) =>
@@ -253,16 +263,16 @@ export async function move(client: KafkaClient, terminal: Terminal, moves: reado
   })
   for (const { topic, partition, error } of failures)
     terminal.note(`${topic}-${partition} does not move: ${kafkaText(error)}`)
-  if (blocked.length > 0) noteBlocked(terminal, blocked)
+  if (blocked.length > 0) warnBlocked(terminal, blocked)
   if (left > blocked.length)
     terminal.note(`${partitionsText(left)} left. The same command continues. Moves that have begun go on.`)
   if (left > 0 || failures.length > 0) terminal.exit(1)
   return { left, blocked, failures }
 }
 
-export function noteBlocked(terminal: Terminal, blocked: readonly TopicPartition[]): void {
+export function warnBlocked(terminal: Terminal, blocked: readonly TopicPartition[]): void {
   // A partition is there twice if an earlier call began to move it elsewhere.
-  const names = [...new Set(inOrder(blocked).map(({ topic, partition }) => `${topic}-${partition}`))]
+  const names = [...new Set(sortPartitions(blocked).map(({ topic, partition }) => `${topic}-${partition}`))]
   terminal.note(`${partitionsText(names.length)} cannot move without a leader: ${namesText(names)}`)
   terminal.note(
     'Start the brokers that have the copies. If they are lost for good, run loggerhead cluster recover. If no copy is left, loggerhead cluster recover --empty lets a partition begin again without records. Then repeat this command.',

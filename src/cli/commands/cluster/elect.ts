@@ -3,17 +3,17 @@
 import type { Command } from 'commander'
 import { electLeaders } from '../../../client/admin/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { inOrder } from '../../../client/topic-partition.ts'
+import { sortPartitions } from '../../../client/topic-partition.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, clusterAction } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, clusterAction } from '../../connect/cluster-flags.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions, withPartitionsOption } from '../../topic-names.ts'
 
-interface ElectOptions extends ClusterOptions, PartitionsOption {
+interface ElectOptions extends ClusterFlags, PartitionsOption {
   unclean?: boolean
   yes?: boolean
 }
@@ -60,5 +60,5 @@ async function elect(
   const outcomes = results.map(one =>
     one.error?.error === 'ELECTION_NOT_NEEDED' ? { ...one, error: undefined } : one,
   )
-  await printPartitionOutcomes(terminal, options, inOrder(outcomes))
+  await printPartitionOutcomes(terminal, options, sortPartitions(outcomes))
 }

@@ -3,13 +3,13 @@ import type { Command } from 'commander'
 import { listLogDirs, moveToLogDir } from '../../../client/admin/log-dirs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import {
-  type ClusterOptions,
+  type ClusterFlags,
   clusterAction,
   withClient,
-  withClusterOptions,
-} from '../../connect/cluster-options.ts'
+  withClusterFlags,
+} from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText } from '../../failure.ts'
-import { parseWhole } from '../../numbers.ts'
+import { parseNonNegative } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, namesText, partitionName, tableLines } from '../../output/table.ts'
@@ -26,9 +26,9 @@ export function registerLogDirs(cluster: Command, terminal: Terminal): void {
     .command('log-dirs')
     .description('show the log directories of brokers, and move replicas between them')
     .addHelpText('after', examples)
-  withClusterOptions(
+  withClusterFlags(
     logDirs.command('list').description('show the size and the free space of each log directory'),
-  ).action((options: ClusterOptions) =>
+  ).action((options: ClusterFlags) =>
     withClient(options, terminal, client => list(client, terminal, options)),
   )
   const command = logDirs
@@ -40,7 +40,7 @@ export function registerLogDirs(cluster: Command, terminal: Terminal): void {
   clusterAction(terminal, withPartitionsOption(command), move)
 }
 
-async function list(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+async function list(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
   const found = await listLogDirs(client)
   const values = found.map(one => ({ ...one, error: one.error?.error ?? null }))
   await printResult(terminal, options, values, () =>
@@ -63,9 +63,9 @@ async function move(
   client: KafkaClient,
   terminal: Terminal,
   topics: readonly string[],
-  options: ClusterOptions & PartitionsOption & { broker: string; to: string },
+  options: ClusterFlags & PartitionsOption & { broker: string; to: string },
 ): Promise<void> {
-  const broker = parseWhole(options.broker, '--broker')
+  const broker = parseNonNegative(options.broker, '--broker')
   const chosen = await requirePartitions(client, topics, options)
   const held = chosen.filter(({ replicas }) => replicas.includes(broker))
   if (held.length === 0) throw new InputError(`broker ${broker} has no replica of these partitions`)

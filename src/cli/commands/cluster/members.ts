@@ -1,24 +1,24 @@
 /** `loggerhead cluster members`: shows what one broker knows of all brokers through its links and gossip. */
 import type { Command } from 'commander'
-import { describeMembers, type Member } from '../../../client/cluster-members.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
-import { parseWhole } from '../../numbers.ts'
+import { type ClusterMemberView, describeMembers } from '../../../client/cluster-members.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
+import { parseNonNegative } from '../../numbers.ts'
 import { printResult } from '../../output/results.ts'
-import { bytesText, type Cell, pairLines, tableLines } from '../../output/table.ts'
+import { bytesText, pairLines, type TableCell, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-interface MembersOptions extends ClusterOptions {
+interface MembersOptions extends ClusterFlags {
   seenBy?: string
 }
 
 export function registerMembers(cluster: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('members')
       .description('show which brokers are alive according to gossip, and how busy they are')
       .option('--seen-by <id>', 'ask this broker instead of any'),
   ).action(async (options: MembersOptions) => {
-    const asked = options.seenBy === undefined ? undefined : parseWhole(options.seenBy, '--seen-by')
+    const asked = options.seenBy === undefined ? undefined : parseNonNegative(options.seenBy, '--seen-by')
     const view = await withClient(options, terminal, client => describeMembers(client, asked))
     await printResult(terminal, options, view, () => [
       ...pairLines([['SEEN BY', view.seenBy]]),
@@ -28,7 +28,7 @@ export function registerMembers(cluster: Command, terminal: Terminal): void {
   })
 }
 
-function rowOf({ id, status, link, load }: Member): Cell[] {
+function rowOf({ id, status, link, load }: ClusterMemberView): TableCell[] {
   return [
     id,
     status === 'alive' || status === null ? status : { alert: status },

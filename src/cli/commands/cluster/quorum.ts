@@ -1,17 +1,17 @@
 /** `loggerhead cluster quorum`: shows how far each node has followed the metadata of the cluster. */
 import type { Command } from 'commander'
 import { describeQuorum } from '../../../client/cluster-nodes.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 export function registerQuorum(cluster: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('quorum')
       .description('show which nodes vote on the metadata, and how much of it each has'),
-  ).action(async (options: ClusterOptions) => {
+  ).action(async (options: ClusterFlags) => {
     const quorum = await withClient(options, terminal, client => client.retry(() => describeQuorum(client)))
     await printResult(terminal, options, quorum, () => [
       ...pairLines([

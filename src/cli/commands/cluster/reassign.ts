@@ -1,17 +1,17 @@
 /** `loggerhead cluster reassign …`: moves partitions to the brokers that the user names. */
 import type { Command } from 'commander'
-import { findMoving, reassignPartitions } from '../../../client/admin/reassignments.ts'
+import { listReassignments, reassignPartitions } from '../../../client/admin/reassignments.ts'
 import { removeThrottle, setThrottle } from '../../../client/admin/throttle.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { inOrder, keyOf } from '../../../client/topic-partition.ts'
-import { copiesOf, type Move } from '../../../cluster/balance/plan.ts'
+import { sortPartitions, topicPartitionKey } from '../../../client/topic-partition.ts'
+import { copiesOf, type PartitionMove } from '../../../cluster/balance/plan.ts'
 import { readPlanFile } from '../../balance/plan-file.ts'
 import {
-  type ClusterOptions,
+  type ClusterFlags,
   clusterAction,
   withClient,
-  withClusterOptions,
-} from '../../connect/cluster-options.ts'
+  withClusterFlags,
+} from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseCount, parseList } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
@@ -21,14 +21,14 @@ import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions, withPartitionsOption } from '../../topic-names.ts'
 import { move } from './balance.ts'
 
-interface StartOptions extends ClusterOptions, PartitionsOption {
+interface StartOptions extends ClusterFlags, PartitionsOption {
   to?: string
   file?: string
   throttle?: string
   dry?: boolean
 }
 
-interface EndOptions extends ClusterOptions {
+interface EndOptions extends ClusterFlags {
   keepThrottle?: boolean
 }
 
@@ -59,10 +59,10 @@ export function registerReassign(cluster: Command, terminal: Terminal): void {
     .option('--throttle <bytes>', 'fill new replicas with at most this number of bytes per second')
     .option('--dry', 'show what would move without moving it')
   clusterAction(terminal, withPartitionsOption(starting), start)
-  withClusterOptions(reassign.command('list').description('list the partitions that are moving')).action(
-    (options: ClusterOptions) => withClient(options, terminal, client => list(client, terminal, options)),
+  withClusterFlags(reassign.command('list').description('list the partitions that are moving')).action(
+    (options: ClusterFlags) => withClient(options, terminal, client => list(client, terminal, options)),
   )
-  withClusterOptions(
+  withClusterFlags(
     reassign
       .command('wait')
       .description('wait until no partition is moving, and remove the throttle')
@@ -101,7 +101,12 @@ async function start(
     )
   }
   const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
-  await printPartitionOutcomes(terminal, options, inOrder(await reassignPartitions(client, wanted)), 'moving')
+  await printPartitionOutcomes(
+    terminal,
+    options,
+    sortPartitions(await reassignPartitions(client, wanted)),
+    'moving',
+  )
   if (rate !== undefined)
     terminal.note('the throttle stays until loggerhead cluster reassign wait removes it')
 }
@@ -110,7 +115,7 @@ async function movesFrom(
   client: KafkaClient,
   topics: readonly string[],
   options: StartOptions,
-): Promise<Move[]> {
+): Promise<PartitionMove[]> {
   const { to, file, partitions } = options
   if (to !== undefined && topics.length > 0 && file === undefined) {
     const brokers = parseList(to, '--to')
@@ -121,16 +126,18 @@ async function movesFrom(
     throw new UsageError('cluster reassign start needs either topics and --to, or only --file')
   const plan = await readPlanFile(file)
   const names = plan.map(({ topic }) => topic)
-  const present = new Map((await requirePartitions(client, names)).map(one => [keyOf(one), one.replicas]))
-  return inOrder(plan).map(({ topic, partition, replicas }) => {
-    const from = present.get(keyOf({ topic, partition }))
+  const present = new Map(
+    (await requirePartitions(client, names)).map(one => [topicPartitionKey(one), one.replicas]),
+  )
+  return sortPartitions(plan).map(({ topic, partition, replicas }) => {
+    const from = present.get(topicPartitionKey({ topic, partition }))
     if (!from) throw new InputError(`topic ${topic} has no partition ${partition}`)
     return { topic, partition, from, to: replicas }
   })
 }
 
-async function list(client: KafkaClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
-  const moving = inOrder(await findMoving(client))
+async function list(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
+  const moving = sortPartitions(await listReassignments(client))
   await printList(terminal, options, moving, 'no partition is moving', () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'REPLICAS', 'ADDING', 'REMOVING'],
@@ -153,13 +160,13 @@ async function cancel(
 ): Promise<void> {
   if (topics.length > 0 === Boolean(options.all))
     throw new UsageError('cluster reassign cancel needs either topics or --all')
-  const chosen = new Set((await requirePartitions(client, topics, options)).map(keyOf))
-  const moving = (await findMoving(client)).filter(one => chosen.has(keyOf(one)))
+  const chosen = new Set((await requirePartitions(client, topics, options)).map(topicPartitionKey))
+  const moving = (await listReassignments(client)).filter(one => chosen.has(topicPartitionKey(one)))
   const undone = moving.map(({ topic, partition }) => ({ topic, partition, nodes: null }))
-  const outcomes = inOrder(await reassignPartitions(client, undone))
+  const outcomes = sortPartitions(await reassignPartitions(client, undone))
   if (outcomes.length > 0) await printPartitionOutcomes(terminal, options, outcomes, 'cancelled')
   else await printResult(terminal, options, [], () => ['None of these partitions is moving.'])
-  const others = (await findMoving(client)).filter(one => !chosen.has(keyOf(one)))
+  const others = (await listReassignments(client)).filter(one => !chosen.has(topicPartitionKey(one)))
   if (others.length === 0) await endThrottle(client, terminal, options)
 }
 

@@ -7,20 +7,20 @@
 
 import type { Command } from 'commander'
 import { electLeaders } from '../../../client/admin/elections.ts'
-import { findMoving, targetOf } from '../../../client/admin/reassignments.ts'
+import { listReassignments, targetOf } from '../../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
-import { lacksMajority, seeNodes, votersLeft } from '../../cluster-health.ts'
+import { lacksMajority, probeNodes, votersLeft } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText, UsageError } from '../../failure.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-interface RecoverOptions extends ClusterOptions {
+interface RecoverOptions extends ClusterFlags {
   data?: string
   empty?: boolean
   follow?: string
@@ -38,7 +38,7 @@ Examples:
   loggerhead cluster recover --empty                       also for partitions of which no copy is left`
 
 export function registerRecover(cluster: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('recover')
       .description('go on without brokers or replicas that are lost for good, although they were a majority')
@@ -79,9 +79,9 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
   const stuck = await findStuck(client)
   const recoverable = stuck.filter(({ isReached }) => isReached || options.empty)
   const print = (recovered: readonly TopicPartition[], lines: readonly string[]) => {
-    const done = new Set(recovered.map(keyOf))
+    const done = new Set(recovered.map(topicPartitionKey))
     const value = stuck.map(({ topic, partition, left, lost }) => {
-      return { topic, partition, left, lost, recovered: done.has(keyOf({ topic, partition })) }
+      return { topic, partition, left, lost, recovered: done.has(topicPartitionKey({ topic, partition })) }
     })
     return printResult(terminal, options, value, () => lines)
   }
@@ -141,16 +141,18 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
     throw new InputError(
       'the cluster has no controller, because too few brokers with a whole copy of the metadata are running: start more of them. If they are lost for good, or all of them run, stop the others, and run loggerhead cluster recover --data DIR with the folder of one of them',
     )
-  const nodes = await seeNodes(client, topics)
+  const nodes = await probeNodes(client, topics)
   const reached = new Set(nodes.flatMap(({ nodeId, isReached }) => (isReached ? [nodeId] : [])))
   const isReached = (id: number) => reached.has(id)
-  const moving = new Map((await findMoving(client)).map(one => [keyOf(one), targetOf(one)]))
+  const moving = new Map(
+    (await listReassignments(client)).map(one => [topicPartitionKey(one), targetOf(one)]),
+  )
   const stuck = topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap((view): StuckPartition[] => {
       const { partition, leader, replicas } = view
       const left = votersLeft(view, isReached)
       const lost = replicas.filter(id => !left.includes(id))
-      const target = moving.get(keyOf({ topic, partition }))
+      const target = moving.get(topicPartitionKey({ topic, partition }))
       // Only the controller knows which replicas of a moving partition vote. It leaves a majority alone.
       const mayLackMajority = target ? leader < 0 && lost.length > 0 : lacksMajority(view, isReached)
       if (!mayLackMajority) return []
@@ -158,7 +160,7 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
       return [{ topic, partition, left, lost, isReached: replicas.some(isReached), factor }]
     }),
   )
-  return inOrder(stuck)
+  return sortPartitions(stuck)
 }
 
 function linesOf(stuck: readonly StuckPartition[], { empty }: RecoverOptions): string[] {

@@ -8,34 +8,34 @@
  */
 import type { Command } from 'commander'
 import { pause } from '../../../base/clock.ts'
-import { readPlaces } from '../../../client/admin/reassignments.ts'
+import { readPlacements } from '../../../client/admin/reassignments.ts'
 import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
-import { BROKER_LISTS } from '../../../cluster/metadata/metadata.ts'
+import { BROKER_LISTS } from '../../../cluster/metadata/metadata-image.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
-import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
-import { Leaderless } from '../../balance/leaderless.ts'
-import { readControllers, seeNodes } from '../../cluster-health.ts'
+import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
+import { LeaderlessMonitor } from '../../balance/leaderless-monitor.ts'
+import { probeNodes, readControllers } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
 import {
-  type ClusterOptions,
+  type ClusterFlags,
   clusterAction,
   withClient,
-  withClusterOptions,
-} from '../../connect/cluster-options.ts'
+  withClusterFlags,
+} from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
-import { parseList, parseWhole } from '../../numbers.ts'
+import { parseList, parseNonNegative } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { findTopics, followPlan, noteBlocked, type PlanOptions } from './balance.ts'
+import { type BalancePlanOptions, findTopics, followPlan, warnBlocked } from './balance.ts'
 
-interface DrainOptions extends PlanOptions {
+interface DrainOptions extends BalancePlanOptions {
   fewerReplicas?: boolean
   cancel?: boolean
 }
@@ -66,7 +66,7 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
       .addHelpText('after', examples),
     removeBrokers,
   )
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('drain')
       .description('move all partitions away from brokers, so that they can be removed')
@@ -98,7 +98,7 @@ export async function removeBrokers(
   client: KafkaClient,
   terminal: Terminal,
   list: string,
-  options: PlanOptions & { cancel?: boolean },
+  options: BalancePlanOptions & { cancel?: boolean },
 ): Promise<void> {
   const ids = parseList(list, 'broker')
   if (options.cancel) return cancel(client, terminal, ids, options)
@@ -144,8 +144,8 @@ async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise
 
 /** Waits until the controller has emptied some brokers. Returns false after Ctrl-C, or if it cannot. */
 async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly number[], total: number) {
-  const progress = new Progress(terminal, client.clock)
-  const leaderless = new Leaderless(client)
+  const progress = new ProgressLine(terminal, client.clock)
+  const leaderless = new LeaderlessMonitor(client)
   let isStopped = false
   const stopListening = terminal.onInterrupt(() => {
     isStopped = true
@@ -173,7 +173,7 @@ async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly 
     progress.end()
   })
   if (left.length === 0) return true
-  if (!isStopped) noteBlocked(terminal, left)
+  if (!isStopped) warnBlocked(terminal, left)
   terminal.note(
     `${partitionsText(left.length)} left. The cluster goes on moving them, and the same command ends the removal. To keep the broker: loggerhead cluster drain --cancel ${ids}`,
   )
@@ -245,8 +245,8 @@ async function cancel(client: KafkaClient, terminal: Terminal, ids: number[], op
 /** Returns all partitions, and the brokers that can take those of some others. Throws if there are none. */
 async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drain' | 'remove') {
   const topics = await findTopics(client)
-  const partitions = await readPlaces(client, topics)
-  const nodes = await seeNodes(client, topics)
+  const partitions = await readPlacements(client, topics)
+  const nodes = await probeNodes(client, topics)
   const unknown = ids.find(id => !nodes.some(({ nodeId }) => nodeId === id))
   if (unknown !== undefined)
     throw new InputError(
@@ -264,16 +264,16 @@ async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drai
     )
   const reached = others.filter(({ isReached }) => isReached)
   if (reached.length === 0) throw new InputError('no other broker is running that could take the partitions')
-  return { partitions, brokers: await locate(client, reached) }
+  return { partitions, brokers: await locateBrokers(client, reached) }
 }
 
 async function unregister(
   client: KafkaClient,
   terminal: Terminal,
   text: string,
-  options: ClusterOptions & { yes?: boolean },
+  options: ClusterFlags & { yes?: boolean },
 ): Promise<void> {
-  const id = parseWhole(text, 'broker')
+  const id = parseNonNegative(text, 'broker')
   const held = partitionsOf(await findTopics(client)).filter(({ replicas }) => replicas.includes(id))
   if (held.length > 0)
     throw new InputError(

@@ -6,12 +6,12 @@ import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { startBroker } from '../../../broker/broker.ts'
 import { levelNotes, NEWEST_LEVEL } from '../../../cluster/metadata/feature-level.ts'
-import { configOf } from '../../../embedded/broker-options.ts'
+import { brokerConfigOf } from '../../../embedded/broker-options.ts'
 
 /** Starts a broker of the next release on a data folder of this one. */
 async function startOld() {
   const disk = new MemoryDisk()
-  const config = configOf({ host: '127.0.0.1', dataDir: '/data' })
+  const config = brokerConfigOf({ host: '127.0.0.1', dataDir: '/data' })
   const options = { ...nodeWorld(), config, disk, logger: silentLogger }
   await (await startBroker(options)).close()
   const broker = await startBroker({ ...options, levels: NEXT_BUILD })

@@ -4,17 +4,17 @@ import { raiseFeature, readFeature } from '../../../client/admin/features.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { LEVEL_FEATURE, levelNotes } from '../../../cluster/metadata/feature-level.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { printResult } from '../../output/results.ts'
 import type { Terminal } from '../../terminal.ts'
 
-interface UpgradeOptions extends ClusterOptions {
+interface UpgradeOptions extends ClusterFlags {
   yes?: boolean
   dry?: boolean
 }
 
 export function registerUpgrade(cluster: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     cluster
       .command('upgrade')
       .description('use what a newer version of Loggerhead brings, after all brokers have that version')

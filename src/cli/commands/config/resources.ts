@@ -1,14 +1,14 @@
 /** `loggerhead config get` and `config set`: the settings of topics, brokers, groups and other resources. */
 import type { Command } from 'commander'
 import {
+  type AdminConfigResource,
+  type AdminResourceName,
+  AdminResourceType,
   alterConfigs,
-  type ConfigResource,
   describeConfigs,
-  type ResourceName,
-  ResourceType,
 } from '../../../client/admin/configs.ts'
 import { type ChangeOptions, changesFrom, withChangeOptions } from '../../config-changes.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
@@ -16,7 +16,7 @@ import { tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
-const TYPES = Object.keys(ResourceType).join(', ')
+const TYPES = Object.keys(AdminResourceType).join(', ')
 /** The name that users type in place of a broker id, to mean the settings that all brokers share. */
 const ALL_BROKERS = 'default'
 
@@ -38,8 +38,8 @@ export function registerGet(config: Command, terminal: Terminal): void {
     .argument('[settings...]', 'print only these settings')
     .option('--changed', 'print only settings that differ from the default')
     .addHelpText('after', examples)
-  withClusterOptions(command).action(
-    (type: string, name: string, settings: string[], options: ClusterOptions & { changed?: boolean }) =>
+  withClusterFlags(command).action(
+    (type: string, name: string, settings: string[], options: ClusterFlags & { changed?: boolean }) =>
       showConfigs(terminal, resourceFrom(type, name), settings, options),
   )
 }
@@ -52,17 +52,17 @@ export function registerSet(config: Command, terminal: Terminal): void {
     .argument('<name>', 'its name; for a broker its id, or default for all brokers')
     .argument('[settings...]', 'new values, each as name=value')
     .addHelpText('after', examples)
-  withClusterOptions(withChangeOptions(command)).action(
-    (type: string, name: string, settings: string[], options: ClusterOptions & ChangeOptions) =>
+  withClusterFlags(withChangeOptions(command)).action(
+    (type: string, name: string, settings: string[], options: ClusterFlags & ChangeOptions) =>
       changeConfigs(terminal, resourceFrom(type, name), settings, options),
   )
 }
 
 async function showConfigs(
   terminal: Terminal,
-  resource: ConfigResource,
+  resource: AdminConfigResource,
   settings: readonly string[],
-  options: ClusterOptions & { changed?: boolean },
+  options: ClusterFlags & { changed?: boolean },
 ): Promise<void> {
   await withClient(options, terminal, async client => {
     if (resource.type === 'topic') await requireTopics(client, [resource.name])
@@ -96,9 +96,9 @@ async function showConfigs(
 
 async function changeConfigs(
   terminal: Terminal,
-  resource: ConfigResource,
+  resource: AdminConfigResource,
   settings: readonly string[],
-  options: ClusterOptions & ChangeOptions,
+  options: ClusterFlags & ChangeOptions,
 ): Promise<void> {
   const changes = changesFrom(options, settings)
   const { dry = false } = options
@@ -113,10 +113,10 @@ async function changeConfigs(
   })
 }
 
-function resourceFrom(type: string, name: string): ConfigResource {
-  if (!Object.hasOwn(ResourceType, type)) throw new UsageError(`${type}: must be one of ${TYPES}`)
+function resourceFrom(type: string, name: string): AdminConfigResource {
+  if (!Object.hasOwn(AdminResourceType, type)) throw new UsageError(`${type}: must be one of ${TYPES}`)
   const isAllBrokers = type === 'broker' && name === ALL_BROKERS
   if (type.startsWith('broker') && !isAllBrokers && !/^\d{1,9}$/.test(name))
     throw new UsageError(`${type} ${name}: must be the id of a broker, or default for all brokers`)
-  return { type: type as ResourceName, name: isAllBrokers ? '' : name }
+  return { type: type as AdminResourceName, name: isAllBrokers ? '' : name }
 }

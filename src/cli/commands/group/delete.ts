@@ -3,9 +3,9 @@ import { deleteOffsets } from '../../../client/group-offsets.ts'
 import { deleteGroup, offsetsOfGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { deleteShareOffsets } from '../../../client/share/share-offsets.ts'
-import { inOrder, keyOf } from '../../../client/topic-partition.ts'
+import { sortPartitions, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { type DeleteOptions, mayDeleteNames } from '../../confirm.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { matchingGroups, requireGroup } from '../../group-names.ts'
 import { type NamedOutcome, printOutcomes, printPartitionOutcomes } from '../../output/outcomes.ts'
@@ -16,7 +16,7 @@ export async function removeGroups(
   client: KafkaClient,
   terminal: Terminal,
   given: readonly string[],
-  options: ClusterOptions & DeleteOptions,
+  options: ClusterFlags & DeleteOptions,
 ): Promise<void> {
   const names = options.regex ? await matchingGroups(client, given) : given
   if (options.dry && !options.regex) for (const name of names) await requireGroup(client, name)
@@ -30,17 +30,21 @@ export async function removeOffsets(
   client: KafkaClient,
   terminal: Terminal,
   group: string,
-  options: ClusterOptions & PartitionsOption & { topics: string },
+  options: ClusterFlags & PartitionsOption & { topics: string },
 ): Promise<void> {
   const { type } = await requireGroup(client, group)
   if (type === 'share' && options.partitions !== undefined)
     throw new InputError(`--partitions: ${group} is a share group, which can only forget whole topics`)
-  const chosen = new Set((await requirePartitions(client, options.topics.split(','), options)).map(keyOf))
-  const offsets = (await offsetsOfGroup(client, { group, type })).filter(one => chosen.has(keyOf(one)))
+  const chosen = new Set(
+    (await requirePartitions(client, options.topics.split(','), options)).map(topicPartitionKey),
+  )
+  const offsets = (await offsetsOfGroup(client, { group, type })).filter(one =>
+    chosen.has(topicPartitionKey(one)),
+  )
   if (offsets.length === 0)
     throw new InputError(
       `group ${group} has no offsets for these partitions: see loggerhead group describe ${group}`,
     )
   const remove = type === 'share' ? deleteShareOffsets : deleteOffsets
-  await printPartitionOutcomes(terminal, options, inOrder(await remove(client, group, offsets)))
+  await printPartitionOutcomes(terminal, options, sortPartitions(await remove(client, group, offsets)))
 }

@@ -1,12 +1,12 @@
 /** `loggerhead group describe`: shows the members, offsets and lag of groups. */
 import { partitionsOf } from '../../../client/cluster-view.ts'
-import { type DescribedGroup, offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
+import { type GroupDetails, offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { findEnds, findOffsets, Place } from '../../../client/offsets.ts'
-import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { findEndOffsets, findOffsets, OffsetSpec } from '../../../client/offsets.ts'
+import { type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { type Gap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { type OffsetGap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines } from '../../output/table.ts'
@@ -28,7 +28,7 @@ interface PartitionLag extends TopicPartition {
 }
 
 interface Description {
-  readonly group: DescribedGroup
+  readonly group: GroupDetails
   readonly partitions: readonly PartitionLag[]
   /** The sum of the lags that are known. */
   readonly totalLag: number
@@ -40,7 +40,7 @@ export async function describeGroups(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const descriptions: Description[] = []
   for (const name of names) descriptions.push(await describe(client, name))
@@ -52,19 +52,19 @@ export async function describeGroups(
 async function describe(client: KafkaClient, name: string): Promise<Description> {
   const group = await requireGroup(client, name)
   const committed = await offsetsOfGroup(client, group)
-  const offsets = new Map(committed.map(one => [keyOf(one), one]))
+  const offsets = new Map(committed.map(one => [topicPartitionKey(one), one]))
   // In a share group, a partition has no single owner.
   const owners = new Map(
     (group.type === 'share' ? [] : group.members).flatMap(member =>
-      member.assigned.map(one => [keyOf(one), member] as const),
+      member.assigned.map(one => [topicPartitionKey(one), member] as const),
     ),
   )
   const assigned = group.members.flatMap(member => member.assigned)
   const all = await wholeTopics(client, [...committed, ...assigned])
   const starts = await startsOf(client, all)
-  const ends = (await findEnds(client, all)).map(end => (end instanceof KafkaError ? undefined : end))
+  const ends = (await findEndOffsets(client, all)).map(end => (end instanceof KafkaError ? undefined : end))
   const partitions = all.map(({ topic, partition }, at) => {
-    const key = keyOf({ topic, partition })
+    const key = topicPartitionKey({ topic, partition })
     const { offset = null, lag = -1 } = offsets.get(key) ?? {}
     const [start, end, owner] = [starts[at]!, ends[at]?.offset ?? null, owners.get(key)]
     return {
@@ -81,9 +81,9 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
   })
   const totalLag = partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0)
   const existing = new Set(
-    partitionsOf(await client.refresh([...new Set(all.map(({ topic }) => topic))])).map(keyOf),
+    partitionsOf(await client.refresh([...new Set(all.map(({ topic }) => topic))])).map(topicPartitionKey),
   )
-  const unknown = partitions.filter(one => one.lag === null && existing.has(keyOf(one)))
+  const unknown = partitions.filter(one => one.lag === null && existing.has(topicPartitionKey(one)))
   return { group, partitions, totalLag, unknown }
 }
 
@@ -96,14 +96,18 @@ function lagOf(
   offset: number | null,
   start: number | null,
   end: number | null,
-  gaps?: readonly Gap[],
+  gaps?: readonly OffsetGap[],
 ): number | null {
   if (end === null) return null
   return offsetsBetween(Math.max(offset ?? 0, start ?? 0), end, gaps)
 }
 
 async function startsOf(client: KafkaClient, partitions: readonly TopicPartition[]) {
-  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.START }))
+  const questions = partitions.map(({ topic, partition }) => ({
+    topic,
+    partition,
+    timestamp: OffsetSpec.START,
+  }))
   const outcomes = await findOffsets(client, questions)
   return outcomes.map(outcome => (outcome instanceof KafkaError ? null : outcome))
 }

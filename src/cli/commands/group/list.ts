@@ -1,15 +1,15 @@
 /** `loggerhead group list`: lists the groups of all brokers. */
 import { listGroups } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { printList } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-export async function listAll(
+export async function printGroupList(
   client: KafkaClient,
   terminal: Terminal,
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const groups = await listGroups(client)
   await printList(terminal, options, groups, 'there are no such groups', () =>

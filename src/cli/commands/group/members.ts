@@ -1,8 +1,8 @@
 /**
  * Shows the members of a group in which the broker assigns, and finds those for which its rebalance waits.
  */
-import type { DescribedGroup, DescribedMember } from '../../../client/groups.ts'
-import type { Tasks } from '../../../client/streams-tasks.ts'
+import type { DescribedMember, GroupDetails } from '../../../client/groups.ts'
+import type { StreamsMemberTasks } from '../../../client/streams-tasks.ts'
 import type { TopicPartition } from '../../../client/topic-partition.ts'
 import { namesText, partitionName, tableLines } from '../../output/table.ts'
 
@@ -10,7 +10,7 @@ import { namesText, partitionName, tableLines } from '../../output/table.ts'
  * Returns the ids of the members for which a rebalance waits. A member keeps its old epoch until it has given
  * up what others will get. While there is such a member, the others can only wait, so they are not named.
  */
-export function awaitedMembers({ members, targetEpoch }: DescribedGroup): string[] {
+export function awaitedMembers({ members, targetEpoch }: GroupDetails): string[] {
   if (targetEpoch === undefined) return []
   const behind = members.filter(({ epoch }) => epoch !== targetEpoch)
   const awaited = behind.length > 0 ? behind : members.filter(member => targetOf(member) !== undefined)
@@ -18,7 +18,7 @@ export function awaitedMembers({ members, targetEpoch }: DescribedGroup): string
 }
 
 /** Returns a table of the members. It has the target of each member whose assignment differs from it. */
-export function memberLines({ type, members }: DescribedGroup): string[] {
+export function memberLines({ type, members }: GroupDetails): string[] {
   if (type === 'share') {
     return tableLines(
       ['MEMBER', 'CLIENT', 'HOST', 'SUBSCRIPTION', 'PARTITIONS'],
@@ -58,7 +58,7 @@ function targetOf({
   return items.join() === itemsOf(assigned, tasks).join() ? undefined : items
 }
 
-function itemsOf(partitions: readonly TopicPartition[], tasks: Tasks | undefined): string[] {
+function itemsOf(partitions: readonly TopicPartition[], tasks: StreamsMemberTasks | undefined): string[] {
   if (!tasks) return partitions.map(partitionName)
   return [
     ...tasks.active,

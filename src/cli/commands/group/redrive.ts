@@ -9,22 +9,22 @@ import { describeConfigs } from '../../../client/admin/configs.ts'
 import { listGroups, offsetsOfGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
+import { PartitionFetcher, type ReadBatch } from '../../../client/partition-fetcher.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
-import { type ReadBatch, Reader } from '../../../client/reader.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'
-import { keyOf } from '../../../client/topic-partition.ts'
+import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { recordBytes } from '../../../protocol/record-writer.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requirePartitions } from '../../topic-names.ts'
-import { letterOfGroup, Originals, type PlacedLetter } from './dead-letters.ts'
+import { deadLetterOfGroup, type GroupDeadLetter, OriginalRecords } from './dead-letters.ts'
 
-interface RedriveOptions extends ClusterOptions {
+interface RedriveOptions extends ClusterFlags {
   to?: string
   force?: boolean
   dry?: boolean
@@ -49,19 +49,21 @@ export async function redriveGroup(
     throw new InputError(`group ${group} has no dead-letter topic: ${LETTER_TOPIC} is not set`)
   if (options.to === setting.value) throw new InputError(`--to ${options.to}: that is the dead-letter topic`)
   const bookmark = `${group}.redrive`
-  const sent = new Map((await fetchShareOffsets(client, bookmark)).map(one => [keyOf(one), one.offset]))
+  const sent = new Map(
+    (await fetchShareOffsets(client, bookmark)).map(one => [topicPartitionKey(one), one.offset]),
+  )
   const bounds = await readBounds(client, await requirePartitions(client, [setting.value]))
   // The end is fixed now. Otherwise records that fail again would go round for ever.
   const positions = bounds.map(({ start, end, ...partition }) => ({
     ...partition,
-    offset: Math.max(start, sent.get(keyOf(partition)) ?? 0),
+    offset: Math.max(start, sent.get(topicPartitionKey(partition)) ?? 0),
     endOffset: end,
   }))
   // A user who may not move the bookmark must find out before the first record is sent.
   if (!options.dry) await alterShareOffsets(client, bookmark, positions)
   const topics = new Set((await fetchShareOffsets(client, group)).map(({ topic }) => topic))
   const redrive = new Redrive(client, terminal, { ...options, group, topics })
-  for await (const batch of new Reader(client, positions).batches()) {
+  for await (const batch of new PartitionFetcher(client, positions).batches()) {
     await redrive.send(batch)
     const { endOffset } = positions.find(({ partition }) => partition === batch.partition)!
     const offset = Math.min(batch.nextOffset, endOffset)
@@ -87,7 +89,7 @@ class Redrive {
   readonly #terminal: Terminal
   readonly #task: Task
   readonly #producer: Producer
-  readonly #originals: Originals
+  readonly #originals: OriginalRecords
   /** The places of the records so far. After a change of leader, a broker may write a letter twice. */
   readonly #seen = new Set<string>()
   readonly #checkedTargets = new Set<string>()
@@ -97,13 +99,13 @@ class Redrive {
     this.#terminal = terminal
     this.#task = task
     this.#producer = new Producer(client)
-    this.#originals = new Originals(client)
+    this.#originals = new OriginalRecords(client)
   }
 
   /** Resolves when the records of these letters are stored. */
   async send({ records }: ReadBatch): Promise<void> {
     const { group, topics, to } = this.#task
-    const letters = records.flatMap(record => letterOfGroup(record, group) ?? [])
+    const letters = records.flatMap(record => deadLetterOfGroup(record, group) ?? [])
     for (const { topic } of letters) if (topics.has(topic)) await this.#check(to ?? topic)
     for (const letter of letters) {
       const { topic, partition, offset } = letter
@@ -122,7 +124,7 @@ class Redrive {
   }
 
   /** Returns the reason if the letter cannot be sent. */
-  async #sendOne(letter: PlacedLetter): Promise<string | undefined> {
+  async #sendOne(letter: GroupDeadLetter): Promise<string | undefined> {
     const { group, topics, to, dry } = this.#task
     // Anybody who may write to the dead-letter topic chooses what a letter says.
     if (!topics.has(letter.topic)) return `${group} does not read this topic`

@@ -4,10 +4,10 @@ import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { commitOffsets, type PartitionOffset } from '../../../client/group-offsets.ts'
 import { offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { type OffsetPlace, offsetsAt, readBounds } from '../../../client/offsets.ts'
+import { offsetsAt, readBounds, type SeekTarget } from '../../../client/offsets.ts'
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
-import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { findGroup, requireGroup, unknownGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
@@ -16,7 +16,7 @@ import { parseOffsetRange } from '../../records/offset-range.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requirePartitions, requireTopics } from '../../topic-names.ts'
 
-interface SeekOptions extends ClusterOptions {
+interface SeekOptions extends ClusterFlags {
   to?: string
   toGroup?: string
   toFile?: string
@@ -45,8 +45,8 @@ export async function seekGroup(
   const wanted = place
     ? await offsetsOf(client, await partitionsFrom(client, name, options, before), place)
     : await offsetsFrom(client, options)
-  const offsets = inOrder(await withinBounds(client, terminal, onlyTopics(wanted, options)))
-  if (options.toGroup !== undefined) await noteSkipped(client, terminal, options.toGroup, offsets)
+  const offsets = sortPartitions(await withinBounds(client, terminal, onlyTopics(wanted, options)))
+  if (options.toGroup !== undefined) await warnSkipped(client, terminal, options.toGroup, offsets)
   const store = options.share || group?.type === 'share' ? alterShareOffsets : commitOffsets
   if (!options.dry) await store(client, name, offsets)
   await printMoves(terminal, options, before, offsets)
@@ -55,7 +55,7 @@ export async function seekGroup(
 /**
  * Returns the position that `--to` names, or undefined if the offsets come from a file or from another group.
  */
-function placeFrom({ to, toGroup, toFile }: SeekOptions, nowMs: number): OffsetPlace | undefined {
+function placeFrom({ to, toGroup, toFile }: SeekOptions, nowMs: number): SeekTarget | undefined {
   if ([to, toGroup, toFile].filter(one => one !== undefined).length !== 1)
     throw new UsageError('group seek needs one of --to, --to-group and --to-file')
   if (to === undefined) return undefined
@@ -80,7 +80,7 @@ async function partitionsFrom(
 async function offsetsOf(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
-  place: OffsetPlace,
+  place: SeekTarget,
 ): Promise<PartitionOffset[]> {
   const bounds = await readBounds(client, partitions)
   const offsets = await offsetsAt(client, bounds, place)
@@ -151,14 +151,14 @@ async function withinBounds(
 }
 
 /** Names the partitions that cannot be moved, because the other group has no offset to copy. */
-async function noteSkipped(
+async function warnSkipped(
   client: KafkaClient,
   terminal: Terminal,
   other: string,
   offsets: readonly PartitionOffset[],
 ): Promise<void> {
-  const copied = new Set(offsets.map(keyOf))
-  const skipped = (await wholeTopics(client, offsets)).filter(one => !copied.has(keyOf(one)))
+  const copied = new Set(offsets.map(topicPartitionKey))
+  const skipped = (await wholeTopics(client, offsets)).filter(one => !copied.has(topicPartitionKey(one)))
   if (skipped.length > 0)
     terminal.note(`not moved, because ${other} has no offset there: ${namesText(skipped.map(partitionName))}`)
 }
@@ -169,11 +169,11 @@ async function printMoves(
   before: readonly PartitionOffset[],
   offsets: readonly PartitionOffset[],
 ): Promise<void> {
-  const prior = new Map(before.map(one => [keyOf(one), one.offset]))
+  const prior = new Map(before.map(one => [topicPartitionKey(one), one.offset]))
   const moves = offsets.map(({ topic, partition, offset }) => ({
     topic,
     partition,
-    priorOffset: prior.get(keyOf({ topic, partition })) ?? null,
+    priorOffset: prior.get(topicPartitionKey({ topic, partition })) ?? null,
     offset,
   }))
   await printResult(terminal, options, moves, () =>

@@ -1,7 +1,7 @@
 /** `loggerhead kv auth …` */
 import { RpcError } from '../../../base/node/rpc-client.ts'
 import { authProcedures } from '../../kv/auth-procedures.ts'
-import { statusView } from '../../kv/auth-views.ts'
+import { authStatusView } from '../../kv/auth-views.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { badArguments } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
@@ -47,5 +47,5 @@ async function disable(session: KvSession, args: readonly string[]): Promise<voi
 async function showStatus(session: KvSession, args: readonly string[]): Promise<void> {
   refuseArguments(args, 'status')
   const client = await session.connect()
-  await session.print(statusView(await client.call(authProcedures.status, {})))
+  await session.print(authStatusView(await client.call(authProcedures.status, {})))
 }

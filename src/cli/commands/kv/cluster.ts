@@ -5,15 +5,15 @@ import {
   type EndpointHash,
   type EndpointHealth,
   type EndpointStatus,
+  endpointStatusView,
   hashView,
   healthView,
   membersView,
   movedView,
-  statusView,
 } from '../../kv/cluster-views.ts'
 import { procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { durationText, quote } from '../../kv/go-text.ts'
+import { goDurationText, goQuote } from '../../kv/go-text.ts'
 import { badArguments, KvFailure, shortReasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
 import { integerOption, isSerializable } from '../../kv/operations.ts'
@@ -90,7 +90,7 @@ async function healthOf(session: KvSession, endpoint: string): Promise<EndpointH
   const start = session.clock.mono()
   const result = (error?: string) => ({
     endpoint,
-    took: durationText(session.clock.mono() - start),
+    took: goDurationText(session.clock.mono() - start),
     error,
   })
   try {
@@ -134,7 +134,7 @@ async function showStatus(session: KvSession, _: readonly string[], options: End
   }
   const complaint = (endpoint: string, reason: string) =>
     `Failed to get the status of endpoint ${endpoint} (${reason})`
-  await session.print(statusView(await askEach(session, options, ask, complaint), session.isHex))
+  await session.print(endpointStatusView(await askEach(session, options, ask, complaint), session.isHex))
 }
 
 async function showHashes(
@@ -154,7 +154,7 @@ async function showHashes(
 
 async function defragment(session: KvSession, _: readonly string[], options: EndpointOptions): Promise<void> {
   const start = session.clock.mono()
-  const took = () => durationText(session.clock.mono() - start)
+  const took = () => goDurationText(session.clock.mono() - start)
   const ask = async (endpoint: string) => {
     const client = await session.connect([endpoint])
     await client.call(procedures.defragment, {})
@@ -169,7 +169,7 @@ async function moveLeader(session: KvSession, args: readonly string[]): Promise<
   const [id] = args
   if (id === undefined || args.length > 1) throw badArguments('move-leader command needs 1 argument')
   if (!/^[\da-f]{1,16}$/i.test(id))
-    throw badArguments(`${quote(id)} is no id of a member: see loggerhead kv member list`)
+    throw badArguments(`${goQuote(id)} is no id of a member: see loggerhead kv member list`)
   const targetId = BigInt(`0x${id}`)
   for (const endpoint of session.endpoints) {
     const client = await session.connect([endpoint])

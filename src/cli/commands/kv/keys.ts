@@ -3,18 +3,18 @@ import { pause } from '../../../base/clock.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { quote } from '../../kv/go-text.ts'
+import { goQuote } from '../../kv/go-text.ts'
 import { deleteView, putView, rangeView } from '../../kv/key-value-views.ts'
 import { badArguments } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
 import {
-  type DeleteOptions,
+  type DelOptions,
   deleteRequestOf,
   type GetOptions,
   type PutOptions,
   putRequestOf,
   rangeRequestOf,
-  withDeleteOptions,
+  withDelOptions,
   withGetOptions,
   withPutOptions,
 } from '../../kv/operations.ts'
@@ -27,7 +27,7 @@ export function addKeyCommands(kv: EtcdctlCommand, terminal: Terminal): void {
   withPutOptions(
     kv.addVerb('put', '<key> [value]', 'write a key; the value may come from standard input'),
   ).action(withSession(terminal, put))
-  withDeleteOptions(kv.addVerb('del', '<key> [range_end]', 'delete a key, or the keys of a range')).action(
+  withDelOptions(kv.addVerb('del', '<key> [range_end]', 'delete a key, or the keys of a range')).action(
     withSession(terminal, deleteKeys),
   )
 }
@@ -60,16 +60,12 @@ async function readAll(input: AsyncIterable<Buffer>): Promise<Buffer> {
 /** Time in which the user can interrupt the deletion of a range. */
 const WARNING_MS = 2000
 
-async function deleteKeys(
-  session: KvSession,
-  args: readonly string[],
-  options: DeleteOptions,
-): Promise<void> {
+async function deleteKeys(session: KvSession, args: readonly string[], options: DelOptions): Promise<void> {
   const request = deleteRequestOf(bytesOf(args), options)
   if (args.length === 2 && !options.range) {
     const [key, end] = args
     session.terminal.writeError(
-      `Warning: Keys between ${quote(key!)} and ${quote(end!)} will be deleted. Please interrupt the command within next 2 seconds to cancel. You can provide \`--range\` flag to avoid the delay.`,
+      `Warning: Keys between ${goQuote(key!)} and ${goQuote(end!)} will be deleted. Please interrupt the command within next 2 seconds to cancel. You can provide \`--range\` flag to avoid the delay.`,
     )
     await pause(new NodeClock({ keepsAlive: true }), WARNING_MS)
   }

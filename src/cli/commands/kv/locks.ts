@@ -5,7 +5,7 @@ import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { rangeView } from '../../kv/key-value-views.ts'
 import { badArguments, ExitCode, KvFailure } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { Mutex, observeTurns } from '../../kv/mutex.ts'
+import { EtcdMutex, observeElection } from '../../kv/mutex.ts'
 import { integerOption } from '../../kv/operations.ts'
 import type { Terminal } from '../../terminal.ts'
 
@@ -18,7 +18,7 @@ that of the program. Without a program, the lock is held until the command is st
 /** Time for which an election keeps the leadership of a process that has vanished. */
 const ELECTION_TTL = 60
 
-export function addTurnCommands(kv: EtcdctlCommand, terminal: Terminal): void {
+export function addLockCommands(kv: EtcdctlCommand, terminal: Terminal): void {
   kv.addVerb('lock', '<name> [program arguments]', 'take a lock, and run a program while it is held')
     .option('--ttl <seconds>', 'how long the lock lasts after this process has vanished (default: 10)')
     .addHelpText('after', lockExample)
@@ -39,7 +39,7 @@ async function lock(
   await holdMutex(session, wanted, program.length === 0 ? undefined : mutex => runHolding(mutex, program))
 }
 
-async function runHolding({ key, revision }: Mutex, program: readonly string[]): Promise<void> {
+async function runHolding({ key, revision }: EtcdMutex, program: readonly string[]): Promise<void> {
   const env = { ETCD_LOCK_KEY: key.toString(), ETCD_LOCK_REV: String(revision) }
   try {
     await runProgram(program, env)
@@ -59,7 +59,7 @@ async function elect(
     throw badArguments('elect takes one election name argument and an optional proposal argument')
   if (value === undefined) {
     if (!listen) throw badArguments('no proposal argument but -l not set')
-    for await (const answer of observeTurns(session, name)) await session.print(rangeView(answer, session))
+    for await (const answer of observeElection(session, name)) await session.print(rangeView(answer, session))
     throw new KvFailure('elect: observer lost')
   }
   if (listen) throw badArguments('proposal given but -l is set')
@@ -70,13 +70,13 @@ async function elect(
 async function holdMutex(
   session: KvSession,
   wanted: { name: string; value: string; ttl: number },
-  work: ((mutex: Mutex) => Promise<void>) | undefined,
+  work: ((mutex: EtcdMutex) => Promise<void>) | undefined,
 ): Promise<void> {
   const stop = Promise.withResolvers<never>()
   stop.promise.catch(() => {})
   const stopListening = session.terminal.onInterrupt(() => stop.reject(new Interruption('context canceled')))
   try {
-    const mutex = await Mutex.take(session, wanted, stop.promise)
+    const mutex = await EtcdMutex.take(session, wanted, stop.promise)
     try {
       if (work) await work(mutex)
       else await showAndWait(session, mutex, stop.promise)
@@ -91,7 +91,7 @@ async function holdMutex(
 class Interruption extends KvFailure {}
 
 /** Prints the key of a mutex. Resolves after Ctrl-C, and rejects if the mutex is lost. */
-async function showAndWait(session: KvSession, mutex: Mutex, stopped: Promise<never>): Promise<void> {
+async function showAndWait(session: KvSession, mutex: EtcdMutex, stopped: Promise<never>): Promise<void> {
   const client = await session.connect()
   await session.print(rangeView(await client.call(procedures.range, { key: mutex.key }), session))
   try {

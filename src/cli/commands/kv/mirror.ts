@@ -2,13 +2,13 @@
 import { Command } from 'commander'
 import type { DescribedMirror } from '../../../services/bus/mirror/definition.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../../connect/api-client.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { EVENT_BUS } from '../../connect/rest-servers.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-type Options = ClusterOptions & { readonly prefix?: string; readonly topic?: string }
+type Options = ClusterFlags & { readonly prefix?: string; readonly topic?: string }
 /** Returns the result as JSON and as text. */
 type Action = (bus: ApiClient, path: string, options: Options) => Promise<[object, string[]]>
 

@@ -1,18 +1,18 @@
 /** `loggerhead kv region …`: lists, splits, merges and moves the regions of the store. */
 import { Option } from 'commander'
 import { RpcError } from '../../../base/node/rpc-client.ts'
-import { Status } from '../../../kv/errors.ts'
+import { KvStatus } from '../../../kv/errors.ts'
 import type { DecodedMessage, EncodableMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { type Region, regionMessages } from '../../../services/etcd/grpc/loggerhead-services.ts'
+import { type RegionMessage, regionMessages } from '../../../services/etcd/grpc/loggerhead-services.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { quote } from '../../kv/go-text.ts'
+import { goQuote } from '../../kv/go-text.ts'
 import { badArguments, isUnimplemented, KvFailure } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import type { View } from '../../kv/output.ts'
+import type { EtcdctlView } from '../../kv/output.ts'
 import { bytesText, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-type Row = DecodedMessage<typeof Region>
+type Row = DecodedMessage<typeof RegionMessage>
 type Messages = typeof regionMessages
 
 const examples = `
@@ -105,23 +105,23 @@ async function call<Name extends keyof Messages>(
   } catch (error) {
     if (isUnimplemented(error))
       throw new KvFailure('this server has no regions: it is etcd, or an older version of Loggerhead')
-    if (!(error instanceof RpcError) || error.code === Status.DEADLINE_EXCEEDED) throw error
-    const isUnsure = isChange && error.code === Status.UNAVAILABLE
+    if (!(error instanceof RpcError) || error.code === KvStatus.DEADLINE_EXCEEDED) throw error
+    const isUnsure = isChange && error.code === KvStatus.UNAVAILABLE
     const advice = '; the change may still take effect, so look at loggerhead kv region list'
     throw new KvFailure(error.message + (isUnsure ? advice : ''))
   }
 }
 
 function idOf(text: string, kind: 'region' | 'broker'): number {
-  if (!/^\d{1,10}$/.test(text)) throw badArguments(`${quote(text)} is no id of a ${kind}`)
+  if (!/^\d{1,10}$/.test(text)) throw badArguments(`${goQuote(text)} is no id of a ${kind}`)
   return Number(text)
 }
 
 function keyText(key: Buffer, isHex: boolean): string {
-  return isHex ? key.toString('hex') : quote(key)
+  return isHex ? key.toString('hex') : goQuote(key)
 }
 
-function listView(regions: readonly Row[], isHex: boolean): View {
+function listView(regions: readonly Row[], isHex: boolean): EtcdctlView {
   const hasProblems = regions.some(({ problem }) => problem !== '')
   const headings = ['ID', 'FROM', 'TO', 'LEADER', 'REPLICAS', 'SIZE', ...(hasProblems ? ['PROBLEM'] : [])]
   const rows = regions.map(({ id, from, to, leaderId, replicas, bytes, problem }) => [

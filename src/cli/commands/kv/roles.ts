@@ -4,7 +4,7 @@ import { change, requireArguments } from '../../kv/access-change.ts'
 import { authProcedures } from '../../kv/auth-procedures.ts'
 import { namesView, revokedText, roleView } from '../../kv/auth-views.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { type KeyRange, keyRange } from '../../kv/key-range.ts'
+import { type EtcdctlRange, keyRange } from '../../kv/key-range.ts'
 import { badArguments } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -62,7 +62,7 @@ async function listRoles(session: KvSession, args: readonly string[]): Promise<v
   await session.print(namesView('roles', header, roles))
 }
 
-function rangeOf(keys: readonly string[], options: RangeOptions): KeyRange {
+function rangeOf(keys: readonly string[], options: RangeOptions): EtcdctlRange {
   return keyRange(
     keys.map(key => Buffer.from(key)),
     options,

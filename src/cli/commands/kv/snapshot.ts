@@ -5,7 +5,7 @@ import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { bytesText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
@@ -25,7 +25,7 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
     throw badArguments('snapshot save expects one argument <filename>')
   const client = await session.connect()
   const summary = { version: '' }
-  const progress = new Progress(session.terminal, new NodeClock())
+  const progress = new ProgressLine(session.terminal, new NodeClock())
   try {
     await writePrivateFile(path, blobsOf(client, summary, progress)).finally(() => progress.end())
   } catch (error) {
@@ -39,7 +39,7 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
 async function* blobsOf(
   client: EtcdClient,
   summary: { version: string },
-  progress: Progress,
+  progress: ProgressLine,
 ): AsyncGenerator<Buffer> {
   const conversation = client.converse(procedures.snapshot)
   conversation.send({})

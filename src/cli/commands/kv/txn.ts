@@ -4,7 +4,7 @@ import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { transactionView } from '../../kv/key-value-views.ts'
 import { badArguments } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { parseCompare, parseOperation, readPart } from '../../kv/transaction-input.ts'
+import { parseCompare, parseOperation, readTransactionPart } from '../../kv/transaction-input.ts'
 import type { Terminal } from '../../terminal.ts'
 import { linesOf } from '../../terminal.ts'
 
@@ -39,11 +39,11 @@ async function transact(
   }
   try {
     await prompt('compares:')
-    const compare = await readPart(lines, parseCompare)
+    const compare = await readTransactionPart(lines, parseCompare)
     await prompt('success requests (get, put, del):')
-    const success = await readPart(lines, parseOperation)
+    const success = await readTransactionPart(lines, parseOperation)
     await prompt('failure requests (get, put, del):')
-    const failure = await readPart(lines, parseOperation)
+    const failure = await readTransactionPart(lines, parseOperation)
     const client = await session.connect()
     const response = await client.call(procedures.transact, { compare, success, failure })
     await session.print(transactionView(response, session))

@@ -1,12 +1,12 @@
 /** `loggerhead kv watch` */
 import { ProgramError, runProgram } from '../../../base/node/foreground-process.ts'
 import { EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
-import { type DecodedWatchResponse, FollowedWatch, type WatchCreate } from '../../kv/followed-watch.ts'
-import { fromLatin1, quote } from '../../kv/go-text.ts'
-import { prefixRange } from '../../kv/key-range.ts'
+import { fromLatin1, goQuote } from '../../kv/go-text.ts'
+import { etcdctlPrefixRange } from '../../kv/key-range.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
 import { integerOption } from '../../kv/operations.ts'
+import { type DecodedWatchResponse, ResumingWatch, type WatchCreate } from '../../kv/resuming-watch.ts'
 import { splitArguments } from '../../kv/transaction-input.ts'
 import { eventName, watchView } from '../../kv/watch-view.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -66,7 +66,7 @@ function wishOf(
   const program = separator < 0 ? [] : args.slice(separator + 1)
   const { ETCDCTL_WATCH_KEY: envKey = '', ETCDCTL_WATCH_RANGE_END: envEnd = '' } = env
   if (envKey === '' && envEnd !== '') {
-    throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(envEnd)}`)
+    throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${goQuote(envEnd)}`)
   }
   if (envKey !== '' && named.length > 0)
     throw badArguments('bad number of arguments (found conflicting environment key)')
@@ -78,7 +78,7 @@ function wishOf(
   if (options.prefix && end !== undefined)
     throw badArguments('`range_end` and `--prefix` are mutually exclusive')
   const create = {
-    ...(options.prefix ? prefixRange(key) : { key, rangeEnd: end }),
+    ...(options.prefix ? etcdctlPrefixRange(key) : { key, rangeEnd: end }),
     startRevision: integerOption('rev', options.rev),
     prevKv: options.prevKv,
     progressNotify: options.progressNotify,
@@ -87,8 +87,8 @@ function wishOf(
 }
 
 /** Prints changes until the server cancels the watch. */
-async function follow(session: KvSession, { create, program }: Wish, watches: FollowedWatch[] = []) {
-  const watch = new FollowedWatch(session, create, true)
+async function follow(session: KvSession, { create, program }: Wish, watches: ResumingWatch[] = []) {
+  const watch = new ResumingWatch(session, create, true)
   watches.push(watch)
   for await (const answer of watch.answers()) await show(session, answer, program)
 }
@@ -96,7 +96,7 @@ async function follow(session: KvSession, { create, program }: Wish, watches: Fo
 /** Reads lines that begin watches, or ask all of them for progress. Ends with the input. */
 async function watchInteractively(session: KvSession): Promise<void> {
   const { terminal } = session
-  const watches: FollowedWatch[] = []
+  const watches: ResumingWatch[] = []
   const failed = Promise.withResolvers<never>()
   const obey = async () => {
     for await (const line of linesOf(terminal.input)) {
@@ -150,15 +150,15 @@ async function show(
   for (const { type, kv } of answer.events) {
     const env = {
       ETCD_WATCH_REVISION: String(revision),
-      ETCD_WATCH_EVENT_TYPE: quote(eventName(type)),
-      ETCD_WATCH_KEY: quote(kv?.key ?? ''),
-      ETCD_WATCH_VALUE: quote(kv?.value ?? ''),
+      ETCD_WATCH_EVENT_TYPE: goQuote(eventName(type)),
+      ETCD_WATCH_KEY: goQuote(kv?.key ?? ''),
+      ETCD_WATCH_VALUE: goQuote(kv?.value ?? ''),
     }
     try {
       await runProgram(program, env)
     } catch (error) {
       if (!(error instanceof ProgramError)) throw error
-      throw new KvFailure(`command [${program.map(quote).join(' ')}] error (${error.message})`)
+      throw new KvFailure(`command [${program.map(goQuote).join(' ')}] error (${error.message})`)
     }
   }
 }

@@ -6,17 +6,17 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type ConfigOptions, withSettingsOptions } from '../../config-options.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
 import { findOriginal, placeNewerGroups } from '../../restore/newer-groups.ts'
 import type { Terminal } from '../../terminal.ts'
-import { storeOfCluster, withStore } from './store-options.ts'
+import { objectStoreOfCluster, withObjectStore } from './object-store-flags.ts'
 
-interface AdoptOptions extends ClusterOptions, Pick<ConfigOptions, 'config' | 'set'> {
+interface AdoptOptions extends ClusterFlags, Pick<ConfigOptions, 'config' | 'set'> {
   force?: boolean
   discard?: boolean
   yes?: boolean
@@ -45,7 +45,7 @@ const REFUSED = [
 ]
 
 export function registerAdopt(remote: Command, terminal: Terminal): void {
-  withClusterOptions(
+  withClusterFlags(
     withSettingsOptions(remote.command('adopt'))
       .description('let a restored or copied cluster write to the bucket of its original, which is gone')
       .option('--discard', "keep only this cluster's records, and give up those that a clone has uploaded")
@@ -71,7 +71,7 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
   if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
-  const progress = new Progress(terminal, client.clock)
+  const progress = new ProgressLine(terminal, client.clock)
   const onProgress = (done: number, total: number) =>
     progress.show(() => ({ name: 'adopting', done, total, amountText: partitionsText }))
   const adopted = await adoptBucket(client, {
@@ -104,6 +104,8 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
 
 async function findSnapshot(client: KafkaClient, options: AdoptOptions) {
   if (options.discard) return undefined
-  const { url, endpoint } = await storeOfCluster(client)
-  return url ? withStore(url, { ...options, endpoint }, store => findOriginal(client, store)) : undefined
+  const { url, endpoint } = await objectStoreOfCluster(client)
+  return url
+    ? withObjectStore(url, { ...options, endpoint }, store => findOriginal(client, store))
+    : undefined
 }

@@ -3,28 +3,33 @@ import type { Command } from 'commander'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import type { ObjectStore } from '../../../base/objects/object-store.ts'
 import type { StoredPartition } from '../../../tiering/format/catalog.ts'
-import { checkArchive, type RemoteFinding } from '../../../tiering/format/check.ts'
+import { checkRemotePartition, type RemoteFinding } from '../../../tiering/format/check.ts'
 import { InputError } from '../../failure.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { describePartitions } from './list.ts'
-import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+import {
+  chosenPartitions,
+  type ObjectStoreFlags,
+  withObjectStore,
+  withObjectStoreFlags,
+} from './object-store-flags.ts'
 
-interface CheckOptions extends StoreOptions {
+interface CheckOptions extends ObjectStoreFlags {
   quick?: boolean
   json?: boolean
 }
 
 export function registerCheck(remote: Command, terminal: Terminal): void {
-  withStoreOptions(
+  withObjectStoreFlags(
     remote.command('check').description('check a store for damage; the exit code is 1 if there is any'),
   )
     .option('--quick', 'compare the names and sizes of pieces, and do not download them')
     .option('--json', 'print JSON')
     .action((url: string | undefined, options: CheckOptions) =>
-      withStore(url, options, store => check(store, terminal, options)),
+      withObjectStore(url, options, store => check(store, terminal, options)),
     )
 }
 
@@ -33,7 +38,7 @@ async function check(store: ObjectStore, terminal: Terminal, options: CheckOptio
   // A wrong URL must not look like a healthy store.
   if (partitions.length === 0) throw new InputError(`${store.url} has no topics`)
   const total = (await describePartitions(partitions)).reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
-  const progress = new Progress(terminal, new NodeClock())
+  const progress = new ProgressLine(terminal, new NodeClock())
   let done = 0
   const onBytes = (bytes: number) => {
     done += bytes
@@ -42,7 +47,10 @@ async function check(store: ObjectStore, terminal: Terminal, options: CheckOptio
   const findings: ReturnType<typeof describe>[] = []
   try {
     for (const stored of partitions)
-      for (const found of await checkArchive(stored.archive, { isQuick: options.quick === true, onBytes }))
+      for (const found of await checkRemotePartition(stored.archive, {
+        isQuick: options.quick === true,
+        onBytes,
+      }))
         findings.push(describe(stored, found, terminal.command))
   } finally {
     progress.end()

@@ -6,20 +6,25 @@ import type { Command } from 'commander'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import type { ObjectStore } from '../../../base/objects/object-store.ts'
 import { type FetchedRecords, readFetched } from '../../../client/fetched-records.ts'
-import type { OffsetPlace } from '../../../client/offsets.ts'
-import type { Archive } from '../../../tiering/format/archive.ts'
+import type { SeekTarget } from '../../../client/offsets.ts'
 import { newestManifest, type StoredPartition } from '../../../tiering/format/catalog.ts'
-import { readBatches } from '../../../tiering/format/check.ts'
-import type { Manifest, Piece } from '../../../tiering/format/manifest.ts'
+import { readPieceBatches } from '../../../tiering/format/check.ts'
+import type { Piece, RemoteManifest } from '../../../tiering/format/manifest.ts'
+import type { RemotePartition } from '../../../tiering/format/remote-partition.ts'
 import { InputError, UsageError } from '../../failure.ts'
-import { parseList, parseWhole } from '../../numbers.ts'
-import { END, type OffsetRange, parseOffsetRange } from '../../records/offset-range.ts'
+import { parseList, parseNonNegative } from '../../numbers.ts'
+import { type ConsumeRange, END, parseOffsetRange } from '../../records/offset-range.ts'
 import { RecordPrinter, styleFrom } from '../../records/record-printer.ts'
 import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, withPartitionsOption } from '../../topic-names.ts'
-import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+import {
+  chosenPartitions,
+  type ObjectStoreFlags,
+  withObjectStore,
+  withObjectStoreFlags,
+} from './object-store-flags.ts'
 
-interface DumpOptions extends StoreOptions, PartitionsOption {
+interface DumpOptions extends ObjectStoreFlags, PartitionsOption {
   offset: string
   format?: string
   num?: string
@@ -30,15 +35,15 @@ interface DumpOptions extends StoreOptions, PartitionsOption {
 
 /** A partition with its newest manifest. */
 interface Source {
-  readonly archive: Archive
-  readonly manifest: Manifest
+  readonly archive: RemotePartition
+  readonly manifest: RemoteManifest
 }
 
 export function registerDump(remote: Command, terminal: Terminal): void {
   const command = remote
     .command('dump')
     .description('print the records of a topic in a store, or its manifests')
-  withPartitionsOption(withStoreOptions(command))
+  withPartitionsOption(withObjectStoreFlags(command))
     .option('-o, --offset <offset>', 'where to start, and optionally where to end, as for consume', 'start')
     .option('-f, --format <format>', 'how to print a record, as for consume')
     .option('-n, --num <count>', 'exit after this number of records')
@@ -46,14 +51,14 @@ export function registerDump(remote: Command, terminal: Terminal): void {
     .option('--manifest', 'print the newest manifest of each partition, as JSON')
     .option('--json', 'print JSON')
     .action((url: string | undefined, options: DumpOptions) =>
-      withStore(url, options, store => dump(store, terminal, options)),
+      withObjectStore(url, options, store => dump(store, terminal, options)),
     )
 }
 
 async function dump(store: ObjectStore, terminal: Terminal, options: DumpOptions): Promise<void> {
   const clock = new NodeClock()
   const range = parseOffsetRange(options.offset, clock.wall())
-  const limit = parseWhole(options.num ?? '0', '--num') || Infinity
+  const limit = parseNonNegative(options.num ?? '0', '--num') || Infinity
   const printer = new RecordPrinter(terminal, clock, { limit, style: styleFrom(options) })
   try {
     for (const { archive } of await partitionsOf(store, options)) {
@@ -85,7 +90,7 @@ async function partitionsOf(store: ObjectStore, options: DumpOptions): Promise<S
 
 async function printRecords(
   source: Source,
-  { from, until = END }: OffsetRange,
+  { from, until = END }: ConsumeRange,
   printer: RecordPrinter,
   { readCommitted }: DumpOptions,
 ): Promise<void> {
@@ -103,7 +108,7 @@ async function printRecords(
   }
 }
 
-async function offsetAt({ archive, manifest }: Source, place: OffsetPlace): Promise<number> {
+async function offsetAt({ archive, manifest }: Source, place: SeekTarget): Promise<number> {
   const { startOffset, endOffset } = manifest
   if (place.at === 'offset') return Math.max(startOffset, place.offset)
   if (place.at !== 'time')
@@ -119,12 +124,12 @@ async function offsetAt({ archive, manifest }: Source, place: OffsetPlace): Prom
 }
 
 async function* recordsOf(
-  archive: Archive,
+  archive: RemotePartition,
   piece: Piece,
   from: number,
   isCommitted = false,
 ): AsyncGenerator<FetchedRecords> {
-  const bytes = await readBatches(archive, piece)
+  const bytes = await readPieceBatches(archive, piece)
   const aborted = isCommitted ? (await archive.index(piece)).aborted : []
   // A pass ends before a batch that it cannot decode. The next one throws its error.
   for (let next = Math.max(from, piece.startOffset), before = -1; before < next && next < piece.endOffset; ) {

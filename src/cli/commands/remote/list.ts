@@ -2,22 +2,27 @@
 import type { Command } from 'commander'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { isUnreadable, newestManifest, type StoredPartition } from '../../../tiering/format/catalog.ts'
-import { joinSpans, type Manifest, spansOf } from '../../../tiering/format/manifest.ts'
+import { joinSpans, type RemoteManifest, spansOf } from '../../../tiering/format/manifest.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, tableLines, timeText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { chosenPartitions, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+import {
+  chosenPartitions,
+  type ObjectStoreFlags,
+  withObjectStore,
+  withObjectStoreFlags,
+} from './object-store-flags.ts'
 
 const CONCURRENT_READS = 16
 const HEADINGS = ['TOPIC', 'ID', 'PARTITION', 'START', 'END', 'PIECES', 'SIZE', 'NEWEST RECORD']
 
 export function registerList(remote: Command, terminal: Terminal): void {
-  withStoreOptions(
+  withObjectStoreFlags(
     remote.command('list').description('show the partitions in a store, with offsets and sizes'),
   )
     .option('--json', 'print JSON')
-    .action((url: string | undefined, options: StoreOptions & { json?: boolean }) =>
-      withStore(url, options, async store => {
+    .action((url: string | undefined, options: ObjectStoreFlags & { json?: boolean }) =>
+      withObjectStore(url, options, async store => {
         const rows = await describePartitions(await chosenPartitions(store, options))
         await printResult(terminal, options, rows, () =>
           rows.length === 0 ? [`${store.url} has no topics`] : tableLines(HEADINGS, rows.map(cellsOf)),
@@ -45,7 +50,7 @@ export async function describePartitions(partitions: readonly StoredPartition[])
   return rows
 }
 
-function rowOf({ topic, partition }: StoredPartition, manifest: Manifest | undefined, error?: string) {
+function rowOf({ topic, partition }: StoredPartition, manifest: RemoteManifest | undefined, error?: string) {
   const whole = manifest && joinSpans(spansOf(manifest))
   return {
     topic: topic.name,

@@ -5,27 +5,32 @@ import { describeConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { createTopics, growTopics } from '../../../client/topics.ts'
 import { MOUNT_SOURCE } from '../../../cluster/metadata/tier-table.ts'
-import { ArchiveCache } from '../../../tiering/format/archive.ts'
-import { listPartitions, newestManifest, type StoredTopic } from '../../../tiering/format/catalog.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { listStoredPartitions, newestManifest, type StoredTopic } from '../../../tiering/format/catalog.ts'
+import { RemoteMetadataCache } from '../../../tiering/format/remote-partition.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import type { Terminal } from '../../terminal.ts'
-import { chosenTopics, type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+import {
+  chosenTopics,
+  type ObjectStoreFlags,
+  withObjectStore,
+  withObjectStoreFlags,
+} from './object-store-flags.ts'
 
-interface MountOptions extends StoreOptions, ClusterOptions {
+interface MountOptions extends ObjectStoreFlags, ClusterFlags {
   as?: string
   replicas?: string
 }
 
 export function registerMount(remote: Command, terminal: Terminal): void {
   const command = remote.command('mount').description("show topics of another cluster's store, read-only")
-  withClusterOptions(withStoreOptions(command))
+  withClusterFlags(withObjectStoreFlags(command))
     .option('--as <name>', 'the name of the mount (default: that of the topic)')
     .option('--replicas <count>', "the number of replicas of each partition (default: the broker's)")
     .action((url: string | undefined, options: MountOptions) =>
-      withStore(url, options, async store => {
+      withObjectStore(url, options, async store => {
         if (options.topic.length === 0) throw new UsageError('name the topics to mount with --topic')
         const topics = await chosenTopics(store, options)
         const twins = topics.filter(({ name }) => topics.filter(one => one.name === name).length > 1)
@@ -46,7 +51,7 @@ export function registerMount(remote: Command, terminal: Terminal): void {
 /** Creates the mount. If it exists, adds the partitions that its source has got since. */
 async function mount(client: KafkaClient, store: ObjectStore, topic: StoredTopic, options: MountOptions) {
   let [name, partitions] = [options.as ?? topic.name, 0]
-  for (const { archive } of await listPartitions(store, topic, new ArchiveCache())) {
+  for (const { archive } of await listStoredPartitions(store, topic, new RemoteMetadataCache())) {
     const manifest = await newestManifest(archive)
     name = options.as ?? manifest?.topic ?? name
     partitions = Math.max(partitions, manifest?.partitionCount ?? 0)

@@ -6,20 +6,25 @@ import type { ObjectStore } from '../../../base/objects/object-store.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { findKvParts } from '../../../tiering/format/cluster-snapshot.ts'
-import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
-import { Progress } from '../../output/progress.ts'
+import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, timeText } from '../../output/table.ts'
 import { parseTime } from '../../records/time-text.ts'
-import { collect, parsePair } from '../../repeated.ts'
-import type { Report, Snapshot } from '../../restore/plan.ts'
+import { collectRepeated, parsePair } from '../../repeated.ts'
+import type { RestoreReport, RestoreSnapshot } from '../../restore/plan.ts'
 import { restoreCluster } from '../../restore/restore.ts'
 import type { Terminal } from '../../terminal.ts'
-import { type StoreOptions, storeOfCluster, withStore, withStoreOptions } from './store-options.ts'
+import {
+  type ObjectStoreFlags,
+  objectStoreOfCluster,
+  withObjectStore,
+  withObjectStoreFlags,
+} from './object-store-flags.ts'
 
-interface RestoreOptions extends StoreOptions, ClusterOptions {
+interface RestoreOptions extends ObjectStoreFlags, ClusterFlags {
   snapshot?: string
   replicas?: string
   topicConfig: string[]
@@ -40,13 +45,18 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
   const command = remote
     .command('restore')
     .description('bring the topics of a lost cluster, or deleted records, back from the store')
-  withClusterOptions(withStoreOptions(command))
+  withClusterFlags(withObjectStoreFlags(command))
     .option('--snapshot <name>', 'the snapshot to use, if the store has several clusters')
     .option(
       '--replicas <count>',
       'the number of replicas of each partition (default: as before, if possible)',
     )
-    .option('--topic-config <name=value>', 'a setting for all restored topics; may be repeated', collect, [])
+    .option(
+      '--topic-config <name=value>',
+      'a setting for all restored topics; may be repeated',
+      collectRepeated,
+      [],
+    )
     .option('--as <name>', 'a new name for the one topic that --topic names')
     .option('--undelete', 'include deleted, expired and compacted records that the store still has')
     .option('--before <time>', 'ignore what was written to the store from this time on, such as -10m')
@@ -54,9 +64,9 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
     .option('--kv-file <file>', 'save the snapshot of the key-value store here, for loggerhead kv restore')
     .addHelpText('after', help)
     .action((url: string | undefined, options: RestoreOptions) =>
-      withStore(url, options, source =>
+      withObjectStore(url, options, source =>
         withClient(options, terminal, async client =>
-          withStore(await storeUrlOf(client), options, target =>
+          withObjectStore(await storeUrlOf(client), options, target =>
             restore({ client, source, target }, options, terminal),
           ),
         ),
@@ -65,7 +75,7 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
 }
 
 async function storeUrlOf(client: KafkaClient): Promise<string> {
-  const { url } = await storeOfCluster(client)
+  const { url } = await objectStoreOfCluster(client)
   if (url) return url
   throw new InputError(
     'the cluster has no store: start it with remote.log.storage.system.enable=true and loggerhead.remote.url',
@@ -83,7 +93,7 @@ async function restore(
     options.before === undefined ? undefined : parseTime(options.before, parts.client.clock.wall())
   if (options.before !== undefined && beforeMs === undefined)
     throw new UsageError(`--before ${options.before} is not a time, such as -10m or 2026-01-31T12:00:00Z`)
-  const progress = new Progress(terminal, parts.client.clock)
+  const progress = new ProgressLine(terminal, parts.client.clock)
   const { snapshot, ...report } = await restoreCluster({
     ...parts,
     topics: options.topic,
@@ -101,7 +111,7 @@ async function restore(
   await saveKv(parts.source, snapshot, { ...options, beforeMs }, report)
   await printResult(terminal, options, { snapshot: snapshot?.name ?? null, ...report }, () =>
     Object.entries(HEADINGS).flatMap(([list, heading]) => {
-      const lines = report[list as keyof Report].map(line => `  ${line}`)
+      const lines = report[list as keyof RestoreReport].map(line => `  ${line}`)
       return lines.length > 0 ? [heading, ...lines] : []
     }),
   )
@@ -110,9 +120,9 @@ async function restore(
 
 async function saveKv(
   source: ObjectStore,
-  snapshot: Snapshot | undefined,
+  snapshot: RestoreSnapshot | undefined,
   { kvFile, topic, beforeMs }: RestoreOptions & { beforeMs: number | undefined },
-  report: Report,
+  report: RestoreReport,
 ): Promise<void> {
   if (
     kvFile === undefined &&

@@ -1,13 +1,13 @@
 /** Turns the options of `loggerhead subscription` into requests. The bus checks their values. */
 import { type Command, Option } from 'commander'
 import { NodeClock } from '../../../base/node/node-clock.ts'
-import type { Range, SpecInput } from '../../../services/bus/push/schemas.ts'
+import type { ReplayRange, SubscriptionInput } from '../../../services/bus/push/schemas.ts'
 import { UsageError } from '../../failure.ts'
-import { parseCount, parseWhole } from '../../numbers.ts'
+import { parseCount, parseNonNegative } from '../../numbers.ts'
 import { parseTime, TIME_EXAMPLES } from '../../records/time-text.ts'
-import { collect } from '../../repeated.ts'
+import { collectRepeated } from '../../repeated.ts'
 
-export interface SpecOptions extends Pick<SpecInput, 'sink' | 'format' | 'ordering'> {
+export interface SpecOptions extends Pick<SubscriptionInput, 'sink' | 'format' | 'ordering'> {
   topic: string[]
   filter: string[]
   header: string[]
@@ -28,12 +28,12 @@ export function withSpecOptions(command: Command): Command {
     'whether an event waits for the one before it (default: none)',
   )
   return command
-    .option('-t, --topic <topic>', 'a topic to deliver; may be repeated', collect, [])
+    .option('-t, --topic <topic>', 'a topic to deliver; may be repeated', collectRepeated, [])
     .requiredOption('--sink <url>', 'the URL that gets each event with a POST')
     .option(
       '--filter <json>',
       'a condition such as {"prefix":{"type":"order."}}; may be repeated',
-      collect,
+      collectRepeated,
       [],
     )
     .option('--from <time>', 'earliest, latest, or a time such as -2h (default: latest)')
@@ -43,7 +43,7 @@ export function withSpecOptions(command: Command): Command {
     .option('--sink-timeout <duration>', 'the time for one attempt (default: 15s)')
     .option('--concurrency <count>', 'the most requests at the same time (default: 16)')
     .option('--rate <count>', 'the most requests in a second (default: no limit)')
-    .option('-H, --header <name:value>', 'a header for each request; may be repeated', collect, [])
+    .option('-H, --header <name:value>', 'a header for each request; may be repeated', collectRepeated, [])
     .option('--dead-letter-topic <topic>', 'where the events go that fail for good (default: dlq.NAME)')
     .option('--no-dead-letter-topic', 'drop such events')
 }
@@ -56,7 +56,7 @@ export function withRangeOptions(command: Command): Command {
     .option('-p, --partition <number>', 'only this partition')
 }
 
-export function specOf(options: SpecOptions): SpecInput {
+export function specOf(options: SpecOptions): SubscriptionInput {
   const { topic: topics, sink, format, ordering, from, retry, concurrency, rate, deadLetterTopic } = options
   if (topics.length === 0) throw new UsageError('name at least one topic with --topic')
   if (rate !== undefined && !(Number(rate) > 0))
@@ -77,16 +77,16 @@ export function specOf(options: SpecOptions): SpecInput {
   }
 }
 
-export function rangeOf({ from, to, topic, partition }: RangeOptions): Range {
+export function subscriptionRangeOf({ from, to, topic, partition }: RangeOptions): ReplayRange {
   const placeOf = (text: string | undefined, option: string) => {
     if (text === undefined) return undefined
     if (!/^\d+$/.test(text)) return timeOf(text === 'earliest' ? '1970-01-01' : text, option)
     if (partition === undefined) throw new UsageError(`${option} ${text}: an offset needs --partition`)
-    return parseWhole(text, option)
+    return parseNonNegative(text, option)
   }
   return {
     topic,
-    partition: partition === undefined ? undefined : parseWhole(partition, '--partition'),
+    partition: partition === undefined ? undefined : parseNonNegative(partition, '--partition'),
     from: placeOf(from, '--from'),
     to: placeOf(to, '--to'),
   }

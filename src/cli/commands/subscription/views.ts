@@ -1,7 +1,7 @@
 /** Writes subscriptions and their attempts for people. */
-import type { Attempt, Status, SubscriptionView } from '../../../services/bus/push/schemas.ts'
+import type { DeliveryAttempt, PushStatus, SubscriptionView } from '../../../services/bus/push/schemas.ts'
 import { durationText } from '../../output/progress.ts'
-import { type Cell, pairLines, tableLines, timeText } from '../../output/table.ts'
+import { pairLines, type TableCell, tableLines, timeText } from '../../output/table.ts'
 
 const RESPONSE_LENGTH_MAX = 100
 
@@ -19,7 +19,7 @@ export function subscriptionTable(subscriptions: readonly SubscriptionView[]): s
 export function subscriptionLines({ status, ...spec }: SubscriptionView): string[] {
   const { job } = status
   const unlessZero = (count: number) => (count > 0 ? { alert: String(count) } : null)
-  const rows: Record<string, Cell> = {
+  const rows: Record<string, TableCell> = {
     SUBSCRIPTION: spec.name,
     STATE: stateOf(status),
     REASON: status.reason,
@@ -50,7 +50,7 @@ export function subscriptionLines({ status, ...spec }: SubscriptionView): string
   return pairLines(Object.entries(rows).filter(([, cell]) => cell !== null))
 }
 
-export function attemptLines(attempts: readonly Attempt[], { isTest = false } = {}): string[] {
+export function attemptLines(attempts: readonly DeliveryAttempt[], { isTest = false } = {}): string[] {
   const ofEvent = isTest ? [] : ['TIME', 'TOPIC', 'PARTITION', 'OFFSET', 'ATTEMPT']
   return tableLines(
     [...ofEvent, 'STATUS', 'MS', 'RESPONSE'],
@@ -65,14 +65,14 @@ export function attemptLines(attempts: readonly Attempt[], { isTest = false } = 
   )
 }
 
-export function isDelivered({ status }: Attempt): boolean {
+export function isDelivered({ status }: DeliveryAttempt): boolean {
   return status >= 200 && status < 300
 }
 
-function stateOf({ state }: Status): Cell {
+function stateOf({ state }: PushStatus): TableCell {
   return state === 'active' || state === 'paused' ? state : { alert: state }
 }
 
-function ageOf({ oldestEventAgeMs: ms }: Status): string | null {
+function ageOf({ oldestEventAgeMs: ms }: PushStatus): string | null {
   return ms === null ? null : durationText(ms)
 }

@@ -2,7 +2,7 @@
 import { alterConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type ChangeOptions, changesFrom } from '../../config-changes.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { type NamedOutcome, printOutcomes } from '../../output/outcomes.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
@@ -11,7 +11,7 @@ export async function alterTopics(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions & ChangeOptions,
+  options: ClusterFlags & ChangeOptions,
 ): Promise<void> {
   const changes = changesFrom(options)
   const { dry = false } = options

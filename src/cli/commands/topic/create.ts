@@ -1,14 +1,14 @@
 /** `loggerhead topic create`: creates topics, and waits until they have leaders. */
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { createTopics, settle } from '../../../client/topics.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { createTopics, waitForMetadata } from '../../../client/topics.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { parsePair } from '../../repeated.ts'
 import { printWarnings, twoReplicasWarning } from '../../replica-warnings.ts'
 import type { Terminal } from '../../terminal.ts'
 
-interface CreateOptions extends ClusterOptions {
+interface CreateOptions extends ClusterFlags {
   partitions?: string
   replicas?: string
   topicConfig: string[]
@@ -35,7 +35,7 @@ export async function createTopic(
   const made = created.filter(({ error }) => !error).map(({ topic }) => topic)
   // Waits until the topics have leaders, so that the user's next command can use them.
   if (!dry)
-    await settle(
+    await waitForMetadata(
       client,
       made,
       ({ errorCode, partitions }) => errorCode === 0 && partitions.every(({ leader }) => leader >= 0),

@@ -1,19 +1,19 @@
 /** `loggerhead topic describe`: shows a summary, the settings and the partitions of topics. */
 import { type ConfigValue, describeConfigs } from '../../../client/admin/configs.ts'
 import { type KeyEstimate, type TopicContents, topicContents } from '../../../client/admin/log-dirs.ts'
-import type { PartitionView, TopicView } from '../../../client/cluster-view.ts'
+import type { KnownPartition, KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { findOffsets, Place } from '../../../client/offsets.ts'
-import { keyOf } from '../../../client/topic-partition.ts'
+import { findOffsets, OffsetSpec } from '../../../client/offsets.ts'
+import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, pairLines, tableLines } from '../../output/table.ts'
-import { troubleOf, withTroubles } from '../../partition-trouble.ts'
+import { partitionAlert, withAlerts } from '../../partition-alerts.ts'
 import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
-interface DescribeOptions extends ClusterOptions {
+interface DescribeOptions extends ClusterFlags {
   regex?: boolean
   printSummary?: boolean
   printConfigs?: boolean
@@ -21,7 +21,7 @@ interface DescribeOptions extends ClusterOptions {
   printAll?: boolean
 }
 
-interface PartitionState extends PartitionView {
+interface PartitionState extends KnownPartition {
   /**
    * The start offset. Like `end`, it is null if the partition has no leader or if the leader returned an
    * error.
@@ -34,7 +34,7 @@ interface PartitionState extends PartitionView {
 }
 
 interface Description {
-  readonly topic: TopicView
+  readonly topic: KnownTopic
   readonly configs: readonly ConfigValue[]
   readonly minInSync: number
   /** Undefined if the brokers do not count keys. */
@@ -64,14 +64,14 @@ export async function describeTopics(
 
 async function describe(
   client: KafkaClient,
-  topic: TopicView,
+  topic: KnownTopic,
   { sizes, remoteSizes, keys }: TopicContents,
   { printAll = false }: DescribeOptions,
 ): Promise<Description> {
   const [configs, starts, ends] = await Promise.all([
     describeConfigs(client, { type: 'topic', name: topic.name }),
-    offsetsOf(client, topic, Place.START),
-    offsetsOf(client, topic, Place.END),
+    offsetsOf(client, topic, OffsetSpec.START),
+    offsetsOf(client, topic, OffsetSpec.END),
   ])
   return {
     topic,
@@ -84,8 +84,8 @@ async function describe(
       ...partition,
       start: starts[at]!,
       end: ends[at]!,
-      bytes: sizes.get(keyOf({ topic: topic.name, partition: partition.partition })) ?? null,
-      remoteBytes: remoteSizes.get(keyOf({ topic: topic.name, partition: partition.partition })),
+      bytes: sizes.get(topicPartitionKey({ topic: topic.name, partition: partition.partition })) ?? null,
+      remoteBytes: remoteSizes.get(topicPartitionKey({ topic: topic.name, partition: partition.partition })),
     })),
   }
 }
@@ -96,7 +96,7 @@ async function describe(
  */
 async function offsetsOf(
   client: KafkaClient,
-  { name, partitions }: TopicView,
+  { name, partitions }: KnownTopic,
   timestamp: number,
 ): Promise<(number | null)[]> {
   const led = partitions.filter(({ leader }) => leader >= 0)
@@ -188,10 +188,10 @@ function configLines({ configs }: Description, isAll: boolean): string[] {
 }
 
 function partitionLines({ partitions, minInSync }: Description): string[] {
-  const troubles = partitions.map(partition => troubleOf(partition, minInSync))
+  const troubles = partitions.map(partition => partitionAlert(partition, minInSync))
   const isTiered = remoteBytesOf(partitions) !== undefined
   return tableLines(
-    ...withTroubles(
+    ...withAlerts(
       [
         'PARTITION',
         'LEADER',

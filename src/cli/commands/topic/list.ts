@@ -1,19 +1,19 @@
 /** `loggerhead topic list`: lists topics. */
-import type { TopicView } from '../../../client/cluster-view.ts'
+import type { KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { printList } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
-import { topicTrouble, withTroubles } from '../../partition-trouble.ts'
+import { topicAlert, withAlerts } from '../../partition-alerts.ts'
 import type { Terminal } from '../../terminal.ts'
 import { listTopics, requireTopics } from '../../topic-names.ts'
 
-interface ListOptions extends ClusterOptions {
+interface ListOptions extends ClusterFlags {
   regex?: boolean
   internal?: boolean
 }
 
-export async function listAll(
+export async function printTopicList(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
@@ -25,20 +25,20 @@ export async function listAll(
       : await requireTopics(client, names, { regex: options.regex })
   await printList(terminal, options, topics.map(topicJson), 'there are no topics', () =>
     tableLines(
-      ...withTroubles(
+      ...withAlerts(
         ['NAME', 'PARTITIONS', 'REPLICAS'],
         topics.map(topic => [topic.name, topic.partitions.length, replicasOf(topic)]),
-        topics.map(({ partitions }) => topicTrouble(partitions)),
+        topics.map(({ partitions }) => topicAlert(partitions)),
       ),
     ),
   )
 }
 
-function topicJson(topic: TopicView) {
+function topicJson(topic: KnownTopic) {
   const { name, topicId, isInternal, partitions } = topic
   return { name, topicId, internal: isInternal, partitions: partitions.length, replicas: replicasOf(topic) }
 }
 
-function replicasOf({ partitions }: TopicView): number {
+function replicasOf({ partitions }: KnownTopic): number {
   return partitions[0]?.replicas.length ?? 0
 }

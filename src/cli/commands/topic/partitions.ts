@@ -1,12 +1,12 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
-import type { TopicView } from '../../../client/cluster-view.ts'
+import type { KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
-import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
+import { deleteTopics, growTopics, trimPartitions, waitForMetadata } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { type DeleteOptions, isConfirmed, mayDeleteNames } from '../../confirm.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { kafkaText, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
@@ -17,18 +17,18 @@ import { parseOffsetRange } from '../../records/offset-range.ts'
 import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions, requireTopics } from '../../topic-names.ts'
 
-export async function addPartitions(
+export async function addTopicPartitions(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions & { num: string },
+  options: ClusterFlags & { num: string },
 ): Promise<void> {
   const more = parseCount(options.num, '--num')
   const topics = await requireTopics(client, names)
   const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length + more]))
   const grown = await growTopics(client, counts)
   const done = grown.filter(({ error }) => !error).map(({ topic }) => topic)
-  await settle(client, done, ({ name, partitions }) => partitions.length >= counts.get(name)!)
+  await waitForMetadata(client, done, ({ name, partitions }) => partitions.length >= counts.get(name)!)
   const outcomes = grown.map(({ topic, error }) => ({ name: topic, error }))
   await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
 }
@@ -37,7 +37,7 @@ export async function removeTopics(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
-  options: ClusterOptions & DeleteOptions,
+  options: ClusterFlags & DeleteOptions,
 ): Promise<void> {
   const topics = await requireTopics(client, names, { regex: options.regex })
   const found = topics.map(({ name }) => name)
@@ -48,13 +48,13 @@ export async function removeTopics(
   if (hasState && !(await isConfirmed(terminal, options, warnings, `Delete ${found.join(', ')}?`))) return
   const removed = await deleteTopics(client, found, { isConfirmed: hasState })
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)
-  await settle(client, done, ({ errorCode }) => errorCode !== 0)
+  await waitForMetadata(client, done, ({ errorCode }) => errorCode !== 0)
   const outcomes = removed.map(({ topic, error }) => ({ name: topic, error }))
   await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
 }
 
 /** Returns a warning for a topic that brokers delete only if a person confirms it. */
-function findStateWarning({ name, isInternal, partitions }: TopicView): string | undefined {
+function findStateWarning({ name, isInternal, partitions }: KnownTopic): string | undefined {
   if (name === SCHEMAS_TOPIC)
     return '_schemas has all schemas of the registry: without it, no consumer can decode their records'
   if (!isInternal || partitions.some(({ leader, inSync }) => leader >= 0 && inSync.length > 0))
@@ -66,7 +66,7 @@ export async function trimTopic(
   client: KafkaClient,
   terminal: Terminal,
   name: string,
-  options: ClusterOptions & PartitionsOption & { offset: string },
+  options: ClusterFlags & PartitionsOption & { offset: string },
 ): Promise<void> {
   const { from, until } = parseOffsetRange(options.offset, client.clock.wall())
   if (until) throw new UsageError(`--offset ${options.offset}: must be one offset, the first one to keep`)

@@ -1,5 +1,5 @@
 /** `loggerhead transaction list`, `describe` and `terminate`: the verbs that ask transaction coordinators. */
-import { suggestion } from '../../../base/did-you-mean.ts'
+import { didYouMean } from '../../../base/did-you-mean.ts'
 import {
   type DescribedTransaction,
   describeTransaction,
@@ -7,17 +7,17 @@ import {
   listTransactions,
 } from '../../../client/admin/transactions.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { statuses } from '../../../coordinator/transactions/transaction.ts'
+import { TRANSACTION_STATUSES } from '../../../coordinator/transactions/transaction.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isConfirmed } from '../../confirm.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines, timeText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
-export interface ListOptions extends ClusterOptions {
+export interface ListOptions extends ClusterFlags {
   state?: string
 }
 
@@ -32,8 +32,8 @@ export async function listAll(client: KafkaClient, terminal: Terminal, options: 
 }
 
 function parseState(text: string): string {
-  const state = statuses.find(name => name.toLowerCase() === text.toLowerCase())
-  if (!state) throw new UsageError(`--state ${text}: must be one of ${statuses.join(', ')}`)
+  const state = TRANSACTION_STATUSES.find(name => name.toLowerCase() === text.toLowerCase())
+  if (!state) throw new UsageError(`--state ${text}: must be one of ${TRANSACTION_STATUSES.join(', ')}`)
   return state
 }
 
@@ -41,7 +41,7 @@ export async function describeAll(
   client: KafkaClient,
   terminal: Terminal,
   ids: readonly string[],
-  options: ClusterOptions,
+  options: ClusterFlags,
 ): Promise<void> {
   const found: DescribedTransaction[] = []
   for (const id of ids) found.push(await requireTransaction(client, id))
@@ -54,7 +54,7 @@ export async function terminate(
   client: KafkaClient,
   terminal: Terminal,
   id: string,
-  options: ClusterOptions & { yes?: boolean },
+  options: ClusterFlags & { yes?: boolean },
 ): Promise<void> {
   // Fencing an unknown id would create it.
   const transaction = await requireTransaction(client, id)
@@ -76,7 +76,7 @@ async function requireTransaction(client: KafkaClient, id: string): Promise<Desc
   } catch (error) {
     if (!(error instanceof KafkaError) || error.error !== 'TRANSACTIONAL_ID_NOT_FOUND') throw error
     const ids = (await listTransactions(client)).map(({ transactionalId }) => transactionalId)
-    throw new InputError(`there is no transactional id ${id}${suggestion(id, ids)}`)
+    throw new InputError(`there is no transactional id ${id}${didYouMean(id, ids)}`)
   }
 }
 

@@ -3,22 +3,22 @@ import {
   abortTransaction,
   describeProducers,
   type FoundProducers,
-  findHanging,
+  findHangingTransactions,
   findOwners,
 } from '../../../client/admin/producers.ts'
 import { listTransactions } from '../../../client/admin/transactions.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isConfirmed } from '../../confirm.ts'
-import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import type { ClusterFlags } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText } from '../../failure.ts'
-import { parseWhole } from '../../numbers.ts'
+import { parseNonNegative } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionName, tableLines, timeText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions } from '../../topic-names.ts'
 
-interface AbortOptions extends ClusterOptions {
+interface AbortOptions extends ClusterFlags {
   partition: string
   startOffset: string
   force?: boolean
@@ -29,7 +29,7 @@ export async function showProducers(
   client: KafkaClient,
   terminal: Terminal,
   topics: readonly string[],
-  options: ClusterOptions & PartitionsOption,
+  options: ClusterFlags & PartitionsOption,
 ): Promise<void> {
   const found = await describeProducers(client, await requirePartitions(client, topics, options))
   await printProducers(client, terminal, options, found)
@@ -39,9 +39,9 @@ export async function showHanging(
   client: KafkaClient,
   terminal: Terminal,
   topics: readonly string[],
-  options: ClusterOptions & PartitionsOption,
+  options: ClusterFlags & PartitionsOption,
 ): Promise<void> {
-  const found = await findHanging(client, await requirePartitions(client, topics, options))
+  const found = await findHangingTransactions(client, await requirePartitions(client, topics, options))
   await printProducers(client, terminal, options, found)
   for (const { topic, partition, startOffset } of options.json ? [] : found.producers)
     terminal.note(
@@ -53,7 +53,7 @@ export async function showHanging(
 async function printProducers(
   client: KafkaClient,
   terminal: Terminal,
-  options: ClusterOptions,
+  options: ClusterFlags,
   { producers, failures }: FoundProducers,
 ): Promise<void> {
   const producerIds = [...new Set(producers.map(({ producerId }) => producerId))]
@@ -84,8 +84,8 @@ export async function abort(
   topic: string,
   options: AbortOptions,
 ): Promise<void> {
-  const place = { topic, partition: parseWhole(options.partition, '--partition') }
-  const startOffset = parseWhole(options.startOffset, '--start-offset')
+  const place = { topic, partition: parseNonNegative(options.partition, '--partition') }
+  const startOffset = parseNonNegative(options.startOffset, '--start-offset')
   const name = partitionName(place)
   await requirePartitions(client, [topic], { partitions: options.partition })
   const findOpen = async () => {

@@ -2,27 +2,27 @@
 import type { Command } from 'commander'
 import {
   createToken,
-  type DelegationToken,
+  type DescribedToken,
   expireToken,
   listTokens,
   renewToken,
 } from '../../../client/admin/delegation-tokens.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import {
-  type ClusterOptions,
+  type ClusterFlags,
   clusterAction,
   withClient,
-  withClusterOptions,
-} from '../../connect/cluster-options.ts'
+  withClusterFlags,
+} from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines, timeText } from '../../output/table.ts'
 import { parseDuration } from '../../records/time-text.ts'
-import { collect } from '../../repeated.ts'
+import { collectRepeated } from '../../repeated.ts'
 import type { Terminal } from '../../terminal.ts'
 
-interface CreateOptions extends ClusterOptions {
+interface CreateOptions extends ClusterFlags {
   owner?: string
   renewer: string[]
   maxLifetime?: string
@@ -40,18 +40,23 @@ export function registerToken(user: Command, terminal: Terminal): void {
     .command('token')
     .description('create, list, renew and expire delegation tokens')
     .addHelpText('after', examples)
-  withClusterOptions(
+  withClusterFlags(
     token
       .command('create')
       .description('create a token, and print its id and its HMAC, which is its password')
       .option('--owner <user>', 'the user whose rights the token has (default: the one who logs in)')
-      .option('--renewer <user>', 'another user who may renew and expire it; may be repeated', collect, [])
+      .option(
+        '--renewer <user>',
+        'another user who may renew and expire it; may be repeated',
+        collectRepeated,
+        [],
+      )
       .option('--max-lifetime <duration>', "when it ends at the latest, such as 7d (default: the broker's)"),
   ).action((options: CreateOptions) =>
     withClient(options, terminal, client => create(client, terminal, options)),
   )
-  withClusterOptions(token.command('list').description('list tokens, without their HMACs')).action(
-    (options: ClusterOptions) =>
+  withClusterFlags(token.command('list').description('list tokens, without their HMACs')).action(
+    (options: ClusterFlags) =>
       withClient(options, terminal, async client => printTokens(terminal, options, await listTokens(client))),
   )
   clusterAction(
@@ -88,19 +93,19 @@ async function renew(
   client: KafkaClient,
   terminal: Terminal,
   id: string,
-  options: ClusterOptions & { for?: string },
+  options: ClusterFlags & { for?: string },
 ): Promise<void> {
   const periodMs = durationFrom(options.for, '--for')
   await printTokens(terminal, options, [await renewToken(client, await requireToken(client, id), periodMs)])
 }
 
-async function expire(client: KafkaClient, terminal: Terminal, id: string, options: ClusterOptions) {
+async function expire(client: KafkaClient, terminal: Terminal, id: string, options: ClusterFlags) {
   await expireToken(client, await requireToken(client, id))
   await printOutcomes(terminal, options, [{ name: id, error: undefined }], { kind: 'token', done: 'OK' })
 }
 
 /** Finds a token by its id, so that its secret never has to be on a command line. */
-async function requireToken(client: KafkaClient, id: string): Promise<DelegationToken> {
+async function requireToken(client: KafkaClient, id: string): Promise<DescribedToken> {
   const token = (await listTokens(client)).find(({ tokenId }) => tokenId === id)
   if (token) return token
   throw new InputError(`there is no token ${id} that this user may see: see loggerhead user token list`)
@@ -113,7 +118,7 @@ function durationFrom(text: string | undefined, option: string): number | undefi
   return ms
 }
 
-function printTokens(terminal: Terminal, options: ClusterOptions, tokens: readonly DelegationToken[]) {
+function printTokens(terminal: Terminal, options: ClusterFlags, tokens: readonly DescribedToken[]) {
   const values = tokens.map(({ hmac: _, ...token }) => token)
   return printList(terminal, options, values, 'there are no tokens', () =>
     tableLines(headings, tokens.map(cellsOf)),
@@ -122,6 +127,6 @@ function printTokens(terminal: Terminal, options: ClusterOptions, tokens: readon
 
 const headings = ['TOKEN', 'OWNER', 'RENEWERS', 'EXPIRES', 'ENDS AT THE LATEST']
 
-function cellsOf({ tokenId, owner, renewers, expiryTimestamp, maxTimestamp }: DelegationToken) {
+function cellsOf({ tokenId, owner, renewers, expiryTimestamp, maxTimestamp }: DescribedToken) {
   return [tokenId, owner, renewers.join(', '), timeText(expiryTimestamp), timeText(maxTimestamp)]
 }

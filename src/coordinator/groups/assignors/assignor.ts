@@ -2,11 +2,11 @@
  * The input of the assignors of consumer groups. An assignor is a pure function: the same input always has
  * the same result, and each partition of a subscribed topic is in exactly one target.
  */
-import type { Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import type { TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
 
-export interface Assignee {
+export interface AssignorMember {
   readonly id: string
   readonly instanceId: string | null
   readonly rackId: string | null
@@ -16,14 +16,14 @@ export interface Assignee {
    */
   readonly topics: readonly TopicLayout[]
   /** The member's last target. It may have partitions that are gone, or that the member no longer wants. */
-  readonly target: Target
+  readonly target: TargetAssignment
 }
 
 /** Returns for each topic the readers that have it. A reader is a subscription, or has one. */
-export function* readersOf<Topic, Reader>(
+export function* subscribersByTopic<Topic, Reader>(
   readers: readonly Reader[],
   topicsOf: (reader: Reader) => readonly Topic[],
-): Steps<Map<Topic, Reader[]>> {
+): SlicedWork<Map<Topic, Reader[]>> {
   const byTopic = new Map<Topic, Reader[]>()
   for (const reader of readers) {
     for (const topic of topicsOf(reader)) byTopic.get(topic)?.push(reader) ?? byTopic.set(topic, [reader])
@@ -33,4 +33,4 @@ export function* readersOf<Topic, Reader>(
 }
 
 /** Returns the new target of each member, in the order of `members`. */
-export type Assignor = (members: readonly Assignee[]) => Steps<Target[]>
+export type PartitionAssignor = (members: readonly AssignorMember[]) => SlicedWork<TargetAssignment[]>

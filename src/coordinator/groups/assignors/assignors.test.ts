@@ -2,20 +2,20 @@ import { describe, expect, test } from 'vitest'
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
-import { listsOf, NO_ITEMS, type Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { itemListsOf, NO_ITEMS, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
-import type { Assignee } from './assignor.ts'
+import type { AssignorMember } from './assignor.ts'
 import * as range from './range.ts'
 import * as roundRobin from './round-robin.ts'
-import type { Thread } from './sticky-tasks.ts'
+import type { StreamsMemberSpec } from './sticky-tasks.ts'
 import * as sticky from './sticky-tasks.ts'
 import * as uniform from './uniform.ts'
 
 const RUNS = byEffort({ quick: 100, ci: 500, long: 50_000 })
 
 /** Returns a function that takes all steps of a computation at once. */
-function atOnce<Args extends unknown[], Result>(start: (...args: Args) => Steps<Result>) {
+function atOnce<Args extends unknown[], Result>(start: (...args: Args) => SlicedWork<Result>) {
   return (...args: Args): Result => {
     const steps = start(...args)
     for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
@@ -30,17 +30,22 @@ function topic(name: string, partitions: number, racks: string[][] = []): TopicL
   return { name, topicId: name, partitions, racks, hash: 0 }
 }
 
-function member(id: string, topics: readonly TopicLayout[], more: Partial<Assignee> = {}): Assignee {
+function member(
+  id: string,
+  topics: readonly TopicLayout[],
+  more: Partial<AssignorMember> = {},
+): AssignorMember {
   return { id, instanceId: null, rackId: null, topics, target: NO_ITEMS, ...more }
 }
 
-const itemsOf = (target: Target) =>
-  listsOf(target).flatMap(({ key, partitions }) => partitions.map(n => `${key}:${n}`))
-const shown = (targets: readonly Target[]) => targets.map(target => itemsOf(target).sort().join(' '))
+const itemsOf = (target: TargetAssignment) =>
+  itemListsOf(target).flatMap(({ key, partitions }) => partitions.map(n => `${key}:${n}`))
+const shown = (targets: readonly TargetAssignment[]) =>
+  targets.map(target => itemsOf(target).sort().join(' '))
 const times = <T>(length: number, make: (i: number) => T) => Array.from({ length }, (_, i) => make(i))
 
 /** Returns a group after a change: some members have a target from before, which may no longer be valid. */
-function randomGroup(random: Random, subscriptions: number): Assignee[] {
+function randomGroup(random: Random, subscriptions: number): AssignorMember[] {
   const rack = () => `rack${random.below(3)}`
   const topics = times(1 + random.below(5), i => {
     const partitions = 1 + random.below(9)
@@ -157,7 +162,7 @@ test('range assigns the same numbers of all topics, static members first and by 
 })
 
 describe('sticky tasks', () => {
-  const thread = (processId: string, more: Partial<Thread> = {}): Thread => ({
+  const thread = (processId: string, more: Partial<StreamsMemberSpec> = {}): StreamsMemberSpec => ({
     ...{ processId, tags: [], active: NO_ITEMS, standby: NO_ITEMS, stored: NO_ITEMS },
     ...more,
   })
@@ -175,7 +180,7 @@ describe('sticky tasks', () => {
         isStateful: random.below(2) === 0,
       }))
       const replicas = random.below(3)
-      let threads: Thread[] = []
+      let threads: StreamsMemberSpec[] = []
       for (let change = 0; change < 4; change++) {
         threads = [
           ...threads.filter(() => random.below(4) > 0),

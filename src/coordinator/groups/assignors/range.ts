@@ -7,16 +7,16 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addItem, type Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
-import { type Assignee, readersOf } from './assignor.ts'
+import { type AssignorMember, subscribersByTopic } from './assignor.ts'
 
-export function* assignRanges(members: readonly Assignee[]): Steps<Target[]> {
+export function* assignRanges(members: readonly AssignorMember[]): SlicedWork<TargetAssignment[]> {
   const targets = new Map(members.map(member => [member, new Map<string, Set<number>>()]))
   const ordered = members.toSorted(byStableId)
   const subscriptions = [...new Set(members.map(({ topics }) => topics))]
-  const readers = yield* readersOf([...subscriptions.keys()], i => subscriptions[i]!)
+  const readers = yield* subscribersByTopic([...subscriptions.keys()], i => subscriptions[i]!)
   const alike = new Map<string, TopicLayout[]>()
   for (const [topic, own] of readers) {
     const key = `${topic.partitions} ${own}`
@@ -35,7 +35,7 @@ export function* assignRanges(members: readonly Assignee[]): Steps<Target[]> {
 }
 
 /** Returns the owner of each partition number of some topics with equally many partitions. */
-function ownersOf(topics: readonly TopicLayout[], members: readonly Assignee[]): Assignee[] {
+function ownersOf(topics: readonly TopicLayout[], members: readonly AssignorMember[]): AssignorMember[] {
   const count = topics[0]!.partitions
   const quotas = members.map((member, i) => ({
     member,
@@ -45,7 +45,7 @@ function ownersOf(topics: readonly TopicLayout[], members: readonly Assignee[]):
   // Each list has the members that have room left, with the first one at its end.
   const open = quotas.filter(({ left }) => left > 0).reverse()
   const byRack = LongKeyMap.grouping(open, ({ member }) => member.rackId)
-  const owners: Assignee[] = []
+  const owners: AssignorMember[] = []
   for (const [number, racks] of topics[0]!.racks.entries()) {
     const [first] = racks
       .filter(rack => topics.every(topic => topic.racks[number]?.includes(rack)))
@@ -64,7 +64,7 @@ function ownersOf(topics: readonly TopicLayout[], members: readonly Assignee[]):
   return owners
 }
 
-function byStableId(a: Assignee, b: Assignee): number {
+function byStableId(a: AssignorMember, b: AssignorMember): number {
   if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
   return (a.instanceId ?? a.id) < (b.instanceId ?? b.id) ? -1 : 1
 }

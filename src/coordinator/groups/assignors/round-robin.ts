@@ -5,10 +5,10 @@
  * In Kafka it has a single member if there are enough partitions. A move costs nothing, because members need
  * not give a partition up, so this assignor does not try to avoid moves.
  */
-import { addItem, type Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 
-export interface SharedTopic {
+export interface RoundRobinTopic {
   readonly topicId: string
   readonly partitions: ReadonlySet<number>
   /** The positions of its subscribers in the list of members. */
@@ -23,7 +23,10 @@ export function membersPerPartition(partitions: number, readers: number): number
   return Math.min(readers, Math.max(MEMBERS_PER_PARTITION, Math.ceil(readers / partitions)))
 }
 
-export function* assignRoundRobin(members: number, topics: readonly SharedTopic[]): Steps<Target[]> {
+export function* assignRoundRobin(
+  members: number,
+  topics: readonly RoundRobinTopic[],
+): SlicedWork<TargetAssignment[]> {
   const targets = Array.from({ length: members }, () => new Map<string, Set<number>>())
   let turn = 0
   for (const { topicId, partitions, readers } of topics) {

@@ -6,8 +6,8 @@
  * and load balancing"). No chain of moves can take a partition from a member, and add one to a member that
  * has two fewer. The shares start from what the cohorts hold, and change only for that balance.
  */
-import type { Steps } from '../heartbeat/pace.ts'
-import { readersOf } from './assignor.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
+import { subscribersByTopic } from './assignor.ts'
 
 export interface Cohort<T> {
   /** Number of members. */
@@ -36,13 +36,13 @@ interface Node<T> {
 /** Completes and balances `shares` of all cohorts. */
 export function* balanceShares<T extends { readonly partitions: number }>(
   cohorts: readonly Cohort<T>[],
-): Steps {
+): SlicedWork {
   const nodes = cohorts.map(cohort => {
     const node: Node<T> = { cohort, load: 0, low: 0, high: 0, isFinal: false, search: 0 }
     for (const share of cohort.shares.values()) addLoad(node, share)
     return node
   })
-  const readers = yield* readersOf(nodes, ({ cohort }) => cohort.topics)
+  const readers = yield* subscribersByTopic(nodes, ({ cohort }) => cohort.topics)
   // Topics with few readers go first, because the others can make up for them.
   for (const [topic, own] of [...readers].sort((a, b) => a[1].length - b[1].length)) {
     let free = own.reduce((left, { cohort }) => left - (cohort.shares.get(topic) ?? 0), topic.partitions)
@@ -63,7 +63,7 @@ export function* balanceShares<T extends { readonly partitions: number }>(
 /**
  * Searches breadth first for a chain of moves that ends at a member with two partitions fewer, and makes it.
  */
-function* relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: number): Steps {
+function* relieve<T>(donor: Node<T>, readers: ReadonlyMap<T, Node<T>[]>, search: number): SlicedWork {
   donor.search = search
   donor.from = undefined
   const reached = [donor]

@@ -12,33 +12,33 @@
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { Heap } from '../../../base/heap.ts'
-import { addItem, type Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 
-export interface Subtopology {
+export interface SubtopologySpec {
   readonly id: string
   readonly tasks: number
   readonly isStateful: boolean
 }
 
 /** Tasks are sets of partitions by subtopology id. */
-export interface Thread {
+export interface StreamsMemberSpec {
   readonly processId: string
   /** The values of the tags over which the copies of a task shall be spread, such as a zone. */
   readonly tags: readonly (string | undefined)[]
-  readonly active: Target
-  readonly standby: Target
+  readonly active: TargetAssignment
+  readonly standby: TargetAssignment
   /** The tasks for which the process has reported state on its disk. */
-  readonly stored: Target
+  readonly stored: TargetAssignment
 }
 
-export interface ThreadTasks {
+export interface MemberTasks {
   readonly active: Map<string, Set<number>>
   readonly standby: Map<string, Set<number>>
 }
 
-interface Slot extends ThreadTasks {
-  readonly thread: Thread
+interface Slot extends MemberTasks {
+  readonly thread: StreamsMemberSpec
   readonly instance: Instance
   readonly order: number
   actives: number
@@ -49,12 +49,12 @@ interface Slot extends ThreadTasks {
 /** An instance of the application, which is one process. */
 interface Instance {
   readonly slots: Slot[]
-  readonly tags: Thread['tags']
+  readonly tags: StreamsMemberSpec['tags']
   load: number
 }
 
 interface Task {
-  readonly subtopology: Subtopology
+  readonly subtopology: SubtopologySpec
   readonly partition: number
   /** The members whose process has state of the task, best first. */
   readonly warm: Slot[]
@@ -69,10 +69,10 @@ const WARM_MAX = 8
 
 /** Returns the new tasks of each member, in the order of `threads`. */
 export function* assignTasks(
-  threads: readonly Thread[],
-  subtopologies: readonly Subtopology[],
+  threads: readonly StreamsMemberSpec[],
+  subtopologies: readonly SubtopologySpec[],
   standbyReplicas: number,
-): Steps<ThreadTasks[]> {
+): SlicedWork<MemberTasks[]> {
   const instances = new LongKeyMap<Instance>()
   const slots = threads.map((thread, order) => {
     const instance = instances.get(thread.processId) ?? { slots: [], tags: thread.tags, load: 0 }
@@ -92,7 +92,7 @@ export function* assignTasks(
 }
 
 /** Returns all tasks, the stateful ones first, with what the members had of them. */
-function* tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[]): Steps<Task[]> {
+function* tasksOf(subtopologies: readonly SubtopologySpec[], slots: readonly Slot[]): SlicedWork<Task[]> {
   const byId = new Map(
     subtopologies.map(subtopology => [
       subtopology.id,
@@ -118,7 +118,7 @@ function* tasksOf(subtopologies: readonly Subtopology[], slots: readonly Slot[])
   return [...byId.values()].flat().sort((a, b) => rank(a) - rank(b) || a.partition - b.partition)
 }
 
-function* assignActives(tasks: readonly Task[], slots: readonly Slot[]): Steps {
+function* assignActives(tasks: readonly Task[], slots: readonly Slot[]): SlicedWork {
   const quota = Math.floor(tasks.length / slots.length)
   let extras = tasks.length % slots.length
   const hasRoom = ({ actives }: Slot) => actives < quota || (actives === quota && extras > 0)
@@ -155,7 +155,11 @@ function* assignActives(tasks: readonly Task[], slots: readonly Slot[]): Steps {
 }
 
 /** Adds one standby task for each task. Those that can stay where they are come first. */
-function* assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): Steps {
+function* assignStandbys(
+  tasks: readonly Task[],
+  instances: readonly Instance[],
+  loadMax: number,
+): SlicedWork {
   // The work grows with the zones, which are the instances with equal tags, and not with all instances.
   const zones = [...LongKeyMap.grouping(instances, ({ tags }) => JSON.stringify(tags)).values()]
   const bestZonesOf = (task: Task) => {

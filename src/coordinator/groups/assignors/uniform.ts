@@ -10,15 +10,15 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addItem, type Target } from '../heartbeat/assignment.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
-import { type Assignee, readersOf } from './assignor.ts'
+import { type AssignorMember, subscribersByTopic } from './assignor.ts'
 import { balanceShares, type Cohort } from './shares.ts'
 
 /** A member while the assignor works. */
 interface Slot {
-  readonly member: Assignee
+  readonly member: AssignorMember
   /** The partitions that the member may keep. Those that it keeps first are at the end. */
   held: { readonly topic: TopicLayout; readonly number: number }[]
   readonly target: Map<string, Set<number>>
@@ -28,11 +28,11 @@ interface Slot {
 /** For each topic, whether a partition is spoken for. */
 type Taken = Map<TopicLayout, Uint8Array>
 
-export function* assignUniformly(members: readonly Assignee[]): Steps<Target[]> {
+export function* assignUniformly(members: readonly AssignorMember[]): SlicedWork<TargetAssignment[]> {
   const slots = members.map((member): Slot => ({ member, held: [], target: new Map(), count: 0 }))
   const bySubscription = Map.groupBy(slots, ({ member }) => member.topics)
   const cohorts = Array.from(bySubscription, ([topics, own]) => new MemberCohort(topics, own))
-  const readers = yield* readersOf(cohorts, ({ topics }) => topics)
+  const readers = yield* subscribersByTopic(cohorts, ({ topics }) => topics)
   const taken: Taken = new Map(Array.from(readers.keys(), topic => [topic, new Uint8Array(topic.partitions)]))
   for (const cohort of cohorts) yield* cohort.claim(taken)
   yield* balanceShares(cohorts)
@@ -50,7 +50,7 @@ function* deal(
   readers: readonly MemberCohort[],
   taken: Uint8Array,
   isByRack: boolean,
-): Steps {
+): SlicedWork {
   const takers = readers.filter(({ shares }) => shares.get(topic))
   for (let number = 0; number < topic.partitions && takers.length > 0; number++) {
     if (taken[number]) continue
@@ -86,7 +86,7 @@ class MemberCohort implements Cohort<TopicLayout> {
   }
 
   /** Finds the partitions of the last target that the members may keep, and counts them in `shares`. */
-  *claim(taken: Taken): Steps {
+  *claim(taken: Taken): SlicedWork {
     const byId = new Map(this.topics.map(topic => [topic.topicId, topic]))
     for (const slot of this.#slots) {
       const { target, rackId } = slot.member
@@ -109,7 +109,7 @@ class MemberCohort implements Cohort<TopicLayout> {
   }
 
   /** Lets the members keep partitions, one each in a round, so that a loss is spread over all of them. */
-  *keep(taken: Taken): Steps {
+  *keep(taken: Taken): SlicedWork {
     const total = this.shares.values().reduce((sum, share) => sum + share, 0)
     this.#quota = Math.floor(total / this.size)
     this.#extras = total % this.size

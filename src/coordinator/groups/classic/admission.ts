@@ -2,19 +2,19 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { JoinInput, SyncInput } from './group-input.ts'
 import type { Generation } from './group-responses.ts'
-import type { GroupState } from './group-state.ts'
-import type { Membership } from './membership.ts'
+import type { ClassicGroupState } from './group-state.ts'
+import type { ClassicMembership } from './membership.ts'
 
 /** The properties of a group that decide whether a client may join. */
 interface JoinedGroup {
-  state: GroupState
+  state: ClassicGroupState
   protocolType: string | null
-  members: Membership
+  members: ClassicMembership
   sizeMax: number
 }
 
 /** Returns NONE if the request is accepted. Otherwise, returns the error code for the client. */
-export function admit(input: JoinInput, group: JoinedGroup): number {
+export function validateJoin(input: JoinInput, group: JoinedGroup): number {
   if (!hasRoom(input, group)) return ErrorCode.GROUP_MAX_SIZE_REACHED
   if (!supportsProtocols(input, group)) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   if (input.memberId === '') return ErrorCode.NONE

@@ -23,16 +23,22 @@
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
-import type { Commit, Group, MemberClaim, Now } from '../group.ts'
-import { footprintOf, GROUP_BYTES } from '../group-memory.ts'
+import type { Group, GroupTime, MemberClaim, OffsetCommitInput } from '../group.ts'
+import { estimateHeapBytes, GROUP_BYTES } from '../group-memory.ts'
 import { type GroupSettings, NEW_MEMBER_JOIN_TIMEOUT_MS, REJOIN_WAIT_MS_MIN } from '../group-settings.ts'
-import type { Participant, Step } from '../rebalances/event.ts'
+import type { RebalanceParticipant, RebalanceStep } from '../rebalances/event.ts'
 import { groupRecord } from '../record-codec.ts'
-import { admit, namesOtherProtocol } from './admission.ts'
-import { describeLeavers, type JoinInput, type Leaver, type SyncInput } from './group-input.ts'
-import { type GroupMember, metadataOf, newMember, offersSame, participantOf } from './group-member.ts'
+import { namesOtherProtocol, validateJoin } from './admission.ts'
 import {
-  describeGroup,
+  type ClassicMember,
+  classicParticipantOf,
+  hasSameProtocols,
+  newClassicMember,
+  protocolMetadataOf,
+} from './classic-member.ts'
+import { describeLeavingMembers, type JoinInput, type LeavingMember, type SyncInput } from './group-input.ts'
+import {
+  describeClassicGroup,
   fromMemberRecord,
   type GroupRecord,
   recordBytesMax,
@@ -47,9 +53,9 @@ import {
   refusedJoin,
   refusedSync,
 } from './group-responses.ts'
-import type { GroupState } from './group-state.ts'
+import type { ClassicGroupState } from './group-state.ts'
 import { InitialRebalanceDelay } from './initial-rebalance-delay.ts'
-import { Membership } from './membership.ts'
+import { ClassicMembership } from './membership.ts'
 import { rejoinKindOf, subscribedTopics } from './subscription.ts'
 
 /** One classic group. `group-state` has a diagram of its states. */
@@ -61,8 +67,8 @@ export class ClassicGroup implements Group {
    * The members. This object is created only when the first member joins. This saves memory, because a
    * coordinator may have thousands of groups without members.
    */
-  #membership: Membership | undefined
-  #state: GroupState = 'Empty'
+  #membership: ClassicMembership | undefined
+  #state: ClassicGroupState = 'Empty'
   #stateTimestamp: number
   #rebalancingSince: number | undefined
   #generation = 0
@@ -74,7 +80,7 @@ export class ClassicGroup implements Group {
   #syncDeadline = Number.POSITIVE_INFINITY
   /** The initial delay of a group's first generation. Null at all other times. */
   #initialDelay: InitialRebalanceDelay | null = null
-  #now: Now
+  #now: GroupTime
   #output = NO_OUTPUT
   /**
    * Time at which `tick` must be called. It may be before the next deadline, because heartbeats postpone
@@ -82,7 +88,7 @@ export class ClassicGroup implements Group {
    */
   wakeAt = Number.POSITIVE_INFINITY
 
-  constructor(id: string, settings: GroupSettings, now: Now) {
+  constructor(id: string, settings: GroupSettings, now: GroupTime) {
     this.id = id
     this.#settings = settings
     this.#now = now
@@ -90,13 +96,13 @@ export class ClassicGroup implements Group {
   }
 
   /** Restores a group from its last record, with a full session timeout for each member. */
-  static restore(id: string, record: GroupRecord, settings: GroupSettings, now: Now): ClassicGroup {
+  static restore(id: string, record: GroupRecord, settings: GroupSettings, now: GroupTime): ClassicGroup {
     const group = new ClassicGroup(id, settings, now)
     group.#step(now, () => group.#restore(record))
     return group
   }
 
-  get state(): GroupState {
+  get state(): ClassicGroupState {
     return this.#state
   }
 
@@ -113,7 +119,10 @@ export class ClassicGroup implements Group {
   }
 
   get bytes(): number {
-    const names = footprintOf(this.id) + footprintOf(this.#protocolType) + footprintOf(this.#protocolName)
+    const names =
+      estimateHeapBytes(this.id) +
+      estimateHeapBytes(this.#protocolType) +
+      estimateHeapBytes(this.#protocolName)
     return GROUP_BYTES + names + this.#topicsBytes + (this.#membership?.bytes ?? 0)
   }
 
@@ -137,20 +146,20 @@ export class ClassicGroup implements Group {
     return this.#state === 'Stable' && this.#topics !== null ? commitTimestamp : undefined
   }
 
-  get members(): Pick<Membership, 'all' | 'find' | 'findStatic' | 'assignmentBytes'> {
+  get members(): Pick<ClassicMembership, 'all' | 'find' | 'findStatic' | 'assignmentBytes'> {
     return this.#members
   }
 
-  join(input: JoinInput, now: Now): GroupOutput {
+  join(input: JoinInput, now: GroupTime): GroupOutput {
     return this.#step(now, () => this.#join(input))
   }
 
-  sync(input: SyncInput, now: Now): GroupOutput {
+  sync(input: SyncInput, now: GroupTime): GroupOutput {
     return this.#step(now, () => this.#sync(input))
   }
 
   /** Handles a heartbeat, and returns the error code for the response. */
-  heartbeat(claim: MemberClaim, now: Now): number {
+  heartbeat(claim: MemberClaim, now: GroupTime): number {
     const error = this.#check(claim)
     if (error !== ErrorCode.NONE) return error
     this.#now = now
@@ -159,12 +168,13 @@ export class ClassicGroup implements Group {
   }
 
   /** Removes members. An administrator may identify a static member by its instance id alone. */
-  leave(leavers: readonly Leaver[], now: Now): GroupOutput & { errorCodes: number[] } {
+  leave(leavers: readonly LeavingMember[], now: GroupTime): GroupOutput & { errorCodes: number[] } {
     let errorCodes: number[] = []
     const output = this.#step(now, () => {
       errorCodes = leavers.map(leaver => this.#removeLeaver(leaver))
       const gone = leavers.filter((_, i) => errorCodes[i] === ErrorCode.NONE)
-      if (gone.length > 0 && this.#state !== 'Empty') this.#rebalanceOrCompleteJoin(describeLeavers(gone))
+      if (gone.length > 0 && this.#state !== 'Empty')
+        this.#rebalanceOrCompleteJoin(describeLeavingMembers(gone))
     })
     return { ...output, errorCodes }
   }
@@ -177,7 +187,11 @@ export class ClassicGroup implements Group {
    * A commit in a transaction may have generation −1 at all times, because old clients send no generation
    * (KIP-447). It also counts during a rebalance: the transaction may contain what the member did before.
    */
-  checkCommit(claim: MemberClaim, now: Now, { isTransactional }: Partial<Commit> = {}): number {
+  checkCommit(
+    claim: MemberClaim,
+    now: GroupTime,
+    { isTransactional }: Partial<OffsetCommitInput> = {},
+  ): number {
     if (claim.generationId < 0 && this.#state === 'Empty') return ErrorCode.NONE
     if (claim.generationId < 0 && claim.memberId === '' && claim.groupInstanceId === null) {
       return isTransactional ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
@@ -193,7 +207,7 @@ export class ClassicGroup implements Group {
   }
 
   /** Handles all expired deadlines. Must be called at `wakeAt` or later. */
-  tick(now: Now): GroupOutput {
+  tick(now: GroupTime): GroupOutput {
     return this.#step(now, () => {
       for (const [id, deadline] of this.#members.pending) if (deadline <= now.mono) this.#expirePending(id)
       for (const member of [...this.#members.all()]) {
@@ -223,12 +237,12 @@ export class ClassicGroup implements Group {
   }
 
   describe() {
-    return describeGroup(this.#state, this.#protocolType, this.#protocolName, this.#members.all())
+    return describeClassicGroup(this.#state, this.#protocolType, this.#protocolName, this.#members.all())
   }
 
   /** Returns the members that have yet to rejoin, or else the leader, which has yet to assign. */
-  awaitedMembers(): Participant[] {
-    return this.#members.awaited(this.#state === 'PreparingRebalance').map(participantOf)
+  awaitedMembers(): RebalanceParticipant[] {
+    return this.#members.awaited(this.#state === 'PreparingRebalance').map(classicParticipantOf)
   }
 
   records(): KeyedRecord[] {
@@ -251,8 +265,8 @@ export class ClassicGroup implements Group {
     }
   }
 
-  get #members(): Membership {
-    this.#membership ??= new Membership()
+  get #members(): ClassicMembership {
+    this.#membership ??= new ClassicMembership()
     return this.#membership
   }
 
@@ -260,7 +274,7 @@ export class ClassicGroup implements Group {
     return { id: this.#generation, type: this.#protocolType, protocol: this.#protocolName }
   }
 
-  #step(now: Now, run: () => void): GroupOutput {
+  #step(now: GroupTime, run: () => void): GroupOutput {
     assert(this.#state !== 'Dead', 'a deleted group is not used')
     const output: GroupOutput = { record: null, answers: [], notes: [], events: [] }
     this.#now = now
@@ -288,7 +302,7 @@ export class ClassicGroup implements Group {
   }
 
   #join(input: JoinInput): void {
-    const error = admit(input, {
+    const error = validateJoin(input, {
       state: this.#state,
       protocolType: this.#protocolType,
       members: this.#members,
@@ -324,24 +338,24 @@ export class ClassicGroup implements Group {
     if (this.#members.addPending(input.newMemberId, deadline, this.#settings.groupMaxSize))
       this.#settings.onLimit('group.max.size')
     this.#wake(deadline)
-    this.#initialDelay?.idWasGiven(this.#now.mono)
+    this.#initialDelay?.onMemberIdAssigned(this.#now.mono)
     this.#followInitialDelay()
     this.#answerJoin(input.requestId, refusedJoin(ErrorCode.MEMBER_ID_REQUIRED, input.newMemberId))
   }
 
   #addMember(input: JoinInput, id: string): void {
     if (this.#members.size === 0) this.#protocolType = input.protocolType
-    const member = newMember(id, input)
+    const member = newClassicMember(id, input)
     this.#report('joined', member, { reason: input.reason })
     this.#members.add(member)
     this.#extendSession(member, NEW_MEMBER_JOIN_TIMEOUT_MS)
-    this.#initialDelay?.memberCame(this.#now.mono)
+    this.#initialDelay?.onMemberJoined(this.#now.mono)
     this.#followInitialDelay()
     this.#rebalanceOrCompleteJoin(`${id} joins (${input.reason ?? 'no reason given'})`)
   }
 
-  #rejoin(input: JoinInput, member: GroupMember): void {
-    const changed = !offersSame(member, input.protocols)
+  #rejoin(input: JoinInput, member: ClassicMember): void {
+    const changed = !hasSameProtocols(member, input.protocols)
     // If a follower rejoins with the same protocols, it has only missed a response, and gets the response
     // again. If the leader rejoins with the same protocols, something else has changed, such as the number of
     // partitions, and the group must rebalance.
@@ -357,7 +371,7 @@ export class ClassicGroup implements Group {
   }
 
   /** Handles a static member that joins without its member id, most likely after a restart. */
-  #replaceStatic(input: JoinInput, old: GroupMember): void {
+  #replaceStatic(input: JoinInput, old: ClassicMember): void {
     const oldLeader = this.#members.leader!
     this.#refuseWaiting(old, ErrorCode.FENCED_INSTANCE_ID)
     const member = this.#members.replaceStatic(old, input.newMemberId)
@@ -367,7 +381,7 @@ export class ClassicGroup implements Group {
     if (this.#state === 'Stable' && this.#members.selectProtocol() === this.#protocolName) {
       this.#members.unpark(member)
       this.#output.record = this.toRecord()
-      this.#note(`${reason}; no rebalance`)
+      this.#addLogLine(`${reason}; no rebalance`)
       // A restarted leader must not assign partitions again. The response cannot say this below version 9 of
       // JoinGroup. It therefore names the old member id as the leader, so that the restarted member does not
       // act as the leader.
@@ -385,7 +399,7 @@ export class ClassicGroup implements Group {
     }
   }
 
-  #update(member: GroupMember, input: JoinInput): void {
+  #update(member: ClassicMember, input: JoinInput): void {
     this.#members.updateProtocols(member, input.protocols)
     member.rebalanceTimeoutMs = input.rebalanceTimeoutMs
     member.sessionTimeoutMs = input.sessionTimeoutMs
@@ -393,7 +407,7 @@ export class ClassicGroup implements Group {
       this.#answerJoin(member.joinRequest, refusedJoin(ErrorCode.REBALANCE_IN_PROGRESS, member.id))
     }
     this.#members.park(member, input.requestId)
-    this.#output.events.push({ type: 'arrived', member: participantOf(member) })
+    this.#output.events.push({ type: 'arrived', member: classicParticipantOf(member) })
   }
 
   #sync(input: SyncInput): void {
@@ -437,7 +451,7 @@ export class ClassicGroup implements Group {
     return generationId === this.#generation ? ErrorCode.NONE : ErrorCode.ILLEGAL_GENERATION
   }
 
-  #removeLeaver({ memberId, groupInstanceId, reason }: Leaver): number {
+  #removeLeaver({ memberId, groupInstanceId, reason }: LeavingMember): number {
     if (this.#members.pending.delete(memberId)) {
       if (this.#state !== 'Empty') this.#report('left', undefined, { reason })
       return ErrorCode.NONE
@@ -451,13 +465,13 @@ export class ClassicGroup implements Group {
   /**
    * Removes a member. Its waiting requests are answered with an error that tells the client to join again.
    */
-  #removeMember(member: GroupMember, kind: Step['kind'], details?: Partial<Step>): void {
+  #removeMember(member: ClassicMember, kind: RebalanceStep['kind'], details?: Partial<RebalanceStep>): void {
     this.#report(kind, member, details)
     this.#refuseWaiting(member, ErrorCode.UNKNOWN_MEMBER_ID, '')
     this.#members.remove(member.id)
   }
 
-  #refuseWaiting(member: GroupMember, errorCode: number, memberId = member.id): void {
+  #refuseWaiting(member: ClassicMember, errorCode: number, memberId = member.id): void {
     const parkedJoin = this.#members.unpark(member)
     if (parkedJoin !== null) this.#answerJoin(parkedJoin, refusedJoin(errorCode, memberId))
     this.#answerSync(member, errorCode)
@@ -466,11 +480,11 @@ export class ClassicGroup implements Group {
 
   #expirePending(id: string): void {
     this.#members.remove(id)
-    this.#note(`${id} never joined`)
+    this.#addLogLine(`${id} never joined`)
     if (this.#state === 'PreparingRebalance' && this.#members.haveAllJoined) this.#completeJoin()
   }
 
-  #expireSession(member: GroupMember): void {
+  #expireSession(member: ClassicMember): void {
     member.sessionDeadline = Number.POSITIVE_INFINITY
     if (this.#members.find(member.id) !== member) return
     // A waiting request counts as a heartbeat, so the member is kept. This is not true for a new member,
@@ -501,7 +515,7 @@ export class ClassicGroup implements Group {
     this.#syncDeadline = Number.POSITIVE_INFINITY
     const isFirst = this.#state === 'Empty'
     this.#transition('PreparingRebalance')
-    this.#note(`rebalance after generation ${this.#generation}: ${reason}`)
+    this.#addLogLine(`rebalance after generation ${this.#generation}: ${reason}`)
     if (isFirst) {
       const { rebalanceTimeoutMs } = this.#members
       this.#initialDelay = new InitialRebalanceDelay(this.#settings, rebalanceTimeoutMs, this.#now.mono)
@@ -528,11 +542,11 @@ export class ClassicGroup implements Group {
     this.#joinDeadline = Number.POSITIVE_INFINITY
     for (const member of [...this.#members.all()]) {
       if (member.joinRequest !== null || member.groupInstanceId !== null) continue
-      this.#note(`${member.id} did not rejoin in time`)
+      this.#addLogLine(`${member.id} did not rejoin in time`)
       this.#removeMember(member, 'rebalance-timeout')
     }
     if (this.#members.size > 0 && !this.#members.electLeader()) {
-      this.#note('no member has rejoined; waiting for another rebalance timeout')
+      this.#addLogLine('no member has rejoined; waiting for another rebalance timeout')
       this.#setJoinDeadline(this.#now.mono + Math.max(this.#members.rebalanceTimeoutMs, REJOIN_WAIT_MS_MIN))
       return
     }
@@ -547,7 +561,7 @@ export class ClassicGroup implements Group {
     this.#protocolName = null
     this.#learnTopics()
     this.#transition('Empty')
-    this.#note(`generation ${this.#generation} is empty`)
+    this.#addLogLine(`generation ${this.#generation} is empty`)
     this.#output.record = this.toRecord()
   }
 
@@ -555,7 +569,7 @@ export class ClassicGroup implements Group {
     this.#protocolName = this.#members.selectProtocol()
     this.#learnTopics()
     this.#transition('CompletingRebalance')
-    this.#note(`generation ${this.#generation}, members: ${this.size}, protocol: ${this.#protocolName}`)
+    this.#addLogLine(`generation ${this.#generation}, members: ${this.size}, protocol: ${this.#protocolName}`)
     for (const member of this.#members.all()) {
       const parked = this.#members.unpark(member)
       if (parked !== null) this.#answerJoin(parked, this.#generationFor(member))
@@ -586,7 +600,7 @@ export class ClassicGroup implements Group {
     for (const member of this.#members.all()) this.#answerSync(member, errorCode)
   }
 
-  #generationFor(member: GroupMember): JoinResponse {
+  #generationFor(member: ClassicMember): JoinResponse {
     return acceptedJoin(member, this.#members, this.#present)
   }
 
@@ -598,7 +612,7 @@ export class ClassicGroup implements Group {
    * Answers the member's waiting SyncGroup request, if there is one. From then on, the member must send
    * heartbeats.
    */
-  #answerSync(member: GroupMember, errorCode: number): void {
+  #answerSync(member: ClassicMember, errorCode: number): void {
     if (member.syncRequest === null) return
     const isAccepted = errorCode === ErrorCode.NONE
     const response = isAccepted ? acceptedSync(member, this.#present) : refusedSync(errorCode)
@@ -607,7 +621,7 @@ export class ClassicGroup implements Group {
     this.#extendSession(member)
   }
 
-  #extendSession(member: GroupMember, timeoutMs = member.sessionTimeoutMs): void {
+  #extendSession(member: ClassicMember, timeoutMs = member.sessionTimeoutMs): void {
     member.sessionDeadline = this.#now.mono + timeoutMs
     this.#wake(member.sessionDeadline)
   }
@@ -621,33 +635,38 @@ export class ClassicGroup implements Group {
     if (deadline < this.wakeAt) this.wakeAt = deadline
   }
 
-  #transition(state: GroupState): void {
+  #transition(state: ClassicGroupState): void {
     this.#state = state
     this.#stateTimestamp = this.#now.wall
     if (state === 'PreparingRebalance') this.#rebalancingSince ??= this.#now.mono
     if (state === 'Stable') this.#settings.onRebalanced('classic', this.#now.mono - this.#rebalancingSince!)
     if (state !== 'Stable' && state !== 'Empty') return
     this.#rebalancingSince = undefined
-    this.#output.events.push({ type: 'ended', members: Array.from(this.#members.all(), participantOf) })
+    this.#output.events.push({
+      type: 'ended',
+      members: Array.from(this.#members.all(), classicParticipantOf),
+    })
   }
 
   /** Reports a change before it is made, because a rebalance begins with the members as they were. */
-  #report(kind: Step['kind'], member?: GroupMember, details?: Partial<Step>): void {
+  #report(kind: RebalanceStep['kind'], member?: ClassicMember, details?: Partial<RebalanceStep>): void {
     const { events } = this.#output
     if (this.#rebalancingSince === undefined)
-      events.push({ type: 'began', members: Array.from(this.#members.all(), participantOf) })
+      events.push({ type: 'began', members: Array.from(this.#members.all(), classicParticipantOf) })
     this.#rebalancingSince ??= this.#now.mono
-    events.push({ type: 'step', kind, member: member && participantOf(member), ...details })
+    events.push({ type: 'step', kind, member: member && classicParticipantOf(member), ...details })
   }
 
   #learnTopics(): void {
-    const metadata = Array.from(this.#membership?.all() ?? [], one => metadataOf(one, this.#protocolName))
+    const metadata = Array.from(this.#membership?.all() ?? [], one =>
+      protocolMetadataOf(one, this.#protocolName),
+    )
     const { batchBytesMax } = this.#settings // a group with more cannot store its generation
     this.#topics = this.#protocolType === 'consumer' ? subscribedTopics(metadata, batchBytesMax) : null
-    this.#topicsBytes = footprintOf(this.#topics)
+    this.#topicsBytes = estimateHeapBytes(this.#topics)
   }
 
-  #note(text: string): void {
+  #addLogLine(text: string): void {
     this.#output.notes.push(text)
   }
 }

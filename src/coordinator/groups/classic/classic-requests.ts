@@ -10,8 +10,8 @@ import type { MemberClaim } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
 import { ClassicGroup } from './classic-group.ts'
-import type { JoinInput, Leaver, MemberProtocol, SyncInput } from './group-input.ts'
-import { bytesOf } from './group-member.ts'
+import { classicMemberBytes } from './classic-member.ts'
+import type { JoinInput, LeavingMember, MemberProtocol, SyncInput } from './group-input.ts'
 import type { JoinResponse, SyncResponse } from './group-responses.ts'
 
 export function serveJoin(
@@ -30,7 +30,11 @@ export function serveJoin(
   const isNew = !(present instanceof ClassicGroup)
   const group = isNew ? new ClassicGroup(groupId, partition.settings, partition.now()) : present
   const known = group.members.findStatic(input.groupInstanceId) ?? group.members.find(input.memberId)
-  partition.world.memory.require(group, bytesOf(input) - (known ? bytesOf(known) : 0), !known)
+  partition.world.memory.require(
+    group,
+    classicMemberBytes(input) - (known ? classicMemberBytes(known) : 0),
+    !known,
+  )
   const records = isNew ? group.records() : []
   return partition.park('join', input.memberId, requestId => {
     const output = group.join({ ...input, requestId }, partition.now())
@@ -70,7 +74,11 @@ export async function serveHeartbeat(partition: GroupPartition, groupId: string,
 }
 
 /** Removes members of a group of any type, and returns an error code for each. */
-export async function serveLeave(partition: GroupPartition, groupId: string, leavers: readonly Leaver[]) {
+export async function serveLeave(
+  partition: GroupPartition,
+  groupId: string,
+  leavers: readonly LeavingMember[],
+) {
   partition.requireRoom()
   const entry = partition.find(groupId)
   const group = entry?.group

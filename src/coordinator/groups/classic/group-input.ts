@@ -34,15 +34,15 @@ export interface SyncInput extends MemberClaim {
   assignments: readonly { memberId: string; assignment: Buffer }[]
 }
 
-export interface Leaver {
+export interface LeavingMember {
   memberId: string
   groupInstanceId: string | null
   reason: string | null
 }
 
 /** Returns the text for the log. */
-export function describeLeavers(leavers: readonly Leaver[]): string {
-  const textOf = ({ memberId, groupInstanceId, reason }: Leaver) =>
+export function describeLeavingMembers(leavers: readonly LeavingMember[]): string {
+  const textOf = ({ memberId, groupInstanceId, reason }: LeavingMember) =>
     `${memberId || groupInstanceId} left (${reason ?? 'no reason given'})`
   return leavers.map(textOf).join(', ')
 }

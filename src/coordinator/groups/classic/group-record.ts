@@ -1,6 +1,6 @@
 /** The stored form of a classic group, and its conversion. */
 import type { ClassicDescription } from '../group.ts'
-import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
+import { type ClassicMember, NO_BYTES, protocolMetadataOf } from './classic-member.ts'
 
 /** The fields of Kafka's GroupMetadataValue. */
 export interface GroupRecord {
@@ -23,7 +23,7 @@ export interface MemberRecord {
   assignment: Buffer
 }
 
-export function toMemberRecord(member: GroupMember, protocolName: string | null): MemberRecord {
+export function toMemberRecord(member: ClassicMember, protocolName: string | null): MemberRecord {
   return {
     memberId: member.id,
     groupInstanceId: member.groupInstanceId,
@@ -31,7 +31,7 @@ export function toMemberRecord(member: GroupMember, protocolName: string | null)
     clientHost: member.clientHost,
     rebalanceTimeout: member.rebalanceTimeoutMs,
     sessionTimeout: member.sessionTimeoutMs,
-    subscription: metadataOf(member, protocolName),
+    subscription: protocolMetadataOf(member, protocolName),
     assignment: member.assignment,
   }
 }
@@ -40,7 +40,7 @@ export function toMemberRecord(member: GroupMember, protocolName: string | null)
  * Restores a member from its record. Only the selected protocol was stored, so the member supports no other
  * protocol until it rejoins.
  */
-export function fromMemberRecord(record: MemberRecord, protocolName: string | null): GroupMember {
+export function fromMemberRecord(record: MemberRecord, protocolName: string | null): ClassicMember {
   return {
     id: record.memberId,
     groupInstanceId: record.groupInstanceId,
@@ -61,11 +61,11 @@ export function fromMemberRecord(record: MemberRecord, protocolName: string | nu
  * Returns a group for DescribeGroups. Subscriptions are included only if the group is stable, because only
  * then has it agreed on a protocol.
  */
-export function describeGroup(
+export function describeClassicGroup(
   groupState: string,
   protocolType: string | null,
   protocolName: string | null,
-  members: Iterable<GroupMember>,
+  members: Iterable<ClassicMember>,
 ): ClassicDescription {
   const isStable = groupState === 'Stable'
   return {
@@ -77,7 +77,7 @@ export function describeGroup(
       groupInstanceId: member.groupInstanceId,
       clientId: member.clientId,
       clientHost: member.clientHost,
-      memberMetadata: isStable ? metadataOf(member, protocolName) : NO_BYTES,
+      memberMetadata: isStable ? protocolMetadataOf(member, protocolName) : NO_BYTES,
       memberAssignment: member.assignment,
     })),
   }
@@ -87,11 +87,14 @@ export function describeGroup(
  * Returns an upper bound for the size of a member in the group's record. The group uses it to refuse
  * assignments that are too large to be stored.
  */
-export function recordBytesMax(member: GroupMember, protocolName: string | null): number {
+export function recordBytesMax(member: ClassicMember, protocolName: string | null): number {
   const { id, groupInstanceId, clientId, clientHost } = member
   const characters = id.length + (groupInstanceId?.length ?? 0) + clientId.length + clientHost.length
   return (
-    3 * characters + metadataOf(member, protocolName).length + member.assignment.length + MEMBER_FIXED_BYTES
+    3 * characters +
+    protocolMetadataOf(member, protocolName).length +
+    member.assignment.length +
+    MEMBER_FIXED_BYTES
   )
 }
 

@@ -5,9 +5,9 @@
  */
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { RebalanceEvent } from '../rebalances/event.ts'
-import { type GroupMember, metadataOf, NO_BYTES } from './group-member.ts'
+import { type ClassicMember, NO_BYTES, protocolMetadataOf } from './classic-member.ts'
 import type { GroupRecord } from './group-record.ts'
-import type { Membership } from './membership.ts'
+import type { ClassicMembership } from './membership.ts'
 
 export interface JoinResponse {
   errorCode: number
@@ -48,7 +48,11 @@ export interface Generation {
 }
 
 /** Returns the response for a member of a new generation. Only the leader receives the list of members. */
-export function acceptedJoin(member: GroupMember, members: Membership, generation: Generation): JoinResponse {
+export function acceptedJoin(
+  member: ClassicMember,
+  members: ClassicMembership,
+  generation: Generation,
+): JoinResponse {
   const others = members.leader === member.id ? Array.from(members.all()) : []
   return {
     errorCode: ErrorCode.NONE,
@@ -61,7 +65,7 @@ export function acceptedJoin(member: GroupMember, members: Membership, generatio
     members: others.map(one => ({
       memberId: one.id,
       groupInstanceId: one.groupInstanceId,
-      metadata: metadataOf(one, generation.protocol),
+      metadata: protocolMetadataOf(one, generation.protocol),
     })),
   }
 }
@@ -79,7 +83,7 @@ export function refusedJoin(errorCode: number, memberId: string): JoinResponse {
   }
 }
 
-export function acceptedSync({ assignment }: GroupMember, { type, protocol }: Generation): SyncResponse {
+export function acceptedSync({ assignment }: ClassicMember, { type, protocol }: Generation): SyncResponse {
   return { errorCode: ErrorCode.NONE, protocolType: type, protocolName: protocol, assignment }
 }
 

@@ -28,7 +28,7 @@ export class InitialRebalanceDelay {
     this.#waitForStragglers(now)
   }
 
-  memberCame(now: number): void {
+  onMemberJoined(now: number): void {
     this.#grew = true
     this.#waitForStragglers(now)
   }
@@ -36,7 +36,7 @@ export class InitialRebalanceDelay {
   /**
    * Extends the delay for a client that has received a member id, because the client will join with this id.
    */
-  idWasGiven(now: number): void {
+  onMemberIdAssigned(now: number): void {
     this.#waitForStragglers(now)
   }
 

@@ -10,8 +10,8 @@ import { assert } from '../../../base/assert.ts'
 import { LongKeyMap, LongKeySet } from '../../../base/collections/long-key-map.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { PENDING_MEMBERS_PER_MEMBER } from '../group-settings.ts'
+import { type ClassicMember, classicMemberBytes, NO_BYTES } from './classic-member.ts'
 import type { MemberProtocol, SyncInput } from './group-input.ts'
-import { bytesOf, type GroupMember, NO_BYTES } from './group-member.ts'
 
 /** A member id is short: see `newMemberId`. */
 const PENDING_ID_BYTES = 640
@@ -20,8 +20,8 @@ const PENDING_ID_BYTES = 640
  * The members in order of arrival, the unused member ids, the leader, and the number of members that support
  * each protocol.
  */
-export class Membership {
-  readonly #members = new LongKeyMap<GroupMember>()
+export class ClassicMembership {
+  readonly #members = new LongKeyMap<ClassicMember>()
   readonly #staticIds = new LongKeyMap<string>()
   /**
    * Member ids that were assigned but not used yet, with the time at which they expire. The oldest comes
@@ -82,11 +82,11 @@ export class Membership {
     return earliest
   }
 
-  find(id: string): GroupMember | undefined {
+  find(id: string): ClassicMember | undefined {
     return this.#members.get(id)
   }
 
-  findStatic(groupInstanceId: string | null): GroupMember | undefined {
+  findStatic(groupInstanceId: string | null): ClassicMember | undefined {
     const id = groupInstanceId === null ? undefined : this.#staticIds.get(groupInstanceId)
     return id === undefined ? undefined : this.#members.get(id)
   }
@@ -102,7 +102,7 @@ export class Membership {
   }
 
   /** Returns the members that have not rejoined, or after the join phase the leader. */
-  awaited(isJoining: boolean): GroupMember[] {
+  awaited(isJoining: boolean): ClassicMember[] {
     return [...this.all().filter(one => (isJoining ? one.joinRequest === null : one.id === this.#leader))]
   }
 
@@ -114,11 +114,11 @@ export class Membership {
     return isFull
   }
 
-  all(): IteratorObject<GroupMember> {
+  all(): IteratorObject<ClassicMember> {
     return this.#members.values()
   }
 
-  add(member: GroupMember): void {
+  add(member: ClassicMember): void {
     assert(!this.#members.has(member.id), 'a member is added once')
     this.#members.set(member.id, member)
     if (member.groupInstanceId !== null) this.#staticIds.set(member.groupInstanceId, member.id)
@@ -132,7 +132,7 @@ export class Membership {
    * Removes a member or an unused member id. If the leader is removed, the oldest remaining member becomes
    * the leader.
    */
-  remove(id: string): GroupMember | undefined {
+  remove(id: string): ClassicMember | undefined {
     this.pending.delete(id)
     const member = this.#members.get(id)
     if (member === undefined) return undefined
@@ -148,16 +148,16 @@ export class Membership {
    * Replaces the member id of a static member. Drops the member's waiting requests, but keeps everything
    * else, including its role as leader.
    */
-  replaceStatic(old: GroupMember, newId: string): GroupMember {
+  replaceStatic(old: ClassicMember, newId: string): ClassicMember {
     const leads = this.#leader === old.id
     this.remove(old.id)
-    const member: GroupMember = { ...old, id: newId, joinRequest: null, syncRequest: null, isNew: false }
+    const member: ClassicMember = { ...old, id: newId, joinRequest: null, syncRequest: null, isNew: false }
     this.add(member)
     if (leads) this.#leader = newId
     return member
   }
 
-  updateProtocols(member: GroupMember, protocols: readonly MemberProtocol[]): void {
+  updateProtocols(member: ClassicMember, protocols: readonly MemberProtocol[]): void {
     this.#count(member, -1)
     member.protocols = protocols
     this.#count(member, +1)
@@ -173,13 +173,13 @@ export class Membership {
     }
   }
 
-  park(member: GroupMember, joinRequest: number): void {
+  park(member: ClassicMember, joinRequest: number): void {
     if (member.joinRequest === null) this.#awaitingJoin++
     member.joinRequest = joinRequest
   }
 
   /** Removes the waiting JoinGroup request from the member, and returns its id. */
-  unpark(member: GroupMember): number | null {
+  unpark(member: ClassicMember): number | null {
     const request = member.joinRequest
     if (request !== null) this.#awaitingJoin--
     member.joinRequest = null
@@ -226,8 +226,8 @@ export class Membership {
     return others.reduce((best, candidate) => (candidate[1] > best[1] ? candidate : best), first)[0]
   }
 
-  #count(member: GroupMember, change: number): void {
-    this.#memberBytes += change * bytesOf(member)
+  #count(member: ClassicMember, change: number): void {
+    this.#memberBytes += change * classicMemberBytes(member)
     this.#assignmentBytes += change * member.assignment.length
     for (const { name } of member.protocols) {
       const count = (this.#supporters.get(name) ?? 0) + change

@@ -1,8 +1,8 @@
 /** Reads the topics from the metadata with which consumers join. */
 
 import { fitsTopicName } from '../../../storage/log/segment-names.ts'
+import { type ClassicMember, protocolMetadataOf } from './classic-member.ts'
 import type { JoinInput } from './group-input.ts'
-import { type GroupMember, metadataOf } from './group-member.ts'
 
 /**
  * Returns the topics that the members of a group of type `consumer` subscribe to, or null if the metadata of
@@ -22,9 +22,9 @@ export function subscribedTopics(
 }
 
 /** Returns why a member rejoins. Its bytes alone cannot tell, because they also name what it owns. */
-export function rejoinKindOf(member: GroupMember, input: JoinInput, protocolName: string | null) {
+export function rejoinKindOf(member: ClassicMember, input: JoinInput, protocolName: string | null) {
   const [old, offered] = [member, input].map(one =>
-    subscribedTopics([metadataOf(one, protocolName)], 64 << 10),
+    subscribedTopics([protocolMetadataOf(one, protocolName)], 64 << 10),
   )
   const isOther = old && offered && (old.size !== offered.size || !old.isSubsetOf(offered))
   return isOther ? 'subscription-changed' : 'rejoined'

@@ -17,52 +17,65 @@ import {
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ConsumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import type { Assignor } from '../assignors/assignor.ts'
+import type { PartitionAssignor } from '../assignors/assignor.ts'
 import { assignRanges } from '../assignors/range.ts'
 import { assignUniformly } from '../assignors/uniform.ts'
 import type { JoinInput, SyncInput } from '../classic/group-input.ts'
 import { type JoinResponse, refusedJoin, type SyncResponse } from '../classic/group-responses.ts'
 import type { ClassicDescription, CommittedPartition, Group, MemberClaim } from '../group.ts'
-import { someItem, type Target, unionOf } from '../heartbeat/assignment.ts'
-import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
-import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
-import type { Steps } from '../heartbeat/pace.ts'
-import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
-import { type Client, commonMetadataOf } from '../heartbeat/request-checks.ts'
-import { hashOf, TopicWatch } from '../topic-directory.ts'
+import { someItem, type TargetAssignment, unionOfItems } from '../heartbeat/assignment.ts'
+import { type GroupWorld, HeartbeatGroup, type HeartbeatInput } from '../heartbeat/heartbeat-group.ts'
+import { type HeartbeatMember, JOIN_EPOCH } from '../heartbeat/members.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
+import {
+  keyedRecordOf,
+  readMemberRecords,
+  requireStorable,
+  type StoredRecord,
+} from '../heartbeat/record-format.ts'
+import { commonMetadataOf, type HeartbeatClient } from '../heartbeat/request-checks.ts'
+import { metadataHashOf, TopicMonitor } from '../topic-directory.ts'
 import {
   BLANK_CONSUMER,
   type ConsumerMetadata,
   classicMetadataOf,
   consumerFormat,
-  itemsOf,
+  partitionItemsOf,
   topicPartitionsOf,
 } from './consumer-records.ts'
 import { classicDescriptionOf } from './description.ts'
-import { idsOf, namesOf, readSubscription, writeAssignment } from './embedded-protocol.ts'
-import { compileRegex, type Viewer } from './regex-subscription.ts'
-import { Subscriptions } from './subscriptions.ts'
+import {
+  readClassicSubscription,
+  withTopicIds,
+  withTopicNames,
+  writeClassicAssignment,
+} from './embedded-protocol.ts'
+import { compileRegex, type TopicAuthorizer } from './regex-subscription.ts'
+import { ConsumerSubscriptions } from './subscriptions.ts'
 
-export type Consumer = Member<ConsumerMetadata>
+export type ConsumerGroupMember = HeartbeatMember<ConsumerMetadata>
 export type ConsumerHeartbeat = RequestOf<typeof ConsumerGroupHeartbeat>
 
-export interface ConsumerClient extends Client {
+export interface ConsumerClient extends HeartbeatClient {
   /** Returns the client's rights, for a regular expression. */
-  viewer(): Viewer
+  viewer(): TopicAuthorizer
   /** Set if the client's heartbeats time out after one interval. */
   readonly roundTripMs?: number
 }
 
 /** The assignors that `group.consumer.assignors` can name. */
-const ASSIGNORS: Readonly<Record<string, Assignor>> = { uniform: assignUniformly, range: assignRanges }
+const ASSIGNORS: Readonly<Record<string, PartitionAssignor>> = {
+  uniform: assignUniformly,
+  range: assignRanges,
+}
 /** Each heartbeat looks at all expressions of its group, and each has a set of topics. */
 const REGEXES_MAX = 100
 const { consumerGroupMetadata: groupRecord, consumerGroupRegularExpression: regexRecord } = groupRecords
 
 export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   readonly type = 'consumer'
-  readonly #subscriptions = new Subscriptions()
-  readonly #watch: TopicWatch
+  readonly #subscriptions = new ConsumerSubscriptions()
+  readonly #watch: TopicMonitor
   #topicsHash = 0
   #classicMembers = 0
   /** The expressions that have a record, or had one when the group was restored. */
@@ -70,7 +83,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   constructor(id: string, world: GroupWorld) {
     super(id, world, consumerFormat)
-    this.#watch = new TopicWatch(world.topics)
+    this.#watch = new TopicMonitor(world.topics)
   }
 
   /** Restores a group from the last record of each key. */
@@ -79,7 +92,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     const stored = records.find(({ type }) => type === groupRecord.number)
     const { epoch = 1, metadataHash = 0 } = stored ? readRecordValue(groupRecord, stored.value) : {}
     group.#topicsHash = metadataHash
-    group.restore(epoch, readMembers(consumerFormat, records, BLANK_CONSUMER), records)
+    group.restore(epoch, readMemberRecords(consumerFormat, records, BLANK_CONSUMER), records)
     for (const { type, name, value } of records) {
       if (type !== regexRecord.number) continue
       group.#storedRegexes.add(name)
@@ -90,12 +103,12 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   }
 
   /** Creates a group with the members of a classic one, and writes all its records. */
-  static of(classic: Group, world: GroupWorld, members: readonly Consumer[]): ConsumerGroup {
+  static of(classic: Group, world: GroupWorld, members: readonly ConsumerGroupMember[]): ConsumerGroup {
     const group = new ConsumerGroup(classic.id, world)
     group.restore(Math.max(classic.generation, 1), members)
     // Without the hash, the next step computes a target. A complete assignment needs none (KAFKA-18687).
     if (classic.state === 'Stable' && group.members.ownedItems === group.countWantedItems())
-      group.#topicsHash = hashOf(world.topics, group.#subscriptions.topicsOf())
+      group.#topicsHash = metadataHashOf(world.topics, group.#subscriptions.topicsOf())
     for (const record of group.records()) group.write(record)
     return group
   }
@@ -121,11 +134,11 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   heartbeat(request: ConsumerHeartbeat, client: ConsumerClient) {
     const { memberId, instanceId, memberEpoch, subscribedTopicNames, topicPartitions } = request
     const source = request.subscribedTopicRegex || null
-    const heartbeat: Heartbeat<ConsumerMetadata> = {
+    const heartbeat: HeartbeatInput<ConsumerMetadata> = {
       memberId,
       instanceId,
       memberEpoch,
-      owned: topicPartitions && itemsOf(topicPartitions),
+      owned: topicPartitions && partitionItemsOf(topicPartitions),
       metadataOf: (before = BLANK_CONSUMER) => ({
         ...commonMetadataOf(request, client, before),
         subscribedTopicNames: subscribedTopicNames?.toSorted() ?? before.subscribedTopicNames,
@@ -160,16 +173,16 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   /** Handles the JoinGroup request of a classic member. */
   join(input: Omit<JoinInput, 'requestId'>): JoinResponse {
     const { groupInstanceId: instanceId, protocols } = input
-    const subscription = protocols[0] && readSubscription(protocols[0].metadata)
+    const subscription = protocols[0] && readClassicSubscription(protocols[0].metadata)
     const isEnabled = this.world.settings.migrationPolicy !== 'disabled'
     if (!subscription || !isEnabled || input.protocolType !== 'consumer' || !this.commonProtocolOf(protocols))
       throw new KafkaError('INCONSISTENT_GROUP_PROTOCOL')
     const memberId = input.memberId || input.newMemberId
-    const heartbeat: Heartbeat<ConsumerMetadata> = {
+    const heartbeat: HeartbeatInput<ConsumerMetadata> = {
       memberId,
       instanceId,
       memberEpoch: JOIN_EPOCH,
-      owned: idsOf(subscription.ownedPartitions, this.world.topics),
+      owned: withTopicIds(subscription.ownedPartitions, this.world.topics),
       metadataOf: () => classicMetadataOf(input, subscription),
     }
     if (input.memberId !== '' && instanceId !== null) this.members.require(heartbeat)
@@ -191,7 +204,10 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
       throw new KafkaError('INCONSISTENT_GROUP_PROTOCOL')
     member.rebalanceDeadline = Number.POSITIVE_INFINITY
     this.extendSession(member)
-    const assignment = writeAssignment(namesOf(member.current.assigned, this.world.topics), metadata)
+    const assignment = writeClassicAssignment(
+      withTopicNames(member.current.assigned, this.world.topics),
+      metadata,
+    )
     return { errorCode: ErrorCode.NONE, protocolType: 'consumer', protocolName: name, assignment }
   }
 
@@ -212,7 +228,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   /** Returns the name of the first of some protocols that all classic members support. */
   commonProtocolOf(protocols: readonly { name: string }[]): string | undefined {
-    const supports = (name: string) => (member: Consumer) =>
+    const supports = (name: string) => (member: ConsumerGroupMember) =>
       member.metadata.classicMemberMetadata?.supportedProtocols.some(own => own.name === name) ?? true
     return protocols.find(({ name }) => this.members.all().every(supports(name)))?.name
   }
@@ -220,7 +236,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   describe(): ClassicDescription {
     return classicDescriptionOf(this, this.assignorName, ({ metadata, current }) => ({
       topics: metadata.subscribedTopicNames,
-      partitions: namesOf(unionOf(current.assigned, current.revoking), this.world.topics),
+      partitions: withTopicNames(unionOfItems(current.assigned, current.revoking), this.world.topics),
     }))
   }
 
@@ -254,12 +270,12 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
       if (regex.isScanning) this.wake(this.world.regexTime.readyAt)
     }
     if (!this.#watch.hasChanged(this.#subscriptions)) return
-    const hash = hashOf(this.world.topics, this.#subscriptions.topicsOf())
+    const hash = metadataHashOf(this.world.topics, this.#subscriptions.topicsOf())
     if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
   }
 
-  protected *assign(members: readonly Consumer[]): Steps<Target[]> {
+  protected *assign(members: readonly ConsumerGroupMember[]): SlicedWork<TargetAssignment[]> {
     const assignor = ASSIGNORS[this.assignorName]!
     const subscriptions = members.map(({ metadata }) => this.#subscriptions.of(metadata))
     const layouts = yield* this.#subscriptions.layoutsOf(subscriptions, this.world.topics)
@@ -284,7 +300,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     if (added?.members === 1 || removed?.members === 0) this.#watch.reset()
     const source = removed?.regex
     if (source && !this.#subscriptions.regexes.has(source) && this.#storedRegexes.delete(source))
-      this.write(recordOf(regexRecord.number, [this.id, source], null))
+      this.write(keyedRecordOf(regexRecord.number, [this.id, source], null))
   }
 
   protected keyOf({ topicId }: CommittedPartition): string {
@@ -298,29 +314,29 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   protected ownTombstones(): KeyedRecord[] {
     const regexes = this.#storedRegexes
       .values()
-      .map(one => recordOf(regexRecord.number, [this.id, one], null))
+      .map(one => keyedRecordOf(regexRecord.number, [this.id, one], null))
     // Only Kafka 4.0 wrote this record, but a group may be that old.
-    return [...regexes, recordOf(groupRecords.consumerGroupPartitionMetadata.number, [this.id], null)]
+    return [...regexes, keyedRecordOf(groupRecords.consumerGroupPartitionMetadata.number, [this.id], null)]
   }
 
-  protected override isClassic({ metadata }: Consumer): boolean {
+  protected override isClassic({ metadata }: ConsumerGroupMember): boolean {
     return metadata.classicMemberMetadata !== null
   }
 
-  protected override sessionTimeoutMsOf({ metadata }: Consumer): number {
+  protected override sessionTimeoutMsOf({ metadata }: ConsumerGroupMember): number {
     return metadata.classicMemberMetadata?.sessionTimeoutMs ?? this.settings.sessionTimeoutMs
   }
 
   /** A target may be computed before an expression is matched with the rights of a new member. */
-  protected override isFree(member: Consumer, topicId: string, partition: number): boolean {
+  protected override isFree(member: ConsumerGroupMember, topicId: string, partition: number): boolean {
     return !this.#hides(member, topicId) && super.isFree(member, topicId, partition)
   }
 
-  protected override wants({ metadata }: Consumer, topicId: string): boolean {
+  protected override wants({ metadata }: ConsumerGroupMember, topicId: string): boolean {
     return this.#subscriptions.includes(metadata, this.world.topics.findTopicName(topicId) ?? '')
   }
 
-  #hides({ id, metadata }: Consumer, topicId: string): boolean {
+  #hides({ id, metadata }: ConsumerGroupMember, topicId: string): boolean {
     const regex = this.#subscriptions.regexes.get(metadata.subscribedTopicRegex ?? '')
     return regex?.hides(this.world.topics.findTopicName(topicId) ?? '', metadata.instanceId ?? id) === true
   }
@@ -335,7 +351,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     return pattern
   }
 
-  #requireClassic({ memberId, groupInstanceId, generationId }: MemberClaim): Consumer {
+  #requireClassic({ memberId, groupInstanceId, generationId }: MemberClaim): ConsumerGroupMember {
     const member = this.members.require({ memberId, instanceId: groupInstanceId })
     if (!this.isClassic(member)) throw new KafkaError('UNKNOWN_MEMBER_ID')
     if (generationId !== member.current.epoch) throw new KafkaError('ILLEGAL_GENERATION')
@@ -345,6 +361,6 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   #regexRecord(source: string): KeyedRecord {
     const topics = [...(this.#subscriptions.regexes.get(source)?.topics ?? [])]
     const value = encodeRecordValue(regexRecord, { topics, version: 0, timestamp: this.world.clock.wall() })
-    return recordOf(regexRecord.number, [this.id, source], value)
+    return keyedRecordOf(regexRecord.number, [this.id, source], value)
   }
 }

@@ -6,18 +6,18 @@ import {
   readRecordValue,
 } from '../../../protocol/internal/coordinator-records.ts'
 import type { Decoded } from '../../../protocol/schema.ts'
-import type { GroupMember } from '../classic/group-member.ts'
+import type { ClassicMember } from '../classic/classic-member.ts'
 import {
-  type Assignment,
+  type AssignedItems,
   assignmentFrom,
-  type Items,
-  listsOf,
+  type ItemSet,
+  itemListsOf,
   listsWithEpochsOf,
-  type Target,
+  type TargetAssignment,
   targetFrom,
 } from '../heartbeat/assignment.ts'
 import { MEMBER_STATES } from '../heartbeat/reconcile.ts'
-import type { RecordFormat } from '../heartbeat/record-format.ts'
+import type { GroupRecordFormat } from '../heartbeat/record-format.ts'
 
 export type ConsumerMetadata = Decoded<typeof ConsumerGroupMemberMetadataValue.fields>
 
@@ -38,11 +38,11 @@ type TopicPartitions = {
   readonly partitions: readonly number[]
 }
 
-export function topicPartitionsOf(items: Items): TopicPartitions[] {
-  return listsOf(items).map(({ key, partitions }) => ({ topicId: key, partitions }))
+export function topicPartitionsOf(items: ItemSet): TopicPartitions[] {
+  return itemListsOf(items).map(({ key, partitions }) => ({ topicId: key, partitions }))
 }
 
-export function itemsOf(topics: readonly TopicPartitions[]): Target {
+export function partitionItemsOf(topics: readonly TopicPartitions[]): TargetAssignment {
   return targetFrom(topics.map(keyed))
 }
 
@@ -50,7 +50,7 @@ function keyed<T extends TopicPartitions>(topic: T) {
   return { ...topic, key: topic.topicId }
 }
 
-function withEpochs(assignment: Assignment) {
+function withEpochs(assignment: AssignedItems) {
   return listsWithEpochsOf(assignment).map(list => ({ ...list, topicId: list.key }))
 }
 
@@ -60,7 +60,7 @@ const {
   consumerGroupCurrentMemberAssignment: current,
 } = groupRecords
 
-export const consumerFormat: RecordFormat<ConsumerMetadata> = {
+export const consumerFormat: GroupRecordFormat<ConsumerMetadata> = {
   groupType: groupRecords.consumerGroupMetadata.number,
   targetEpochType: groupRecords.consumerGroupTargetAssignmentMetadata.number,
   member: {
@@ -71,7 +71,7 @@ export const consumerFormat: RecordFormat<ConsumerMetadata> = {
   target: {
     type: target.number,
     encode: items => encodeRecordValue(target, { topicPartitions: topicPartitionsOf(items) }),
-    decode: bytes => itemsOf(readRecordValue(target, bytes).topicPartitions),
+    decode: bytes => partitionItemsOf(readRecordValue(target, bytes).topicPartitions),
   },
   current: {
     type: current.number,
@@ -100,7 +100,7 @@ export const consumerFormat: RecordFormat<ConsumerMetadata> = {
 /** Returns the metadata that a classic member has in a consumer group. */
 export function classicMetadataOf(
   member: Pick<
-    GroupMember,
+    ClassicMember,
     'groupInstanceId' | 'clientId' | 'clientHost' | 'rebalanceTimeoutMs' | 'sessionTimeoutMs' | 'protocols'
   >,
   subscription: { topics: readonly string[]; rackId: string | null },

@@ -7,9 +7,9 @@ import { ClassicGroup } from '../classic/classic-group.ts'
 import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
-import { requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
+import { requireValidHeartbeat, requireValidRequest } from '../heartbeat/request-checks.ts'
 import { type ConsumerClient, ConsumerGroup, type ConsumerHeartbeat } from './consumer-group.ts'
-import { upgrade } from './conversion.ts'
+import { upgradeGroup } from './conversion.ts'
 import { describeConsumers } from './description.ts'
 
 export function requireValidConsumerHeartbeat(
@@ -19,9 +19,9 @@ export function requireValidConsumerHeartbeat(
   requireValidHeartbeat(request)
   const { memberEpoch, topicPartitions, subscribedTopicNames, subscribedTopicRegex, serverAssignor } = request
   if (memberEpoch === JOIN_EPOCH) {
-    requireValid(topicPartitions?.length === 0, 'A join needs an empty list of topicPartitions.')
+    requireValidRequest(topicPartitions?.length === 0, 'A join needs an empty list of topicPartitions.')
     const subscribes = subscribedTopicNames !== null || subscribedTopicRegex !== null
-    requireValid(subscribes, 'A join needs subscribedTopicNames or a subscribedTopicRegex.')
+    requireValidRequest(subscribes, 'A join needs subscribedTopicNames or a subscribedTopicRegex.')
   }
   if (serverAssignor === null || assignors.includes(serverAssignor)) return
   const text = `The assignor ${serverAssignor} is not supported. Use one of: ${assignors.join(', ')}.`
@@ -52,7 +52,7 @@ function groupToJoin(partition: GroupPartition, groupId: string): ConsumerGroup 
   partition.requireRoom(groupId)
   const present = partition.find(groupId)?.group
   if (present && !(present instanceof ClassicGroup)) return requireConsumerGroup(partition, groupId)
-  return present?.size ? upgrade(present, partition.world) : new ConsumerGroup(groupId, partition.world)
+  return present?.size ? upgradeGroup(present, partition.world) : new ConsumerGroup(groupId, partition.world)
 }
 
 function requireConsumerGroup(partition: GroupPartition, groupId: string): ConsumerGroup {

@@ -6,24 +6,24 @@
  */
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClassicGroup } from '../classic/classic-group.ts'
-import { NO_BYTES } from '../classic/group-member.ts'
+import { NO_BYTES } from '../classic/classic-member.ts'
 import type { GroupRecord, MemberRecord } from '../classic/group-record.ts'
-import { addItem, assignedAt, hasItem, type Target } from '../heartbeat/assignment.ts'
+import { addItem, assignedAt, hasItem, type TargetAssignment } from '../heartbeat/assignment.ts'
 import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
-import { newMember, requireStorable } from '../heartbeat/record-format.ts'
-import { type Consumer, ConsumerGroup } from './consumer-group.ts'
+import { newHeartbeatMember, requireStorable } from '../heartbeat/record-format.ts'
+import { ConsumerGroup, type ConsumerGroupMember } from './consumer-group.ts'
 import { classicMetadataOf } from './consumer-records.ts'
 import {
-  idsOf,
-  namesOf,
-  readAssignment,
-  readSubscription,
-  writeAssignment,
-  writeSubscription,
+  readClassicAssignment,
+  readClassicSubscription,
+  withTopicIds,
+  withTopicNames,
+  writeClassicAssignment,
+  writeClassicSubscription,
 } from './embedded-protocol.ts'
 
 /** Returns a consumer group with the members of a classic one. Throws GROUP_ID_NOT_FOUND if it cannot be. */
-export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup {
+export function upgradeGroup(classic: ClassicGroup, world: GroupWorld): ConsumerGroup {
   const refuse = (why: string): never => {
     throw new KafkaError('GROUP_ID_NOT_FOUND', `The classic group ${classic.id} cannot be upgraded: ${why}.`)
   }
@@ -38,22 +38,22 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
   const read = Array.from(classic.members.all())
     .filter(({ isNew }) => !isNew)
     .map(member => {
-      const subscription = readSubscription(member.protocols[0]!.metadata)
-      const assignment = readAssignment(member.assignment)
+      const subscription = readClassicSubscription(member.protocols[0]!.metadata)
+      const assignment = readClassicAssignment(member.assignment)
       if (!subscription || !assignment) return refuse(`the metadata of member ${member.id} cannot be read`)
       if (assignment.userData?.length) refuse('its assignor sends data of its own, which would be lost')
       requireStorable('member', [classic.id, member.id])
-      return { member, subscription, assigned: idsOf(assignment.assignedPartitions, world.topics) }
+      return { member, subscription, assigned: withTopicIds(assignment.assignedPartitions, world.topics) }
     })
   const taken = new Map<string, Set<number>>()
   const epoch = classic.generation
   const targets = read.map(({ assigned }) => take(assigned, taken))
-  const members = read.map(({ member, subscription }, i): Consumer => {
+  const members = read.map(({ member, subscription }, i): ConsumerGroupMember => {
     // In the middle of a cooperative rebalance, a member owns partitions that its assignment does not have.
-    const revoking = assignedAt(take(idsOf(subscription.ownedPartitions, world.topics), taken), epoch)
+    const revoking = assignedAt(take(withTopicIds(subscription.ownedPartitions, world.topics), taken), epoch)
     const state = revoking.size > 0 ? 'unrevoked' : 'stable'
     return {
-      ...newMember(member.id, classicMetadataOf(member, subscription)),
+      ...newHeartbeatMember(member.id, classicMetadataOf(member, subscription)),
       target: targets[i]!,
       current: { epoch, previousEpoch: epoch, state, assigned: assignedAt(targets[i]!, epoch), revoking },
     }
@@ -62,7 +62,7 @@ export function upgrade(classic: ClassicGroup, world: GroupWorld): ConsumerGroup
 }
 
 /** Returns the items that are not in `taken`, and adds them. A client's assignor may have used one twice. */
-function take(items: Target, taken: Map<string, Set<number>>): Target {
+function take(items: TargetAssignment, taken: Map<string, Set<number>>): TargetAssignment {
   const own = new Map<string, Set<number>>()
   for (const [key, numbers] of items) {
     for (const number of numbers) {
@@ -86,14 +86,14 @@ const DEPARTED: MemberRecord = {
   clientHost: '',
   rebalanceTimeout: 0,
   sessionTimeout: 0,
-  subscription: writeSubscription([]),
+  subscription: writeClassicSubscription([]),
   assignment: NO_BYTES,
 }
 
 /**
  * Returns the record of a classic group with the same members. Undefined if the group shall stay as it is.
  */
-export function downgrade(
+export function downgradeGroup(
   group: ConsumerGroup,
   { settings, topics, clock }: GroupWorld,
 ): GroupRecord | undefined {
@@ -116,7 +116,7 @@ export function downgrade(
       rebalanceTimeout: metadata.rebalanceTimeoutMs,
       sessionTimeout: sessionTimeoutMs,
       subscription,
-      assignment: writeAssignment(namesOf(current.assigned, topics), subscription),
+      assignment: writeClassicAssignment(withTopicNames(current.assigned, topics), subscription),
     }
   })
   const bytes = members.reduce((sum, one) => sum + one.subscription.length + one.assignment.length, 0)

@@ -1,12 +1,16 @@
 /** Describes groups in which the coordinator assigns: for ConsumerGroupDescribe, and for DescribeGroups. */
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ClassicDescription } from '../group.ts'
-import { type Items, listsOf, unionOf } from '../heartbeat/assignment.ts'
+import { type ItemSet, itemListsOf, unionOfItems } from '../heartbeat/assignment.ts'
 import type { HeartbeatGroup, HeartbeatGroupState } from '../heartbeat/heartbeat-group.ts'
-import type { Member, MemberMetadata } from '../heartbeat/members.ts'
+import type { HeartbeatMember, MemberMetadata } from '../heartbeat/members.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
 import type { ConsumerMetadata } from './consumer-records.ts'
-import { type NamedPartitions, writeAssignment, writeSubscription } from './embedded-protocol.ts'
+import {
+  type NamedPartitions,
+  writeClassicAssignment,
+  writeClassicSubscription,
+} from './embedded-protocol.ts'
 
 const CLASSIC_MEMBER = 0
 const CONSUMER_MEMBER = 1
@@ -31,7 +35,7 @@ export function describeConsumers(
       clientHost: metadata.clientHost,
       subscribedTopicNames: metadata.subscribedTopicNames,
       subscribedTopicRegex: metadata.subscribedTopicRegex ?? '',
-      assignment: namedPartitionsOf(unionOf(current.assigned, current.revoking), topics),
+      assignment: namedPartitionsOf(unionOfItems(current.assigned, current.revoking), topics),
       targetAssignment: namedPartitionsOf(target, topics),
       memberType: metadata.classicMemberMetadata ? CLASSIC_MEMBER : CONSUMER_MEMBER,
     })),
@@ -39,9 +43,9 @@ export function describeConsumers(
 }
 
 /** Returns partitions with the names of their topics. Leaves out those of deleted topics. */
-export function namedPartitionsOf(items: Items, topics: TopicDirectory) {
+export function namedPartitionsOf(items: ItemSet, topics: TopicDirectory) {
   return {
-    topicPartitions: listsOf(items).flatMap(({ key, partitions }) => {
+    topicPartitions: itemListsOf(items).flatMap(({ key, partitions }) => {
       const topicName = topics.findTopicName(key)
       return topicName === undefined ? [] : { topicId: key, topicName, partitions }
     }),
@@ -64,7 +68,10 @@ const CLASSIC_STATES: Readonly<Record<HeartbeatGroupState, string>> = {
 export function classicDescriptionOf<M extends MemberMetadata>(
   group: HeartbeatGroup<M>,
   protocol: string,
-  readsOf: (member: Member<M>) => { topics: readonly string[]; partitions: readonly NamedPartitions[] },
+  readsOf: (member: HeartbeatMember<M>) => {
+    topics: readonly string[]
+    partitions: readonly NamedPartitions[]
+  },
 ): ClassicDescription {
   return {
     groupState: CLASSIC_STATES[group.state],
@@ -78,8 +85,10 @@ export function classicDescriptionOf<M extends MemberMetadata>(
         groupInstanceId: instanceId,
         clientId,
         clientHost,
-        memberMetadata: writeSubscription([...new Set([...topics, ...partitions.map(({ topic }) => topic)])]),
-        memberAssignment: writeAssignment(partitions),
+        memberMetadata: writeClassicSubscription([
+          ...new Set([...topics, ...partitions.map(({ topic }) => topic)]),
+        ]),
+        memberAssignment: writeClassicAssignment(partitions),
       }
     }),
   }

@@ -9,7 +9,7 @@ import {
 } from '../../../protocol/internal/consumer-protocol.ts'
 import { DecodeError, Reader } from '../../../protocol/reader.ts'
 import type { Decoded, Encodable, Fields, Message } from '../../../protocol/schema.ts'
-import { type Items, listsOf, type Target, targetFrom } from '../heartbeat/assignment.ts'
+import { type ItemSet, itemListsOf, type TargetAssignment, targetFrom } from '../heartbeat/assignment.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
 
 export interface NamedPartitions {
@@ -18,24 +18,24 @@ export interface NamedPartitions {
 }
 
 /** Returns undefined if the bytes are no subscription. */
-export function readSubscription(bytes: Buffer) {
+export function readClassicSubscription(bytes: Buffer) {
   // Old versions of kafkajs write version 1, but only the fields of version 0.
   return read(ConsumerProtocolSubscription, bytes) ?? read(ConsumerProtocolSubscription, bytes, 0)
 }
 
 /** Returns undefined if the bytes are no assignment. No bytes at all are an empty assignment. */
-export function readAssignment(bytes: Buffer) {
+export function readClassicAssignment(bytes: Buffer) {
   return bytes.length === 0
     ? { assignedPartitions: [], userData: null }
     : read(ConsumerProtocolAssignment, bytes)
 }
 
-export function writeSubscription(topics: readonly string[]): Buffer {
+export function writeClassicSubscription(topics: readonly string[]): Buffer {
   return write(ConsumerProtocolSubscription, 0, { topics })
 }
 
 /** Encodes an assignment in the version of a member's subscription, which the member surely knows. */
-export function writeAssignment(
+export function writeClassicAssignment(
   assignedPartitions: readonly NamedPartitions[],
   subscription?: Buffer,
 ): Buffer {
@@ -44,15 +44,15 @@ export function writeAssignment(
 }
 
 /** Replaces topic ids by names. Leaves deleted topics out. */
-export function namesOf(items: Items, topics: TopicDirectory): NamedPartitions[] {
-  return listsOf(items).flatMap(({ key, partitions }) => {
+export function withTopicNames(items: ItemSet, topics: TopicDirectory): NamedPartitions[] {
+  return itemListsOf(items).flatMap(({ key, partitions }) => {
     const topic = topics.findTopicName(key)
     return topic === undefined ? [] : { topic, partitions }
   })
 }
 
 /** Replaces topic names by ids. Leaves out the partitions that do not exist. */
-export function idsOf(named: readonly NamedPartitions[], topics: TopicDirectory): Target {
+export function withTopicIds(named: readonly NamedPartitions[], topics: TopicDirectory): TargetAssignment {
   return targetFrom(
     named.flatMap(({ topic, partitions }) => {
       const found = topics.findTopic(topic)

@@ -12,7 +12,7 @@ import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
 
 /** The rights of a client. They outlive its request. */
-export interface Viewer {
+export interface TopicAuthorizer {
   /** Viewers with the same name have the same rights. */
   readonly name: string
   maySee(topic: string): boolean
@@ -47,7 +47,7 @@ export class RegexSubscription {
   #pattern: LinearPattern | null | undefined
   /** The name of each member's viewer, and the viewers by name. */
   readonly #members = new Map<string, string>()
-  readonly #viewers = new Map<string, { readonly viewer: Viewer; members: number }>()
+  readonly #viewers = new Map<string, { readonly viewer: TopicAuthorizer; members: number }>()
   /** The revision of the topics that `topics` is true for. */
   #revision: number | undefined
   #scan: Scan | undefined
@@ -80,7 +80,7 @@ export class RegexSubscription {
   }
 
   /** From now on, matches only what this member may see. `pattern` is the expression, if it is compiled. */
-  addMember(member: string, viewer: Viewer, pattern?: LinearPattern): void {
+  addMember(member: string, viewer: TopicAuthorizer, pattern?: LinearPattern): void {
     if (this.#members.get(member) === viewer.name) return
     this.removeMember(member)
     this.#members.set(member, viewer.name)

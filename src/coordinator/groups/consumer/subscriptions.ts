@@ -5,22 +5,22 @@
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { fitsTopicName } from '../../../storage/log/segment-names.ts'
-import { footprintOf } from '../group-memory.ts'
-import type { Steps } from '../heartbeat/pace.ts'
+import { estimateHeapBytes } from '../group-memory.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'
 import type { ConsumerMetadata } from './consumer-records.ts'
 import { RegexSubscription } from './regex-subscription.ts'
 
-export interface Subscription {
+export interface ConsumerSubscription {
   readonly key: string
   readonly names: ReadonlySet<string>
   readonly regex: string | null
   members: number
 }
 
-export class Subscriptions {
-  readonly #byKey = new LongKeyMap<Subscription>()
-  readonly #byMember = new WeakMap<ConsumerMetadata, Subscription>()
+export class ConsumerSubscriptions {
+  readonly #byKey = new LongKeyMap<ConsumerSubscription>()
+  readonly #byMember = new WeakMap<ConsumerMetadata, ConsumerSubscription>()
   /** For each topic and each expression, the number of subscriptions that name it. */
   readonly #names = new LongKeyMap<number>()
   readonly #sources = new Map<string, number>()
@@ -35,11 +35,11 @@ export class Subscriptions {
   }
 
   /** Returns the subscription of a member. Members with equal subscriptions get the same object. */
-  of(metadata: ConsumerMetadata): Subscription {
+  of(metadata: ConsumerMetadata): ConsumerSubscription {
     return this.#byMember.get(metadata)!
   }
 
-  add(metadata: ConsumerMetadata): Subscription {
+  add(metadata: ConsumerMetadata): ConsumerSubscription {
     const names = new Set(metadata.subscribedTopicNames.toSorted())
     const regex = metadata.subscribedTopicRegex || null
     const key = JSON.stringify([regex, ...names])
@@ -47,21 +47,21 @@ export class Subscriptions {
     this.#byMember.set(metadata, subscription)
     if (subscription.members++ > 0) return subscription
     this.#byKey.set(key, subscription)
-    this.#bytes += footprintOf(subscription)
-    for (const name of names) count(this.#names, name, 1)
-    if (regex !== null && count(this.#sources, regex, 1) === 1)
+    this.#bytes += estimateHeapBytes(subscription)
+    for (const name of names) adjustCount(this.#names, name, 1)
+    if (regex !== null && adjustCount(this.#sources, regex, 1) === 1)
       this.regexes.set(regex, new RegexSubscription(regex))
     return subscription
   }
 
-  remove(metadata: ConsumerMetadata): Subscription {
+  remove(metadata: ConsumerMetadata): ConsumerSubscription {
     const subscription = this.of(metadata)
     const { key, names, regex } = subscription
     if (--subscription.members > 0) return subscription
     this.#byKey.delete(key)
-    this.#bytes -= footprintOf(subscription)
-    for (const name of names) count(this.#names, name, -1)
-    if (regex !== null && count(this.#sources, regex, -1) === 0) this.regexes.delete(regex)
+    this.#bytes -= estimateHeapBytes(subscription)
+    for (const name of names) adjustCount(this.#names, name, -1)
+    if (regex !== null && adjustCount(this.#sources, regex, -1) === 0) this.regexes.delete(regex)
     return subscription
   }
 
@@ -76,7 +76,7 @@ export class Subscriptions {
   }
 
   /** Returns the topics of one subscription, or of all. */
-  topicsOf(subscription?: Subscription): Set<string> {
+  topicsOf(subscription?: ConsumerSubscription): Set<string> {
     const topics = new Set((subscription?.names ?? this.#names).keys().filter(fitsTopicName))
     const sources = subscription ? [subscription.regex ?? ''] : this.regexes.keys()
     for (const source of sources) for (const name of this.regexes.get(source)?.topics ?? []) topics.add(name)
@@ -85,14 +85,14 @@ export class Subscriptions {
 
   /** Returns the topics that exist of some subscriptions. Those with the same topics share an array. */
   *layoutsOf(
-    subscriptions: readonly Subscription[],
+    subscriptions: readonly ConsumerSubscription[],
     topics: TopicDirectory,
-  ): Steps<Map<Subscription, TopicLayout[]>> {
+  ): SlicedWork<Map<ConsumerSubscription, TopicLayout[]>> {
     const layouts = new Map<string, TopicLayout | undefined>()
     const layoutOf = (name: string) =>
       (layouts.has(name) ? layouts : layouts.set(name, topics.findLayout(name))).get(name)
     const byNames = new LongKeyMap<TopicLayout[]>()
-    const result = new Map<Subscription, TopicLayout[]>()
+    const result = new Map<ConsumerSubscription, TopicLayout[]>()
     for (const subscription of new Set(subscriptions)) {
       const own = [...this.topicsOf(subscription)].sort().flatMap(name => layoutOf(name) ?? [])
       const key = own.map(({ name }) => name).join()
@@ -105,7 +105,7 @@ export class Subscriptions {
 }
 
 /** Changes a count, and returns the new one. A count of 0 has no entry. */
-export function count(counts: Map<string, number>, key: string, change: number): number {
+export function adjustCount(counts: Map<string, number>, key: string, change: number): number {
   const sum = (counts.get(key) ?? 0) + change
   if (sum > 0) counts.set(key, sum)
   else counts.delete(key)

@@ -6,16 +6,16 @@
  */
 
 /** Any set of items. */
-export type Items = ReadonlyMap<
+export type ItemSet = ReadonlyMap<
   string,
   { readonly size: number; has(n: number): boolean; keys(): Iterable<number> }
 >
 
 /** The items that a member shall have. */
-export type Target = ReadonlyMap<string, ReadonlySet<number>>
+export type TargetAssignment = ReadonlyMap<string, ReadonlySet<number>>
 
 /** The items that a member has, each with the epoch at which it got the item (KIP-1251). */
-export type Assignment = ReadonlyMap<string, ReadonlyMap<number, number>>
+export type AssignedItems = ReadonlyMap<string, ReadonlyMap<number, number>>
 
 export const NO_ITEMS: ReadonlyMap<string, never> = new Map<string, never>()
 
@@ -42,35 +42,35 @@ export function removeItem(assignment: Map<string, Map<number, number>>, key: st
 }
 
 /** Returns all items of two sets. */
-export function unionOf(one: Items, other: Items): Items {
-  return other.size === 0 ? one : targetFrom([...listsOf(one), ...listsOf(other)])
+export function unionOfItems(one: ItemSet, other: ItemSet): ItemSet {
+  return other.size === 0 ? one : targetFrom([...itemListsOf(one), ...itemListsOf(other)])
 }
 
-export function countItems(items: Items): number {
+export function countItems(items: ItemSet): number {
   let count = 0
   for (const { size } of items.values()) count += size
   return count
 }
 
-export function someItem(items: Items, test: (key: string, number: number) => boolean): boolean {
+export function someItem(items: ItemSet, test: (key: string, number: number) => boolean): boolean {
   for (const [key, numbers] of items) for (const number of numbers.keys()) if (test(key, number)) return true
   return false
 }
 
-export function hasItem(items: Items, key: string, number: number): boolean {
+export function hasItem(items: ItemSet, key: string, number: number): boolean {
   return items.get(key)?.has(number) === true
 }
 
-export function isSubset(items: Items, of: Items): boolean {
+export function isSubset(items: ItemSet, of: ItemSet): boolean {
   return !someItem(items, (key, number) => !hasItem(of, key, number))
 }
 
-export function areSame(one: Items, other: Items): boolean {
+export function areSameItems(one: ItemSet, other: ItemSet): boolean {
   return one === other || (one.size === other.size && isSubset(one, other) && isSubset(other, one))
 }
 
 /** Returns an assignment with the same items, all from one epoch. */
-export function assignedAt(items: Items, epoch: number): Assignment {
+export function assignedAt(items: ItemSet, epoch: number): AssignedItems {
   return new Map(Array.from(items, ([key, numbers]) => [key, new Map(sorted(numbers).map(n => [n, epoch]))]))
 }
 
@@ -81,14 +81,14 @@ export interface ItemList {
   readonly assignmentEpochs?: readonly number[] | null
 }
 
-export function targetFrom(lists: readonly ItemList[]): Target {
+export function targetFrom(lists: readonly ItemList[]): TargetAssignment {
   const target = new Map<string, Set<number>>()
   for (const { key, partitions } of lists) for (const number of partitions) addItem(target, key, number)
   return target
 }
 
 /** Records of Kafka before 4.3 have no assignment epochs. Their items get `epoch`. */
-export function assignmentFrom(lists: readonly ItemList[], epoch: number): Assignment {
+export function assignmentFrom(lists: readonly ItemList[], epoch: number): AssignedItems {
   const assignment = new Map<string, Map<number, number>>()
   for (const { key, partitions, assignmentEpochs } of lists) {
     for (const [i, number] of partitions.entries())
@@ -97,11 +97,11 @@ export function assignmentFrom(lists: readonly ItemList[], epoch: number): Assig
   return assignment
 }
 
-export function listsOf(items: Items): { key: string; partitions: number[] }[] {
+export function itemListsOf(items: ItemSet): { key: string; partitions: number[] }[] {
   return Array.from(items, ([key, numbers]) => ({ key, partitions: sorted(numbers) }))
 }
 
-export function listsWithEpochsOf(assignment: Assignment): Required<ItemList>[] {
+export function listsWithEpochsOf(assignment: AssignedItems): Required<ItemList>[] {
   return Array.from(assignment, ([key, epochs]) => ({
     key,
     partitions: [...epochs.keys()],

@@ -23,38 +23,45 @@ import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type {
   ClassicDescription,
-  Commit,
   CommittedPartition,
   Group,
+  GroupTime,
   GroupType,
   MemberClaim,
-  Now,
+  OffsetCommitInput,
 } from '../group.ts'
-import { footprintOf, GROUP_BYTES, type GroupMemory, MEMORY_RETRY_MS } from '../group-memory.ts'
+import { estimateHeapBytes, GROUP_BYTES, type GroupMemory, MEMORY_RETRY_MS } from '../group-memory.ts'
 import type { GroupSettings, HeartbeatSettings } from '../group-settings.ts'
-import type { Participant, RebalanceEvent, Step } from '../rebalances/event.ts'
+import type { RebalanceEvent, RebalanceParticipant, RebalanceStep } from '../rebalances/event.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
-import { areSame, assignedAt, countItems, type Items, NO_ITEMS, type Target } from './assignment.ts'
 import {
-  bytesOf,
+  areSameItems,
+  assignedAt,
+  countItems,
+  type ItemSet,
+  NO_ITEMS,
+  type TargetAssignment,
+} from './assignment.ts'
+import {
+  type HeartbeatMember,
+  HeartbeatMembers,
+  heartbeatMemberBytes,
   JOIN_EPOCH,
   LEAVE_EPOCH,
-  type Member,
+  type MemberIdentity,
   type MemberMetadata,
-  Members,
   participantOf,
   requireEpoch,
-  type Sender,
   STATIC_LEAVE_EPOCH,
 } from './members.ts'
-import { DutyCycle, heartbeatIntervalOf, type Steps } from './pace.ts'
+import { DutyCycle, heartbeatIntervalOf, type SlicedWork } from './pace.ts'
 import { type CurrentAssignment, type RoleChange, reconcile } from './reconcile.ts'
 import {
   decodeTargetEpoch,
   encodeTargetEpoch,
-  newMember,
-  type RecordFormat,
-  recordOf,
+  type GroupRecordFormat,
+  keyedRecordOf,
+  newHeartbeatMember,
   requireStorable,
   type StoredRecord,
 } from './record-format.ts'
@@ -71,10 +78,10 @@ export interface GroupWorld {
   appendMs(): number
 }
 
-export interface Heartbeat<M> extends Sender {
+export interface HeartbeatInput<M> extends MemberIdentity {
   readonly memberEpoch: number
   /** The items that the member owns. Null means "as before". */
-  readonly owned: Items | null
+  readonly owned: ItemSet | null
   /** Returns the member's metadata after this request. `before` is undefined for a join. */
   metadataOf(before: M | undefined): M
 }
@@ -93,13 +100,13 @@ const ITEM_BYTES = 640
 export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> implements Group {
   readonly id: string
   abstract readonly type: Exclude<GroupType, 'classic'>
-  readonly members = new Members<M>()
+  readonly members = new HeartbeatMembers<M>()
   wakeAt = NEVER
   protected readonly world: GroupWorld
-  readonly #format: RecordFormat<M>
+  readonly #format: GroupRecordFormat<M>
   readonly #assignorTime = new DutyCycle(ASSIGNOR_SHARE)
   /** The computation of a target that did not end within one slice. */
-  #assigning: Steps | undefined
+  #assigning: SlicedWork | undefined
   #epoch = 1
   #targetEpoch = 1
   /** Wall clock time of the last target. An empty group has been empty since then. */
@@ -117,7 +124,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   #notes: string[] = []
   #events: RebalanceEvent[] = []
 
-  constructor(id: string, world: GroupWorld, format: RecordFormat<M>) {
+  constructor(id: string, world: GroupWorld, format: GroupRecordFormat<M>) {
     this.id = id
     this.world = world
     this.#format = format
@@ -134,7 +141,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   /** Looks for changes of topics and settings, and calls `invalidate` if the target depends on one. */
   protected abstract refresh(): void
   /** Returns the target of each member, in the order of `members`. */
-  protected abstract assign(members: readonly Member<M>[]): Steps<readonly Target[]>
+  protected abstract assign(members: readonly HeartbeatMember<M>[]): SlicedWork<readonly TargetAssignment[]>
   /** Called when a member joins, changes its metadata or is removed. Calls `invalidate` if that matters. */
   protected abstract onMetadata(memberId: string, before: M | undefined, after: M | undefined): void
   /** Returns the key of the item that entitles a member to commit offsets for a partition. */
@@ -159,7 +166,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
 
   get bytes(): number {
     const items = Math.max(this.#targetItems, this.members.ownedItems)
-    return GROUP_BYTES + footprintOf(this.id) + this.members.bytes + ITEM_BYTES * items + this.ownBytes
+    return GROUP_BYTES + estimateHeapBytes(this.id) + this.members.bytes + ITEM_BYTES * items + this.ownBytes
   }
 
   get isInUse(): boolean {
@@ -182,8 +189,8 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Returns the members that have yet to reach their target, without those that only wait for others. */
-  awaitedMembers(): Participant[] {
-    const isAwaited = (member: Member<M>) =>
+  awaitedMembers(): RebalanceParticipant[] {
+    const isAwaited = (member: HeartbeatMember<M>) =>
       !this.#isReconciled(member) && member.current.state !== 'unreleased'
     return [...this.members.all().filter(isAwaited).map(participantOf)]
   }
@@ -206,7 +213,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Removes members for LeaveGroup, and returns an error code for each. An instance id alone suffices. */
-  remove(leavers: readonly Sender[], reason: string | null): number[] {
+  remove(leavers: readonly MemberIdentity[], reason: string | null): number[] {
     const errorCodes = leavers.map(({ memberId, instanceId }) => {
       const member = instanceId === null ? this.members.find(memberId) : this.members.findStatic(instanceId)
       if (!member) return ErrorCode.UNKNOWN_MEMBER_ID
@@ -219,7 +226,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Handles a heartbeat with a negative epoch. */
-  leave(sender: Sender, memberEpoch: number): void {
+  leave(sender: MemberIdentity, memberEpoch: number): void {
     const member = this.members.require(sender)
     if (memberEpoch === LEAVE_EPOCH) this.#remove(member, 'left', { kind: 'left' })
     else {
@@ -236,7 +243,11 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
    * A member may commit for any partition with its present epoch. With an older one, it may commit for the
    * partitions that it has had since then (KIP-1251): its epoch can grow while the commit is under way.
    */
-  checkCommit({ memberId, groupInstanceId, generationId }: MemberClaim, _: Now, commit: Commit): number {
+  checkCommit(
+    { memberId, groupInstanceId, generationId }: MemberClaim,
+    _: GroupTime,
+    commit: OffsetCommitInput,
+  ): number {
     const isAnonymous = memberId === '' && groupInstanceId === null
     if (generationId < 0 && (this.size === 0 || (commit.isTransactional && isAnonymous)))
       return ErrorCode.NONE
@@ -278,14 +289,14 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   tombstones(): KeyedRecord[] {
     const { current, target, member, targetEpochType, groupType } = this.#format
     const ofMembers = ({ type }: { type: number }) =>
-      this.members.all().map(({ id }) => recordOf(type, [this.id, id], null))
+      this.members.all().map(({ id }) => keyedRecordOf(type, [this.id, id], null))
     return [
       ...ofMembers(current),
       ...ofMembers(target),
-      recordOf(targetEpochType, [this.id], null),
+      keyedRecordOf(targetEpochType, [this.id], null),
       ...ofMembers(member),
       ...this.ownTombstones(),
-      recordOf(groupType, [this.id], null),
+      keyedRecordOf(groupType, [this.id], null),
     ]
   }
 
@@ -293,25 +304,25 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   protected abstract ownTombstones(): KeyedRecord[]
 
   /** Returns whether a member speaks the classic protocol. */
-  protected isClassic(_: Member<M>): boolean {
+  protected isClassic(_: HeartbeatMember<M>): boolean {
     return false
   }
 
-  protected sessionTimeoutMsOf(_: Member<M>): number {
+  protected sessionTimeoutMsOf(_: HeartbeatMember<M>): number {
     return this.settings.sessionTimeoutMs
   }
 
   /** Returns whether a member may get an item now, because the others have given it up. */
-  protected isFree(member: Member<M>, key: string, number: number): boolean {
+  protected isFree(member: HeartbeatMember<M>, key: string, number: number): boolean {
     return this.members.ownersOf(key, number).every(owner => owner === member)
   }
 
-  protected roleChangeOf(_member: Member<M>, _key: string, _number: number): RoleChange | undefined {
+  protected roleChangeOf(_member: HeartbeatMember<M>, _key: string, _number: number): RoleChange | undefined {
     return undefined
   }
 
   /** Returns whether a member subscribes to the items of a key. Its target may be from before a change. */
-  protected wants(_member: Member<M>, _key: string): boolean {
+  protected wants(_member: HeartbeatMember<M>, _key: string): boolean {
     return true
   }
 
@@ -322,7 +333,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Makes the group epoch grow at the end of this step. */
-  protected invalidate(kind: Step['kind'], reason: string, member?: Member<M>): void {
+  protected invalidate(kind: RebalanceStep['kind'], reason: string, member?: HeartbeatMember<M>): void {
     // Further changes in one step follow from the first, as a new subscription does from a join.
     if (this.#reason === undefined) this.#report({ kind, member: member && participantOf(member) })
     this.#reason ??= reason
@@ -332,7 +343,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     this.#records.push(record)
   }
 
-  protected note(text: string): void {
+  protected addLogLine(text: string): void {
     this.#notes.push(text)
   }
 
@@ -341,7 +352,11 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Fills a new group. Each member gets a full session. Without `records`, the target is that of `epoch`. */
-  protected restore(epoch: number, members: readonly Member<M>[], records?: readonly StoredRecord[]): void {
+  protected restore(
+    epoch: number,
+    members: readonly HeartbeatMember<M>[],
+    records?: readonly StoredRecord[],
+  ): void {
     const stored = records?.find(({ type }) => type === this.#format.targetEpochType)
     const target = stored && decodeTargetEpoch(stored.value)
     this.#targetEpoch = target?.assignmentEpoch ?? (records ? 1 : epoch)
@@ -360,7 +375,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Returns the member that a heartbeat is from, or whose place it takes. Undefined for a new member. */
-  protected admit(heartbeat: Heartbeat<M>, replacesAtOnce = false): Member<M> | undefined {
+  protected admit(heartbeat: HeartbeatInput<M>, replacesAtOnce = false): HeartbeatMember<M> | undefined {
     const { memberId, instanceId, memberEpoch } = heartbeat
     if (memberEpoch !== JOIN_EPOCH) {
       const member = this.members.require(heartbeat)
@@ -389,33 +404,39 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
    * Stores what a heartbeat says about its member. `known` is the result of `admit`. `moreBytes` is the
    * memory that the caller will need for the rest of the request.
    */
-  protected register(heartbeat: Heartbeat<M>, known: Member<M> | undefined, moreBytes = 0): Member<M> {
+  protected register(
+    heartbeat: HeartbeatInput<M>,
+    known: HeartbeatMember<M> | undefined,
+    moreBytes = 0,
+  ): HeartbeatMember<M> {
     const { memberId } = heartbeat
     const before = known?.metadata
     // A static member must not inherit a regular expression that only its predecessor had (KAFKA-20434).
     const metadata = heartbeat.metadataOf(heartbeat.memberEpoch === JOIN_EPOCH ? undefined : before)
     const isSameMember = known?.id === memberId
     const isUnchanged = isSameMember && isDeepStrictEqual(metadata, before)
-    const growth = isUnchanged ? 0 : bytesOf(memberId, metadata) - (known ? bytesOf(known.id, before!) : 0)
+    const growth = isUnchanged
+      ? 0
+      : heartbeatMemberBytes(memberId, metadata) - (known ? heartbeatMemberBytes(known.id, before!) : 0)
     this.world.memory.require(this, growth + moreBytes, !known)
     if (isUnchanged) return known
     const value = this.#format.member.encode(metadata)
     requireStorable('member', [this.id, memberId], value.length, this.world.settings.batchBytesMax)
-    const member = isSameMember ? known : newMember(memberId, metadata)
+    const member = isSameMember ? known : newHeartbeatMember(memberId, metadata)
     if (isSameMember) this.members.update(member, { metadata })
     else {
       if (known) this.#handOver(known, member)
       else this.invalidate('joined', `${memberId} joins`, member)
       this.members.add(member)
     }
-    const record = recordOf(this.#format.member.type, [this.id, memberId], value)
+    const record = keyedRecordOf(this.#format.member.type, [this.id, memberId], value)
     this.#records.push(...(known && !isSameMember ? this.#recordsOf(member) : [record]))
     this.onMetadata(memberId, before, metadata)
     return member
   }
 
   /** Takes items from a joining member, which owns none yet. It gets them back once `isFree` allows that. */
-  protected withhold(member: Member<M>, isWithheld: (key: string) => boolean): void {
+  protected withhold(member: HeartbeatMember<M>, isWithheld: (key: string) => boolean): void {
     const { current } = member
     const assigned = new Map(current.assigned.entries().filter(([key]) => !isWithheld(key)))
     if (assigned.size < current.assigned.size)
@@ -423,7 +444,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Moves the group and then the member as far as they can go. Returns whether its items have changed. */
-  protected progress(member: Member<M>, { memberEpoch, owned }: Heartbeat<M>): boolean {
+  protected progress(member: HeartbeatMember<M>, { memberEpoch, owned }: HeartbeatInput<M>): boolean {
     this.extendSession(member)
     this.advance()
     const { current } = member
@@ -447,7 +468,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
       this.#endRebalance()
       this.#notes.push(`epoch ${this.#epoch} is stable, members: ${this.size}`)
     }
-    return !areSame(current.assigned, next.assigned)
+    return !areSameItems(current.assigned, next.assigned)
   }
 
   /** Raises the group epoch if something has changed, and computes the target when it is due. */
@@ -467,29 +488,29 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     else this.wake(this.targetDueAt)
   }
 
-  protected extendSession(member: Member<M>): void {
+  protected extendSession(member: HeartbeatMember<M>): void {
     member.sessionDeadline = this.world.clock.mono() + this.sessionTimeoutMsOf(member)
     this.wake(member.sessionDeadline)
   }
 
-  protected startRebalanceTimeout(member: Member<M>): void {
+  protected startRebalanceTimeout(member: HeartbeatMember<M>): void {
     member.rebalanceDeadline = this.world.clock.mono() + member.metadata.rebalanceTimeoutMs
     this.wake(member.rebalanceDeadline)
   }
 
-  protected intervalFor({ current }: Member<M>, roundTripMs = 0): number {
+  protected intervalFor({ current }: HeartbeatMember<M>, roundTripMs = 0): number {
     const isWaiting = current.state === 'unreleased' || this.#targetEpoch < this.#epoch
     const quietMs = isWaiting ? 0 : this.world.clock.mono() - this.#changedAt
     const appendMs = this.world.appendMs()
     return heartbeatIntervalOf(this.settings, { members: this.size, quietMs, appendMs, roundTripMs })
   }
 
-  #isReconciled({ current }: Member<M>): boolean {
+  #isReconciled({ current }: HeartbeatMember<M>): boolean {
     return current.state === 'stable' && current.epoch === this.#targetEpoch
   }
 
   /** Lets a new member take the place of a static one. The other members notice nothing. */
-  #handOver(old: Member<M>, successor: Member<M>): void {
+  #handOver(old: HeartbeatMember<M>, successor: HeartbeatMember<M>): void {
     const namesake = this.members.find(successor.id)
     if (namesake) this.#remove(namesake, 'joined with another instance id', { kind: 'replaced' })
     this.#drop(old)
@@ -501,7 +522,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   /** Reports a change before it is made, because a rebalance begins with the members as they were. */
-  #report(step: Step): void {
+  #report(step: RebalanceStep): void {
     if (this.size === 0 && !step.member) return
     if (this.#rebalancingSince === undefined)
       this.#events.push({ type: 'began', members: Array.from(this.members.all(), participantOf) })
@@ -514,27 +535,28 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     this.#events.push({ type: 'ended', members: Array.from(this.members.all(), participantOf) })
   }
 
-  #remove(member: Member<M>, why: string, step: Step): void {
+  #remove(member: HeartbeatMember<M>, why: string, step: RebalanceStep): void {
     this.#report({ ...step, member: participantOf(member) })
     this.#drop(member)
     this.#reason ??= `${member.id} ${why}`
     this.onMetadata(member.id, member.metadata, undefined)
   }
 
-  #drop(member: Member<M>): void {
+  #drop(member: HeartbeatMember<M>): void {
     this.members.remove(member)
     const { current, target, member: metadata } = this.#format
-    for (const { type } of [current, target, metadata]) this.write(recordOf(type, [this.id, member.id], null))
+    for (const { type } of [current, target, metadata])
+      this.write(keyedRecordOf(type, [this.id, member.id], null))
   }
 
-  #setCurrent(member: Member<M>, current: CurrentAssignment): void {
+  #setCurrent(member: HeartbeatMember<M>, current: CurrentAssignment): void {
     this.members.update(member, { current })
     this.write(this.#currentRecord(member))
     this.#changedAt = this.world.clock.mono()
     this.#awaitRevocation(member)
   }
 
-  #awaitRevocation(member: Member<M>): void {
+  #awaitRevocation(member: HeartbeatMember<M>): void {
     if (member.current.revoking.size > 0 && !this.isClassic(member)) this.startRebalanceTimeout(member)
     else member.rebalanceDeadline = NEVER
   }
@@ -573,14 +595,14 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
    * Computes the target for the present epoch. Members may come and go meanwhile. The group epoch then grows,
    * so another target follows.
    */
-  *#computeTarget(): Steps {
+  *#computeTarget(): SlicedWork {
     const epoch = this.#epoch
     const members = [...this.members.all()]
     const targets = members.length === 0 ? [] : yield* this.assign(members)
     const changes = []
     for (const [i, member] of members.entries()) {
       const target = targets[i]!
-      if (!areSame(member.target, target))
+      if (!areSameItems(member.target, target))
         changes.push({ member, target, record: this.#targetRecord(member.id, target) })
       yield
     }
@@ -596,25 +618,25 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
   }
 
   #groupRecord(): KeyedRecord {
-    return recordOf(this.#format.groupType, [this.id], this.encodeGroup())
+    return keyedRecordOf(this.#format.groupType, [this.id], this.encodeGroup())
   }
 
   #targetEpochRecord(): KeyedRecord {
     const value = encodeTargetEpoch(this.#targetEpoch, this.#targetTimestamp)
-    return recordOf(this.#format.targetEpochType, [this.id], value)
+    return keyedRecordOf(this.#format.targetEpochType, [this.id], value)
   }
 
-  #recordsOf(member: Member<M>): KeyedRecord[] {
+  #recordsOf(member: HeartbeatMember<M>): KeyedRecord[] {
     const { type, encode } = this.#format.member
-    const metadata = recordOf(type, [this.id, member.id], encode(member.metadata))
+    const metadata = keyedRecordOf(type, [this.id, member.id], encode(member.metadata))
     return [metadata, this.#targetRecord(member.id, member.target), this.#currentRecord(member)]
   }
 
-  #targetRecord(id: string, target: Target): KeyedRecord {
-    return recordOf(this.#format.target.type, [this.id, id], this.#format.target.encode(target))
+  #targetRecord(id: string, target: TargetAssignment): KeyedRecord {
+    return keyedRecordOf(this.#format.target.type, [this.id, id], this.#format.target.encode(target))
   }
 
-  #currentRecord({ id, current }: Member<M>): KeyedRecord {
-    return recordOf(this.#format.current.type, [this.id, id], this.#format.current.encode(current))
+  #currentRecord({ id, current }: HeartbeatMember<M>): KeyedRecord {
+    return keyedRecordOf(this.#format.current.type, [this.id, id], this.#format.current.encode(current))
   }
 }

@@ -5,9 +5,9 @@
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
-import type { Participant } from '../rebalances/event.ts'
-import { countItems, type Items, isSubset, type Target, unionOf } from './assignment.ts'
+import { estimateHeapBytes, MEMBER_BYTES } from '../group-memory.ts'
+import type { RebalanceParticipant } from '../rebalances/event.ts'
+import { countItems, type ItemSet, isSubset, type TargetAssignment, unionOfItems } from './assignment.ts'
 import type { CurrentAssignment } from './reconcile.ts'
 
 /** The member epochs with which a request joins or leaves a group. */
@@ -25,12 +25,12 @@ export interface MemberMetadata {
   readonly rebalanceTimeoutMs: number
 }
 
-export interface Member<M extends MemberMetadata = MemberMetadata> {
+export interface HeartbeatMember<M extends MemberMetadata = MemberMetadata> {
   readonly id: string
-  /** Only `Members.update` changes `metadata` and `current`. */
+  /** Only `HeartbeatMembers.update` changes `metadata` and `current`. */
   metadata: M
   current: CurrentAssignment
-  target: Target
+  target: TargetAssignment
   /** End of the session, on the monotonic clock. */
   sessionDeadline: number
   /** Time at which the member is removed, unless it has done its part of a rebalance. */
@@ -38,30 +38,30 @@ export interface Member<M extends MemberMetadata = MemberMetadata> {
 }
 
 /** The ids in a request. */
-export interface Sender {
+export interface MemberIdentity {
   readonly memberId: string
   readonly instanceId: string | null
 }
 
 /** Estimates the memory of a member without its items. */
-export function bytesOf(id: string, metadata: MemberMetadata): number {
-  return MEMBER_BYTES + footprintOf(id) + footprintOf(metadata)
+export function heartbeatMemberBytes(id: string, metadata: MemberMetadata): number {
+  return MEMBER_BYTES + estimateHeapBytes(id) + estimateHeapBytes(metadata)
 }
 
-export function participantOf({ id: memberId, metadata, current }: Member): Participant {
+export function participantOf({ id: memberId, metadata, current }: HeartbeatMember): RebalanceParticipant {
   const { instanceId, clientId, clientHost } = metadata
   return { memberId, instanceId, clientId, clientHost, assignment: current.assigned }
 }
 
-export class Members<M extends MemberMetadata> {
-  readonly #byId = new Map<string, Member<M>>()
-  readonly #byInstanceId = new LongKeyMap<Member<M>>()
+export class HeartbeatMembers<M extends MemberMetadata> {
+  readonly #byId = new Map<string, HeartbeatMember<M>>()
+  readonly #byInstanceId = new LongKeyMap<HeartbeatMember<M>>()
   /** An item can have several owners: each standby task is one item, however many copies it has. */
-  readonly #owners = new Map<string, Map<number, readonly Member<M>[]>>()
+  readonly #owners = new Map<string, Map<number, readonly HeartbeatMember<M>[]>>()
   #bytes = 0
   #ownedItems = 0
 
-  /** The sum of `bytesOf` for all members. */
+  /** The sum of `heartbeatMemberBytes` for all members. */
   get bytes(): number {
     return this.#bytes
   }
@@ -74,25 +74,25 @@ export class Members<M extends MemberMetadata> {
     return this.#byId.size
   }
 
-  all(): IteratorObject<Member<M>> {
+  all(): IteratorObject<HeartbeatMember<M>> {
     return this.#byId.values()
   }
 
-  find(memberId: string): Member<M> | undefined {
+  find(memberId: string): HeartbeatMember<M> | undefined {
     return this.#byId.get(memberId)
   }
 
-  findStatic(instanceId: string | null): Member<M> | undefined {
+  findStatic(instanceId: string | null): HeartbeatMember<M> | undefined {
     return instanceId === null ? undefined : this.#byInstanceId.get(instanceId)
   }
 
   /** Returns the members to which an item is assigned, or which have yet to give it up. */
-  ownersOf(key: string, number: number): readonly Member<M>[] {
+  ownersOf(key: string, number: number): readonly HeartbeatMember<M>[] {
     return this.#owners.get(key)?.get(number) ?? []
   }
 
   /** Returns the member that has sent a request. Throws if it is unknown, or has been replaced. */
-  require({ memberId, instanceId }: Sender): Member<M> {
+  require({ memberId, instanceId }: MemberIdentity): HeartbeatMember<M> {
     const member = instanceId === null ? this.find(memberId) : this.findStatic(instanceId)
     if (member?.id === memberId) return member
     if (member)
@@ -104,24 +104,27 @@ export class Members<M extends MemberMetadata> {
     throw new KafkaError('UNKNOWN_MEMBER_ID', `The group has no ${name}.`)
   }
 
-  add(member: Member<M>): void {
+  add(member: HeartbeatMember<M>): void {
     this.#byId.set(member.id, member)
-    this.#bytes += bytesOf(member.id, member.metadata)
+    this.#bytes += heartbeatMemberBytes(member.id, member.metadata)
     if (member.metadata.instanceId !== null) this.#byInstanceId.set(member.metadata.instanceId, member)
     this.#own(member)
   }
 
-  remove(member: Member<M>): void {
+  remove(member: HeartbeatMember<M>): void {
     this.#byId.delete(member.id)
-    this.#bytes -= bytesOf(member.id, member.metadata)
+    this.#bytes -= heartbeatMemberBytes(member.id, member.metadata)
     this.#forgetInstance(member)
     this.#disown(member)
   }
 
-  update(member: Member<M>, { metadata, current }: Partial<Pick<Member<M>, 'metadata' | 'current'>>): void {
+  update(
+    member: HeartbeatMember<M>,
+    { metadata, current }: Partial<Pick<HeartbeatMember<M>, 'metadata' | 'current'>>,
+  ): void {
     if (metadata) {
       this.#forgetInstance(member)
-      this.#bytes += footprintOf(metadata) - footprintOf(member.metadata)
+      this.#bytes += estimateHeapBytes(metadata) - estimateHeapBytes(member.metadata)
       member.metadata = metadata
       if (metadata.instanceId !== null) this.#byInstanceId.set(metadata.instanceId, member)
     }
@@ -132,22 +135,22 @@ export class Members<M extends MemberMetadata> {
     }
   }
 
-  #forgetInstance(member: Member<M>): void {
+  #forgetInstance(member: HeartbeatMember<M>): void {
     const { instanceId } = member.metadata
     if (this.findStatic(instanceId) === member) this.#byInstanceId.delete(instanceId!)
   }
 
-  #own(member: Member<M>): void {
+  #own(member: HeartbeatMember<M>): void {
     const alone = [member]
     this.#ownedItems += countItems(member.current.assigned) + countItems(member.current.revoking)
     for (const [key, epochs] of [...member.current.assigned, ...member.current.revoking]) {
-      const owners = this.#owners.get(key) ?? new Map<number, readonly Member<M>[]>()
+      const owners = this.#owners.get(key) ?? new Map<number, readonly HeartbeatMember<M>[]>()
       this.#owners.set(key, owners)
       for (const number of epochs.keys()) owners.set(number, owners.get(number)?.concat(member) ?? alone)
     }
   }
 
-  #disown(member: Member<M>): void {
+  #disown(member: HeartbeatMember<M>): void {
     this.#ownedItems -= countItems(member.current.assigned) + countItems(member.current.revoking)
     for (const [key, epochs] of [...member.current.assigned, ...member.current.revoking]) {
       const owners = this.#owners.get(key)
@@ -165,10 +168,10 @@ export class Members<M extends MemberMetadata> {
  * Throws unless a request has the member's epoch. A member that has missed a response may send its previous
  * epoch, if it owns nothing that is not its own any more.
  */
-export function requireEpoch({ current }: Member, epoch: number, owned: Items | null): void {
+export function requireEpoch({ current }: HeartbeatMember, epoch: number, owned: ItemSet | null): void {
   if (epoch === current.epoch) return
   const hasMissedResponse = epoch < current.epoch && epoch === current.previousEpoch
-  if (hasMissedResponse && owned && isSubset(owned, unionOf(current.assigned, current.revoking))) return
+  if (hasMissedResponse && owned && isSubset(owned, unionOfItems(current.assigned, current.revoking))) return
   const text = `The member has epoch ${current.epoch}, not ${epoch}. It must give up all it owns, and join again.`
   throw new KafkaError('FENCED_MEMBER_EPOCH', text)
 }

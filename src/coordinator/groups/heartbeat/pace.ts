@@ -28,7 +28,7 @@ const ROUND_TRIPS_PER_INTERVAL = 2
  * A computation that can take too long for one turn of the event loop. It yields after each small step, and
  * its caller decides when it goes on.
  */
-export type Steps<Result = void> = Generator<void, Result, void>
+export type SlicedWork<Result = void> = Generator<void, Result, void>
 
 /**
  * Limits work that can wait to a share of the time. It is a token bucket: after a pause, a burst of
@@ -54,7 +54,7 @@ const BURST_MS = 5
 /** No step takes longer, unless the whole process was paused. */
 const CHARGE_MS_MAX = 500
 
-export interface Tempo {
+export interface GroupActivity {
   readonly members: number
   /** Time since the group last changed. 0 for a member that waits for others. */
   readonly quietMs: number
@@ -66,7 +66,7 @@ export interface Tempo {
 /** Returns the time after which a member shall send its next heartbeat, in whole milliseconds. */
 export function heartbeatIntervalOf(
   { heartbeatIntervalMs, sessionTimeoutMs }: HeartbeatSettings,
-  { members, quietMs, appendMs, roundTripMs }: Tempo,
+  { members, quietMs, appendMs, roundTripMs }: GroupActivity,
 ): number {
   const fastMs = Math.max(FAST_INTERVAL_MS, (1_000 * members) / HEARTBEATS_PER_SECOND_MAX)
   // Kafka's interval switches the short one off. That is the remedy for links that stall now and then.

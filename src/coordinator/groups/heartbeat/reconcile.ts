@@ -12,10 +12,10 @@
  * - A member gets an item only when the item is free. So an item never has two owners.
  */
 import {
-  type Assignment,
+  type AssignedItems,
   assignItem,
   hasItem,
-  type Items,
+  type ItemSet,
   NO_ITEMS,
   removeItem,
   someItem,
@@ -30,9 +30,9 @@ export interface CurrentAssignment {
   /** The epoch that the member still has if it missed the last response. */
   readonly previousEpoch: number
   readonly state: (typeof MEMBER_STATES)[number]
-  readonly assigned: Assignment
+  readonly assigned: AssignedItems
   /** The items that the member must give up. It owns them until it reports otherwise. */
-  readonly revoking: Assignment
+  readonly revoking: AssignedItems
 }
 
 export const UNASSIGNED: CurrentAssignment = {
@@ -43,11 +43,11 @@ export const UNASSIGNED: CurrentAssignment = {
   revoking: NO_ITEMS,
 }
 
-export interface Goal {
-  readonly target: Items
+export interface ReconcileInput {
+  readonly target: ItemSet
   readonly targetEpoch: number
   /** The items that the member says it owns. Null if it has not said so, and may own all that it was sent. */
-  readonly owned: Items | null
+  readonly owned: ItemSet | null
   /** Returns whether the member still subscribes to the items of a key. */
   wants(key: string): boolean
   /** Returns whether the member may get an item now. */
@@ -64,9 +64,9 @@ export interface RoleChange {
 }
 
 /** Returns the member's next assignment, which is `current` itself if the member cannot move. */
-export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssignment {
+export function reconcile(current: CurrentAssignment, goal: ReconcileInput): CurrentAssignment {
   const { target, targetEpoch, owned } = goal
-  const ownsAny = (items: Items) => someItem(items, (key, number) => !owned || hasItem(owned, key, number))
+  const ownsAny = (items: ItemSet) => someItem(items, (key, number) => !owned || hasItem(owned, key, number))
   if (ownsAny(current.revoking)) return withoutUnwanted(current, goal)
   const { assigned, revoking, promotions } = divide(current, goal)
   const previousEpoch = current.epoch
@@ -96,7 +96,7 @@ export function reconcile(current: CurrentAssignment, goal: Goal): CurrentAssign
 }
 
 /** A member that is slow to give some items up must not go on with a topic that it has left (KAFKA-19431). */
-function withoutUnwanted(current: CurrentAssignment, { wants }: Goal): CurrentAssignment {
+function withoutUnwanted(current: CurrentAssignment, { wants }: ReconcileInput): CurrentAssignment {
   const unwanted = [...current.assigned].filter(([key]) => !wants(key))
   if (unwanted.length === 0) return current
   const [assigned, revoking] = [new Map(current.assigned), new Map(current.revoking)]
@@ -108,7 +108,7 @@ function withoutUnwanted(current: CurrentAssignment, { wants }: Goal): CurrentAs
 }
 
 /** Divides the items of a member into those that it keeps for now, and those that it must give up. */
-function divide(current: CurrentAssignment, { target, roleChangeOf }: Goal) {
+function divide(current: CurrentAssignment, { target, roleChangeOf }: ReconcileInput) {
   const assigned = new Map<string, Map<number, number>>()
   const revoking = new Map<string, Map<number, number>>()
   const promotions = []

@@ -18,8 +18,8 @@ import {
   readRecordValue,
 } from '../../../protocol/internal/coordinator-records.ts'
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
-import { NO_ITEMS, type Target } from './assignment.ts'
-import type { Member, MemberMetadata } from './members.ts'
+import { NO_ITEMS, type TargetAssignment } from './assignment.ts'
+import type { HeartbeatMember, MemberMetadata } from './members.ts'
 import { type CurrentAssignment, UNASSIGNED } from './reconcile.ts'
 
 export interface ValueCodec<T> {
@@ -28,11 +28,11 @@ export interface ValueCodec<T> {
   decode(bytes: Buffer): T
 }
 
-export interface RecordFormat<M> {
+export interface GroupRecordFormat<M> {
   readonly groupType: number
   readonly targetEpochType: number
   readonly member: ValueCodec<M>
-  readonly target: ValueCodec<Target>
+  readonly target: ValueCodec<TargetAssignment>
   readonly current: ValueCodec<CurrentAssignment>
 }
 
@@ -46,7 +46,7 @@ export interface StoredRecord {
   readonly value: Buffer
 }
 
-export function recordOf(type: number, ids: readonly string[], value: Buffer | null): KeyedRecord {
+export function keyedRecordOf(type: number, ids: readonly string[], value: Buffer | null): KeyedRecord {
   const key = Buffer.allocUnsafe(keyBytesOf(ids))
   let position = key.writeInt16BE(type)
   for (const id of ids) {
@@ -83,7 +83,7 @@ export function decodeTargetEpoch(bytes: Buffer) {
   return readRecordValue(targetEpochRecord, bytes)
 }
 
-export function newMember<M extends MemberMetadata>(id: string, metadata: M): Member<M> {
+export function newHeartbeatMember<M extends MemberMetadata>(id: string, metadata: M): HeartbeatMember<M> {
   const never = Number.POSITIVE_INFINITY
   return {
     id,
@@ -99,13 +99,13 @@ export function newMember<M extends MemberMetadata>(id: string, metadata: M): Me
  * Returns the members of a group from its records, in any order. A member whose metadata is missing gets
  * `blank`. It expires like any other, and so its remaining records are deleted.
  */
-export function readMembers<M extends MemberMetadata>(
-  format: RecordFormat<M>,
+export function readMemberRecords<M extends MemberMetadata>(
+  format: GroupRecordFormat<M>,
   records: readonly StoredRecord[],
   blank: M,
-): Member<M>[] {
-  const members = new Map<string, Member<M>>()
-  const memberOf = (id: string) => members.get(id) ?? members.set(id, newMember(id, blank)).get(id)!
+): HeartbeatMember<M>[] {
+  const members = new Map<string, HeartbeatMember<M>>()
+  const memberOf = (id: string) => members.get(id) ?? members.set(id, newHeartbeatMember(id, blank)).get(id)!
   for (const { type, name, value } of records) {
     if (type === format.member.type) memberOf(name).metadata = format.member.decode(value)
     else if (type === format.target.type) memberOf(name).target = format.target.decode(value)

@@ -6,16 +6,16 @@
  *
  * The first step is the cause. Events are cheap: they refer to the group's data, and copy none of it.
  */
-import type { Items } from '../heartbeat/assignment.ts'
+import type { ItemSet } from '../heartbeat/assignment.ts'
 
 /** A member, with what it owns at one moment. */
-export interface Participant {
+export interface RebalanceParticipant {
   readonly memberId: string
   readonly instanceId: string | null
   readonly clientId: string
   readonly clientHost: string
   /** In a classic group, the bytes that the leader has sent. */
-  readonly assignment: Buffer | Items
+  readonly assignment: Buffer | ItemSet
 }
 
 type StepKind =
@@ -38,9 +38,9 @@ type StepKind =
   | 'assignment-too-large'
 
 /** A change that starts a rebalance, or happens during one. */
-export interface Step {
+export interface RebalanceStep {
   readonly kind: StepKind
-  readonly member?: Participant | undefined
+  readonly member?: RebalanceParticipant | undefined
   /** The client's own words (KIP-800). */
   readonly reason?: string | null | undefined
   /** The timeout that the member has exceeded. */
@@ -48,7 +48,7 @@ export interface Step {
 }
 
 export type RebalanceEvent =
-  | { readonly type: 'began' | 'ended'; readonly members: readonly Participant[] }
-  | ({ readonly type: 'step' } & Step)
+  | { readonly type: 'began' | 'ended'; readonly members: readonly RebalanceParticipant[] }
+  | ({ readonly type: 'step' } & RebalanceStep)
   /** The member has done what the others had to wait for. */
-  | { readonly type: 'arrived'; readonly member: Participant }
+  | { readonly type: 'arrived'; readonly member: RebalanceParticipant }

@@ -3,15 +3,15 @@
  *
  * Invariant: the work and the result are bounded, whatever the leader of a classic group has sent.
  */
-import { namesOf, readAssignment } from '../consumer/embedded-protocol.ts'
+import { readClassicAssignment, withTopicNames } from '../consumer/embedded-protocol.ts'
 import type { Group } from '../group.ts'
-import { listsOf } from '../heartbeat/assignment.ts'
-import { Role } from '../streams/streams-records.ts'
+import { itemListsOf } from '../heartbeat/assignment.ts'
+import { TaskRole } from '../streams/streams-records.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
-import type { Participant } from './event.ts'
+import type { RebalanceParticipant } from './event.ts'
 
 /** The partitions that one member has passed to another. If `from` equals `to`, the member has kept them. */
-export interface Flow<Member> {
+export interface PartitionFlow<Member> {
   /** Null if nobody had the partitions, or nobody has them now. */
   readonly from: Member | null
   readonly to: Member | null
@@ -23,9 +23,9 @@ export interface Flow<Member> {
 
 type Kind = Pick<Group, 'type' | 'protocolType'>
 /** The owners of each partition of each topic. In a share group, a partition has several. */
-type Owners = Map<string, Map<number, Participant[]>>
+type Owners = Map<string, Map<number, RebalanceParticipant[]>>
 
-const NOBODY: readonly Participant[] = []
+const NOBODY: readonly RebalanceParticipant[] = []
 /** The comparison runs in one turn of the event loop. */
 const PARTITIONS_MAX = 5_000
 const SAMPLES_MAX = { topics: 3, partitions: 12 }
@@ -34,9 +34,9 @@ const SAMPLES_MAX = { topics: 3, partitions: 12 }
 export function flowsOf(
   group: Kind,
   topics: TopicDirectory,
-  before: readonly Participant[],
-  after: readonly Participant[],
-): Flow<Participant>[] | undefined {
+  before: readonly RebalanceParticipant[],
+  after: readonly RebalanceParticipant[],
+): PartitionFlow<RebalanceParticipant>[] | undefined {
   const [old, present] = [ownersOf(group, topics, before), ownersOf(group, topics, after)]
   if (!old || !present) return undefined
   const flows = new Flows()
@@ -52,13 +52,16 @@ export function flowsOf(
 }
 
 class Flows {
-  readonly all: Flow<Participant>[] = []
-  readonly #bySource = new Map<Participant | null, Map<Participant | null, Flow<Participant>>>()
+  readonly all: PartitionFlow<RebalanceParticipant>[] = []
+  readonly #bySource = new Map<
+    RebalanceParticipant | null,
+    Map<RebalanceParticipant | null, PartitionFlow<RebalanceParticipant>>
+  >()
 
   /** Pairs each old owner of a partition with itself if it still is one, and otherwise with a new owner. */
   addAll(
-    old: readonly Participant[],
-    present: readonly Participant[],
+    old: readonly RebalanceParticipant[],
+    present: readonly RebalanceParticipant[],
     topic: string,
     partition: number,
   ): void {
@@ -78,7 +81,12 @@ class Flows {
     for (const winner of winners) this.#add(null, winner, topic, partition)
   }
 
-  #add(from: Participant | null, to: Participant | null, topic: string, partition: number): void {
+  #add(
+    from: RebalanceParticipant | null,
+    to: RebalanceParticipant | null,
+    topic: string,
+    partition: number,
+  ): void {
     const flow = this.#bySource.get(from)?.get(to) ?? this.#create(from, to)
     flow.count++
     const { samples } = flow
@@ -88,7 +96,10 @@ class Flows {
     } else if (samples.length < SAMPLES_MAX.topics) samples.push({ topic, partitions: [partition] })
   }
 
-  #create(from: Participant | null, to: Participant | null): Flow<Participant> {
+  #create(
+    from: RebalanceParticipant | null,
+    to: RebalanceParticipant | null,
+  ): PartitionFlow<RebalanceParticipant> {
     const isKept = from !== null && to !== null && nameOf(from) === nameOf(to)
     const flow = { from, to, isKept, count: 0, samples: [] }
     this.#bySource.set(from, (this.#bySource.get(from) ?? new Map()).set(to, flow))
@@ -97,7 +108,11 @@ class Flows {
   }
 }
 
-function ownersOf(group: Kind, topics: TopicDirectory, members: readonly Participant[]): Owners | undefined {
+function ownersOf(
+  group: Kind,
+  topics: TopicDirectory,
+  members: readonly RebalanceParticipant[],
+): Owners | undefined {
   const owners: Owners = new Map()
   let count = 0
   for (const member of members) {
@@ -107,7 +122,7 @@ function ownersOf(group: Kind, topics: TopicDirectory, members: readonly Partici
     for (const { topic, partitions } of owned) {
       count += Math.max(1, partitions.length)
       if (count > PARTITIONS_MAX) return undefined
-      const ofTopic = owners.get(topic) ?? new Map<number, Participant[]>()
+      const ofTopic = owners.get(topic) ?? new Map<number, RebalanceParticipant[]>()
       owners.set(topic, ofTopic)
       for (const partition of partitions) {
         const others = ofTopic.get(partition)
@@ -119,16 +134,20 @@ function ownersOf(group: Kind, topics: TopicDirectory, members: readonly Partici
   return owners
 }
 
-function partitionsOf({ type, protocolType }: Kind, topics: TopicDirectory, { assignment }: Participant) {
+function partitionsOf(
+  { type, protocolType }: Kind,
+  topics: TopicDirectory,
+  { assignment }: RebalanceParticipant,
+) {
   if (Buffer.isBuffer(assignment))
-    return protocolType === 'consumer' ? readAssignment(assignment)?.assignedPartitions : undefined
-  if (type !== 'streams') return namesOf(assignment, topics)
-  return listsOf(assignment)
-    .filter(({ key }) => key[0] === Role.ACTIVE)
+    return protocolType === 'consumer' ? readClassicAssignment(assignment)?.assignedPartitions : undefined
+  if (type !== 'streams') return withTopicNames(assignment, topics)
+  return itemListsOf(assignment)
+    .filter(({ key }) => key[0] === TaskRole.ACTIVE)
     .map(({ key, partitions }) => ({ topic: key.slice(1), partitions }))
 }
 
 /** A static member stays the same one when it gets another member id. */
-function nameOf({ instanceId, memberId }: Participant): string {
+function nameOf({ instanceId, memberId }: RebalanceParticipant): string {
   return instanceId ?? memberId
 }

@@ -3,8 +3,8 @@ import { client, joinRequest } from '../../../../test/support/clients/group-clie
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { TestTopics } from '../../../../test/support/fakes/test-topics.ts'
 import { CoordinatorScript } from '../../../../test/support/harness/coordinator-script.ts'
-import { writeAssignment, writeSubscription } from '../consumer/embedded-protocol.ts'
-import type { Participant } from './event.ts'
+import { writeClassicAssignment, writeClassicSubscription } from '../consumer/embedded-protocol.ts'
+import type { RebalanceParticipant } from './event.ts'
 import { type Rebalance, RebalanceHistory } from './history.ts'
 
 async function scriptAfter(...commands: string[]): Promise<CoordinatorScript> {
@@ -73,7 +73,7 @@ describe('a classic group', () => {
     ['t', 'rejoined'],
   ])('reports a leader that rejoins for the topics %s as %s', async (topics, kind) => {
     const script = await scriptAfter(...PAIR)
-    const protocols = [{ name: 'turns', metadata: writeSubscription(topics.split(',')) }]
+    const protocols = [{ name: 'turns', metadata: writeClassicSubscription(topics.split(',')) }]
     void script.coordinator.join({ ...joinRequest('g', script.members.get('a')!.id), protocols }, client)
     expect(storyOf(script)).toEqual([`0: a ${kind}`, '0: running, waits for b'])
   })
@@ -139,22 +139,25 @@ describe('a group in which the coordinator assigns', () => {
 })
 
 describe('the memory', () => {
-  const memberOf = (memberId: string, partitions: number[]): Participant => {
-    const assignment = writeAssignment([{ topic: 't', partitions }])
+  const memberOf = (memberId: string, partitions: number[]): RebalanceParticipant => {
+    const assignment = writeClassicAssignment([{ topic: 't', partitions }])
     return { memberId, instanceId: null, clientId: memberId, clientHost: '/host', assignment }
   }
 
   function rebalance(
     history: RebalanceHistory,
     id: string,
-    before: Participant[],
+    before: RebalanceParticipant[],
     after = before,
   ): Rebalance {
-    history.note({ id, type: 'classic', protocolType: 'consumer', generation: 1, awaitedMembers: () => [] }, [
-      { type: 'began', members: before },
-      ...before.map(member => ({ type: 'step', kind: 'left', member, reason: member.memberId }) as const),
-      { type: 'ended', members: after },
-    ])
+    history.record(
+      { id, type: 'classic', protocolType: 'consumer', generation: 1, awaitedMembers: () => [] },
+      [
+        { type: 'began', members: before },
+        ...before.map(member => ({ type: 'step', kind: 'left', member, reason: member.memberId }) as const),
+        { type: 'ended', members: after },
+      ],
+    )
     return history.of(id, 1).rebalances[0]!
   }
 

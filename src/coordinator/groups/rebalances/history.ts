@@ -11,14 +11,14 @@
 import type { Clock } from '../../../base/clock.ts'
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import type { Group, GroupType } from '../group.ts'
-import { footprintOf } from '../group-memory.ts'
+import { estimateHeapBytes } from '../group-memory.ts'
 import { countItems } from '../heartbeat/assignment.ts'
 import type { TopicDirectory } from '../topic-directory.ts'
-import type { Participant, RebalanceEvent, Step } from './event.ts'
-import { type Flow, flowsOf } from './flows.ts'
+import type { RebalanceEvent, RebalanceParticipant, RebalanceStep } from './event.ts'
+import { flowsOf, type PartitionFlow } from './flows.ts'
 
 /** A member, with its names cut to `TEXT_MAX`. */
-type MemberName = Omit<Participant, 'assignment'>
+type MemberName = Omit<RebalanceParticipant, 'assignment'>
 
 export interface Rebalance {
   readonly groupType: GroupType
@@ -32,20 +32,20 @@ export interface Rebalance {
   readonly membersBefore: number
   membersAfter?: number
   /** The first steps, of which the first is the cause. */
-  readonly steps: (Omit<Step, 'member'> & { member: MemberName | undefined; afterMs: number })[]
+  readonly steps: (Omit<RebalanceStep, 'member'> & { member: MemberName | undefined; afterMs: number })[]
   stepCount: number
   /** The member that was the last to do its part. */
   slowest?: { member: MemberName; afterMs: number }
   /** While it runs: the first of the members that have yet to do their part. */
   awaited?: { members: MemberName[]; count: number }
   /** The largest flows, those that moved first. Missing if the assignments could not be compared. */
-  partitions?: { flows: Flow<MemberName>[]; flowCount: number; moved: number; kept: number }
+  partitions?: { flows: PartitionFlow<MemberName>[]; flowCount: number; moved: number; kept: number }
 }
 
 /** A group that reports its rebalances. */
 interface RebalancingGroup extends Pick<Group, 'id' | 'type' | 'protocolType' | 'generation'> {
   /** Returns the members for which the running rebalance waits. */
-  awaitedMembers(): Participant[]
+  awaitedMembers(): RebalanceParticipant[]
 }
 
 interface Running {
@@ -53,7 +53,7 @@ interface Running {
   readonly rebalance: Rebalance
   readonly beganMono: number
   /** Undefined if the assignments are too large to keep. */
-  readonly before: readonly Participant[] | undefined
+  readonly before: readonly RebalanceParticipant[] | undefined
   bytes: number
 }
 
@@ -111,7 +111,7 @@ export class RebalanceHistory {
   }
 
   /** Takes in the events of one step. Those of a rebalance whose beginning is not known are dropped. */
-  note(group: RebalancingGroup, events: readonly RebalanceEvent[]): void {
+  record(group: RebalancingGroup, events: readonly RebalanceEvent[]): void {
     for (const event of events) {
       if (event.type === 'began') this.#begin(group, event.members)
       const running = this.#groups.get(group.id)?.running
@@ -130,7 +130,7 @@ export class RebalanceHistory {
           afterMs,
         }
         rebalance.steps.push(step)
-        running.bytes += footprintOf(step)
+        running.bytes += estimateHeapBytes(step)
         this.#account(group.id)
       }
     }
@@ -147,7 +147,7 @@ export class RebalanceHistory {
     this.#groups.delete(groupId)
   }
 
-  #begin(group: RebalancingGroup, members: readonly Participant[]): void {
+  #begin(group: RebalancingGroup, members: readonly RebalanceParticipant[]): void {
     const history = this.#groups.get(group.id) ?? { finished: [], finishedBytes: 0, lastBeganAt: 0, bytes: 0 }
     this.#groups.delete(group.id)
     this.#groups.set(group.id, history)
@@ -168,7 +168,7 @@ export class RebalanceHistory {
     this.#account(group.id)
   }
 
-  #end(running: Running, members: readonly Participant[]): void {
+  #end(running: Running, members: readonly RebalanceParticipant[]): void {
     const { group, rebalance, before } = running
     rebalance.generation = group.generation
     rebalance.membersAfter = members.length
@@ -183,15 +183,15 @@ export class RebalanceHistory {
     const text = JSON.stringify({ ...rebalance, state, durationMs: this.#clock.mono() - beganMono })
     history.running = undefined
     history.finished.push(text)
-    history.finishedBytes += footprintOf(text)
+    history.finishedBytes += estimateHeapBytes(text)
     while (history.finished.length > REBALANCES_MAX || history.finishedBytes > FINISHED_BYTES_MAX)
-      history.finishedBytes -= footprintOf(history.finished.shift())
+      history.finishedBytes -= estimateHeapBytes(history.finished.shift())
     this.#account(group.id)
   }
 
   #account(groupId: string): void {
     const history = this.#groups.get(groupId)!
-    const bytes = footprintOf(groupId) + history.finishedBytes + (history.running?.bytes ?? 0)
+    const bytes = estimateHeapBytes(groupId) + history.finishedBytes + (history.running?.bytes ?? 0)
     this.#bytes += bytes - history.bytes
     history.bytes = bytes
     while (this.#bytes > BYTES_MAX) {
@@ -208,7 +208,7 @@ export class RebalanceHistory {
   }
 }
 
-function summaryOf(flows: Flow<Participant>[]): NonNullable<Rebalance['partitions']> {
+function summaryOf(flows: PartitionFlow<RebalanceParticipant>[]): NonNullable<Rebalance['partitions']> {
   const countOf = (isKept: boolean) =>
     flows.reduce((sum, one) => sum + (one.isKept === isKept ? one.count : 0), 0)
   const largest = flows
@@ -227,16 +227,16 @@ function summaryOf(flows: Flow<Participant>[]): NonNullable<Rebalance['partition
 }
 
 /** Estimates the memory that members keep alive. Bytes count as what they become when they are decoded. */
-function bytesOf(members: readonly Participant[]): number {
+function bytesOf(members: readonly RebalanceParticipant[]): number {
   let bytes = 0
   for (const { memberId, instanceId, clientId, assignment } of members) {
-    bytes += 256 + footprintOf(memberId) + footprintOf(instanceId) + footprintOf(clientId)
+    bytes += 256 + estimateHeapBytes(memberId) + estimateHeapBytes(instanceId) + estimateHeapBytes(clientId)
     bytes += Buffer.isBuffer(assignment) ? 8 * assignment.length : 96 * countItems(assignment)
   }
   return bytes
 }
 
-function nameOf({ memberId, instanceId, clientId, clientHost }: Participant): MemberName {
+function nameOf({ memberId, instanceId, clientId, clientHost }: RebalanceParticipant): MemberName {
   return {
     memberId: cut(memberId),
     instanceId: instanceId && cut(instanceId),

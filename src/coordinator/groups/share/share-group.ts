@@ -21,27 +21,27 @@ import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ShareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { fitsTopicName } from '../../../storage/log/segment-names.ts'
-import { readersOf } from '../assignors/assignor.ts'
+import { subscribersByTopic } from '../assignors/assignor.ts'
 import { assignRoundRobin, membersPerPartition } from '../assignors/round-robin.ts'
 import { topicPartitionsOf } from '../consumer/consumer-records.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
-import { namesOf } from '../consumer/embedded-protocol.ts'
-import { count } from '../consumer/subscriptions.ts'
+import { withTopicNames } from '../consumer/embedded-protocol.ts'
+import { adjustCount } from '../consumer/subscriptions.ts'
 import type { ClassicDescription } from '../group.ts'
 import { MEMORY_RETRY_MS } from '../group-memory.ts'
-import { NO_ITEMS, type Target } from '../heartbeat/assignment.ts'
-import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
-import type { Member } from '../heartbeat/members.ts'
-import type { Steps } from '../heartbeat/pace.ts'
-import { readMembers, recordOf, type StoredRecord } from '../heartbeat/record-format.ts'
-import type { Client } from '../heartbeat/request-checks.ts'
-import { hashOf, TopicWatch } from '../topic-directory.ts'
+import { NO_ITEMS, type TargetAssignment } from '../heartbeat/assignment.ts'
+import { type GroupWorld, HeartbeatGroup, type HeartbeatInput } from '../heartbeat/heartbeat-group.ts'
+import type { HeartbeatMember } from '../heartbeat/members.ts'
+import type { SlicedWork } from '../heartbeat/pace.ts'
+import { keyedRecordOf, readMemberRecords, type StoredRecord } from '../heartbeat/record-format.ts'
+import type { HeartbeatClient } from '../heartbeat/request-checks.ts'
+import { metadataHashOf, TopicMonitor } from '../topic-directory.ts'
 import { BLANK_SHARE_MEMBER, type ShareMetadata, shareFormat } from './share-records.ts'
-import { PARTITION_BYTES, ShareTopics, type StateChange, topicsRecord } from './share-topics.ts'
+import { PARTITION_BYTES, type ShareStateChange, ShareTopics, topicsRecord } from './share-topics.ts'
 
 export type ShareHeartbeat = RequestOf<typeof ShareGroupHeartbeat>
 
-export interface ShareClient extends Client {
+export interface ShareClient extends HeartbeatClient {
   /** Set if the client's heartbeats time out after one interval. */
   readonly roundTripMs?: number
 }
@@ -61,7 +61,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   #topics = new ShareTopics()
   /** For each topic, the number of members that subscribe to it. */
   readonly #readers = new LongKeyMap<number>()
-  readonly #watch: TopicWatch
+  readonly #watch: TopicMonitor
   #topicsHash = 0
   /** The ids of the members that were silent at the last check. */
   #silent: ReadonlySet<string> = new Set()
@@ -74,7 +74,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
 
   constructor(id: string, world: GroupWorld) {
     super(id, world, shareFormat)
-    this.#watch = new TopicWatch(world.topics)
+    this.#watch = new TopicMonitor(world.topics)
   }
 
   /** Restores a group from the last record of each key. */
@@ -85,7 +85,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const { epoch = 1, metadataHash = 0 } = stored ? readRecordValue(groupRecord, stored) : {}
     group.#topicsHash = metadataHash
     if (topics) group.#topics = ShareTopics.decode(topics)
-    group.restore(epoch, readMembers(shareFormat, records, BLANK_SHARE_MEMBER), records)
+    group.restore(epoch, readMemberRecords(shareFormat, records, BLANK_SHARE_MEMBER), records)
     if (!group.#topics.isSettled) group.wake(world.clock.mono())
     return group
   }
@@ -118,7 +118,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   /** Handles a ShareGroupHeartbeat request whose epoch is not negative. */
   heartbeat(request: ShareHeartbeat, { clientId, clientHost, roundTripMs }: ShareClient) {
     const { memberId, memberEpoch, rackId, subscribedTopicNames: names } = request
-    const heartbeat: Heartbeat<ShareMetadata> = {
+    const heartbeat: HeartbeatInput<ShareMetadata> = {
       memberId,
       instanceId: null,
       memberEpoch,
@@ -146,13 +146,13 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   /** Returns what the share coordinator must do. The caller must store the group's records before it asks. */
-  takeChanges(): StateChange[] {
+  takeChanges(): ShareStateChange[] {
     if (this.#topics.forgetDeleted(this.world.topics)) this.#writeTopics()
     return this.#topics.changes(this.world.topics)
   }
 
   /** Takes note of the changes that have succeeded. If some have failed, they are due again later. */
-  onChanged(done: readonly StateChange[], haveAllSucceeded: boolean): void {
+  onChanged(done: readonly ShareStateChange[], haveAllSucceeded: boolean): void {
     if (!haveAllSucceeded) this.#askAt = this.world.clock.mono() + RETRY_MS
     for (const change of done) this.#topics.onDone(change)
     if (done.length > 0) {
@@ -186,7 +186,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   describe(): ClassicDescription {
     const description = classicDescriptionOf(this, SHARE_ASSIGNOR, ({ metadata, current }) => ({
       topics: metadata.subscribedTopicNames,
-      partitions: namesOf(current.assigned, this.world.topics),
+      partitions: withTopicNames(current.assigned, this.world.topics),
     }))
     return { ...description, protocolType: this.type }
   }
@@ -216,7 +216,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     const { topics, clock } = this.world
     if (this.#checkAt <= clock.mono()) this.#findSilent()
     if (!this.#watch.hasChanged(this.#readers) && clock.mono() < this.#lookAt) return
-    const hash = hashOf(topics, this.#readers.keys())
+    const hash = metadataHashOf(topics, this.#readers.keys())
     if (hash !== this.#topicsHash) this.invalidate('topics-changed', 'the subscribed topics have changed')
     this.#topicsHash = hash
     if (this.#topics.forgetDeleted(topics)) this.#writeTopics()
@@ -228,7 +228,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
         .map(name => [name, topics.findTopic(name)?.topicId]),
     )
     this.#lookAt = hasRoom ? Number.POSITIVE_INFINITY : clock.mono() + MEMORY_RETRY_MS
-    if (!hasRoom) this.note(`no room for more partitions, because ${this.world.memory.shortage}`)
+    if (!hasRoom) this.addLogLine(`no room for more partitions, because ${this.world.memory.shortage}`)
   }
 
   protected override advance(): void {
@@ -236,10 +236,10 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     if (!this.#topics.isSettled && !this.isChangeDue) this.wake(this.#askAt)
   }
 
-  protected *assign(members: readonly Member<ShareMetadata>[]): Steps<Target[]> {
+  protected *assign(members: readonly HeartbeatMember<ShareMetadata>[]): SlicedWork<TargetAssignment[]> {
     const silent = this.#silent
     const heard = [...members.keys()].filter(i => !silent.has(members[i]!.id))
-    const readers = yield* readersOf(heard, i => members[i]!.metadata.subscribedTopicNames)
+    const readers = yield* subscribersByTopic(heard, i => members[i]!.metadata.subscribedTopicNames)
     const topics = [...readers.keys()]
       .sort()
       .map(name => ({ ...this.#sharedOf(name), readers: readers.get(name)! }))
@@ -255,9 +255,9 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       `${memberId} has another subscription`,
       this.members.find(memberId),
     )
-    for (const name of names) if (count(this.#readers, name, 1) === 1) this.#watch.reset()
+    for (const name of names) if (adjustCount(this.#readers, name, 1) === 1) this.#watch.reset()
     for (const name of old) {
-      if (count(this.#readers, name, -1) > 0) continue
+      if (adjustCount(this.#readers, name, -1) > 0) continue
       this.#seen.delete(name)
       this.#watch.reset()
     }
@@ -276,7 +276,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   protected ownTombstones(): KeyedRecord[] {
-    return [recordOf(topicsRecord.number, [this.id], null)]
+    return [keyedRecordOf(topicsRecord.number, [this.id], null)]
   }
 
   /**
@@ -318,7 +318,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   }
 
   #topicsRecord(): KeyedRecord {
-    return recordOf(topicsRecord.number, [this.id], this.#topics.encode())
+    return keyedRecordOf(topicsRecord.number, [this.id], this.#topics.encode())
   }
 }
 

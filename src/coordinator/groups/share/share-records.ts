@@ -4,10 +4,10 @@ import {
   groupRecords,
   readRecordValue,
 } from '../../../protocol/internal/coordinator-records.ts'
-import { itemsOf, topicPartitionsOf } from '../consumer/consumer-records.ts'
+import { partitionItemsOf, topicPartitionsOf } from '../consumer/consumer-records.ts'
 import { assignedAt, NO_ITEMS } from '../heartbeat/assignment.ts'
 import type { MemberMetadata } from '../heartbeat/members.ts'
-import type { RecordFormat } from '../heartbeat/record-format.ts'
+import type { GroupRecordFormat } from '../heartbeat/record-format.ts'
 
 export interface ShareMetadata extends MemberMetadata {
   readonly subscribedTopicNames: readonly string[]
@@ -29,7 +29,7 @@ const {
   shareGroupCurrentMemberAssignment: current,
 } = groupRecords
 
-export const shareFormat: RecordFormat<ShareMetadata> = {
+export const shareFormat: GroupRecordFormat<ShareMetadata> = {
   groupType: groupRecords.shareGroupMetadata.number,
   targetEpochType: groupRecords.shareGroupTargetAssignmentMetadata.number,
   member: {
@@ -40,7 +40,7 @@ export const shareFormat: RecordFormat<ShareMetadata> = {
   target: {
     type: target.number,
     encode: items => encodeRecordValue(target, { topicPartitions: topicPartitionsOf(items) }),
-    decode: bytes => itemsOf(readRecordValue(target, bytes).topicPartitions),
+    decode: bytes => partitionItemsOf(readRecordValue(target, bytes).topicPartitions),
   },
   current: {
     type: current.number,
@@ -53,7 +53,7 @@ export const shareFormat: RecordFormat<ShareMetadata> = {
       }),
     decode(bytes) {
       const { memberEpoch: epoch, previousMemberEpoch, assignedPartitions } = readRecordValue(current, bytes)
-      const assigned = assignedAt(itemsOf(assignedPartitions), epoch)
+      const assigned = assignedAt(partitionItemsOf(assignedPartitions), epoch)
       return { epoch, previousEpoch: previousMemberEpoch, state: 'stable', assigned, revoking: NO_ITEMS }
     },
   },

@@ -5,25 +5,25 @@ import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH } from '../heartbeat/members.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
-import { requireValid } from '../heartbeat/request-checks.ts'
+import { requireValidRequest } from '../heartbeat/request-checks.ts'
 import { SHARE_ASSIGNOR, type ShareClient, ShareGroup, type ShareHeartbeat } from './share-group.ts'
-import type { NewStart } from './share-states.ts'
+import type { NewStartOffset } from './share-states.ts'
 
 /** A join waits this long for the states of new partitions, so that its response has the assignment. */
 const JOIN_WAIT_MS = 500
 
 /** The limit is Kafka's. It is the length of a UUID. */
 export function requireValidMemberId(memberId: string | null): void {
-  requireValid(!!memberId && memberId.length <= 36, 'The memberId needs 1 to 36 characters.')
+  requireValidRequest(!!memberId && memberId.length <= 36, 'The memberId needs 1 to 36 characters.')
 }
 
 export function requireValidShareHeartbeat(request: ShareHeartbeat): void {
   const { memberId, groupId, rackId, memberEpoch, subscribedTopicNames } = request
   for (const [name, id] of Object.entries({ memberId, groupId, rackId }))
-    requireValid(id?.trim() !== '', `The ${name} is empty.`)
+    requireValidRequest(id?.trim() !== '', `The ${name} is empty.`)
   requireValidMemberId(memberId)
-  requireValid(memberEpoch >= LEAVE_EPOCH, 'The memberEpoch is below -1.')
-  requireValid(
+  requireValidRequest(memberEpoch >= LEAVE_EPOCH, 'The memberEpoch is below -1.')
+  requireValidRequest(
     memberEpoch !== JOIN_EPOCH || !!subscribedTopicNames?.length,
     'A join needs subscribedTopicNames.',
   )
@@ -46,7 +46,7 @@ export async function serveShareHeartbeat(
   if (isJoin) partition.shares.requireJoinable(group)
   const response = await partition.step(group, () => group.heartbeat(request, client))
   if (!isJoin || group.topics.isSettled) return response
-  await partition.shares.whenTended(group, JOIN_WAIT_MS)
+  await partition.shares.whenChangesSettled(group, JOIN_WAIT_MS)
   if (partition.find(groupId)?.group !== group || !group.members.find(memberId)) return response
   return await partition.step(group, () => group.heartbeat(request, client))
 }
@@ -80,10 +80,10 @@ export function sharedPartitionsOf(partition: GroupPartition, groupId: string) {
 }
 
 /** Moves the start offsets of an empty group, which is created if necessary. Returns the failures. */
-export async function alterShareOffsets(
+export async function serveAlterShareOffsets(
   partition: GroupPartition,
   groupId: string,
-  starts: readonly NewStart[],
+  starts: readonly NewStartOffset[],
 ) {
   requireStorable('group', [groupId])
   const isNew = !partition.find(groupId)
@@ -93,7 +93,7 @@ export async function alterShareOffsets(
 }
 
 /** Deletes the states that an empty group has for some topics. Returns the ids of those that had any. */
-export async function deleteShareOffsets(
+export async function serveDeleteShareOffsets(
   partition: GroupPartition,
   groupId: string,
   topicIds: readonly string[],

@@ -14,7 +14,7 @@ import type { CoordinatorLogger } from '../../coordinator-logger.ts'
 import { FIRST_STATE_EPOCH, type ShareKey } from '../../share-state/share-state.ts'
 import type { Group } from '../group.ts'
 import type { ShareGroup } from './share-group.ts'
-import type { StateChange } from './share-topics.ts'
+import type { ShareStateChange } from './share-topics.ts'
 
 /**
  * The calls to the share coordinator. Each tries for some seconds, and then rejects. If the topic was
@@ -32,7 +32,7 @@ interface Owner {
   confirm(): Promise<void> | undefined
 }
 
-export interface NewStart {
+export interface NewStartOffset {
   readonly topicName: string
   readonly topicId: string
   readonly partition: number
@@ -73,7 +73,7 @@ export class ShareStates {
   }
 
   /** Resolves when the changes that are under way have ended, or after `limitMs`. */
-  async whenTended(group: ShareGroup, limitMs: number): Promise<void> {
+  async whenChangesSettled(group: ShareGroup, limitMs: number): Promise<void> {
     const { tending } = this.#tasksOf(group)
     if (tending) await waitAtMost(this.#context.clock, limitMs, tending, 'share join').catch(() => {})
   }
@@ -84,12 +84,12 @@ export class ShareStates {
   }
 
   /** Replaces the states of some partitions. Returns the error of each that has failed. */
-  alter(group: ShareGroup, starts: readonly NewStart[]): Promise<Map<NewStart, unknown>> {
+  alter(group: ShareGroup, starts: readonly NewStartOffset[]): Promise<Map<NewStartOffset, unknown>> {
     return this.#operate(group, async () => {
       const names = [...new Set(starts.map(({ topicName }) => topicName))]
       const stateEpoch = await this.#step(group, () => group.beginAlteration(names))
       await this.#settle(group)
-      const errors = new Map<NewStart, unknown>()
+      const errors = new Map<NewStartOffset, unknown>()
       await forEachConcurrently(CALLS_AT_ONCE, starts, async start => {
         const { topicId, partition, startOffset } = start
         await this.#calls
@@ -141,7 +141,7 @@ export class ShareStates {
     }
   }
 
-  #call(group: ShareGroup, { topicId, startOffset }: StateChange, partition: number): Promise<unknown> {
+  #call(group: ShareGroup, { topicId, startOffset }: ShareStateChange, partition: number): Promise<unknown> {
     if (!this.#has(group)) throw new KafkaError('NOT_COORDINATOR')
     const key = { groupId: group.id, topicId, partition }
     if (startOffset === undefined) return this.#calls.delete(key)

@@ -28,7 +28,7 @@ interface Topic {
 }
 
 /** A task of the share coordinator for one topic. Without a start offset, it deletes the states. */
-export interface StateChange {
+export interface ShareStateChange {
   readonly topicId: string
   readonly partitions: readonly number[]
   readonly startOffset?: number
@@ -135,7 +135,7 @@ export class ShareTopics {
     return deleted.length > 0
   }
 
-  changes(directory: TopicDirectory): StateChange[] {
+  changes(directory: TopicDirectory): ShareStateChange[] {
     return Array.from(this.#unsettled, topicId => {
       const { topicName, initializing, initialized, isDeleting, isAwaited } = this.#byId.get(topicId)!
       if (isDeleting) {
@@ -149,7 +149,7 @@ export class ShareTopics {
     })
   }
 
-  onDone({ topicId, partitions, startOffset }: StateChange): void {
+  onDone({ topicId, partitions, startOffset }: ShareStateChange): void {
     const topic = this.#byId.get(topicId)
     if (startOffset === undefined) this.#forget(topicId)
     else if (topic && !topic.isDeleting) {

@@ -7,25 +7,25 @@ import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { NamedPartitions } from '../consumer/embedded-protocol.ts'
-import { footprintOf } from '../group-memory.ts'
-import { listsOf, targetFrom } from '../heartbeat/assignment.ts'
-import type { Member } from '../heartbeat/members.ts'
-import { hashOf, type TopicDirectory, TopicWatch } from '../topic-directory.ts'
+import { estimateHeapBytes } from '../group-memory.ts'
+import { itemListsOf, targetFrom } from '../heartbeat/assignment.ts'
+import type { HeartbeatMember } from '../heartbeat/members.ts'
+import { metadataHashOf, type TopicDirectory, TopicMonitor } from '../topic-directory.ts'
 import { type StreamsMetadata, type TaskLists, taskListsOf } from './streams-records.ts'
 import {
-  type GroupStatus,
-  type InternalTopic,
-  inputsOf,
   planTopology,
-  type Topology,
+  type StreamsGroupStatus,
+  type StreamsInternalTopic,
+  type StreamsTopology,
+  subtopologyInputsOf,
   type TopologyPlan,
-  topicsOf,
+  topologyTopicsOf,
 } from './topology.ts'
 
 type Description = RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>['topologyDescription']
 
 /** Creates topics with the rights of a member. Resolves with the reason if that fails, and never rejects. */
-export type CreateTopics = (topics: readonly InternalTopic[]) => Promise<string | undefined>
+export type CreateInternalTopics = (topics: readonly StreamsInternalTopic[]) => Promise<string | undefined>
 
 /** The indexes and the plan of a topology take up to twice as much memory as the topology itself. */
 const TOPOLOGY_FACTOR = 3
@@ -33,14 +33,14 @@ const CREATION_RETRY_MS = 1_000
 const DESCRIPTION_RETRY_MS = 30_000
 
 export class PlannedTopology {
-  readonly sent: Topology
+  readonly sent: StreamsTopology
   /** All topics that the topology names. */
   readonly #topics: ReadonlySet<string>
   readonly #sentBytes: number
   #description: Description | undefined
   #descriptionBytes = 0
   readonly #directory: TopicDirectory
-  readonly #watch: TopicWatch
+  readonly #watch: TopicMonitor
   /**
    * The input topics by subtopology id, and the other way round. Each counts once, however often it is named.
    */
@@ -51,14 +51,14 @@ export class PlannedTopology {
   #createAt = Number.NEGATIVE_INFINITY
   #askAt = Number.NEGATIVE_INFINITY
 
-  constructor(sent: Topology, directory: TopicDirectory) {
+  constructor(sent: StreamsTopology, directory: TopicDirectory) {
     this.sent = sent
-    this.#topics = topicsOf(sent)
-    this.#sentBytes = footprintOf(sent)
+    this.#topics = topologyTopicsOf(sent)
+    this.#sentBytes = estimateHeapBytes(sent)
     this.#directory = directory
-    this.#watch = new TopicWatch(directory)
+    this.#watch = new TopicMonitor(directory)
     for (const one of sent.subtopologies)
-      for (const name of inputsOf(one)) this.#readers.set(name, one.subtopologyId)
+      for (const name of subtopologyInputsOf(one)) this.#readers.set(name, one.subtopologyId)
     this.#inputs = Map.groupBy(this.#readers.keys(), name => this.#readers.get(name)!)
   }
 
@@ -73,7 +73,7 @@ export class PlannedTopology {
 
   set description(description: Description) {
     this.#description = description
-    this.#descriptionBytes = footprintOf(description)
+    this.#descriptionBytes = estimateHeapBytes(description)
   }
 
   get epoch(): number {
@@ -89,7 +89,7 @@ export class PlannedTopology {
   }
 
   /** The problem of the plan, with the reason why the last creation of topics has failed. */
-  get problem(): GroupStatus | undefined {
+  get problem(): StreamsGroupStatus | undefined {
     const { problem, missing } = this.plan
     if (!problem || missing.length === 0 || !this.#creationFailure) return problem
     return { ...problem, statusDetail: `${problem.statusDetail} ${this.#creationFailure}` }
@@ -114,13 +114,14 @@ export class PlannedTopology {
     return this.#readers.get(topic)
   }
 
-  equals(other: Topology): boolean {
-    const byId = ({ subtopologies }: Topology) => new Map(subtopologies.map(one => [one.subtopologyId, one]))
+  equals(other: StreamsTopology): boolean {
+    const byId = ({ subtopologies }: StreamsTopology) =>
+      new Map(subtopologies.map(one => [one.subtopologyId, one]))
     return other.epoch === this.epoch && isDeepStrictEqual(byId(other), byId(this.sent))
   }
 
   /** Starts to create the missing internal topics, unless an attempt is under way or has just failed. */
-  createMissing(create: CreateTopics, now: () => number): void {
+  createMissing(create: CreateInternalTopics, now: () => number): void {
     const { missing } = this.plan
     if (missing.length === 0 || now() < this.#createAt) return
     this.#createAt = Number.POSITIVE_INFINITY
@@ -152,12 +153,12 @@ export class PlannedTopology {
    * Returns where the state of each partition is, for interactive queries. Kafka has one entry for each
    * thread, but Kafka Streams before 4.4 keeps only the last one of an endpoint (KAFKA-20782).
    */
-  endpointsOf(members: Iterable<Member<StreamsMetadata>>) {
+  endpointsOf(members: Iterable<HeartbeatMember<StreamsMetadata>>) {
     const reachable = [...members].filter(({ metadata }) => metadata.userEndpoint)
     const byEndpoint = LongKeyMap.grouping(reachable, ({ metadata }) => JSON.stringify(metadata.userEndpoint))
     return Array.from(byEndpoint.values(), threads => {
       const { activeTasks, standbyTasks } = taskListsOf(
-        targetFrom(threads.flatMap(({ current }) => listsOf(current.assigned))),
+        targetFrom(threads.flatMap(({ current }) => itemListsOf(current.assigned))),
       )
       return {
         userEndpoint: threads[0]!.metadata.userEndpoint!,
@@ -170,7 +171,7 @@ export class PlannedTopology {
   #current() {
     if (this.#watch.hasChanged(this.#topics)) {
       const plan = planTopology(this.sent, name => this.#directory.findTopic(name)?.partitions)
-      this.#planned = { plan, hash: hashOf(this.#directory, this.#topics) }
+      this.#planned = { plan, hash: metadataHashOf(this.#directory, this.#topics) }
     }
     return this.#planned
   }

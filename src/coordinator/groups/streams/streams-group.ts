@@ -10,7 +10,7 @@
  * - A process has a task at most once, in any role, because its threads share one folder of state.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { ErrorCode, KafkaError, shortened } from '../../../protocol/errors.ts'
+import { ErrorCode, KafkaError, truncateMessage } from '../../../protocol/errors.ts'
 import {
   encodeRecordValue,
   groupRecords,
@@ -23,34 +23,39 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { assignTasks } from '../assignors/sticky-tasks.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
 import type { ClassicDescription, CommittedPartition } from '../group.ts'
-import { footprintOf, MEMORY_RETRY_MS } from '../group-memory.ts'
+import { estimateHeapBytes, MEMORY_RETRY_MS } from '../group-memory.ts'
 import {
   addItem,
-  areSame,
+  areSameItems,
   hasItem,
-  type Items,
+  type ItemSet,
   NO_ITEMS,
   someItem,
-  type Target,
+  type TargetAssignment,
 } from '../heartbeat/assignment.ts'
-import { type GroupWorld, type Heartbeat, HeartbeatGroup } from '../heartbeat/heartbeat-group.ts'
-import { JOIN_EPOCH, type Member } from '../heartbeat/members.ts'
-import { KAFKA_INTERVAL_MS, type Steps } from '../heartbeat/pace.ts'
-import { readMembers, recordOf, requireStorable, type StoredRecord } from '../heartbeat/record-format.ts'
-import { type Client, commonMetadataOf, requireValid } from '../heartbeat/request-checks.ts'
+import { type GroupWorld, HeartbeatGroup, type HeartbeatInput } from '../heartbeat/heartbeat-group.ts'
+import { type HeartbeatMember, JOIN_EPOCH } from '../heartbeat/members.ts'
+import { KAFKA_INTERVAL_MS, type SlicedWork } from '../heartbeat/pace.ts'
+import {
+  keyedRecordOf,
+  readMemberRecords,
+  requireStorable,
+  type StoredRecord,
+} from '../heartbeat/record-format.ts'
+import { commonMetadataOf, type HeartbeatClient, requireValidRequest } from '../heartbeat/request-checks.ts'
 import { PlannedTopology } from './planned-topology.ts'
 import {
-  BLANK_THREAD,
-  Role,
+  BLANK_STREAMS_MEMBER,
   type StreamsMetadata,
   streamsFormat,
+  TaskRole,
+  taskItemsOf,
   taskListsOf,
-  tasksOf,
 } from './streams-records.ts'
 import { reportAfter, TaskReports } from './task-reports.ts'
-import { type GroupStatus, Status, type Topology } from './topology.ts'
+import { type StreamsGroupStatus, StreamsStatusCode, type StreamsTopology } from './topology.ts'
 
-export type Thread = Member<StreamsMetadata>
+export type StreamsGroupMember = HeartbeatMember<StreamsMetadata>
 export type StreamsHeartbeat = RequestOf<typeof StreamsGroupHeartbeat>
 
 const { streamsGroupMetadata: groupRecord, streamsGroupTopology: topologyRecord } = groupRecords
@@ -62,7 +67,7 @@ const WARMUP_SETTINGS = {
 }
 /** Tells a member to ask again, because the endpoints have no room in the memory. */
 const NO_ENDPOINTS_EPOCH = -1
-const NO_TOPOLOGY: Topology = { epoch: -1, subtopologies: [] }
+const NO_TOPOLOGY: StreamsTopology = { epoch: -1, subtopologies: [] }
 
 export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   readonly type = 'streams'
@@ -96,7 +101,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       group.#topology = new PlannedTopology(readRecordValue(topologyRecord, topology), world.topics)
     // This epoch is not stored. It must differ from the one that the members have from the last coordinator.
     group.#endpointsEpoch = Math.floor(world.clock.wall()) % 2 ** 30
-    group.restore(value?.epoch ?? 1, readMembers(streamsFormat, records, BLANK_THREAD), records)
+    group.restore(value?.epoch ?? 1, readMemberRecords(streamsFormat, records, BLANK_STREAMS_MEMBER), records)
     return group
   }
 
@@ -115,7 +120,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   /** Handles a StreamsGroupHeartbeat request whose epoch is not negative. */
-  heartbeat(request: StreamsHeartbeat, client: Client & { readonly version: number }) {
+  heartbeat(request: StreamsHeartbeat, client: HeartbeatClient & { readonly version: number }) {
     const heartbeat = this.#heartbeatOf(request, client)
     const known = this.admit(heartbeat)
     const topology = request.topology && this.#newTopologyOf(request.topology)
@@ -137,7 +142,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     if (hasChanged && member.metadata.userEndpoint) this.#forgetEndpoints()
     const { epoch, assigned } = member.current
     // A member that owns other tasks than it should may have missed the response that had them.
-    const isBehind = heartbeat.owned !== null && !areSame(heartbeat.owned, assigned)
+    const isBehind = heartbeat.owned !== null && !areSameItems(heartbeat.owned, assigned)
     const status = this.#statusFor(member, client.version)
     const isCurrent = member.metadata.topologyEpoch === this.#topology.epoch
     return {
@@ -164,11 +169,12 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): void {
     this.members.require({ memberId: request.memberId, instanceId: null })
     const { epoch } = this.#topology
-    requireValid(
+    requireValidRequest(
       request.topologyEpoch === epoch,
       `The topology has epoch ${epoch}, not ${request.topologyEpoch}.`,
     )
-    const growth = footprintOf(request.topologyDescription) - footprintOf(this.#topology.description)
+    const growth =
+      estimateHeapBytes(request.topologyDescription) - estimateHeapBytes(this.#topology.description)
     this.world.memory.require(this, growth, false)
     this.#topology.description = request.topologyDescription
   }
@@ -224,7 +230,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     this.#assignmentConfigs = configs
   }
 
-  protected *assign(members: readonly Thread[]): Steps<Target[]> {
+  protected *assign(members: readonly StreamsGroupMember[]): SlicedWork<TargetAssignment[]> {
     const { standbyReplicas, rackAwareTags } = this.settings
     const { subtopologies } = this.#topology
     if (subtopologies.length === 0) return members.map(() => NO_ITEMS)
@@ -236,13 +242,13 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
         addItem(stored, one.subtopologyId, one.partition)
       const tags = rackAwareTags.map(name => clientTags.find(({ key }) => key === name)?.value)
       const { target } = member
-      const [active, standby] = [inRole(target, Role.ACTIVE), inRole(target, Role.STANDBY)]
+      const [active, standby] = [inRole(target, TaskRole.ACTIVE), inRole(target, TaskRole.STANDBY)]
       threads.push({ processId, tags, active, standby, stored })
       yield
     }
     return (yield* assignTasks(threads, subtopologies, standbyReplicas)).map(
       ({ active, standby }) =>
-        new Map([...withRole(active, Role.ACTIVE), ...withRole(standby, Role.STANDBY)]),
+        new Map([...withRole(active, TaskRole.ACTIVE), ...withRole(standby, TaskRole.STANDBY)]),
     )
   }
 
@@ -258,13 +264,13 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
 
   protected keyOf({ topic }: CommittedPartition): string | undefined {
     const id = this.#topology.readerOf(topic)
-    return id === undefined ? undefined : Role.ACTIVE + id
+    return id === undefined ? undefined : TaskRole.ACTIVE + id
   }
 
-  protected override isFree(member: Thread, key: string, number: number): boolean {
-    return Object.values(Role).every(role => {
-      const isExclusive = role === Role.ACTIVE && key[0] === Role.ACTIVE
-      const isInTheWay = ({ metadata }: Thread) =>
+  protected override isFree(member: StreamsGroupMember, key: string, number: number): boolean {
+    return Object.values(TaskRole).every(role => {
+      const isExclusive = role === TaskRole.ACTIVE && key[0] === TaskRole.ACTIVE
+      const isInTheWay = ({ metadata }: StreamsGroupMember) =>
         isExclusive || metadata.processId === member.metadata.processId
       return this.members
         .ownersOf(role + key.slice(1), number)
@@ -272,9 +278,9 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     })
   }
 
-  protected override roleChangeOf({ target }: Thread, key: string, number: number) {
-    const role = Object.values(Role).find(one => hasItem(target, one + key.slice(1), number))
-    return role && { key: role + key.slice(1), isPromotion: role === Role.ACTIVE }
+  protected override roleChangeOf({ target }: StreamsGroupMember, key: string, number: number) {
+    const role = Object.values(TaskRole).find(one => hasItem(target, one + key.slice(1), number))
+    return role && { key: role + key.slice(1), isPromotion: role === TaskRole.ACTIVE }
   }
 
   protected encodeGroup(): Buffer {
@@ -287,18 +293,18 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   protected ownTombstones(): KeyedRecord[] {
-    return [recordOf(topologyRecord.number, [this.id], null)]
+    return [keyedRecordOf(topologyRecord.number, [this.id], null)]
   }
 
-  #heartbeatOf(request: StreamsHeartbeat, client: Client): Heartbeat<StreamsMetadata> {
+  #heartbeatOf(request: StreamsHeartbeat, client: HeartbeatClient): HeartbeatInput<StreamsMetadata> {
     const { memberId, instanceId, memberEpoch, activeTasks, standbyTasks, warmupTasks } = request
     const hasTasks = activeTasks && standbyTasks && warmupTasks
     return {
       memberId,
       instanceId,
       memberEpoch,
-      owned: hasTasks && tasksOf({ activeTasks, standbyTasks, warmupTasks }),
-      metadataOf: (before = BLANK_THREAD) => ({
+      owned: hasTasks && taskItemsOf({ activeTasks, standbyTasks, warmupTasks }),
+      metadataOf: (before = BLANK_STREAMS_MEMBER) => ({
         ...commonMetadataOf(request, client, before),
         topologyEpoch: request.topology?.epoch ?? before.topologyEpoch,
         processId: request.processId ?? (before.processId || memberId),
@@ -309,7 +315,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   /** Returns the topology that the group gets through a join. Undefined if it keeps the one that it has. */
-  #newTopologyOf(sent: Topology): PlannedTopology | undefined {
+  #newTopologyOf(sent: StreamsTopology): PlannedTopology | undefined {
     if (this.#topology.equals(sent) || (this.size > 0 && sent.epoch < this.#topology.epoch)) return undefined
     if (this.size > 0) {
       const text = `The group runs another topology. Stop all its members, and wait until it is empty.`
@@ -320,50 +326,59 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     return new PlannedTopology(sent, this.world.topics)
   }
 
-  #requireKnownTasks(member: Thread, owned: Items): void {
+  #requireKnownTasks(member: StreamsGroupMember, owned: ItemSet): void {
     const { problem, tasks } = this.#topology.plan
     const isUnknown = (key: string, number: number) =>
       (number < 0 || number >= (tasks.get(key.slice(1)) ?? 0)) &&
       !this.members.ownersOf(key, number).includes(member)
-    requireValid(!!problem || !someItem(owned, isUnknown), 'The member owns a task that the topology lacks.')
+    requireValidRequest(
+      !!problem || !someItem(owned, isUnknown),
+      'The member owns a task that the topology lacks.',
+    )
   }
 
-  #statusFor({ metadata }: Thread, version: number): GroupStatus[] {
-    const status: GroupStatus[] = []
+  #statusFor({ metadata }: StreamsGroupMember, version: number): StreamsGroupStatus[] {
+    const status: StreamsGroupStatus[] = []
     const add = (statusCode: number, text: string) =>
-      status.push({ statusCode, statusDetail: shortened(text) })
+      status.push({ statusCode, statusDetail: truncateMessage(text) })
     const { epoch, problem } = this.#topology
     if (metadata.topologyEpoch < epoch)
       add(
-        Status.STALE_TOPOLOGY,
+        StreamsStatusCode.STALE_TOPOLOGY,
         `The member's topology has epoch ${metadata.topologyEpoch}, the group's ${epoch}.`,
       )
     if (this.world.clock.mono() < this.#firstTargetAt)
       add(
-        Status.ASSIGNMENT_DELAYED,
+        StreamsStatusCode.ASSIGNMENT_DELAYED,
         'The group waits for more members: see streams.initial.rebalance.delay.ms.',
       )
     if (problem) add(problem.statusCode, problem.statusDetail)
     if (this.#shutdownBy !== undefined)
-      add(Status.SHUTDOWN_APPLICATION, `Member ${this.#shutdownBy} has asked the whole application to stop.`)
+      add(
+        StreamsStatusCode.SHUTDOWN_APPLICATION,
+        `Member ${this.#shutdownBy} has asked the whole application to stop.`,
+      )
     const lacking = this.settings.rackAwareTags.filter(
       name => !metadata.clientTags.some(({ key }) => key === name),
     )
     if (version >= 1 && lacking.length > 0)
-      add(Status.MISSING_CLIENT_TAGS, `Set client.tag.${lacking[0]}, so that standby tasks can be spread.`)
+      add(
+        StreamsStatusCode.MISSING_CLIENT_TAGS,
+        `Set client.tag.${lacking[0]}, so that standby tasks can be spread.`,
+      )
     return status
   }
 
   /**
    * Returns the shortest interval for a response with a status. Kafka Streams logs a warning for each one.
    */
-  #intervalWith({ statusCode }: GroupStatus): number {
+  #intervalWith({ statusCode }: StreamsGroupStatus): number {
     const { heartbeatIntervalMs, sessionTimeoutMs } = this.settings
     const intervalsMs: Record<number, number> = {
       // Kafka Streams stops if a source topic is missing for two intervals.
-      [Status.MISSING_SOURCE_TOPICS]: KAFKA_INTERVAL_MS,
-      [Status.MISSING_INTERNAL_TOPICS]: this.#topology.hasCreationFailed ? heartbeatIntervalMs : 0,
-      [Status.ASSIGNMENT_DELAYED]: this.#firstTargetAt - this.world.clock.mono(),
+      [StreamsStatusCode.MISSING_SOURCE_TOPICS]: KAFKA_INTERVAL_MS,
+      [StreamsStatusCode.MISSING_INTERNAL_TOPICS]: this.#topology.hasCreationFailed ? heartbeatIntervalMs : 0,
+      [StreamsStatusCode.ASSIGNMENT_DELAYED]: this.#firstTargetAt - this.world.clock.mono(),
     }
     return Math.ceil(Math.min(intervalsMs[statusCode] ?? heartbeatIntervalMs, sessionTimeoutMs / 2))
   }
@@ -381,7 +396,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const { clock, memory } = this.world
     if (clock.mono() < this.#endpointsRetryAt) return
     const endpoints = this.#topology.endpointsOf(this.members.all())
-    const bytes = endpoints.reduce((sum, one) => sum + footprintOf(one), 0)
+    const bytes = endpoints.reduce((sum, one) => sum + estimateHeapBytes(one), 0)
     if (memory.allows(this, bytes)) [this.#endpoints, this.#endpointsBytes] = [endpoints, bytes]
     else this.#endpointsRetryAt = clock.mono() + MEMORY_RETRY_MS
   }
@@ -393,16 +408,20 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
   }
 
   #topologyRecord(): KeyedRecord {
-    return recordOf(topologyRecord.number, [this.id], encodeRecordValue(topologyRecord, this.#topology.sent))
+    return keyedRecordOf(
+      topologyRecord.number,
+      [this.id],
+      encodeRecordValue(topologyRecord, this.#topology.sent),
+    )
   }
 }
 
-function inRole(tasks: Target, role: string): Target {
+function inRole(tasks: TargetAssignment, role: string): TargetAssignment {
   return new Map(
     tasks.entries().flatMap(([key, numbers]) => (key[0] === role ? [[key.slice(1), numbers]] : [])),
   )
 }
 
-function withRole(tasks: Target, role: string) {
+function withRole(tasks: TargetAssignment, role: string) {
   return tasks.entries().map(([id, numbers]) => [role + id, numbers] as const)
 }

@@ -14,18 +14,18 @@ import type { Decoded } from '../../../protocol/schema.ts'
 import {
   assignmentFrom,
   type ItemList,
-  type Items,
-  listsOf,
+  type ItemSet,
+  itemListsOf,
   listsWithEpochsOf,
-  type Target,
+  type TargetAssignment,
   targetFrom,
 } from '../heartbeat/assignment.ts'
 import { MEMBER_STATES } from '../heartbeat/reconcile.ts'
-import type { RecordFormat } from '../heartbeat/record-format.ts'
+import type { GroupRecordFormat } from '../heartbeat/record-format.ts'
 
 export type StreamsMetadata = Decoded<typeof StreamsGroupMemberMetadataValue.fields>
 
-export const BLANK_THREAD: StreamsMetadata = {
+export const BLANK_STREAMS_MEMBER: StreamsMetadata = {
   instanceId: null,
   rackId: null,
   clientId: '',
@@ -37,7 +37,7 @@ export const BLANK_THREAD: StreamsMetadata = {
   clientTags: [],
 }
 
-export const Role = { ACTIVE: 'a', STANDBY: 's', WARMUP: 'w' } as const
+export const TaskRole = { ACTIVE: 'a', STANDBY: 's', WARMUP: 'w' } as const
 
 type TaskIds = {
   readonly subtopologyId: string
@@ -51,11 +51,11 @@ export interface TaskLists {
   readonly warmupTasks: readonly TaskIds[]
 }
 
-export function taskListsOf(items: Items): TaskLists {
-  return byRole(listsOf(items))
+export function taskListsOf(items: ItemSet): TaskLists {
+  return byRole(itemListsOf(items))
 }
 
-export function tasksOf(lists: TaskLists): Target {
+export function taskItemsOf(lists: TaskLists): TargetAssignment {
   return targetFrom(keyed(lists.activeTasks, lists.standbyTasks, lists.warmupTasks))
 }
 
@@ -64,12 +64,16 @@ function byRole<L extends ItemList>(lists: readonly L[]) {
     lists
       .filter(({ key }) => key[0] === role)
       .map(({ key, ...list }) => ({ subtopologyId: key.slice(1), ...list }))
-  return { activeTasks: of(Role.ACTIVE), standbyTasks: of(Role.STANDBY), warmupTasks: of(Role.WARMUP) }
+  return {
+    activeTasks: of(TaskRole.ACTIVE),
+    standbyTasks: of(TaskRole.STANDBY),
+    warmupTasks: of(TaskRole.WARMUP),
+  }
 }
 
-/** Joins the lists of the three roles, in the order of `Role`. */
+/** Joins the lists of the three roles, in the order of `TaskRole`. */
 function keyed(...byRole: (readonly TaskIds[])[]): ItemList[] {
-  return Object.values(Role).flatMap((role, i) =>
+  return Object.values(TaskRole).flatMap((role, i) =>
     byRole[i]!.map(list => ({ ...list, key: role + list.subtopologyId })),
   )
 }
@@ -82,7 +86,7 @@ const {
 /** Unlike those of consumers, the states of these members are numbered from 1. */
 const FIRST_STATE = 1
 
-export const streamsFormat: RecordFormat<StreamsMetadata> = {
+export const streamsFormat: GroupRecordFormat<StreamsMetadata> = {
   groupType: groupRecords.streamsGroupMetadata.number,
   targetEpochType: groupRecords.streamsGroupTargetAssignmentMetadata.number,
   member: {
@@ -93,7 +97,7 @@ export const streamsFormat: RecordFormat<StreamsMetadata> = {
   target: {
     type: target.number,
     encode: items => encodeRecordValue(target, taskListsOf(items)),
-    decode: bytes => tasksOf(readRecordValue(target, bytes)),
+    decode: bytes => taskItemsOf(readRecordValue(target, bytes)),
   },
   current: {
     type: current.number,

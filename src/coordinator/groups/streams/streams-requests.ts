@@ -7,15 +7,19 @@ import { notFoundText, requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
-import { type Client, requireValid, requireValidHeartbeat } from '../heartbeat/request-checks.ts'
-import type { CreateTopics } from './planned-topology.ts'
+import {
+  type HeartbeatClient,
+  requireValidHeartbeat,
+  requireValidRequest,
+} from '../heartbeat/request-checks.ts'
+import type { CreateInternalTopics } from './planned-topology.ts'
 import { StreamsGroup, type StreamsHeartbeat } from './streams-group.ts'
 import { taskListsOf } from './streams-records.ts'
-import { type InternalTopic, requireValidTopology } from './topology.ts'
+import { requireValidTopology, type StreamsInternalTopic } from './topology.ts'
 
-export interface StreamsClient extends Client {
+export interface StreamsClient extends HeartbeatClient {
   readonly version: number
-  readonly createTopics: CreateTopics
+  readonly createTopics: CreateInternalTopics
   /** Returns whether a topic is one of the broker's own. */
   isReserved(topic: string): boolean
 }
@@ -36,12 +40,21 @@ export function requireValidStreamsHeartbeat(request: StreamsHeartbeat, client: 
   const { topology, memberEpoch } = request
   const lists = [request.activeTasks, request.standbyTasks, request.warmupTasks]
   const isJoin = memberEpoch === JOIN_EPOCH
-  requireValid(!isJoin || lists.every(list => list?.length === 0), 'A join needs three empty lists of tasks.')
-  requireValid(lists.every(Boolean) || !lists.some(Boolean), 'The lists of tasks must all be null, or none.')
-  requireValid(isJoin === (topology !== null), 'A join needs a topology, and no other request may have one.')
+  requireValidRequest(
+    !isJoin || lists.every(list => list?.length === 0),
+    'A join needs three empty lists of tasks.',
+  )
+  requireValidRequest(
+    lists.every(Boolean) || !lists.some(Boolean),
+    'The lists of tasks must all be null, or none.',
+  )
+  requireValidRequest(
+    isJoin === (topology !== null),
+    'A join needs a topology, and no other request may have one.',
+  )
   for (const offsets of [request.taskOffsets ?? [], request.taskEndOffsets ?? []]) {
     const tasks = new Set(offsets.map(({ subtopologyId, partition }) => `${subtopologyId} ${partition}`))
-    requireValid(tasks.size === offsets.length, 'A list of task offsets has a task twice.')
+    requireValidRequest(tasks.size === offsets.length, 'A list of task offsets has a task twice.')
   }
   if (topology) requireValidTopology(topology, client.isReserved)
 }
@@ -76,7 +89,7 @@ export async function serveTopologyDescription(
 ): Promise<void> {
   const { subtopologies, globalStores } = request.topologyDescription
   const nodes = [...subtopologies.flatMap(one => one.nodes), ...globalStores.flatMap(Object.values)]
-  requireValid(
+  requireValidRequest(
     nodes.every(({ nodeType }) => NODE_TYPES.includes(nodeType)),
     'A node has an unknown type.',
   )
@@ -91,7 +104,7 @@ const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1, AVAILABLE: 3 }
 export function describeStreamsGroup(partition: GroupPartition, groupId: string, withDescription: boolean) {
   const group = requireStreamsGroup(partition, groupId)
   const { sent, plan, description } = group.topology
-  const counted = (topic: InternalTopic) => ({
+  const counted = (topic: StreamsInternalTopic) => ({
     ...topic,
     partitions: plan.partitions.get(topic.name) ?? topic.partitions,
   })

@@ -5,7 +5,7 @@
  */
 import type { StreamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { footprintOf } from '../group-memory.ts'
+import { estimateHeapBytes } from '../group-memory.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
 
 type Sent = Pick<RequestOf<typeof StreamsGroupHeartbeat>, 'taskOffsets' | 'taskEndOffsets'>
@@ -56,5 +56,5 @@ export function reportAfter(sent: Sent, before: TaskReport, bytesMax: number): T
   const all = [...taskOffsets, ...taskEndOffsets]
   const length = all.reduce((sum, { subtopologyId }) => sum + subtopologyId.length + TASK_OFFSET_BYTES, 0)
   requireStorable('list of task offsets', [], length, bytesMax)
-  return { taskOffsets, taskEndOffsets, bytes: footprintOf(all) }
+  return { taskOffsets, taskEndOffsets, bytes: estimateHeapBytes(all) }
 }

@@ -11,16 +11,16 @@
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { StreamsGroupTopologyValue } from '../../../protocol/internal/streams-group-records.ts'
 import type { Decoded } from '../../../protocol/schema.ts'
-import { findTopicNameFault } from '../../../storage/log/segment-names.ts'
-import { requireValid } from '../heartbeat/request-checks.ts'
+import { validateTopicName } from '../../../storage/log/segment-names.ts'
+import { requireValidRequest } from '../heartbeat/request-checks.ts'
 
-export type Topology = Decoded<typeof StreamsGroupTopologyValue.fields>
-export type Subtopology = Topology['subtopologies'][number]
+export type StreamsTopology = Decoded<typeof StreamsGroupTopologyValue.fields>
+export type Subtopology = StreamsTopology['subtopologies'][number]
 /** `partitions` and `replicationFactor` are 0 if the topology leaves them open. */
-export type InternalTopic = Subtopology['stateChangelogTopics'][number]
+export type StreamsInternalTopic = Subtopology['stateChangelogTopics'][number]
 
 /** The codes of the statuses in a response to StreamsGroupHeartbeat. */
-export const Status = {
+export const StreamsStatusCode = {
   STALE_TOPOLOGY: 0,
   MISSING_SOURCE_TOPICS: 1,
   INCORRECTLY_PARTITIONED_TOPICS: 2,
@@ -30,7 +30,7 @@ export const Status = {
   MISSING_CLIENT_TAGS: 6,
 } as const
 
-export interface GroupStatus {
+export interface StreamsGroupStatus {
   readonly statusCode: number
   readonly statusDetail: string
 }
@@ -38,9 +38,9 @@ export interface GroupStatus {
 /** The result of a topology with the topics that exist. */
 export interface TopologyPlan {
   /** Why no tasks can be assigned. Undefined if they can. */
-  readonly problem?: GroupStatus
+  readonly problem?: StreamsGroupStatus
   /** The internal topics that must be created. */
-  readonly missing: readonly InternalTopic[]
+  readonly missing: readonly StreamsInternalTopic[]
   /** The number of partitions of each topic, by name, and of tasks, by subtopology. Empty with a problem. */
   readonly partitions: ReadonlyMap<string, number>
   readonly tasks: ReadonlyMap<string, number>
@@ -55,15 +55,19 @@ const SUBTOPOLOGY_ID_MAX = 100
 type NamedTopics = Omit<Subtopology, 'sourceTopicRegex' | 'copartitionGroups'>
 
 /** Returns the topics that a subtopology reads. */
-export function inputsOf({ sourceTopics, repartitionSourceTopics }: NamedTopics): string[] {
+export function subtopologyInputsOf({ sourceTopics, repartitionSourceTopics }: NamedTopics): string[] {
   return [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)]
 }
 
 /** Returns all topics that a topology names. */
-export function topicsOf({ subtopologies }: { readonly subtopologies: readonly NamedTopics[] }): Set<string> {
+export function topologyTopicsOf({
+  subtopologies,
+}: {
+  readonly subtopologies: readonly NamedTopics[]
+}): Set<string> {
   return new Set(
     subtopologies.flatMap(one => [
-      ...inputsOf(one),
+      ...subtopologyInputsOf(one),
       ...one.repartitionSinkTopics,
       ...one.stateChangelogTopics.map(({ name }) => name),
     ]),
@@ -71,15 +75,18 @@ export function topicsOf({ subtopologies }: { readonly subtopologies: readonly N
 }
 
 /** Throws the client's error if a topology can never work, whichever topics exist. */
-export function requireValidTopology(topology: Topology, isReserved: (topic: string) => boolean): void {
+export function requireValidTopology(
+  topology: StreamsTopology,
+  isReserved: (topic: string) => boolean,
+): void {
   const { subtopologies } = topology
   const hasRegex = subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0)
-  requireValid(!hasRegex, 'A streams group cannot read topics by a regular expression.')
+  requireValidRequest(!hasRegex, 'A streams group cannot read topics by a regular expression.')
   if (subtopologies.length > SUBTOPOLOGIES_MAX) refuse(`It has more than ${SUBTOPOLOGIES_MAX} subtopologies`)
   if (new Set(subtopologies.map(one => one.subtopologyId)).size < subtopologies.length)
     refuse('Two subtopologies have the same id')
-  for (const name of topicsOf(topology)) {
-    const fault = isReserved(name) ? 'it belongs to the broker' : findTopicNameFault(name)
+  for (const name of topologyTopicsOf(topology)) {
+    const fault = isReserved(name) ? 'it belongs to the broker' : validateTopicName(name)
     if (fault) refuse(`It cannot use the topic ${name}: ${fault}`)
   }
   for (const one of subtopologies) {
@@ -87,7 +94,7 @@ export function requireValidTopology(topology: Topology, isReserved: (topic: str
       refuse(`The id of a subtopology has more than ${SUBTOPOLOGY_ID_MAX} characters`)
     const fixed = one.stateChangelogTopics.find(({ partitions }) => partitions !== 0)
     if (fixed) refuse(`The changelog topic ${fixed.name} must leave its number of partitions open`)
-    if (inputsOf(one).length === 0) refuse(`Subtopology ${one.subtopologyId} reads no topic`)
+    if (subtopologyInputsOf(one).length === 0) refuse(`Subtopology ${one.subtopologyId} reads no topic`)
     if (copartitionGroupsOf(one).some(names => names.includes(undefined)))
       refuse(`A copartition group of subtopology ${one.subtopologyId} has an index without a topic`)
   }
@@ -100,22 +107,22 @@ function refuse(why: string): never {
 
 /** Plans a valid topology. `partitionsOf` returns undefined for a topic that does not exist. */
 export function planTopology(
-  topology: Topology,
+  topology: StreamsTopology,
   partitionsOf: (topic: string) => number | undefined,
 ): TopologyPlan {
   const { subtopologies } = topology
   const sources = new Set(subtopologies.flatMap(({ sourceTopics }) => sourceTopics))
   const absent = [...sources].filter(name => partitionsOf(name) === undefined)
   if (absent.length > 0)
-    return blocked(Status.MISSING_SOURCE_TOPICS, `Source topics are missing: ${listOf(absent)}.`)
+    return blocked(StreamsStatusCode.MISSING_SOURCE_TOPICS, `Source topics are missing: ${listOf(absent)}.`)
   const partitions = countRepartitions(topology, name => partitionsOf(name)!)
   for (const name of sources) partitions.set(name, partitionsOf(name)!)
   const mismatch = copartition(topology, sources, partitions)
-  if (mismatch) return blocked(Status.INCORRECTLY_PARTITIONED_TOPICS, mismatch)
+  if (mismatch) return blocked(StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS, mismatch)
   const tasks = new Map<string, number>()
-  const internal = new Map<string, InternalTopic>()
+  const internal = new Map<string, StreamsInternalTopic>()
   for (const one of subtopologies) {
-    const count = maxOf(inputsOf(one).map(name => partitions.get(name)!))
+    const count = maxOf(subtopologyInputsOf(one).map(name => partitions.get(name)!))
     tasks.set(one.subtopologyId, count)
     for (const topic of one.repartitionSourceTopics) internal.set(topic.name, topic)
     // A table that is read from a topic may use this topic as its changelog.
@@ -127,35 +134,35 @@ export function planTopology(
   const total = tasks.values().reduce((sum, count) => sum + count, 0)
   if (total > TASKS_MAX)
     return blocked(
-      Status.INCORRECTLY_PARTITIONED_TOPICS,
+      StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS,
       `The topology has ${total} tasks, and may have ${TASKS_MAX}.`,
     )
-  const missing: InternalTopic[] = []
+  const missing: StreamsInternalTopic[] = []
   for (const topic of internal.values()) {
     const [wanted, found] = [partitions.get(topic.name)!, partitionsOf(topic.name)]
     if (found === undefined) missing.push({ ...topic, partitions: wanted })
     else if (found !== wanted) {
       const text = `The internal topic ${topic.name} has ${found} partitions, but the topology needs ${wanted}.`
-      return blocked(Status.INCORRECTLY_PARTITIONED_TOPICS, text)
+      return blocked(StreamsStatusCode.INCORRECTLY_PARTITIONED_TOPICS, text)
     }
   }
   if (missing.length === 0) return { missing, partitions, tasks }
   const text = `Internal topics are missing: ${listOf(missing.map(({ name }) => name))}.`
-  return { ...blocked(Status.MISSING_INTERNAL_TOPICS, text), missing }
+  return { ...blocked(StreamsStatusCode.MISSING_INTERNAL_TOPICS, text), missing }
 }
 
 function blocked(statusCode: number, statusDetail: string): TopologyPlan {
   return { problem: { statusCode, statusDetail }, missing: [], partitions: new Map(), tasks: new Map() }
 }
 
-function fixedCountsOf({ subtopologies }: Topology): Map<string, number> {
+function fixedCountsOf({ subtopologies }: StreamsTopology): Map<string, number> {
   const topics = subtopologies.flatMap(({ repartitionSourceTopics }) => repartitionSourceTopics)
   return new Map(topics.filter(({ partitions }) => partitions > 0).map(one => [one.name, one.partitions]))
 }
 
 /** Returns the number of partitions of each repartition topic. Throws if one depends on itself. */
 function countRepartitions(
-  topology: Topology,
+  topology: StreamsTopology,
   sourcePartitionsOf: (topic: string) => number,
 ): Map<string, number> {
   const counts = fixedCountsOf(topology)
@@ -186,7 +193,11 @@ function countRepartitions(
 /**
  * Makes the repartition topics of each copartition group match the others. Returns why that is impossible.
  */
-function copartition(topology: Topology, sources: ReadonlySet<string>, partitions: Map<string, number>) {
+function copartition(
+  topology: StreamsTopology,
+  sources: ReadonlySet<string>,
+  partitions: Map<string, number>,
+) {
   const fixed = fixedCountsOf(topology)
   for (const names of topology.subtopologies.flatMap(copartitionGroupsOf) as string[][]) {
     const given = names.filter(name => sources.has(name) || fixed.has(name))

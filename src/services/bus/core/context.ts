@@ -9,21 +9,21 @@ import type { Principal } from '../../../security/authorizer.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { settings } from '../settings.ts'
 
-export type Host = ServiceHost<typeof settings>
+export type BusHost = ServiceHost<typeof settings>
 
 /** A part needs none of these methods. `Service` says when each is called. */
-export type Part = object & {
+export type BusComponent = object & {
   health?(): readonly HealthCheck[]
   reset?(): Promise<void> | void
   close?(): Promise<void> | void
 }
 
 export class Bus {
-  readonly host: Host
-  readonly #parts = new Map<unknown, Part>()
+  readonly host: BusHost
+  readonly #parts = new Map<unknown, BusComponent>()
   readonly #stop = new AbortController()
 
-  constructor(host: Host) {
+  constructor(host: BusHost) {
     this.host = host
   }
 
@@ -33,7 +33,7 @@ export class Bus {
   }
 
   /** Returns this broker's only instance of a class. */
-  part<Instance extends Part>(of: new (bus: Bus) => Instance): Instance {
+  part<Instance extends BusComponent>(of: new (bus: Bus) => Instance): Instance {
     let part = this.#parts.get(of) as Instance | undefined
     if (!part) {
       // Nobody would close a part that is created after the stop.
@@ -59,8 +59,8 @@ export class Bus {
 }
 
 /** Lends a client with the rights of a principal. */
-export async function withClient<Result>(
-  host: Host,
+export async function withPrincipalClient<Result>(
+  host: BusHost,
   principal: Principal,
   use: (client: KafkaClient) => Promise<Result>,
 ): Promise<Result> {

@@ -13,7 +13,7 @@
 import type { Timer } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import { OwnerQuota } from '../../../base/owner-quota.ts'
-import type { Bus, Host } from './context.ts'
+import type { Bus, BusHost } from './context.ts'
 
 const LIMIT = 'loggerhead.events.delivery.memory.bytes'
 const COUNTED_BYTES_MIN = 128 << 10
@@ -37,7 +37,7 @@ interface Holder {
 }
 
 export class DeliveryMemory {
-  readonly #host: Host
+  readonly #host: BusHost
   readonly #quota = new OwnerQuota()
   readonly #holders = new Set<Holder>()
   /** Each takes its memory if there is room. The oldest comes first. */
@@ -101,7 +101,7 @@ export class DeliveryMemory {
     this.#resize(holder, 0)
     if (signal.aborted) return false
     if (this.#tryResize(holder, bytes)) return true
-    this.#host.noteLimit(LIMIT)
+    this.#host.recordLimitHit(LIMIT)
     this.#reclaimLater()
     return new Promise(resolve => {
       const end = () => {
@@ -145,7 +145,7 @@ export function registerDeliveryMetrics(bus: Bus): void {
 
 /** The memory of a `Reader`, and of those that replace it after a refusal. */
 export class ReaderMemory {
-  readonly #host: Host
+  readonly #host: BusHost
   readonly #lease: MemoryLease
   #retainedBytes = 0
   #refusedBytes = 0
@@ -162,7 +162,7 @@ export class ReaderMemory {
     return this.#retainedBytes > 0
   }
 
-  /** Implements `ReaderOptions.mayRetain`. */
+  /** Implements `PartitionFetcherOptions.mayRetain`. */
   readonly mayRetain = (bytes: number): boolean => {
     const reservation = this.#reservation
     this.#retainedBytes = bytes

@@ -8,7 +8,7 @@
  * gain optional fields.
  */
 import { packJson, unpackJson } from '../../../base/json/json-frame.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
 import type { Bus } from './context.ts'
 
 const TIMEOUT_MS = 10_000
@@ -16,7 +16,7 @@ const TIMEOUT_MS = 10_000
 /** An input or an output. Only its `payload` may hold bytes, and should have at most about a megabyte. */
 type Message = object & { readonly payload?: Buffer }
 
-export interface Remote<Input extends Message = never, Output extends Message = Message> {
+export interface RemoteMethod<Input extends Message = never, Output extends Message = Message> {
   readonly method: string
   /** The caller has authenticated its client, and names the principal in the input. */
   serve(input: Input, bus: Bus): Promise<Output>
@@ -29,10 +29,10 @@ export interface Remote<Input extends Message = never, Output extends Message = 
  * const count = remote('count', async ({ topic }: { topic: string }, bus) => ({ streams: countOf(bus, topic)
  * })) const { streams } = await callBroker(bus, 2, count, { topic: 'orders' })
  */
-export function remote<Input extends Message, Output extends Message>(
+export function remoteMethod<Input extends Message, Output extends Message>(
   method: string,
   serve: (input: Input, bus: Bus) => Promise<Output>,
-): Remote<Input, Output> {
+): RemoteMethod<Input, Output> {
   return { method, serve }
 }
 
@@ -43,7 +43,7 @@ export function remote<Input extends Message, Output extends Message>(
 export async function callBroker<Input extends Message, Output extends Message>(
   bus: Bus,
   nodeId: number,
-  { method, serve }: Remote<Input, Output>,
+  { method, serve }: RemoteMethod<Input, Output>,
   input: Input,
   timeoutMs = TIMEOUT_MS,
 ): Promise<Output> {
@@ -51,20 +51,24 @@ export async function callBroker<Input extends Message, Output extends Message>(
   const { payload, ...fields } = input
   const response = await bus.host.callBroker(nodeId, encode({ method, input: fields }, payload), timeoutMs)
   const [{ output, failure }, bytes] = decode(response)
-  if (failure) throw refusal(failure.status, failure.error, failure.message)
+  if (failure) throw apiError(failure.status, failure.error, failure.message)
   return { ...output, ...bytes }
 }
 
 /** Answers `callBroker` of another broker. */
-export async function serveBroker(request: Buffer, remotes: readonly Remote[], bus: Bus): Promise<Buffer> {
+export async function serveBroker(
+  request: Buffer,
+  remotes: readonly RemoteMethod[],
+  bus: Bus,
+): Promise<Buffer> {
   try {
     const [{ method, input }, bytes] = decode(request)
     const found = remotes.find(one => one.method === method)
-    if (!found) throw refusal(503, 'UNSUPPORTED_VERSION', `a broker with an older version lacks ${method}`)
+    if (!found) throw apiError(503, 'UNSUPPORTED_VERSION', `a broker with an older version lacks ${method}`)
     const { payload, ...output } = await found.serve({ ...input, ...bytes } as never, bus)
     return encode({ output }, payload)
   } catch (error) {
-    return encode({ failure: failureOf(error, bus.host) })
+    return encode({ failure: apiFailureOf(error, bus.host) })
   }
 }
 

@@ -13,17 +13,19 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
 import { type OutgoingRecord, Producer, sizeOfAll } from '../../../client/producer.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { limitText } from '../../api/limit-text.ts'
-import { lackOf, onTopic } from '../../api/rights.ts'
+import { accessDeniedOf, onTopic } from '../../api/rights.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, Host } from './context.ts'
+import type { Bus, BusHost } from './context.ts'
 
 /**
  * Where a record is stored, or a `KafkaError` or `ConnectionError`. After a timeout, it may still be stored.
  */
-export type Produced = { readonly partition: number; readonly offset: number } | { readonly error: unknown }
+export type ProduceOutcome =
+  | { readonly partition: number; readonly offset: number }
+  | { readonly error: unknown }
 
 const BUFFER_SETTING = 'loggerhead.events.requests.memory.bytes'
 const SESSIONS_MAX = 1_000
@@ -50,7 +52,7 @@ interface Session {
 }
 
 export class SharedProducer {
-  readonly #host: Host
+  readonly #host: BusHost
   readonly #sessions = new LRUCache<string, Session>({
     max: SESSIONS_MAX,
     dispose: session => {
@@ -72,9 +74,13 @@ export class SharedProducer {
    * Stores records independently of each other, and resolves after their commit. Those of one partition keep
    * their order. Rejects only if nothing is stored: as `requireTopic` does, or because the buffer is full.
    */
-  async send(principal: Principal, name: string, records: readonly OutgoingRecord[]): Promise<Produced[]> {
+  async send(
+    principal: Principal,
+    name: string,
+    records: readonly OutgoingRecord[],
+  ): Promise<ProduceOutcome[]> {
     const topic = await this.requireTopic(principal, name)
-    const submit = (producer: Producer, record: OutgoingRecord): Produced | Promise<Produced> => {
+    const submit = (producer: Producer, record: OutgoingRecord): ProduceOutcome | Promise<ProduceOutcome> => {
       const partition = record.partition ?? this.partitionOf(topic, record.key)
       if (!topic.partitions[partition]) return { error: unknownPartition(topic, partition) }
       return producer.submit(name, partition, [record]).then(
@@ -116,7 +122,7 @@ export class SharedProducer {
    */
   async requireTopic(principal: Principal, name: string): Promise<TopicImage> {
     const host = this.#host
-    const lack = lackOf(onTopic(name, Operation.WRITE), { host, principal })
+    const lack = accessDeniedOf(onTopic(name, AclOperation.WRITE), { host, principal })
     if (lack) throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', lack.message)
     const known = host.findTopic(name)
     if (known) return known
@@ -185,7 +191,7 @@ export class SharedProducer {
     const { user, host: address } = principal
     const shared = this.#sessions.get(` ${user}`) ?? this.#open(` ${user}`, principal)
     if (shared.principal.host === address) return shared
-    if (this.#host.allows(shared.principal, onTopic(topic, Operation.WRITE))) return shared
+    if (this.#host.allows(shared.principal, onTopic(topic, AclOperation.WRITE))) return shared
     return this.#sessions.get(`${address} ${user}`) ?? this.#open(`${address} ${user}`, principal)
   }
 
@@ -209,7 +215,7 @@ export class SharedProducer {
   #reserve(session: Session, bytes: number): void {
     const most = this.#host.settings.value(BUFFER_SETTING)
     if (session.bytes >= most - this.#bytes) {
-      this.#host.noteLimit(BUFFER_SETTING)
+      this.#host.recordLimitHit(BUFFER_SETTING)
       const reason = limitText(
         'too many records wait for their commit',
         BUFFER_SETTING,

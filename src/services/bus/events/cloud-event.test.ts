@@ -4,11 +4,11 @@ import { buildBatch, readRecords } from '../../../protocol/record.ts'
 import type { RecordInput } from '../../../protocol/record-writer.ts'
 import {
   binaryHeadersOf,
-  eventOf,
+  cloudEventOf,
   parseBatch,
   parseBinary,
   parseStructured,
-  recordOf,
+  recordOfEvent,
   STRUCTURED_TYPE,
   structuredOf,
   structuredPiecesOf,
@@ -22,14 +22,14 @@ const headersOf = (headers: object) => Object.entries(headers).map(([key, value]
 /** Returns the event that a reader of the log sees. */
 function readBack(record: RecordInput) {
   const [stored] = readRecords(buildBatch([{ offset: 7, timestamp: 1_500, ...record }]))
-  return eventOf({ topic: 'orders', topicId: 'ID', partition: 2 }, stored!, silentLogger)
+  return cloudEventOf({ topic: 'orders', topicId: 'ID', partition: 2 }, stored!, silentLogger)
 }
 const shown = (record: RecordInput) => JSON.parse(structuredOf(readBack(record)))
 
 describe('an event in the JSON format', () => {
   test('keeps the digits of its numbers and its time, and comes back on one line', () => {
     const data = '{"n": 9223372036854775807,\r\n "price": 0.10, "text": "a\\n\\"},:"}'
-    const record = recordOf(
+    const record = recordOfEvent(
       parseStructured(jsonWith(`"time":"2030-01-31T12:00:00.123456789Z", "data" : ${data} `)),
     )
     expect(String(record.value)).toBe(data)
@@ -48,7 +48,7 @@ describe('an event in the JSON format', () => {
     ['"datacontenttype":"application/ld+json; x=y","data":"text"', Buffer.from('"text"')],
     ['"data":null', Buffer.from('null')],
   ])('with %s has the right bytes as its value, and the same data on its way out', (members, value) => {
-    const record = recordOf(parseStructured(jsonWith(members)))
+    const record = recordOfEvent(parseStructured(jsonWith(members)))
     expect(record.value).toEqual(value)
     expect(shown(record)).toMatchObject(JSON.parse(String(jsonWith(members))))
   })
@@ -57,7 +57,7 @@ describe('an event in the JSON format', () => {
     'with %s is stored in structured mode, since its data would mislead',
     members => {
       const event = parseStructured(jsonWith(members))
-      const record = recordOf(event)
+      const record = recordOfEvent(event)
       expect(record.headers).toEqual([{ key: 'content-type', value: STRUCTURED_TYPE }])
       expect(readBack(record)).toEqual(event)
     },
@@ -97,7 +97,7 @@ describe('the headers of HTTP', () => {
     )
 
   test('are percent-encoded, and those of Kafka are not', () => {
-    const record = recordOf(read('Euro%20%E2%82%ac%22%2525'))
+    const record = recordOfEvent(read('Euro%20%E2%82%ac%22%2525'))
     expect(record.headers).toContainEqual({ key: 'ce_subject', value: 'Euro €"%25' })
     expect(binaryHeadersOf(readBack(record))['ce-subject']).toBe('Euro%20%E2%82%AC%22%2525')
   })

@@ -17,7 +17,7 @@ import type { HeaderInput } from '../../../protocol/record-writer.ts'
 import { isJson, JsonChecker } from './is-json.ts'
 
 /** The bus reads only the last headers of a record. A small compressed batch can have millions. */
-export const HEADERS_MAX = 1_000
+export const EVENT_HEADERS_MAX = 1_000
 /** Larger data is sent in base64, because escapes can make a text six times as large. */
 const TEXT_BYTES_MAX = 8 << 20
 /**
@@ -33,7 +33,7 @@ export interface CloudEvent {
   readonly data: Buffer | null
 }
 
-export interface RecordPlace {
+export interface EventOrigin {
   readonly topic: string
   readonly topicId: string
   readonly partition: number
@@ -69,8 +69,8 @@ const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
 const TIME_MS_MAX = 253_402_300_799_999
 
 /** Returns the event that a record is. Never throws. */
-export function eventOf(
-  { topic, topicId, partition }: RecordPlace,
+export function cloudEventOf(
+  { topic, topicId, partition }: EventOrigin,
   record: BatchRecord,
   logger: Logger,
 ): CloudEvent {
@@ -139,7 +139,11 @@ function unwrap({ headers, value }: BatchRecord) {
  * Returns an event as a record in binary mode. An event without data would be a tombstone there, and one
  * whose data is an event would be taken for that. These two get the structured mode.
  */
-export function recordOf(event: CloudEvent): { key: Buffer | null; value: Buffer; headers: HeaderInput[] } {
+export function recordOfEvent(event: CloudEvent): {
+  key: Buffer | null
+  value: Buffer
+  headers: HeaderInput[]
+} {
   const { attributes, data } = event
   const keyText = attributes.get('partitionkey')
   const key = keyText === undefined ? null : Buffer.from(keyText)

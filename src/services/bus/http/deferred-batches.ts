@@ -7,7 +7,7 @@
 import { pause } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
-import type { Delivery } from '../../../client/share/held-records.ts'
+import type { ShareDelivery } from '../../../client/share/held-records.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
 import { batchPositions, crcOf } from '../../../protocol/record-batch.ts'
 import type { MemoryLease } from '../core/delivery-memory.ts'
@@ -15,7 +15,7 @@ import type { MemoryLease } from '../core/delivery-memory.ts'
 const RETRY_MS = 100
 
 /** Returns the memory to send deliveries. All batches are held, but they are decoded one at a time. */
-export function deliveryBytesOf(deliveries: readonly Delivery[]): number {
+export function deliveryBytesOf(deliveries: readonly ShareDelivery[]): number {
   const batches = [...byBatch(deliveries).keys()]
   const decodingBytes = Math.max(0, ...batches.map(({ bytes, batchBytes }) => bytes - batchBytes))
   const storedBytes = batches.reduce((sum, { batchBytes }) => sum + batchBytes, 0)
@@ -23,26 +23,26 @@ export function deliveryBytesOf(deliveries: readonly Delivery[]): number {
 }
 
 /** Sizes a lease for deliveries. If there is no room, drops their payloads and returns false. */
-export function coverOrDrop(lease: MemoryLease, deliveries: readonly Delivery[]): boolean {
+export function reserveOrDrop(lease: MemoryLease, deliveries: readonly ShareDelivery[]): boolean {
   if (lease.tryResize(deliveryBytesOf(deliveries))) return true
   for (const delivery of deliveries) dropPayload(delivery)
   lease.resize(0)
   return false
 }
 
-export function dropPayload(delivery: Delivery): void {
+export function dropPayload(delivery: ShareDelivery): void {
   Object.assign(delivery.record, { key: null, value: null, headers: [] })
   delivery.deferred = delivery.origin
 }
 
-export function lacksBatch({ deferred }: Delivery): boolean {
+export function lacksBatch({ deferred }: ShareDelivery): boolean {
   return deferred !== undefined && deferred.batch === undefined
 }
 
 /** Never rejects. A delivery still lacks its batch if that was deleted or compacted, or cannot be read. */
 export async function restoreBatches(
   client: KafkaClient,
-  deliveries: readonly Delivery[],
+  deliveries: readonly ShareDelivery[],
   signal: AbortSignal,
 ): Promise<void> {
   for (const [{ crc }, some] of byBatch(deliveries.filter(lacksBatch))) {
@@ -53,7 +53,7 @@ export async function restoreBatches(
 
 async function fetchBatch(
   client: KafkaClient,
-  { source, record }: Delivery,
+  { source, record }: ShareDelivery,
   signal: AbortSignal,
 ): Promise<Buffer | undefined> {
   const { topic, topicId, partition } = source
@@ -74,14 +74,14 @@ async function fetchBatch(
   return undefined
 }
 
-function byBatch(deliveries: readonly Delivery[]): Map<DeferredRecords, Delivery[]> {
+function byBatch(deliveries: readonly ShareDelivery[]): Map<DeferredRecords, ShareDelivery[]> {
   return Map.groupBy(
     deliveries.filter(({ deferred }) => deferred),
     ({ deferred }) => deferred!,
   )
 }
 
-function setBatch(deliveries: readonly Delivery[], batch: Buffer): void {
+function setBatch(deliveries: readonly ShareDelivery[], batch: Buffer): void {
   const deferred = { ...deliveries[0]!.deferred!, batch }
   for (const delivery of deliveries) delivery.deferred = deferred
 }

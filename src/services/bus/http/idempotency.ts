@@ -19,10 +19,10 @@
 import { LRUCache } from 'lru-cache'
 import type { Timer } from '../../../base/clock.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
-import { Pauses } from '../../../client/retry.ts'
-import { INFLATE_LIMITS } from '../../../protocol/compression.ts'
+import { Backoff } from '../../../client/retry.ts'
+import { DECOMPRESSION_LIMITS } from '../../../protocol/compression.ts'
+import { Decompressor } from '../../../protocol/decompressor.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { Inflater } from '../../../protocol/inflater.ts'
 import {
   type BatchRecord,
   buildBatch,
@@ -34,11 +34,11 @@ import { maxTimestampOf, NO_PRODUCER_ID, producerIdOf } from '../../../protocol/
 import { STEP_HEADERS } from '../../../protocol/record-cursor.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { hash } from '../../../security/hashes.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, Host } from '../core/context.ts'
-import { callBroker, remote } from '../core/remote.ts'
+import type { Bus, BusHost } from '../core/context.ts'
+import { callBroker, remoteMethod } from '../core/remote.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
 
 /** The largest number of records in one request. */
@@ -83,7 +83,7 @@ export function markRecords(records: readonly OutgoingRecord[], user: string, ke
   return [{ ...first, headers: [...first.headers, { key: 'idempotency-key', value: key }, mark] }, ...others]
 }
 
-export const appendAtLeader = remote('append-once', async (append: Append, bus) => ({
+export const appendAtLeader = remoteMethod('append-once', async (append: Append, bus) => ({
   offset: await bus.part(IdempotencyTable).append(append),
 }))
 
@@ -91,14 +91,14 @@ export const appendAtLeader = remote('append-once', async (append: Append, bus) 
 export async function appendOnce(bus: Bus, append: Append): Promise<number> {
   const { host } = bus
   const { topic, partition } = append
-  const pauses = new Pauses(host.clock, RETRY_MS)
+  const pauses = new Backoff(host.clock, RETRY_MS)
   for (;;) {
     try {
       const leader = host.leaderOf(topic, partition)
       if (leader < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', `${topic}-${partition} has no leader`)
       return (await callBroker(bus, leader, appendAtLeader, append)).offset
     } catch (error) {
-      const { status, error: name } = failureOf(error, host)
+      const { status, error: name } = apiFailureOf(error, host)
       // A broker that has just lost its replica does not know the partition.
       const mayHelp = status === 404 ? host.findTopic(topic) : status === 503 && !OVERLOAD.includes(name)
       if (!mayHelp || bus.signal.aborted || !(await pauses.next())) throw error
@@ -107,8 +107,8 @@ export async function appendOnce(bus: Bus, append: Append): Promise<number> {
 }
 
 export class IdempotencyTable {
-  readonly #inflater: Inflater
-  readonly #host: Host
+  readonly #decompressor: Decompressor
+  readonly #host: BusHost
   readonly #producer: SharedProducer
   /** The keys by their age, newest first. They expire a whole generation at a time. */
   #generations: Map<string, Entry>[] = []
@@ -122,7 +122,7 @@ export class IdempotencyTable {
   constructor(bus: Bus) {
     this.#host = bus.host
     const outputBytesMax = this.#host.settings.value('loggerhead.decompressed.batch.bytes')
-    this.#inflater = new Inflater(this.#host.clock, { ...INFLATE_LIMITS, outputBytesMax })
+    this.#decompressor = new Decompressor(this.#host.clock, { ...DECOMPRESSION_LIMITS, outputBytesMax })
     this.#producer = bus.part(SharedProducer)
     const { metrics } = bus.host
     metrics.gauge('loggerhead_events_idempotency_keys', 'Keys that this broker remembers.', () => this.#size)
@@ -181,7 +181,7 @@ export class IdempotencyTable {
 
   #repeat(known: Entry, digest: string): number | Promise<number> {
     if (known.digest !== digest)
-      throw refusal(422, 'IDEMPOTENCY_KEY_REUSED', 'Idempotency-Key: other events were sent with this key')
+      throw apiError(422, 'IDEMPOTENCY_KEY_REUSED', 'Idempotency-Key: other events were sent with this key')
     this.#repeats++
     return known.offset
   }
@@ -189,7 +189,7 @@ export class IdempotencyTable {
   #requireRoom(): void {
     const most = this.#host.settings.value(KEYS_SETTING)
     if (this.#size < most) return
-    this.#host.noteLimit(KEYS_SETTING)
+    this.#host.recordLimitHit(KEYS_SETTING)
     const reason = limitText('the leader remembers too many keys', KEYS_SETTING, most, 'try again later')
     throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
   }
@@ -226,7 +226,7 @@ export class IdempotencyTable {
       await this.#host.turnBudget.pause()
       // Most batches have a producer id, and those of `appendAsLeader` have none.
       if (producerIdOf(bytes, 0) !== NO_PRODUCER_ID || maxTimestampOf(bytes, 0) < sinceMs) continue
-      await this.#inflater.open(bytes, 0, batch => this.#scanBatch(batch, place))
+      await this.#decompressor.open(bytes, 0, batch => this.#scanBatch(batch, place))
     }
   }
 
@@ -245,7 +245,7 @@ export class IdempotencyTable {
       mark = undefined
       return true
     }
-    return this.#inflater.walk(batch, visit, SCAN_STEP_RECORDS)
+    return this.#decompressor.walk(batch, visit, SCAN_STEP_RECORDS)
   }
 
   #restore(key: string, records: readonly BatchRecord[]): void {
@@ -256,8 +256,8 @@ export class IdempotencyTable {
 }
 
 /** Returns whether an error proves that nothing was stored. */
-function isRefusal(error: unknown, host: Host): boolean {
-  const { status, error: name } = failureOf(error, host)
+function isRefusal(error: unknown, host: BusHost): boolean {
+  const { status, error: name } = apiFailureOf(error, host)
   return status < 500 || OVERLOAD.includes(name)
 }
 

@@ -16,15 +16,15 @@ import type { HttpRequest } from '../../../base/http/http.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { InvalidRecordsError } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/record.ts'
-import { Operation } from '../../../security/acl.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
-import { checkInput, natural, topicName } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
+import { checkInput, nonNegativeInteger, topicName } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { onTopic } from '../../api/rights.ts'
-import { json } from '../../router.ts'
+import { jsonResponse } from '../../router.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, Host } from '../core/context.ts'
-import { type Call, route } from '../core/route.ts'
+import type { Bus, BusHost } from '../core/context.ts'
+import { type BusCall, route } from '../core/route.ts'
 import { SharedProducer, unknownPartition } from '../core/shared-producer.ts'
 import {
   BATCH_TYPE,
@@ -33,7 +33,7 @@ import {
   parseBatch,
   parseBinary,
   parseStructured,
-  recordOf,
+  recordOfEvent,
   STRUCTURED_TYPE,
 } from '../events/cloud-event.ts'
 import { appendOnce, markRecords, RECORDS_MAX } from './idempotency.ts'
@@ -44,7 +44,9 @@ const text = v.pipe(v.string(), v.minLength(1))
 const Input = v.strictObject({
   topic: topicName,
   key: v.optional(v.pipe(v.string(), v.description('The key of the records that have no partitionkey.'))),
-  partition: v.optional(v.pipe(natural, v.description('By default, the key chooses the partition.'))),
+  partition: v.optional(
+    v.pipe(nonNegativeInteger, v.description('By default, the key chooses the partition.')),
+  ),
 })
 const headers = {
   'Idempotency-Key': v.pipe(
@@ -67,7 +69,7 @@ const Event = v.objectWithRest(
   },
   v.nullable(v.union([v.string(), v.boolean(), v.pipe(v.number(), v.integer())])),
 )
-const Stored = v.object({ partition: natural, offset: natural })
+const Stored = v.object({ partition: nonNegativeInteger, offset: nonNegativeInteger })
 
 type Content = Pick<OutgoingRecord, 'key' | 'value' | 'headers'>
 
@@ -83,7 +85,7 @@ export const publishRoutes = {
   'POST /topics/:topic': route({
     summary: 'Stores any body, or CloudEvents in binary, structured or batch mode.',
     input: Input,
-    right: ({ topic }) => [onTopic(topic, Operation.WRITE)],
+    right: ({ topic }) => [onTopic(topic, AclOperation.WRITE)],
     headers,
     rawBodies: { [STRUCTURED_TYPE]: Event, [BATCH_TYPE]: v.array(Event), '*/*': undefined },
     responses: {
@@ -99,7 +101,7 @@ export const publishRoutes = {
       const content = await readContent(request, host)
       const stored = await publish(Array.isArray(content) ? content : [content], input, key, call)
       bus.part(PublishMetrics).records += stored.length
-      return json(200, Array.isArray(content) ? stored : stored[0]!)
+      return jsonResponse(200, Array.isArray(content) ? stored : stored[0]!)
     },
   }),
 }
@@ -114,42 +116,42 @@ export class PublishMetrics {
 }
 
 /** Returns the records in a request, and an array only for a batch. */
-async function readContent(request: HttpRequest, host: Host): Promise<Content | Content[]> {
+async function readContent(request: HttpRequest, host: BusHost): Promise<Content | Content[]> {
   const type = request.header('content-type')
   const format = isEnvelope(type) ? type!.split(';', 1)[0]!.trim().toLowerCase() : undefined
   if (format !== undefined && format !== STRUCTURED_TYPE && format !== BATCH_TYPE)
-    throw refusal(
+    throw apiError(
       415,
       'UNSUPPORTED_MEDIA_TYPE',
       `Content-Type: send events as ${STRUCTURED_TYPE} or ${BATCH_TYPE}`,
     )
   if ((request.header('content-encoding') ?? 'identity') !== 'identity')
-    throw refusal(415, 'UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding: send the body without compression')
+    throw apiError(415, 'UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding: send the body without compression')
   const body = await readBody(request, host)
   let batch: Content[] | undefined
   try {
-    if (format === STRUCTURED_TYPE) return recordOf(parseStructured(body))
+    if (format === STRUCTURED_TYPE) return recordOfEvent(parseStructured(body))
     if (format === undefined) return contentOf(request, type, body)
     const events = parseBatch(body)
     batch = []
     for (const event of events) {
-      if (batch.push(recordOf(event)) > RECORDS_MAX)
-        throw refusal(413, 'REQUEST_TOO_LARGE', `a batch may have at most ${RECORDS_MAX} events`)
+      if (batch.push(recordOfEvent(event)) > RECORDS_MAX)
+        throw apiError(413, 'REQUEST_TOO_LARGE', `a batch may have at most ${RECORDS_MAX} events`)
       await host.turnBudget.pause()
     }
     return batch
   } catch (error) {
     if (!(error instanceof InvalidEvent)) throw error
-    throw refusal(400, 'INVALID_EVENT', `${batch ? `event ${batch.length}: ` : ''}${error.message}`)
+    throw apiError(400, 'INVALID_EVENT', `${batch ? `event ${batch.length}: ` : ''}${error.message}`)
   }
 }
 
-function readBody(request: HttpRequest, host: Host): Promise<Buffer> {
+function readBody(request: HttpRequest, host: BusHost): Promise<Buffer> {
   const most = host.settings.value(BODY_SETTING)
   return request.body.read(most).catch(error => {
     if (error.response?.status !== 413) throw error
-    host.noteLimit(BODY_SETTING)
-    throw refusal(
+    host.recordLimitHit(BODY_SETTING)
+    throw apiError(
       413,
       'REQUEST_TOO_LARGE',
       limitText('the body is too large', BODY_SETTING, most, 'send less'),
@@ -163,7 +165,7 @@ function contentOf(request: HttpRequest, type: string | undefined, body: Buffer)
   if (names.length === 0)
     return { key: null, value: body, headers: type ? [{ key: 'content-type', value: type }] : [] }
   if (type) names.push('content-type')
-  return recordOf(
+  return recordOfEvent(
     parseBinary(
       names.map(name => [name, request.header(name)!]),
       body,
@@ -175,7 +177,7 @@ async function publish(
   contents: readonly Content[],
   input: v.InferOutput<typeof Input>,
   idempotencyKey: string | undefined,
-  call: Call,
+  call: BusCall,
 ): Promise<v.InferOutput<typeof Stored>[]> {
   const { bus, host, principal } = call
   const producer = bus.part(SharedProducer)
@@ -206,17 +208,17 @@ async function publish(
 }
 
 /** Rejects if the topic would refuse the records of a partition, and names the event. */
-async function check({ name }: TopicImage, { indexes, records }: Part, host: Host): Promise<void> {
+async function check({ name }: TopicImage, { indexes, records }: Part, host: BusHost): Promise<void> {
   await host.turnBudget.pause()
   await host.checkBatch(name, buildBatch(records)).catch(error => {
     if (!(error instanceof InvalidRecordsError)) throw error
     const { batchIndex, reason } = error.records[0]!
-    throw refusal(400, error.error, `event ${indexes[batchIndex]}: ${reason}`)
+    throw apiError(400, error.error, `event ${indexes[batchIndex]}: ${reason}`)
   })
 }
 
 /** Returns the place of each record in the order of the request. Throws if a partition has failed. */
-function placesOf(parts: readonly Part[], outcomes: readonly PromiseSettledResult<number>[], host: Host) {
+function placesOf(parts: readonly Part[], outcomes: readonly PromiseSettledResult<number>[], host: BusHost) {
   const places: v.InferOutput<typeof Stored>[] = []
   let count = 0
   for (const [at, outcome] of outcomes.entries()) {
@@ -229,6 +231,6 @@ function placesOf(parts: readonly Part[], outcomes: readonly PromiseSettledResul
   const failed = outcomes.find(outcome => outcome.status === 'rejected')
   if (!failed) return places
   if (count === 0) throw failed.reason
-  const { status, error, message } = failureOf(failed.reason, host)
-  throw refusal(status, error, `${message}; other partitions have stored ${count} of the events`)
+  const { status, error, message } = apiFailureOf(failed.reason, host)
+  throw apiError(status, error, `${message}; other partitions have stored ${count} of the events`)
 }

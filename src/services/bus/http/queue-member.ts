@@ -19,13 +19,13 @@ import { type Timer, waitAtMost } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { decodedBytesOf } from '../../../client/share/acquired-records.ts'
-import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
+import type { AcknowledgeOutcome, ShareDelivery } from '../../../client/share/held-records.ts'
 import { ShareConsumer } from '../../../client/share/share-consumer.ts'
 import { prepareShareGroup, type ShareStart } from '../../../client/share/share-start.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { DeliveryMemory, MemoryLease } from '../core/delivery-memory.ts'
-import { HEADERS_MAX } from '../events/cloud-event.ts'
-import { coverOrDrop, deliveryBytesOf, lacksBatch, restoreBatches } from './deferred-batches.ts'
+import { EVENT_HEADERS_MAX } from '../events/cloud-event.ts'
+import { deliveryBytesOf, lacksBatch, reserveOrDrop, restoreBatches } from './deferred-batches.ts'
 
 /**
  * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
@@ -42,25 +42,25 @@ const DRAIN_MS = 1_000
 const SPARE_MS = 1_000
 const RENEW_MS = 500
 
-export type Action = Outcome | 'renew'
+export type SettleAction = AcknowledgeOutcome | 'renew'
 /** `stale`: the lock had ended, and nothing has changed. `unknown`: the response of the leader was lost. */
-export type Verdict = 'done' | 'stale' | 'unknown'
+export type SettleResult = 'done' | 'stale' | 'unknown'
 
 interface Receiver {
   readonly max: number
-  readonly locks: Lock[]
+  readonly locks: AcquisitionLock[]
   readonly lease: MemoryLease
   /** Whether the consumer still has its demand. */
   isOpen: boolean
   readonly woken: PromiseWithResolvers<Error | undefined>
 }
 
-export interface Lock {
-  readonly delivery: Delivery
+export interface AcquisitionLock {
+  readonly delivery: ShareDelivery
   readonly token: string
   unsentBytes: number
   /** The requests that wait for the leader. */
-  waiters: { readonly action: Action; resolve(verdict: Verdict): void }[]
+  waiters: { readonly action: SettleAction; resolve(verdict: SettleResult): void }[]
 }
 
 export class QueueMember {
@@ -73,12 +73,12 @@ export class QueueMember {
   readonly #started: Promise<void>
   /** The receivers in the order of their arrival. */
   readonly #receivers = new Set<Receiver>()
-  readonly #locks = new Map<Delivery, Lock>()
-  readonly #receipts = new Map<string, Lock>()
-  readonly #spares = new Map<Lock, Timer>()
+  readonly #locks = new Map<ShareDelivery, AcquisitionLock>()
+  readonly #receipts = new Map<string, AcquisitionLock>()
+  readonly #spares = new Map<AcquisitionLock, Timer>()
   readonly #memory: DeliveryMemory
   readonly #spareLease: MemoryLease
-  /** For the batches that the consumer remembers, so that it need not inflate them again. */
+  /** For the batches that the consumer remembers, so that it need not decompress them again. */
   readonly #cacheLease: MemoryLease
   #calls = 0
   #unsentBytes = 0
@@ -99,7 +99,7 @@ export class QueueMember {
       waitMs: FETCH_WAIT_MS,
       fetchBytes: FETCH_BYTES,
       decodedBytes: UNSENT_BYTES_MAX,
-      headersMax: HEADERS_MAX,
+      headersMax: EVENT_HEADERS_MAX,
       deliver: delivery => this.#lock(delivery),
       fetched: () => this.#cover(),
       renewed: delivery => this.#renewed(delivery),
@@ -123,7 +123,12 @@ export class QueueMember {
    * Returns up to `max` locked records, as soon as there is one and the lease has the memory to deliver them.
    * Returns none if the caller has gone.
    */
-  async receive(max: number, waitMs: number, lease: MemoryLease, signal: AbortSignal): Promise<Lock[]> {
+  async receive(
+    max: number,
+    waitMs: number,
+    lease: MemoryLease,
+    signal: AbortSignal,
+  ): Promise<AcquisitionLock[]> {
     this.#calls++
     try {
       await this.#started
@@ -146,7 +151,7 @@ export class QueueMember {
   }
 
   /** Resolves when the leader has stored an outcome or renewed the lock, or when that has failed. */
-  async settle(token: string, action: Action): Promise<Verdict> {
+  async settle(token: string, action: SettleAction): Promise<SettleResult> {
     const lock = this.#receipts.get(token)
     if (!lock || lock.delivery.untilMs <= this.#client.clock.mono()) return 'stale'
     // The first outcome counts. A repeated request waits for the same verdict.
@@ -165,7 +170,12 @@ export class QueueMember {
     await this.#client.close()
   }
 
-  async #collect(max: number, waitMs: number, lease: MemoryLease, signal: AbortSignal): Promise<Lock[]> {
+  async #collect(
+    max: number,
+    waitMs: number,
+    lease: MemoryLease,
+    signal: AbortSignal,
+  ): Promise<AcquisitionLock[]> {
     const { clock } = this.#client
     const receiver: Receiver = { max, locks: [], lease, isOpen: true, woken: Promise.withResolvers() }
     const wake = () => receiver.woken.resolve(undefined)
@@ -187,14 +197,18 @@ export class QueueMember {
   }
 
   /** Keeps the locks meanwhile, because an expiry would count as a failed delivery. */
-  async #waitForMemory(locks: readonly Lock[], lease: MemoryLease, signal: AbortSignal): Promise<void> {
+  async #waitForMemory(
+    locks: readonly AcquisitionLock[],
+    lease: MemoryLease,
+    signal: AbortSignal,
+  ): Promise<void> {
     const deliveries = deliveriesOf(locks)
     const whileRenewing = async (work: Promise<unknown>) => {
       const done = work.then(() => true)
       while (!(await waitAtMost(this.#client.clock, RENEW_MS, done, 'queue-memory')))
         for (const delivery of deliveries) delivery.renew()
     }
-    if (!coverOrDrop(lease, deliveries)) {
+    if (!reserveOrDrop(lease, deliveries)) {
       this.#dropCache()
       await whileRenewing(lease.acquire(deliveryBytesOf(deliveries), signal))
     }
@@ -203,9 +217,9 @@ export class QueueMember {
 
   /** Brings the leases up to date, after records have arrived or changed hands. */
   #cover(): void {
-    coverOrDrop(this.#spareLease, deliveriesOf(this.#spares.keys()))
+    reserveOrDrop(this.#spareLease, deliveriesOf(this.#spares.keys()))
     for (const { lease, locks } of this.#receivers)
-      if (locks.length > 0) coverOrDrop(lease, deliveriesOf(locks))
+      if (locks.length > 0) reserveOrDrop(lease, deliveriesOf(locks))
     this.#cacheLease.resize(this.#consumer.lastReaders.reduce((sum, one) => sum + one.rememberedBytes, 0))
     if (!this.#memory.hasRoomForCaches) this.#dropCache()
   }
@@ -215,9 +229,9 @@ export class QueueMember {
     this.#cacheLease.resize(0)
   }
 
-  #lock(delivery: Delivery): void {
+  #lock(delivery: ShareDelivery): void {
     const token = this.#client.random.bytes(16).toString('base64url')
-    const lock: Lock = { delivery, token, unsentBytes: 0, waiters: [] }
+    const lock: AcquisitionLock = { delivery, token, unsentBytes: 0, waiters: [] }
     this.#setUnsent(lock, delivery.deferred?.bytes ?? decodedBytesOf(delivery.record))
     this.#locks.set(delivery, lock)
     this.#receipts.set(lock.token, lock)
@@ -226,14 +240,14 @@ export class QueueMember {
     this.#offer(lock)
   }
 
-  #setUnsent(lock: Lock, bytes: number): void {
+  #setUnsent(lock: AcquisitionLock, bytes: number): void {
     this.#unsentBytes += bytes - lock.unsentBytes
     lock.unsentBytes = bytes
     this.#consumer.setPaused(this.#unsentBytes >= UNSENT_BYTES_MAX)
   }
 
   /** Gives a record to the receiver that has waited longest, or keeps it as a spare. */
-  #offer(lock: Lock): void {
+  #offer(lock: AcquisitionLock): void {
     const { clock } = this.#client
     this.#dropSpare(lock)
     const withRoom = () => this.#receivers.values().filter(({ max, locks }) => locks.length < max)
@@ -251,18 +265,18 @@ export class QueueMember {
     if (receiver.locks.push(lock) === 1) clock.soon(() => receiver.woken.resolve(undefined))
   }
 
-  #dropSpare(lock: Lock): void {
+  #dropSpare(lock: AcquisitionLock): void {
     this.#spares.get(lock)?.cancel()
     this.#spares.delete(lock)
     if (this.#spares.size === 0) this.#spareLease.resize(0)
   }
 
-  #renewed(delivery: Delivery): void {
+  #renewed(delivery: ShareDelivery): void {
     const lock = this.#locks.get(delivery)!
     lock.waiters = lock.waiters.filter(({ action, resolve }) => action !== 'renew' || void resolve('done'))
   }
 
-  #unlock(delivery: Delivery, verdict: Verdict): void {
+  #unlock(delivery: ShareDelivery, verdict: SettleResult): void {
     const lock = this.#locks.get(delivery)
     if (!lock) return // its session has ended before the consumer could deliver it
     this.#locks.delete(delivery)
@@ -278,7 +292,7 @@ export class QueueMember {
   }
 }
 
-function deliveriesOf(locks: Iterable<Lock>): Delivery[] {
+function deliveriesOf(locks: Iterable<AcquisitionLock>): ShareDelivery[] {
   return Array.from(locks, ({ delivery }) => delivery)
 }
 

@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
-import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
+import { type BusClient, BusFixture } from '../../../../test/support/fixtures/bus-fixture.ts'
 import { deleteTopics } from '../../../client/topics.ts'
 
 const QUEUE = 'POST /events/v1/queues/mailer'
@@ -27,57 +27,57 @@ const settle = (client: BusClient, action: string, ...some: readonly Pick<Delive
 const shown = (some: Delivered[]) => some.map(({ event, deliveryCount }) => `${event.data}#${deliveryCount}`)
 
 test('a released event comes again, and one that is accepted or rejected does not', () =>
-  BusScene.play(async scene => {
-    await scene.console.createTopic('mails')
-    await scene.console.produce('mails', ['a', 'b', 'c', '9223372036854775807'])
-    const [a, b, c] = await receive(scene, { max: 3 })
+  BusFixture.play(async fixture => {
+    await fixture.console.createTopic('mails')
+    await fixture.console.produce('mails', ['a', 'b', 'c', '9223372036854775807'])
+    const [a, b, c] = await receive(fixture, { max: 3 })
     expect(a).toMatchObject({ topic: 'mails', partition: 0, offset: 0, event: { type: 'loggerhead.record' } })
-    expect((await scene.fetch(`${QUEUE}/receive`, DEMAND)).text).toContain('"data":9223372036854775807')
-    expect((await settle(scene, 'release', b!)).status).toBe(204)
-    expect((await settle(scene, 'reject', c!)).status).toBe(204)
-    expect(shown(await receive(scene, { max: 10 }))).toEqual(['b#2'])
+    expect((await fixture.fetch(`${QUEUE}/receive`, DEMAND)).text).toContain('"data":9223372036854775807')
+    expect((await settle(fixture, 'release', b!)).status).toBe(204)
+    expect((await settle(fixture, 'reject', c!)).status).toBe(204)
+    expect(shown(await receive(fixture, { max: 10 }))).toEqual(['b#2'])
     const forged = { receipt: a!.receipt.replace(/[^.]+$/, 'A'.repeat(22)) }
-    const { status, json } = await settle(scene, 'ack', a!, b!, forged, { receipt: '__proto__' })
+    const { status, json } = await settle(fixture, 'ack', a!, b!, forged, { receipt: '__proto__' })
     expect([status, json.receipts]).toEqual([409, [b!.receipt, forged.receipt, '__proto__']])
   }))
 
 test('the events of a dead worker come again after their lock, which only extend renews', () =>
-  BusScene.play(
-    async scene => {
-      await scene.console.createTopic('mails')
-      await scene.console.produce('mails', ['slow', 'dead'])
-      const [slow, dead] = await receive(scene, { max: 2 })
-      await scene.cluster.pause(1_500)
-      expect((await settle(scene, 'extend', slow!)).status).toBe(204)
-      expect(shown(await receive(scene, { max: 2, waitMs: 1_000 }))).toEqual(['dead#2'])
-      expect((await settle(scene, 'ack', dead!)).json.error).toBe('STALE_RECEIPT')
-      expect((await settle(scene, 'ack', slow!)).status).toBe(204)
+  BusFixture.play(
+    async fixture => {
+      await fixture.console.createTopic('mails')
+      await fixture.console.produce('mails', ['slow', 'dead'])
+      const [slow, dead] = await receive(fixture, { max: 2 })
+      await fixture.cluster.pause(1_500)
+      expect((await settle(fixture, 'extend', slow!)).status).toBe(204)
+      expect(shown(await receive(fixture, { max: 2, waitMs: 1_000 }))).toEqual(['dead#2'])
+      expect((await settle(fixture, 'ack', dead!)).json.error).toBe('STALE_RECEIPT')
+      expect((await settle(fixture, 'ack', slow!)).status).toBe(204)
     },
     { settings },
   ))
 
 test('any broker takes a receipt, and no event is locked for a receiver that has left', () =>
-  BusScene.play(
-    async scene => {
-      await scene.console.createTopic('mails', 3)
-      expect(await receive(scene, { max: 5 })).toEqual([])
-      const gone = await scene.open(`${QUEUE}/receive`, { ...DEMAND, waitMs: 20_000, max: 5 })
-      await scene.cluster.pause(300)
+  BusFixture.play(
+    async fixture => {
+      await fixture.console.createTopic('mails', 3)
+      expect(await receive(fixture, { max: 5 })).toEqual([])
+      const gone = await fixture.open(`${QUEUE}/receive`, { ...DEMAND, waitMs: 20_000, max: 5 })
+      await fixture.cluster.pause(300)
       gone.cancel()
-      await scene.cluster.pause(150)
-      const waiting = receive(scene, { max: 5, waitMs: 20_000 })
-      await scene.console.produce('mails', ['first'], 1)
+      await fixture.cluster.pause(150)
+      const waiting = receive(fixture, { max: 5, waitMs: 20_000 })
+      await fixture.console.produce('mails', ['first'], 1)
       const first = await waiting
-      for (const partition of [0, 1, 2]) await scene.console.produce('mails', [`p${partition}`], partition)
+      for (const partition of [0, 1, 2]) await fixture.console.produce('mails', [`p${partition}`], partition)
       const others: Delivered[] = []
-      while (others.length < 3) others.push(...(await receive(scene.on(2), { max: 5, waitMs: 5_000 })))
+      while (others.length < 3) others.push(...(await receive(fixture.on(2), { max: 5, waitMs: 5_000 })))
       expect(shown([...first, ...others]).sort()).toEqual(['first#1', 'p0#1', 'p1#1', 'p2#1'])
-      expect((await settle(scene.on(3), 'ack', ...first, others[0]!)).status).toBe(204)
+      expect((await settle(fixture.on(3), 'ack', ...first, others[0]!)).status).toBe(204)
 
-      scene.cluster.hosts.get(2)!.cutPower()
-      expect((await settle(scene.on(3), 'ack', others[1]!)).json.error).toBe('UNCONFIRMED')
+      fixture.cluster.hosts.get(2)!.cutPower()
+      expect((await settle(fixture.on(3), 'ack', others[1]!)).json.error).toBe('UNCONFIRMED')
       const again: Delivered[] = []
-      while (again.length < 2) again.push(...(await receive(scene, { max: 5, waitMs: 20_000 })))
+      while (again.length < 2) again.push(...(await receive(fixture, { max: 5, waitMs: 20_000 })))
       const dataOf = (some: Delivered[]) => some.map(({ event }) => event.data).sort()
       expect(dataOf(again)).toEqual(dataOf(others.slice(1)))
     },
@@ -85,48 +85,48 @@ test('any broker takes a receipt, and no event is locked for a receiver that has
   ))
 
 test('an event that arrives just after its receiver has gone goes to the next one, as a first delivery', () =>
-  BusScene.play(async scene => {
-    await scene.console.createTopic('mails')
-    await scene.console.produce('mails', ['warm'])
-    await settle(scene, 'ack', ...(await receive(scene)))
-    const gone = await scene.open(`${QUEUE}/receive`, { ...DEMAND, waitMs: 20_000 })
-    await scene.cluster.pause(10)
+  BusFixture.play(async fixture => {
+    await fixture.console.createTopic('mails')
+    await fixture.console.produce('mails', ['warm'])
+    await settle(fixture, 'ack', ...(await receive(fixture)))
+    const gone = await fixture.open(`${QUEUE}/receive`, { ...DEMAND, waitMs: 20_000 })
+    await fixture.cluster.pause(10)
     gone.cancel()
-    await scene.console.produce('mails', ['late'])
-    await scene.cluster.pause(300)
-    expect(shown(await receive(scene))).toEqual(['late#1'])
+    await fixture.console.produce('mails', ['late'])
+    await fixture.cluster.pause(300)
+    expect(shown(await receive(fixture))).toEqual(['late#1'])
   }))
 
 test('a user needs the rights of a share consumer, and cannot use the receipt of another', () =>
-  BusScene.play(
-    async scene => {
-      await scene.console.createTopic('mails')
-      await scene.console.produce('mails', ['a'])
-      const [a] = await receive(scene)
-      expect((await settle(scene.as('eve'), 'ack', a!)).status).toBe(409)
-      const { status, json } = await scene.as('eve').fetch(`${QUEUE}/receive`, { topics: ['mails'] })
+  BusFixture.play(
+    async fixture => {
+      await fixture.console.createTopic('mails')
+      await fixture.console.produce('mails', ['a'])
+      const [a] = await receive(fixture)
+      expect((await settle(fixture.as('eve'), 'ack', a!)).status).toBe(409)
+      const { status, json } = await fixture.as('eve').fetch(`${QUEUE}/receive`, { topics: ['mails'] })
       expect([status, json.message]).toEqual([403, 'the user eve needs the right READ on the topic mails'])
-      expect((await settle(scene, 'ack', a!)).status).toBe(204)
+      expect((await settle(fixture, 'ack', a!)).status).toBe(204)
     },
     { users: { eve: ['READ GROUP mailer'] } },
   ))
 
 test('members are limited, leave their group when they are idle, and report a deleted topic', () =>
-  BusScene.play(
-    async scene => {
-      await scene.console.createTopic('mails')
-      await scene.console.produce('mails', ['a'])
-      const [a] = await receive(scene)
-      const { status, json } = await scene.fetch('POST /events/v1/queues/other/receive', DEMAND)
+  BusFixture.play(
+    async fixture => {
+      await fixture.console.createTopic('mails')
+      await fixture.console.produce('mails', ['a'])
+      const [a] = await receive(fixture)
+      const { status, json } = await fixture.fetch('POST /events/v1/queues/other/receive', DEMAND)
       expect([status, json.message]).toEqual([429, expect.stringContaining('queue.members.max')])
-      const broker = scene.cluster.brokers.get(1)!
+      const broker = fixture.cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.events.queue.members.max')).toBe(1)
-      await settle(scene, 'ack', a!)
-      await scene.cluster.pause(36_000)
-      expect(broker.context.sharing.sessions.size).toBe(0)
-      await receive(scene)
-      await deleteTopics(scene.cluster.client, ['mails'])
-      expect((await scene.fetch(`${QUEUE}/receive`, { topics: ['mails'] })).status).toBe(404)
+      await settle(fixture, 'ack', a!)
+      await fixture.cluster.pause(36_000)
+      expect(broker.context.shareGroups.sessions.size).toBe(0)
+      await receive(fixture)
+      await deleteTopics(fixture.cluster.client, ['mails'])
+      expect((await fixture.fetch(`${QUEUE}/receive`, { topics: ['mails'] })).status).toBe(404)
     },
     { settings: { 'loggerhead.events.queue.members.max': 1 } },
   ))

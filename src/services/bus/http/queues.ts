@@ -15,20 +15,20 @@ import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
-import { refusal } from '../../api/failure.ts'
-import { between } from '../../api/input.ts'
+import { apiError } from '../../api/failure.ts'
+import { integerBetween } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
-import { json } from '../../router.ts'
-import type { Bus, Host } from '../core/context.ts'
+import { jsonResponse } from '../../router.ts'
+import type { Bus, BusHost } from '../core/context.ts'
 import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
-import { callBroker, remote } from '../core/remote.ts'
-import { type Call, route } from '../core/route.ts'
-import { eventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
+import { callBroker, remoteMethod } from '../core/remote.ts'
+import { type BusCall, route } from '../core/route.ts'
+import { cloudEventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
 import { dropPayload } from './deferred-batches.ts'
-import { type Action, type Lock, QueueMember, type Verdict } from './queue-member.ts'
+import { type AcquisitionLock, QueueMember, type SettleAction, type SettleResult } from './queue-member.ts'
 
 const MEMBERS_MAX = 'loggerhead.events.queue.members.max'
 /** An idle member keeps partitions assigned, so it leaves the group after this time. */
@@ -43,8 +43,8 @@ const OfGroup = v.strictObject({ group: name })
 
 const Demand = v.strictObject({
   topics: v.pipe(v.array(name), v.nonEmpty(), v.maxLength(100)),
-  max: v.optional(between(1, EVENTS_MAX), 1),
-  waitMs: v.optional(between(0, 20_000), 20_000),
+  max: v.optional(integerBetween(1, EVENTS_MAX), 1),
+  waitMs: v.optional(integerBetween(0, 20_000), 20_000),
   from: v.optional(v.picklist(['earliest', 'latest'])),
 })
 type Demand = v.InferOutput<typeof Demand>
@@ -72,7 +72,7 @@ const Refused = v.object({
 })
 
 /** The members of this broker. */
-export class Queues {
+export class QueueMembers {
   readonly #bus: Bus
   /** The members by their user, group and topics. */
   readonly #members = new Map<string, QueueMember>()
@@ -89,8 +89,8 @@ export class Queues {
     group: string,
     demand: Demand,
     lease: MemoryLease,
-    { principal, request }: Call,
-  ): Promise<[string, Lock[]]> {
+    { principal, request }: BusCall,
+  ): Promise<[string, AcquisitionLock[]]> {
     const topics = [...new Set(demand.topics)].sort()
     const key = JSON.stringify([principal.user, group, topics])
     const member = this.#members.get(key) ?? (await this.#join(key, principal, group, { ...demand, topics }))
@@ -107,7 +107,7 @@ export class Queues {
     }
   }
 
-  settle({ user, group, action, receipts }: Settlement): Promise<Verdict[]> {
+  settle({ user, group, action, receipts }: Settlement): Promise<SettleResult[]> {
     const own = [...this.#members.values()].filter(one => one.user === user && one.group === group)
     return Promise.all(
       receipts.map(receipt => {
@@ -131,7 +131,7 @@ export class Queues {
   async #join(key: string, principal: Principal, group: string, demand: Demand): Promise<QueueMember> {
     const { host, signal } = this.#bus
     const client = await host.client(principal)
-    if (signal.aborted) throw refusal(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
+    if (signal.aborted) throw apiError(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
     // Another request may have been faster. A client holds nothing before its first request.
     if (this.#members.has(key)) return this.#members.get(key)!
     this.#makeRoom(principal)
@@ -148,12 +148,12 @@ export class Queues {
     const max = host.settings.value(MEMBERS_MAX)
     const holders = Array.from(this.#members.values(), member => member.user)
     if (hasRoomAmong(holders, ownerOf(user), max)) return
-    host.noteLimit(MEMBERS_MAX)
+    host.recordLimitHit(MEMBERS_MAX)
     const idle = this.#members.entries().find(([, member]) => member.isIdle)
     if (idle && this.#leaving.size < max) this.#retire(idle[0])
     else {
       const message = limitText('this broker serves too many queues', MEMBERS_MAX, max, 'use another broker')
-      throw refusal(429, 'TOO_MANY_REQUESTS', message, { 'retry-after': '1' })
+      throw apiError(429, 'TOO_MANY_REQUESTS', message, { 'retry-after': '1' })
     }
   }
 
@@ -179,18 +179,18 @@ export class Queues {
 interface Settlement {
   readonly user: string
   readonly group: string
-  readonly action: Action
+  readonly action: SettleAction
   readonly receipts: readonly string[]
 }
 
-export const settleReceipts = remote('settleReceipts', async (settlement: Settlement, bus) => ({
-  verdicts: await bus.part(Queues).settle(settlement),
+export const settleReceipts = remoteMethod('settleReceipts', async (settlement: Settlement, bus) => ({
+  verdicts: await bus.part(QueueMembers).settle(settlement),
 }))
 
-async function receive({ group }: { group: string }, call: Call, demand: Demand): Promise<HttpResponse> {
+async function receive({ group }: { group: string }, call: BusCall, demand: Demand): Promise<HttpResponse> {
   const { bus, host, principal, request } = call
   const lease = bus.part(DeliveryMemory).lease(principal.user)
-  const [memberId, locks] = await bus.part(Queues).receive(group, demand, lease, call)
+  const [memberId, locks] = await bus.part(QueueMembers).receive(group, demand, lease, call)
   const send = async (write: WritePart) => {
     try {
       for await (const piece of responsePiecesOf(memberId, locks, host)) {
@@ -218,8 +218,8 @@ async function receive({ group }: { group: string }, call: Call, demand: Demand)
 
 async function* responsePiecesOf(
   memberId: string,
-  locks: readonly Lock[],
-  host: Host,
+  locks: readonly AcquisitionLock[],
+  host: BusHost,
 ): AsyncGenerator<string> {
   let text = '{"deliveries":['
   let loaded: { readonly from: DeferredRecords; readonly records: BatchRecord[] } | undefined
@@ -235,7 +235,7 @@ async function* responsePiecesOf(
     const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
     const fields = JSON.stringify({ receipt, topic, partition, offset, deliveryCount, lockMs })
     text += `${index > 0 ? ',' : ''}${fields.slice(0, -1)},"event":`
-    for (const piece of structuredPiecesOf(eventOf(source, record, host.logger))) {
+    for (const piece of structuredPiecesOf(cloudEventOf(source, record, host.logger))) {
       text += piece
       if (piece === '') await host.turnBudget.pause()
       if (text.length < PIECE_BYTES) continue
@@ -247,9 +247,14 @@ async function* responsePiecesOf(
   yield `${text}]}\n`
 }
 
-async function settle(group: string, action: Action, all: string[], call: Call): Promise<HttpResponse> {
+async function settle(
+  group: string,
+  action: SettleAction,
+  all: string[],
+  call: BusCall,
+): Promise<HttpResponse> {
   const { bus, host, principal } = call
-  const verdicts = new Map(all.map((receipt): [string, Verdict] => [receipt, 'stale']))
+  const verdicts = new Map(all.map((receipt): [string, SettleResult] => [receipt, 'stale']))
   const byBroker = Map.groupBy(verdicts.keys(), receipt => Number(RECEIPT.exec(receipt)?.[1]))
   await Promise.all(
     host.membership.members().map(async ({ nodeId }) => {
@@ -270,19 +275,19 @@ async function settle(group: string, action: Action, all: string[], call: Call):
   if (receipts.length === 0) return { status: 204 }
   if (receipts.some(receipt => verdicts.get(receipt) === 'unknown')) {
     const message = 'a broker has not confirmed these receipts, so their events may be delivered again'
-    return json(503, { error: 'UNCONFIRMED', message, receipts })
+    return jsonResponse(503, { error: 'UNCONFIRMED', message, receipts })
   }
   const message =
     'these receipts hold no lock of this user and group: it has expired, or they were used before'
-  return json(409, { error: 'STALE_RECEIPT', message, receipts })
+  return jsonResponse(409, { error: 'STALE_RECEIPT', message, receipts })
 }
 
-function settling(action: Action, summary: string) {
+function settling(action: SettleAction, summary: string) {
   return route({
     summary,
     input: OfGroup,
     body: Receipts,
-    right: ({ group }) => [onGroup(group, Operation.READ)],
+    right: ({ group }) => [onGroup(group, AclOperation.READ)],
     responses: {
       204: { description: 'All receipts have taken effect.' },
       409: { description: 'The listed receipts are stale. The others have taken effect.', schema: Refused },
@@ -299,8 +304,8 @@ export const queueRoutes = {
     body: Demand,
     // The member may have been started by a request from another address, or before a right was taken away.
     right: ({ group }, { topics }) => [
-      onGroup(group, Operation.READ),
-      ...topics.map(topic => onTopic(topic, Operation.READ)),
+      onGroup(group, AclOperation.READ),
+      ...topics.map(topic => onTopic(topic, AclOperation.READ)),
     ],
     responses: { 200: { description: 'The events with their receipts, or none.', schema: Received } },
     serve: receive,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseId } from '../events/position.ts'
+import { parseEventId } from '../events/stream-position.ts'
 import { framesOf, positionFrame } from './stream-entries.ts'
 
 const at = (offsets: number[]) => ({ topicId: 'A'.repeat(22), offsets })
@@ -12,7 +12,11 @@ const entry = (partition: number, offset: number) => ({
 
 test('each id of a write has the events before it in all partitions', () => {
   const frames = String(framesOf([entry(0, 5), entry(1, 7), entry(0, 6)], at([5, 7]), at([9, 8])))
-  expect(frames.match(/(?<=id: ).*/g)!.map(id => parseId(id)!.offsets.join())).toEqual(['6,7', '6,8', '9,8'])
+  expect(frames.match(/(?<=id: ).*/g)!.map(id => parseEventId(id)!.offsets.join())).toEqual([
+    '6,7',
+    '6,8',
+    '9,8',
+  ])
 })
 
 test('any 900 partitions have an id, but none is sent that a client could not send back', () => {

@@ -10,21 +10,21 @@
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { Reader } from '../../../client/reader.ts'
+import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import type { ReaderMemory } from '../core/delivery-memory.ts'
 import {
   type CloudEvent,
-  eventOf,
-  HEADERS_MAX,
+  cloudEventOf,
+  EVENT_HEADERS_MAX,
   isLargeEvent,
   structuredOf,
   structuredPiecesOf,
 } from '../events/cloud-event.ts'
-import { ID_LENGTH_MAX, idOf, type Position } from '../events/position.ts'
+import { formatEventId, ID_LENGTH_MAX, type StreamPosition } from '../events/stream-position.ts'
 
-export interface Entry {
+export interface StreamEntry {
   readonly partition: number
   readonly offset: number
   readonly event: CloudEvent
@@ -33,9 +33,9 @@ export interface Entry {
 }
 
 /** Entries, and the position after them. That may be further on, because not every offset has an event. */
-export interface Run {
-  readonly entries: readonly Entry[]
-  readonly after: Position
+export interface StreamBatch {
+  readonly entries: readonly StreamEntry[]
+  readonly after: StreamPosition
   /**
    * The length of their JSON, or of their headers if that is more. An event keeps those in memory too.
    * Infinite if an entry has no JSON.
@@ -44,27 +44,33 @@ export interface Run {
 }
 
 /** The size from which a run ends. It is that of one write to a socket. */
-export const RUN_BYTES = 128 << 10
+export const STREAM_BATCH_BYTES = 128 << 10
 /** With more partitions, an id would be larger than most events. */
 const PARTITIONS_WITH_ALL_IDS = 32
 const FETCH = {
   isolation: 'read-committed',
   maxBytes: 128 << 10,
   maxWaitMs: 1_000,
-  headersMax: HEADERS_MAX,
+  headersMax: EVENT_HEADERS_MAX,
 } as const
 
 /** Reads a topic from a position on, and with `until` only up to another one. */
-export class RunReader {
+export class StreamBatchReader {
   readonly #client: KafkaClient
   readonly #topic: string
-  readonly #from: Position
-  readonly #reader: Reader
+  readonly #from: StreamPosition
+  readonly #reader: PartitionFetcher
   /** Whether the topic was replaced, or has lost records before they were read. This ends `runs`. */
   hasLostTrack = false
   isStopped = false
 
-  constructor(client: KafkaClient, memory: ReaderMemory, topic: string, from: Position, until?: Position) {
+  constructor(
+    client: KafkaClient,
+    memory: ReaderMemory,
+    topic: string,
+    from: StreamPosition,
+    until?: StreamPosition,
+  ) {
     this.#client = client
     this.#topic = topic
     this.#from = from
@@ -74,11 +80,11 @@ export class RunReader {
       offset: from.offsets[partition]!,
       endOffset: until?.offsets[partition] ?? Infinity,
     }))
-    this.#reader = new Reader(client, positions, { ...FETCH, mayRetain: memory.mayRetain })
+    this.#reader = new PartitionFetcher(client, positions, { ...FETCH, mayRetain: memory.mayRetain })
   }
 
   /** A large event gets its JSON only if that is no longer than `keptLength`. */
-  async *runs(budget: TurnBudget, logger: Logger, keptLength = () => 0): AsyncGenerator<Run, void> {
+  async *runs(budget: TurnBudget, logger: Logger, keptLength = () => 0): AsyncGenerator<StreamBatch, void> {
     const topic = this.#topic
     let { topicId, offsets } = this.#from
     for await (const { partition, records, logStartOffset, nextOffset } of this.#reader.batches()) {
@@ -89,10 +95,10 @@ export class RunReader {
       let index = 0
       await budget.pause()
       do {
-        const entries: Entry[] = []
+        const entries: StreamEntry[] = []
         let bytes = 0
-        for (; index < records.length && bytes < RUN_BYTES; index++) {
-          const event = eventOf({ topic, topicId, partition }, records[index]!, logger)
+        for (; index < records.length && bytes < STREAM_BATCH_BYTES; index++) {
+          const event = cloudEventOf({ topic, topicId, partition }, records[index]!, logger)
           const json = isLargeEvent(event)
             ? await renderWithin(keptLength(), event, budget)
             : structuredOf(event)
@@ -133,15 +139,19 @@ function headerBytesOf({ headers }: BatchRecord): number {
 }
 
 /** Returns the frames for entries that lead from one position to another. */
-export function framesOf(entries: readonly Entry[], before: Position, after: Position): Buffer {
+export function framesOf(
+  entries: readonly StreamEntry[],
+  before: StreamPosition,
+  after: StreamPosition,
+): Buffer {
   return Buffer.from([...framePiecesOf(entries, before, after)].join(''))
 }
 
 /** Yields the text of `framesOf`: in one piece, unless an entry has no JSON yet. */
 export function* framePiecesOf(
-  entries: readonly Entry[],
-  before: Position,
-  after: Position,
+  entries: readonly StreamEntry[],
+  before: StreamPosition,
+  after: StreamPosition,
 ): Generator<string, void> {
   const moving = { topicId: before.topicId, offsets: [...before.offsets] }
   const hasAllIds = before.offsets.length <= PARTITIONS_WITH_ALL_IDS
@@ -167,13 +177,13 @@ export function noticeOf(name: 'position' | 'gap' | 'failure', data: object): st
 /**
  * Returns a frame that only sets the id. It is an event, because npm's `eventsource` ignores any other id.
  */
-export function positionFrame(position: Position): string {
+export function positionFrame(position: StreamPosition): string {
   return idLine(position) + noticeOf('position', {})
 }
 
-function idLine(position: Position): string {
-  const id = idOf(position)
+function idLine(position: StreamPosition): string {
+  const id = formatEventId(position)
   if (id.length <= ID_LENGTH_MAX) return `id: ${id}\n`
   const problem = `the offsets of ${position.offsets.length} partitions do not fit into Last-Event-ID`
-  throw refusal(400, 'TOO_MANY_PARTITIONS', `${problem}: read this topic with a Kafka client`)
+  throw apiError(400, 'TOO_MANY_PARTITIONS', `${problem}: read this topic with a Kafka client`)
 }

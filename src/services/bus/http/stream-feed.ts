@@ -13,23 +13,23 @@
 import { nextTurn, pause, type Timer } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import type { Principal } from '../../../security/authorizer.ts'
-import { failureOf } from '../../api/failure.ts'
+import { apiFailureOf } from '../../api/failure.ts'
 import type { Bus } from '../core/context.ts'
 import { ReaderMemory } from '../core/delivery-memory.ts'
-import type { Position } from '../events/position.ts'
-import { RUN_BYTES, type Run, RunReader } from './stream-entries.ts'
+import type { StreamPosition } from '../events/stream-position.ts'
+import { STREAM_BATCH_BYTES, type StreamBatch, StreamBatchReader } from './stream-entries.ts'
 
-export interface Chunk extends Run {
-  readonly before: Position
+export interface FeedChunk extends StreamBatch {
+  readonly before: StreamPosition
   /** The frames for the streams that are exactly at `before`, by their filter. */
   readonly frames: Map<string, Buffer | Promise<Buffer>>
 }
 
-export interface FeedOptions {
+export interface StreamFeedOptions {
   readonly bus: Bus
   readonly principal: Principal
   readonly topic: string
-  readonly from: Position
+  readonly from: StreamPosition
   windowBytes(): number
   onEnd(): void
 }
@@ -38,30 +38,30 @@ export interface FeedOptions {
 const CHECK_MS = 2_000
 const REST_MS_MAX = 50
 
-export class Feed {
+export class StreamFeed {
   readonly followers = new Set<{ wake(): void }>()
   /** The position after the newest chunk, and the number of the next one. */
-  head: Position
+  head: StreamPosition
   next = 0
   /** Why its user may not read. That may depend on the address of the client that has begun the feed. */
   refusal: { error: unknown; host: string } | undefined
-  readonly #options: FeedOptions
+  readonly #options: StreamFeedOptions
   readonly #ending = new AbortController()
-  readonly #window = new Map<number, Chunk>()
+  readonly #window = new Map<number, FeedChunk>()
   #windowBytes = 0
-  readonly #pending: Run[] = []
+  readonly #pending: StreamBatch[] = []
   #pendingBytes = 0
   #publishing: Promise<void> | undefined
   #client: KafkaClient | undefined
-  #reader: RunReader | undefined
+  #reader: StreamBatchReader | undefined
   #timer: Timer | undefined
 
-  constructor(options: FeedOptions) {
+  constructor(options: StreamFeedOptions) {
     this.#options = options
     this.head = options.from
     void this.#read()
       .catch(error => {
-        if (failureOf(error, options.bus.host).status === 403)
+        if (apiFailureOf(error, options.bus.host).status === 403)
           this.refusal = { error, host: options.principal.host }
       })
       .then(() => this.end())
@@ -72,7 +72,7 @@ export class Feed {
   }
 
   /** Returns undefined if the chunk is still to come, or has left the window. */
-  chunk(number: number): Chunk | undefined {
+  chunk(number: number): FeedChunk | undefined {
     return this.#window.get(number)
   }
 
@@ -98,15 +98,15 @@ export class Feed {
 
   async #readWithin(memory: ReaderMemory, client: KafkaClient): Promise<void> {
     const { bus, topic } = this.#options
-    this.#reader = new RunReader(client, memory, topic, this.#pending.at(-1)?.after ?? this.head)
-    const keptLength = () => Math.max(2 * RUN_BYTES, this.#options.windowBytes() / 2)
+    this.#reader = new StreamBatchReader(client, memory, topic, this.#pending.at(-1)?.after ?? this.head)
+    const keptLength = () => Math.max(2 * STREAM_BATCH_BYTES, this.#options.windowBytes() / 2)
     for await (const run of this.#reader.runs(bus.host.turnBudget, bus.host.logger, keptLength)) {
       // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
-      if (run.bytes > 2 * RUN_BYTES && sizeOf(run) > this.#options.windowBytes()) return
+      if (run.bytes > 2 * STREAM_BATCH_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)
       this.#pendingBytes += sizeOf(run)
       this.#publishing ??= this.#publish()
-      if (this.#pendingBytes >= RUN_BYTES) await this.#publishing
+      if (this.#pendingBytes >= STREAM_BATCH_BYTES) await this.#publishing
     }
   }
 
@@ -136,13 +136,13 @@ export class Feed {
       // A write costs the same for one event as for many. So a feed with many streams rests for as long as it
       // has worked, and the events of that time share the next write.
       const workedMs = Math.min(clock.mono() - beganMs, REST_MS_MAX)
-      if (workedMs >= 1 && this.#pendingBytes < RUN_BYTES) await pause(clock, workedMs, 'feed-rest')
+      if (workedMs >= 1 && this.#pendingBytes < STREAM_BATCH_BYTES) await pause(clock, workedMs, 'feed-rest')
       await this.#charge(bytes * (this.followers.size - 1))
     }
     this.#publishing = undefined
   }
 
-  #append(): Chunk {
+  #append(): FeedChunk {
     const runs = this.#pending.splice(0)
     this.#pendingBytes = 0
     const chunk = {
@@ -180,6 +180,6 @@ export class Feed {
 }
 
 /** Estimates the memory of a run. An entry has its record and its attributes besides its JSON. */
-function sizeOf({ bytes, entries, after }: Run): number {
+function sizeOf({ bytes, entries, after }: StreamBatch): number {
   return 2 * bytes + 500 * (entries.length + 1) + 8 * after.offsets.length
 }

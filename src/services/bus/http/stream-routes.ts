@@ -6,19 +6,19 @@
  */
 import * as v from 'valibot'
 import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
-import { Place } from '../../../client/offsets.ts'
-import { Operation } from '../../../security/acl.ts'
-import { refusal } from '../../api/failure.ts'
-import { between, topicName } from '../../api/input.ts'
+import { OffsetSpec } from '../../../client/offsets.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError } from '../../api/failure.ts'
+import { integerBetween, topicName } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
-import { json } from '../../router.ts'
+import { jsonResponse } from '../../router.ts'
 import type { ServiceHost } from '../../service.ts'
 import { route } from '../core/route.ts'
-import { filtersSchema } from '../events/filter.ts'
-import { parseId } from '../events/position.ts'
-import { type Start, Stream } from './stream.ts'
+import { filtersSchema } from '../events/event-filter.ts'
+import { parseEventId } from '../events/stream-position.ts'
+import { SseStream, type StreamStart } from './sse-stream.ts'
+import { SseStreams } from './sse-streams.ts'
 import { noticeOf } from './stream-entries.ts'
-import { Streams } from './streams.ts'
 
 const TYPE = 'text/event-stream'
 const HEADERS = { 'content-type': TYPE, 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
@@ -46,16 +46,20 @@ export const streamRoutes = {
     }),
     responses: { 200: { description: 'One CloudEvent in JSON for each committed record.', type: TYPE } },
     authenticate,
-    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
     async serve({ topic, from, filter: conditions = [] }, call): Promise<HttpResponse> {
       const { bus, host, request } = call
       const start = startOf(request.header('last-event-id'), from)
-      const stream = new Stream(call, { topic, conditions, authenticate: () => authenticate(request, host) })
-      const leave = bus.part(Streams).admit(call.principal)
+      const stream = new SseStream(call, {
+        topic,
+        conditions,
+        authenticate: () => authenticate(request, host),
+      })
+      const leave = bus.part(SseStreams).admit(call.principal)
       try {
         const opening = await stream.locate(start)
-        const fault = await stream.filter.findFault()
-        if (fault) throw refusal(400, 'INVALID_REQUEST', `filter: ${fault}`)
+        const fault = await stream.filter.validate()
+        if (fault) throw apiError(400, 'INVALID_REQUEST', `filter: ${fault}`)
         return {
           status: 200,
           headers: HEADERS,
@@ -83,17 +87,17 @@ export const streamRoutes = {
     input: v.strictObject({}),
     body: v.strictObject({
       topic: topicName,
-      seconds: v.optional(between(1, 86_400), 900),
+      seconds: v.optional(integerBetween(1, 86_400), 900),
     }),
     responses: {
       200: { description: 'The ticket.', schema: v.object({ ticket: v.string(), expires: v.string() }) },
     },
-    right: (_, { topic }) => [onTopic(topic, Operation.READ)],
+    right: (_, { topic }) => [onTopic(topic, AclOperation.READ)],
     async serve(_, call, { topic, seconds }) {
       const { host, principal } = call
       const expiresMs = host.clock.wall() + seconds * 1_000
       const ticket = await host.sessions.issueTicket(principal, topic, seconds * 1_000)
-      return json(
+      return jsonResponse(
         200,
         { ticket, expires: new Date(expiresMs).toISOString() },
         { 'cache-control': 'no-store' },
@@ -109,15 +113,15 @@ function authenticate(request: HttpRequest, host: ServiceHost) {
   return host.sessions.redeemTicket(ticket, topic, request.clientHost)
 }
 
-function startOf(lastEventId: string | undefined, from: string): Start {
-  const position = parseId(lastEventId || from)
+function startOf(lastEventId: string | undefined, from: string): StreamStart {
+  const position = parseEventId(lastEventId || from)
   if (position) return position
-  if (lastEventId) throw refusal(400, 'INVALID_REQUEST', 'Last-Event-ID: this is no id of a stream')
-  if (from === 'earliest' || from === 'latest') return from === 'earliest' ? Place.START : Place.END
+  if (lastEventId) throw apiError(400, 'INVALID_REQUEST', 'Last-Event-ID: this is no id of a stream')
+  if (from === 'earliest' || from === 'latest') return from === 'earliest' ? OffsetSpec.START : OffsetSpec.END
   const timeMs = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.test(from) ? Date.parse(from) : Number.NaN
   if (timeMs >= 0) return timeMs
   const remedy = 'use earliest, latest, a time such as 2030-01-31T12:00:00Z, or the id of an event'
-  throw refusal(400, 'INVALID_REQUEST', `from: ${remedy}`)
+  throw apiError(400, 'INVALID_REQUEST', `from: ${remedy}`)
 }
 
 function retryLine(host: ServiceHost): string {

@@ -6,10 +6,10 @@
  */
 import type { TurnBudget } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
-import { isIn, nameOf, restOf, type Span } from '../../../kv/mvcc/keys.ts'
-import type { Version } from '../../../kv/mvcc/view.ts'
+import { isInSpan, type KvSpan, keyNameOf, restOf } from '../../../kv/mvcc/keys.ts'
+import type { KeyVersion } from '../../../kv/mvcc/view.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
-import type { Target } from './target.ts'
+import type { MirrorTarget } from './mirror-target.ts'
 
 /** The memory for keys of the topic. Beyond it, a key that has a tombstone already may get a second one. */
 const KEYS_BYTES_MAX = 16 << 20
@@ -18,11 +18,11 @@ const PAGE_BYTES = 256 << 10
 /** The number of keys that are looked up at the same time. */
 const LOOKUPS = 32
 
-export interface Copy {
+export interface PrefixCopyOptions {
   readonly store: KvStore
-  readonly span: Span
+  readonly span: KvSpan
   readonly revision: number
-  readonly target: Target
+  readonly target: MirrorTarget
   readonly budget: TurnBudget
   readonly signal: AbortSignal
   /** Throws if the mirror must not go on. */
@@ -33,7 +33,7 @@ export interface Copy {
  * Writes the records, which the caller commits, and returns whether the topic had any of the prefix before.
  * Throws COMPACTED if the store forgets the revision.
  */
-export async function copy(task: Copy): Promise<boolean> {
+export async function copyPrefix(task: PrefixCopyOptions): Promise<boolean> {
   const hadRecords = await deleteVanished(task)
   for (let rest = task.span, page = await readPage(task, rest); page.length > 0; ) {
     task.check()
@@ -48,9 +48,9 @@ export async function copy(task: Copy): Promise<boolean> {
 }
 
 /** Reads the first keys of a span. A view stays open only briefly, so a slow topic pins no snapshot. */
-function readPage({ store, revision }: Copy, span: Span): Promise<Version[]> {
+function readPage({ store, revision }: PrefixCopyOptions, span: KvSpan): Promise<KeyVersion[]> {
   return store.read(revision, async view => {
-    const page: Version[] = []
+    const page: KeyVersion[] = []
     let bytes = 0
     for await (const versions of view.scan(span)) {
       page.push(...versions)
@@ -61,7 +61,7 @@ function readPage({ store, revision }: Copy, span: Span): Promise<Version[]> {
   })
 }
 
-async function deleteVanished(task: Copy): Promise<boolean> {
+async function deleteVanished(task: PrefixCopyOptions): Promise<boolean> {
   /** The keys whose last record has a value, each as its partition, a space and its name. */
   const live = new Set<string>()
   let bytes = 0
@@ -72,9 +72,9 @@ async function deleteVanished(task: Copy): Promise<boolean> {
   try {
     for await (const { partition, records } of reader.batches()) {
       for (const { key, value } of records) {
-        if (!key || !isIn(key, task.span)) continue
+        if (!key || !isInSpan(key, task.span)) continue
         hadRecords = true
-        const [entry, before] = [`${partition} ${nameOf(key)}`, live.size]
+        const [entry, before] = [`${partition} ${keyNameOf(key)}`, live.size]
         if (value) live.add(entry)
         else live.delete(entry)
         bytes += (live.size - before) * (key.length + KEY_OVERHEAD_BYTES)
@@ -93,7 +93,7 @@ async function deleteVanished(task: Copy): Promise<boolean> {
   return hadRecords
 }
 
-async function deleteUnlessStored(task: Copy, live: ReadonlySet<string>): Promise<void> {
+async function deleteUnlessStored(task: PrefixCopyOptions, live: ReadonlySet<string>): Promise<void> {
   const { store, revision, target } = task
   const entries = [...live]
   for (let at = 0; at < entries.length; at += LOOKUPS) {

@@ -1,6 +1,6 @@
 /** Says what a mirror is: what a client sends, what `__push_state` stores, and what the API returns. */
 import * as v from 'valibot'
-import type { Span } from '../../../kv/mvcc/keys.ts'
+import type { KvSpan } from '../../../kv/mvcc/keys.ts'
 import { ALL_KEYS } from '../../../kv/mvcc/spans.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { topicName } from '../../api/input.ts'
@@ -49,10 +49,10 @@ export interface MirrorDefinition extends v.InferOutput<typeof MirrorRequest> {
 }
 
 /** Returns the group with the checkpoint of a mirror. Its transactional id is the same text. */
-export function groupOf(name: string): string {
+export function mirrorGroupOf(name: string): string {
   return `mirror.${name}`
 }
 
-export function spanOfMirror({ prefix }: MirrorDefinition): Span {
+export function spanOfMirror({ prefix }: MirrorDefinition): KvSpan {
   return prefix === '' ? ALL_KEYS : prefixRange(Buffer.from(prefix))
 }

@@ -1,14 +1,20 @@
 /** The routes for mirrors. The rights on the group `mirror.NAME` say who may see or delete one. */
 import * as v from 'valibot'
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import { onGroup } from '../../api/rights.ts'
-import { json } from '../../router.ts'
+import { jsonResponse } from '../../router.ts'
 import type { Caller } from '../../service.ts'
 import { route } from '../core/route.ts'
-import { workerCall, workerList } from '../state/owner-calls.ts'
-import { DescribedMirror, groupOf, type MirrorDefinition, MirrorName, MirrorRequest } from './definition.ts'
+import { workerCall, workerList } from '../state/worker-calls.ts'
+import {
+  DescribedMirror,
+  type MirrorDefinition,
+  MirrorName,
+  MirrorRequest,
+  mirrorGroupOf,
+} from './definition.ts'
 import { holdHistory, mirrorKind } from './mirrors.ts'
-import { storeUserOf } from './rights.ts'
+import { kvUserOf } from './rights.ts'
 
 const put = workerCall(mirrorKind, 'put', { access: 'create' }, (one, wanted: Omit<MirrorDefinition, 'id'>) =>
   one.put(wanted),
@@ -31,13 +37,13 @@ export const mirrorRoutes = {
       201: { description: 'The new mirror.', schema: DescribedMirror },
     },
     // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
-    right: ({ name }) => [onGroup(groupOf(name), Operation.READ)],
+    right: ({ name }) => [onGroup(mirrorGroupOf(name), AclOperation.READ)],
     async serve({ name }, call, request) {
-      const storeUser = await storeUserOf(call)
+      const storeUser = await kvUserOf(call)
       const storeUserId = storeUser && call.host.userIdOf(storeUser)
       const wanted = { ...request, name, creator: call.principal as Caller, storeUser, storeUserId }
       const { isNew, mirror } = await put.call(call.bus, name, wanted)
-      return json(isNew ? 201 : 200, mirror)
+      return jsonResponse(isNew ? 201 : 200, mirror)
     },
   }),
 
@@ -50,9 +56,9 @@ export const mirrorRoutes = {
     right: 'filtered',
     async serve(_, { bus, host, principal }) {
       const mirrors = (await listMirrors.call(bus, {})).filter(({ name }) =>
-        host.allows(principal, onGroup(groupOf(name))),
+        host.allows(principal, onGroup(mirrorGroupOf(name))),
       )
-      return json(200, { mirrors: mirrors.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+      return jsonResponse(200, { mirrors: mirrors.sort((a, b) => (a.name < b.name ? -1 : 1)) })
     },
   }),
 
@@ -60,9 +66,9 @@ export const mirrorRoutes = {
     summary: 'Says how far a mirror has come, or why it fails.',
     input: Named,
     responses: { 200: { description: 'The mirror.', schema: DescribedMirror } },
-    right: ({ name }) => [onGroup(groupOf(name))],
+    right: ({ name }) => [onGroup(mirrorGroupOf(name))],
     async serve({ name }, call) {
-      return json(200, await describe.call(call.bus, name, {}))
+      return jsonResponse(200, await describe.call(call.bus, name, {}))
     },
   }),
 
@@ -70,7 +76,7 @@ export const mirrorRoutes = {
     summary: 'Stops a mirror. Its topic stays.',
     input: Named,
     responses: { 204: { description: 'The mirror writes no more.' } },
-    right: ({ name }) => [onGroup(groupOf(name), Operation.DELETE)],
+    right: ({ name }) => [onGroup(mirrorGroupOf(name), AclOperation.DELETE)],
     async serve({ name }, call) {
       await remove.call(call.bus, name, {})
       return { status: 204 }

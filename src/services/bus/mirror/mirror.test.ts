@@ -3,38 +3,42 @@
  */
 import { expect, test } from 'vitest'
 import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
-import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
-import type { SceneOptions } from '../../../../test/support/fixtures/console-fixture.ts'
+import { type BusClient, BusFixture } from '../../../../test/support/fixtures/bus-fixture.ts'
+import type { ConsoleFixtureOptions } from '../../../../test/support/fixtures/console-fixture.ts'
 import { basicLogin } from '../../../../test/support/fixtures/console-users.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
-import { Place, requireOffsets } from '../../../client/offsets.ts'
-import { Reader } from '../../../client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../../client/offsets.ts'
+import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
 import { deleteTopics, growTopics } from '../../../client/topics.ts'
 import { PermissionKind } from '../../../kv/access/key-rights.ts'
 import { PutRequest, RequestOp } from '../../../kv/messages.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { eventOf } from '../events/cloud-event.ts'
+import { cloudEventOf } from '../events/cloud-event.ts'
 import type { DescribedMirror } from './definition.ts'
-import { Target } from './target.ts'
+import { MirrorTarget } from './mirror-target.ts'
 
 const PATH = '/events/v1/mirrors/m'
 const MIRROR = { prefix: 'app/', topic: 'keys' }
 const bytes = (text: string) => Buffer.from(text)
 
-function play(story: (scene: BusScene, store: KvStore) => Promise<void>, options: SceneOptions = {}) {
+function play(
+  story: (fixture: BusFixture, store: KvStore) => Promise<void>,
+  options: ConsoleFixtureOptions = {},
+) {
   const settings = {
     'loggerhead.kv.listeners': 'http://:2379',
     'offsets.topic.num.partitions': 1,
     'transaction.state.log.num.partitions': 1,
     ...options.settings,
   }
-  return BusScene.play(async scene => story(scene, await storeOf(scene, 1)), { ...options, settings })
+  return BusFixture.play(async fixture => story(fixture, await storeOf(fixture, 1)), { ...options, settings })
 }
 
-const storeOf = (scene: BusScene, nodeId: number) => scene.cluster.brokers.get(nodeId)!.context.store.open()
+const storeOf = (fixture: BusFixture, nodeId: number) =>
+  fixture.cluster.brokers.get(nodeId)!.context.store.open()
 const put = (store: KvStore, key: string, value = 'v') => store.put({ key: bytes(key), value: bytes(value) })
 
 async function create(client: BusClient): Promise<DescribedMirror> {
@@ -44,23 +48,23 @@ async function create(client: BusClient): Promise<DescribedMirror> {
 }
 
 /** Waits until the mirror fails, or else until it has reached a revision. Returns its status. */
-async function reach(scene: BusScene, goal: number | 'failing', client: BusClient = scene) {
+async function reach(fixture: BusFixture, goal: number | 'failing', client: BusClient = fixture) {
   for (let round = 0; ; round++) {
     const { status } = (await client.fetch(`GET ${PATH}`)).json as Partial<DescribedMirror>
     if (goal === 'failing' ? status?.state === goal : status && status.revision >= goal) return status!
     expect(round, JSON.stringify(status)).toBeLessThan(200)
-    await scene.cluster.pause(250)
+    await fixture.cluster.pause(250)
   }
 }
 
 /** Returns the committed records of the topic, one partition after another. */
-async function recordsIn({ cluster: { client } }: BusScene) {
+async function recordsIn({ cluster: { client } }: BusFixture) {
   const { partitions } = await client.requireTopic('keys')
   const records = []
   for (const partition of partitions.keys()) {
     const place = { topic: 'keys', partition }
-    const [endOffset] = await requireOffsets(client, [place], Place.END)
-    const reader = new Reader(client, [{ ...place, offset: 0, endOffset: endOffset! }], {
+    const [endOffset] = await requireOffsets(client, [place], OffsetSpec.END)
+    const reader = new PartitionFetcher(client, [{ ...place, offset: 0, endOffset: endOffset! }], {
       isolation: 'read-committed',
     })
     for await (const batch of reader.batches()) records.push(...batch.records)
@@ -68,69 +72,75 @@ async function recordsIn({ cluster: { client } }: BusScene) {
   return records
 }
 
-const changesIn = async (scene: BusScene) =>
-  (await recordsIn(scene)).map(({ key, value }) => (value ? `${key}=${value}` : `${key} deleted`))
+const changesIn = async (fixture: BusFixture) =>
+  (await recordsIn(fixture)).map(({ key, value }) => (value ? `${key}=${value}` : `${key} deleted`))
 
-function warningOf({ cluster }: BusScene) {
+function warningOf({ cluster }: BusFixture) {
   const checks = cluster.brokers.get(1)!.health()
   return checks.find(({ name }) => name === 'mirrors')?.reason
 }
 
-function limitTopic(scene: BusScene, bytes: number) {
+function limitTopic(fixture: BusFixture, bytes: number) {
   const change = { operation: 'set', name: 'max.message.bytes', value: String(bytes) } as const
-  return alterConfigs(scene.cluster.client, { type: 'topic', name: 'keys' }, [change])
+  return alterConfigs(fixture.cluster.client, { type: 'topic', name: 'keys' }, [change])
 }
 
 test('a mirror copies a prefix, and then each change: a delete and an expired lease are tombstones', () =>
-  play(async (scene, store) => {
+  play(async (fixture, store) => {
     for (const key of ['app/a', 'app/a', 'app/b', 'other']) await put(store, key)
-    await create(scene)
-    await reach(scene, store.revision)
-    const { id: lease } = await grantLease(store, scene.cluster.client.random, { ttl: 2 })
+    await create(fixture)
+    await reach(fixture, store.revision)
+    const { id: lease } = await grantLease(store, fixture.cluster.client.random, { ttl: 2 })
     await store.put({ key: bytes('app/c'), lease })
     await store.deleteRange({ key: bytes('app/a') })
     await put(store, 'other')
-    expect(await reach(scene, store.revision + 1)).toEqual({ state: 'following', revision: 9, lag: 0 })
-    await scene.cluster.pause(100)
-    expect(await changesIn(scene)).toEqual(['app/a=v', 'app/b=v', 'app/c=', 'app/a deleted', 'app/c deleted'])
+    expect(await reach(fixture, store.revision + 1)).toEqual({ state: 'following', revision: 9, lag: 0 })
+    await fixture.cluster.pause(100)
+    expect(await changesIn(fixture)).toEqual([
+      'app/a=v',
+      'app/b=v',
+      'app/c=',
+      'app/a deleted',
+      'app/c deleted',
+    ])
     const place = { topic: 'keys', topicId: '', partition: 0 }
-    const events = (await recordsIn(scene)).map(one =>
-      Object.fromEntries(eventOf(place, one, silentLogger).attributes),
+    const events = (await recordsIn(fixture)).map(one =>
+      Object.fromEntries(cloudEventOf(place, one, silentLogger).attributes),
     )
     expect(events[0]).toMatchObject({ type: 'loggerhead.kv.put', revision: '3', createrevision: '2' })
     expect(events[4]).toMatchObject({ type: 'loggerhead.kv.delete', revision: '9', subject: 'app/c' })
-    const metrics = await scene.cluster.brokers.get(1)!.metrics()
+    const metrics = await fixture.cluster.brokers.get(1)!.metrics()
     expect(metrics).toContain('mirror_lag_revisions{mirror="m"} 0')
     expect(metrics).not.toContain('kafka_consumergroup_lag{')
 
-    expect((await scene.fetch(`DELETE ${PATH}`)).status).toBe(204)
+    expect((await fixture.fetch(`DELETE ${PATH}`)).status).toBe(204)
     await put(store, 'app/late')
-    await scene.cluster.pause(500)
-    expect(await changesIn(scene)).toHaveLength(5)
-    expect((await scene.fetch('GET /events/v1/mirrors')).json).toEqual({ mirrors: [] })
+    await fixture.cluster.pause(500)
+    expect(await changesIn(fixture)).toHaveLength(5)
+    expect((await fixture.fetch('GET /events/v1/mirrors')).json).toEqual({ mirrors: [] })
   }))
 
 test('each change is in the topic once, although the owner loses its power amid writes to two regions', () =>
   play(
-    async scene => {
-      const { broker: owner } = await create(scene)
+    async fixture => {
+      const { broker: owner } = await create(fixture)
       const survivor = (owner % 3) + 1
-      const store = await storeOf(scene, survivor)
+      const store = await storeOf(fixture, survivor)
       await put(store, 'app/0')
-      await reach(scene, store.revision)
+      await reach(fixture, store.revision)
       await store.regions.split(bytes('app/5'))
       const expected = ['app/0=v']
       for (let index = 0; index < 12; index++) {
         await put(store, `app/${index % 10}`, String(index))
         expected.push(`app/${index % 10}=${index}`)
       }
-      scene.cluster.hosts.get(owner)!.cutPower()
-      await scene.cluster.pause(4_000)
+      fixture.cluster.hosts.get(owner)!.cutPower()
+      await fixture.cluster.pause(4_000)
       await put(store, 'app/9', 'last')
-      await reach(scene, store.revision, scene.on(survivor))
-      await scene.cluster.start(owner)
-      await scene.cluster.pause(1_000)
-      expect(await changesIn(scene)).toEqual([...expected, 'app/9=last'])
+      await reach(fixture, store.revision, fixture.on(survivor))
+      await fixture.cluster.start(owner)
+      await fixture.cluster.pause(1_000)
+      expect(await changesIn(fixture)).toEqual([...expected, 'app/9=last'])
     },
     { brokers: 3, settings: { 'default.replication.factor': 3 } },
   ))
@@ -141,25 +151,26 @@ test.each([
   ['EndTxn', 'after'],
 ] as const)('each change is in the topic once, although %s fails %s it takes effect', (api, when) =>
   play(
-    async (scene, store) => {
-      await create(scene)
-      await reach(scene, store.revision)
+    async (fixture, store) => {
+      await create(fixture)
+      await reach(fixture, store.revision)
       const effect = { kind: 'error', error: 'UNKNOWN_SERVER_ERROR' } as const
-      await scene.console.call('POST /faults', { api, effect, options: { when, times: 1 } })
+      await fixture.console.call('POST /faults', { api, effect, options: { when, times: 1 } })
       for (const key of ['app/a', 'app/b']) await put(store, key)
-      await reach(scene, store.revision)
-      expect((await scene.console.call('GET /faults', {})).faults).toMatchObject([{ hits: 1 }])
-      expect(await changesIn(scene)).toEqual(['app/a=v', 'app/b=v'])
+      await reach(fixture, store.revision)
+      expect((await fixture.console.call('GET /faults', {})).faults).toMatchObject([{ hits: 1 }])
+      expect(await changesIn(fixture)).toEqual(['app/a=v', 'app/b=v'])
     },
     { settings: { 'loggerhead.dev': true } },
   ),
 )
 
 test('an owner that was replaced can commit nothing', () =>
-  play(async scene => {
-    await scene.console.createTopic('keys')
+  play(async fixture => {
+    await fixture.console.createTopic('keys')
     const creator = { user: 'ANONYMOUS', host: '', proof: 'none' } as const
-    const open = () => Target.open(scene.cluster.client, { ...MIRROR, name: 'm', id: '1', creator }, 60_000)
+    const open = () =>
+      MirrorTarget.open(fixture.cluster.client, { ...MIRROR, name: 'm', id: '1', creator }, 60_000)
     const old = await open()
     await old.delete(bytes('app/a'), 2)
     await old.commit(2, '')
@@ -168,44 +179,44 @@ test('an owner that was replaced can commit nothing', () =>
     await expect(old.commit(3, '')).rejects.toMatchObject({
       error: expect.stringMatching(/PRODUCER_(FENCED|EPOCH)/),
     })
-    expect(await changesIn(scene)).toEqual(['app/a deleted'])
+    expect(await changesIn(fixture)).toEqual(['app/a deleted'])
   }))
 
 test('a value that is too large stops the mirror before its revision, until the topic allows it', () =>
-  play(async (scene, store) => {
-    await create(scene)
-    await reach(scene, store.revision)
-    await limitTopic(scene, 1_000)
+  play(async (fixture, store) => {
+    await create(fixture)
+    await reach(fixture, store.revision)
+    await limitTopic(fixture, 1_000)
     const puts = Object.entries({ 'app/a': 'v', 'app/b': 'x'.repeat(2_000) }).map(([key, value]) =>
       completeMessage(RequestOp, {
         put: completeMessage(PutRequest, { key: bytes(key), value: bytes(value) }),
       }),
     )
     await store.transact({ success: puts })
-    const { reason, lag } = await reach(scene, 'failing')
+    const { reason, lag } = await reach(fixture, 'failing')
     expect([reason, lag]).toEqual([expect.stringMatching(/revision 2 .* 2005 bytes: raise max.message/), 1])
-    await scene.cluster.pause(1_000)
-    expect(await changesIn(scene)).toEqual([])
-    await limitTopic(scene, 10_000)
-    await reach(scene, 2)
-    expect(await changesIn(scene)).toHaveLength(2)
+    await fixture.cluster.pause(1_000)
+    expect(await changesIn(fixture)).toEqual([])
+    await limitTopic(fixture, 10_000)
+    await reach(fixture, 2)
+    expect(await changesIn(fixture)).toHaveLength(2)
   }))
 
 test('automatic compaction waits for a mirror for a time. Then it copies again, and deletes vanished keys', () =>
   play(
-    async (scene, store) => {
+    async (fixture, store) => {
       for (const key of ['app/kept', 'app/vanished', 'app/gone']) await put(store, key)
-      await create(scene)
-      await reach(scene, store.revision)
+      await create(fixture)
+      await reach(fixture, store.revision)
       await store.deleteRange({ key: bytes('app/gone') })
-      await reach(scene, store.revision)
-      await limitTopic(scene, 1_000)
+      await reach(fixture, store.revision)
+      await limitTopic(fixture, 1_000)
       await put(store, 'app/large', 'x'.repeat(2_000))
       await store.deleteRange({ key: bytes('app/large'), rangeEnd: bytes('app/z') })
-      await scene.cluster.pause(9_000)
+      await fixture.cluster.pause(9_000)
       expect(store.compactedRevision).toBeLessThanOrEqual(5)
-      await reach(scene, 7)
-      expect((await changesIn(scene)).slice(3)).toEqual([
+      await reach(fixture, 7)
+      expect((await changesIn(fixture)).slice(3)).toEqual([
         'app/gone deleted',
         'app/vanished deleted',
         'app/kept=v',
@@ -215,78 +226,78 @@ test('automatic compaction waits for a mirror for a time. Then it copies again, 
   ))
 
 test('a mirror that was stopped during a restore copies again, although the store has kept its revision', () =>
-  play(async (scene, store) => {
+  play(async (fixture, store) => {
     await put(store, 'app/old')
-    await create(scene)
-    await reach(scene, 2)
-    await limitTopic(scene, 1_000)
+    await create(fixture)
+    await reach(fixture, 2)
+    await limitTopic(fixture, 1_000)
     await put(store, 'app/large', 'x'.repeat(2_000))
-    await reach(scene, 'failing')
-    await scene.cluster.pause(2_000)
+    await reach(fixture, 'failing')
+    await fixture.cluster.pause(2_000)
     const kv = { key: bytes('app/new'), value: bytes('v'), createRevision: 2, modRevision: 2, version: 1 }
     await store.propose({ restore: { replaces: true, revision: 2, changes: [{ kv }] } })
     await put(store, 'app/next')
-    await reach(scene, 3)
-    expect(await changesIn(scene)).toEqual(['app/old=v', 'app/old deleted', 'app/new=v', 'app/next=v'])
-    expect(warningOf(scene)).toContain('after revision 2')
+    await reach(fixture, 3)
+    expect(await changesIn(fixture)).toEqual(['app/old=v', 'app/old deleted', 'app/new=v', 'app/next=v'])
+    expect(warningOf(fixture)).toContain('after revision 2')
   }))
 
 test('health warns if a mirror without a checkpoint finds an earlier copy in its topic', () =>
-  play(async (scene, store) => {
+  play(async (fixture, store) => {
     await put(store, 'app/a')
-    await create(scene)
-    await reach(scene, 2)
-    expect(warningOf(scene)).toBeUndefined()
-    await scene.fetch(`DELETE ${PATH}`)
+    await create(fixture)
+    await reach(fixture, 2)
+    expect(warningOf(fixture)).toBeUndefined()
+    await fixture.fetch(`DELETE ${PATH}`)
     for (const value of ['missed', 'last']) await put(store, 'app/a', value)
-    await create(scene)
-    await reach(scene, 4)
-    expect(warningOf(scene)).toContain('has no checkpoint')
+    await create(fixture)
+    await reach(fixture, 4)
+    expect(warningOf(fixture)).toContain('has no checkpoint')
   }))
 
 test('the checkpoint outlasts the retention of offsets, and keys keep their partition when the topic grows', () =>
   play(
-    async (scene, store) => {
+    async (fixture, store) => {
       await put(store, 'app/b')
-      await create(scene)
-      await reach(scene, store.revision)
-      await growTopics(scene.cluster.client, new Map([['keys', 7]]))
-      await scene.cluster.pause(80_000)
-      await create(scene)
+      await create(fixture)
+      await reach(fixture, store.revision)
+      await growTopics(fixture.cluster.client, new Map([['keys', 7]]))
+      await fixture.cluster.pause(80_000)
+      await create(fixture)
       for (const key of ['app/b', 'app/a', 'app/c']) await put(store, key, 'new')
-      await reach(scene, store.revision)
-      expect(await changesIn(scene)).toEqual(['app/b=v', 'app/b=new', 'app/a=new', 'app/c=new'])
+      await reach(fixture, store.revision)
+      expect(await changesIn(fixture)).toEqual(['app/b=v', 'app/b=new', 'app/a=new', 'app/c=new'])
     },
     { settings: { 'offsets.retention.minutes': 1, 'offsets.retention.check.interval.ms': 5_000 } },
   ))
 
 test('a mirror waits while its topic is deleted, and fills a new one', () =>
-  play(async (scene, store) => {
+  play(async (fixture, store) => {
     await put(store, 'app/a')
-    await create(scene)
-    await reach(scene, store.revision)
-    await deleteTopics(scene.cluster.client, ['keys'])
-    await scene.cluster.pause(6_000)
-    expect((await reach(scene, 'failing')).reason).toBe('there is no topic keys: create it first')
-    await create(scene)
-    await reach(scene, store.revision)
-    expect(await changesIn(scene)).toEqual(['app/a=v'])
+    await create(fixture)
+    await reach(fixture, store.revision)
+    await deleteTopics(fixture.cluster.client, ['keys'])
+    await fixture.cluster.pause(6_000)
+    expect((await reach(fixture, 'failing')).reason).toBe('there is no topic keys: create it first')
+    await create(fixture)
+    await reach(fixture, store.revision)
+    expect(await changesIn(fixture)).toEqual(['app/a=v'])
   }))
 
 test('a mirror needs a compacted topic, a free name, and room', () =>
   play(
-    async scene => {
+    async fixture => {
       const refusalOf = async (path: string, topic: string) =>
-        (await scene.fetch(`PUT ${path}`, { ...MIRROR, topic })).json.message
-      await scene.console.createTopic('plain')
+        (await fixture.fetch(`PUT ${path}`, { ...MIRROR, topic })).json.message
+      await fixture.console.createTopic('plain')
       expect(await refusalOf(PATH, 'plain')).toBe('topic: plain has cleanup.policy=delete, and needs compact')
       expect(await refusalOf(PATH, '__kv')).toContain('needs the right READ on the topic __kv')
-      await scene.console.createTopic('__consumer_offsets')
+      await fixture.console.createTopic('__consumer_offsets')
       expect(await refusalOf(PATH, '__consumer_offsets')).toBe('topic: __consumer_offsets is internal')
-      await create(scene)
+      await create(fixture)
       expect(await refusalOf(PATH, 'other')).toContain('delete it first')
       expect(await refusalOf(`${PATH}2`, 'other')).toContain('loggerhead.events.mirrors.max')
-      const broker = scene.cluster.brokers.get(1)!
+      const broker = fixture.cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.events.mirrors.max')).toBe(1)
     },
     { settings: { 'loggerhead.events.mirrors.max': 1 } },
@@ -294,20 +305,20 @@ test('a mirror needs a compacted topic, a free name, and room', () =>
 
 test('the creator needs rights on the topic, and others see the mirror only with a right on its group', () =>
   play(
-    async scene => {
-      const { status, json } = await scene.as('ann').fetch(`PUT ${PATH}`, MIRROR)
+    async fixture => {
+      const { status, json } = await fixture.as('ann').fetch(`PUT ${PATH}`, MIRROR)
       expect([status, json.message]).toEqual([403, 'the user ann needs the right WRITE on the topic keys'])
-      await create(scene)
-      expect((await scene.as('ann').fetch(`DELETE ${PATH}`)).status).toBe(403)
-      expect((await scene.as('eve').fetch(`GET ${PATH}`)).status).toBe(403)
-      expect((await scene.as('eve').fetch('GET /events/v1/mirrors')).json.mirrors).toEqual([])
+      await create(fixture)
+      expect((await fixture.as('ann').fetch(`DELETE ${PATH}`)).status).toBe(403)
+      expect((await fixture.as('eve').fetch(`GET ${PATH}`)).status).toBe(403)
+      expect((await fixture.as('eve').fetch('GET /events/v1/mirrors')).json.mirrors).toEqual([])
     },
     { users: { ann: ['READ GROUP mirror.m'], eve: [] } },
   ))
 
 test('a mirror reads only what its creator may read in the store, and stops when that right is taken away', () =>
-  play(async (scene, store) => {
-    const { accounts } = (await scene.cluster.brokers.get(1)!.context.store.node()).authorizer
+  play(async (fixture, store) => {
+    const { accounts } = (await fixture.cluster.brokers.get(1)!.context.store.node()).authorizer
     const credentials = await accounts.credentialsOf('secret')
     const readable = { role: 'app', kind: PermissionKind.READ, key: bytes('app/'), rangeEnd: bytes('app0') }
     for (const command of [
@@ -321,7 +332,7 @@ test('a mirror reads only what its creator may read in the store, and stops when
       await accounts.change(command, undefined)
     const tryWith = async (password: string, prefix: string) =>
       (
-        await scene.fetch(
+        await fixture.fetch(
           `PUT ${PATH}`,
           { ...MIRROR, prefix },
           { authorization: basicLogin('ann', password) },
@@ -331,15 +342,15 @@ test('a mirror reads only what its creator may read in the store, and stops when
     expect((await tryWith('secret', 'app')).error).toBe('PERMISSION_DENIED')
     await put(store, 'app/public')
     await tryWith('secret', 'app/')
-    await reach(scene, store.revision)
+    await reach(fixture, store.revision)
     await accounts.change({ revokeRole: { user: 'ann', role: 'app' } }, 'root')
     await put(store, 'app/secret')
-    expect((await reach(scene, 'failing')).reason).toContain('ann needs a role')
-    const { client } = scene.cluster
+    expect((await reach(fixture, 'failing')).reason).toContain('ann needs a role')
+    const { client } = fixture.cluster
     const [end] = await requireOffsets(
       client,
       [{ topic: (await client.requireTopic('keys')).name, partition: 0 }],
-      Place.END,
+      OffsetSpec.END,
     )
     // A record and its marker: not even an aborted record has the secret.
     expect(end).toBe(2)

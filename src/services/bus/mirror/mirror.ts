@@ -21,12 +21,12 @@ import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
 import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
-import { failureOf } from '../../api/failure.ts'
+import { apiFailureOf } from '../../api/failure.ts'
 import type { Bus } from '../core/context.ts'
-import { copy } from './copy.ts'
+import { copyPrefix } from './copy.ts'
 import { type MirrorDefinition, type MirrorStatus, spanOfMirror } from './definition.ts'
+import { MirrorTarget } from './mirror-target.ts'
 import { requireMirrorRights } from './rights.ts'
-import { Target } from './target.ts'
 
 /** The time after which a mirror without changes commits how far the store has come. */
 const ROUND_MS = 5_000
@@ -80,7 +80,7 @@ export class Mirror {
         await this.#attempt()
       } catch (error) {
         if (this.#stop.signal.aborted || this.#bus.signal.aborted) return
-        const { message } = failureOf(error, host)
+        const { message } = apiFailureOf(error, host)
         this.#reason = message
         const fields = { event: 'mirror-failed', mirror: name, error: message }
         host.logger.limited(`mirror ${name}`, fields, `the mirror ${name} fails, and tries again: ${message}`)
@@ -104,10 +104,14 @@ export class Mirror {
     // A broker that stops does not wait for retries. The next owner aborts the transaction.
     const close = () => void client.close()
     const stopListening = onAbort(signal, close)
-    let target: Target | undefined
+    let target: MirrorTarget | undefined
     try {
       check()
-      target = await Target.open(client, this.definition, host.settings.value('transaction.max.timeout.ms'))
+      target = await MirrorTarget.open(
+        client,
+        this.definition,
+        host.settings.value('transaction.max.timeout.ms'),
+      )
       this.#revision = this.heldRevision = target.revision
       await store.whenCurrent()
       this.#timeline = target.timeline ?? this.#timelineOf(store)
@@ -126,7 +130,7 @@ export class Mirror {
     }
   }
 
-  async #copy(store: KvStore, target: Target, check: () => void): Promise<void> {
+  async #copy(store: KvStore, target: MirrorTarget, check: () => void): Promise<void> {
     const { logger, turnBudget: budget } = this.#bus.host
     const { name } = this.definition
     const fields = { event: 'mirror-copied-again', mirror: name, revision: target.revision }
@@ -138,14 +142,22 @@ export class Mirror {
     this.heldRevision = revision
     this.#timeline = this.#timelineOf(store)
     const span = spanOfMirror(this.definition)
-    const hadRecords = await copy({ store, span, revision, target, budget, signal: this.#stop.signal, check })
+    const hadRecords = await copyPrefix({
+      store,
+      span,
+      revision,
+      target,
+      budget,
+      signal: this.#stop.signal,
+      check,
+    })
     if (hadRecords && target.revision === 0)
       warn('an earlier copy has no checkpoint, so changes may be missing')
     await this.#commit(target, revision, check)
   }
 
   /** Ends only with an error. */
-  async #follow(store: KvStore, target: Target, check: () => void): Promise<void> {
+  async #follow(store: KvStore, target: MirrorTarget, check: () => void): Promise<void> {
     const { clock, settings } = this.#bus.host
     const span = spanOfMirror(this.definition)
     // A restore ends only the watches that are open.
@@ -170,7 +182,12 @@ export class Mirror {
   }
 
   /** Waits for changes, for one round at most, and writes them. Returns the revision that they reach. */
-  async #writeNext(store: KvStore, watcher: Watcher, target: Target, check: () => void): Promise<number> {
+  async #writeNext(
+    store: KvStore,
+    watcher: Watcher,
+    target: MirrorTarget,
+    check: () => void,
+  ): Promise<number> {
     this.#idle = watcher
     if (!watcher.hasNews(Infinity)) await this.#sleep(ROUND_MS)
     this.#stop.signal.throwIfAborted()
@@ -184,7 +201,7 @@ export class Mirror {
     return changes?.revision ?? target.revision
   }
 
-  async #write(events: readonly KvEvent[], target: Target, check: () => void): Promise<void> {
+  async #write(events: readonly KvEvent[], target: MirrorTarget, check: () => void): Promise<void> {
     check()
     for (const { type, kv } of events) {
       await (type === EventType.DELETE ? target.delete(kv.key, kv.modRevision) : target.put(kv))
@@ -192,7 +209,7 @@ export class Mirror {
     }
   }
 
-  async #commit(target: Target, revision: number, check: () => void): Promise<void> {
+  async #commit(target: MirrorTarget, revision: number, check: () => void): Promise<void> {
     check()
     await target.commit(revision, this.#timeline)
     this.#revision = this.heldRevision = revision

@@ -8,21 +8,21 @@
 import type { Timer } from '../../../base/clock.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { createTopics, settle } from '../../../client/topics.ts'
+import { createTopics, waitForMetadata } from '../../../client/topics.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { newUuid } from '../../../protocol/uuid.ts'
 import { ownerOf } from '../../../security/authorizer.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
-import { type Bus, type Host, withClient } from '../core/context.ts'
-import { callBroker, remote } from '../core/remote.ts'
-import { Owners, type Worker, type WorkerKind } from '../state/owner.ts'
-import { notFound } from '../state/owner-calls.ts'
-import type { Store } from '../state/store.ts'
+import { type Bus, type BusHost, withPrincipalClient } from '../core/context.ts'
+import { callBroker, remoteMethod } from '../core/remote.ts'
+import { notFound } from '../state/worker-calls.ts'
+import type { WorkerState } from '../state/worker-state.ts'
+import { type BusWorker, type WorkerKind, WorkerSupervisors } from '../state/worker-supervisor.ts'
 import type { DescribedMirror, MirrorDefinition } from './definition.ts'
 import { Mirror } from './mirror.ts'
+import { settingOf } from './mirror-target.ts'
 import { requireMirrorRights } from './rights.ts'
-import { settingOf } from './target.ts'
 
 const MIRRORS_MAX = 'loggerhead.events.mirrors.max'
 const ITEM = 'definition'
@@ -38,13 +38,13 @@ export const mirrorKind: WorkerKind<MirrorWorker> = {
 }
 
 /** One name. It runs a mirror if it has a definition. */
-class MirrorWorker implements Worker {
+class MirrorWorker implements BusWorker {
   mirror: Mirror | undefined
   readonly #bus: Bus
-  readonly #store: Store
+  readonly #store: WorkerState
   #isStopped = false
 
-  constructor(bus: Bus, store: Store) {
+  constructor(bus: Bus, store: WorkerState) {
     this.#bus = bus
     this.#store = store
     this.#start()
@@ -65,10 +65,10 @@ class MirrorWorker implements Worker {
     requireMirrorRights(definition, host, (await host.kv()).authorizer)
     if (present && (present.prefix !== wanted.prefix || present.topic !== wanted.topic)) {
       const message = `the mirror ${wanted.name} exists with another prefix or topic: delete it first`
-      throw refusal(409, 'MIRROR_EXISTS', message)
+      throw apiError(409, 'MIRROR_EXISTS', message)
     }
     if (!present) this.#bus.part(Mirrors).requireRoom(wanted.creator.user)
-    await withClient(host, wanted.creator, client => prepareTopic(host, client, wanted.topic))
+    await withPrincipalClient(host, wanted.creator, client => prepareTopic(host, client, wanted.topic))
     await this.#store.write([{ item: ITEM, fields: definition }])
     await this.mirror?.stop()
     this.#start()
@@ -100,9 +100,9 @@ class MirrorWorker implements Worker {
 }
 
 /** Creates the topic with the creator's rights. Refuses an existing one that would forget keys. */
-async function prepareTopic(host: Host, client: KafkaClient, topic: string): Promise<void> {
+async function prepareTopic(host: BusHost, client: KafkaClient, topic: string): Promise<void> {
   const [known] = await client.refresh([topic])
-  if (known?.isInternal) throw refusal(400, 'INVALID_REQUEST', `topic: ${topic} is internal`)
+  if (known?.isInternal) throw apiError(400, 'INVALID_REQUEST', `topic: ${topic} is internal`)
   if (known?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
     const bytesMax = Math.min(host.settings.value('loggerhead.kv.request.max.bytes') + HEADER_BYTES, 2 ** 30)
     const configs = new Map([
@@ -115,15 +115,15 @@ async function prepareTopic(host: Host, client: KafkaClient, topic: string): Pro
       ])
       if (created!.error) throw created!.error
     })
-    await settle(client, [topic], ({ errorCode }) => errorCode === ErrorCode.NONE)
+    await waitForMetadata(client, [topic], ({ errorCode }) => errorCode === ErrorCode.NONE)
     return
   }
   const policy = await settingOf(client, topic, 'cleanup.policy')
   if (policy !== undefined && policy !== 'compact')
-    throw refusal(400, 'INVALID_REQUEST', `topic: ${topic} has cleanup.policy=${policy}, and needs compact`)
+    throw apiError(400, 'INVALID_REQUEST', `topic: ${topic} has cleanup.policy=${policy}, and needs compact`)
 }
 
-export const holdHistory = remote(
+export const holdHistory = remoteMethod(
   'holdHistory',
   async (hold: { owner: number; revision: number }, { host }) => {
     const { holds } = await host.kv()
@@ -154,9 +154,9 @@ export class Mirrors {
     const max = host.settings.value(MIRRORS_MAX)
     const holders = this.#all.map(({ definition }) => definition.creator.user)
     if (hasRoomAmong(holders, ownerOf(user), max)) return
-    host.noteLimit(MIRRORS_MAX)
+    host.recordLimitHit(MIRRORS_MAX)
     const problem = `broker ${host.membership.nodeId} runs too many mirrors`
-    throw refusal(409, 'TOO_MANY_MIRRORS', limitText(problem, MIRRORS_MAX, max, 'delete one'))
+    throw apiError(409, 'TOO_MANY_MIRRORS', limitText(problem, MIRRORS_MAX, max, 'delete one'))
   }
 
   holdLater(delayMs: number): void {
@@ -168,7 +168,7 @@ export class Mirrors {
   }
 
   get #all(): Mirror[] {
-    const workers = this.#bus.signal.aborted ? [] : this.#bus.part(Owners).workersOf(mirrorKind)
+    const workers = this.#bus.signal.aborted ? [] : this.#bus.part(WorkerSupervisors).workersOf(mirrorKind)
     return workers.flatMap(({ mirror }) => mirror ?? [])
   }
 

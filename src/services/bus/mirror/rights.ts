@@ -7,16 +7,16 @@ import { CLIENT_HOST } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { contains } from '../../../kv/mvcc/spans.ts'
-import { Operation, ResourceType } from '../../../security/acl.ts'
-import { refusal } from '../../api/failure.ts'
+import { AclOperation, ResourceType } from '../../../security/acl.ts'
+import { apiError } from '../../api/failure.ts'
 import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
 import type { Caller } from '../../service.ts'
-import type { Host } from '../core/context.ts'
-import type { Call } from '../core/route.ts'
-import { groupOf, type MirrorDefinition, spanOfMirror } from './definition.ts'
+import type { BusHost } from '../core/context.ts'
+import type { BusCall } from '../core/route.ts'
+import { type MirrorDefinition, mirrorGroupOf, spanOfMirror } from './definition.ts'
 
 /** Returns the user of the store as whom a caller has logged in, with a password or a token of the store. */
-export async function storeUserOf({ host, principal, request }: Call): Promise<string | undefined> {
+export async function kvUserOf({ host, principal, request }: BusCall): Promise<string | undefined> {
   host.requireReach('kv', principal)
   const { authorizer } = await host.kv()
   const token = request.header('token')
@@ -33,16 +33,16 @@ export async function storeUserOf({ host, principal, request }: Call): Promise<s
 }
 
 /** Throws a refusal that names the first right which the creator lacks. */
-export function requireMirrorRights(mirror: MirrorDefinition, host: Host, authorizer: KvAuthorizer): void {
+export function requireMirrorRights(mirror: MirrorDefinition, host: BusHost, authorizer: KvAuthorizer): void {
   const { name, topic, creator: principal, storeUser, storeUserId = '' } = mirror
   if (!host.canLogIn(principal))
-    throw refusal(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
-  const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: groupOf(name) }
+    throw apiError(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
+  const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: mirrorGroupOf(name) }
   const rights = [
-    onTopic(topic, Operation.WRITE),
-    onTopic(topic, Operation.READ),
-    onGroup(groupOf(name), Operation.READ),
-    { operation: Operation.WRITE, resource: transactions },
+    onTopic(topic, AclOperation.WRITE),
+    onTopic(topic, AclOperation.READ),
+    onGroup(mirrorGroupOf(name), AclOperation.READ),
+    { operation: AclOperation.WRITE, resource: transactions },
   ]
   requireRights(rights, { host, principal })
   host.requireReach('kv', principal)
@@ -50,7 +50,7 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: Host, author
     return
   if (storeUser === undefined || host.userIdOf(storeUser) !== storeUserId) {
     const message = 'the key-value store demands a login: create the mirror as one of its users'
-    throw refusal(403, 'STORE_LOGIN_REQUIRED', message)
+    throw apiError(403, 'STORE_LOGIN_REQUIRED', message)
   }
   if (
     !authorizer
@@ -58,6 +58,6 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: Host, author
       .readable.some(span => contains(span, spanOfMirror(mirror)))
   ) {
     const message = `in the key-value store, ${storeUser} needs a role that may read the whole prefix`
-    throw refusal(403, 'PERMISSION_DENIED', message)
+    throw apiError(403, 'PERMISSION_DENIED', message)
   }
 }

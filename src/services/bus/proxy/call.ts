@@ -7,49 +7,49 @@
 import type { HttpError, HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
 import type { Principal } from '../../../security/authorizer.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
 import type { RouteRight } from '../../api/route.ts'
 import type { RouteMatch } from '../../router.ts'
-import type { Bus, Host } from '../core/context.ts'
+import type { Bus, BusHost } from '../core/context.ts'
 
-export interface Call {
+export interface ProxyCall {
   readonly bus: Bus
   readonly principal: Principal
   readonly request: HttpRequest
   readonly parameters: RouteMatch['parameters']
 }
 
-export type Handler = (call: Call) => Promise<HttpResponse>
+export type ProxyHandler = (call: ProxyCall) => Promise<HttpResponse>
 
 export interface ProxyRoute {
-  readonly right: Exclude<RouteRight<Call['parameters']>, 'public'>
-  readonly serve: Handler
+  readonly right: Exclude<RouteRight<ProxyCall['parameters']>, 'public'>
+  readonly serve: ProxyHandler
 }
 
 /** Declares a route that does its work with a Kafka client of the caller, whose rights the broker checks. */
-export function delegated(serve: Handler): ProxyRoute {
+export function delegatedRoute(serve: ProxyHandler): ProxyRoute {
   return { right: 'delegated', serve }
 }
 
 /** The numbers of records for the metrics. */
-export class Totals {
+export class ProxyTotals {
   produced = 0
   polled = 0
 }
 
 /** The ways in which keys and values appear in JSON. */
-export const FORMATS = ['binary', 'json', 'avro', 'jsonschema', 'protobuf'] as const
-export type Format = (typeof FORMATS)[number]
+export const EMBEDDED_FORMATS = ['binary', 'json', 'avro', 'jsonschema', 'protobuf'] as const
+export type EmbeddedFormat = (typeof EMBEDDED_FORMATS)[number]
 
 export const V2 = 'application/vnd.kafka.v2+json'
 export const V3 = 'application/json'
 
-const MEDIA_TYPE = new RegExp(`application/vnd\\.kafka(?:\\.(${FORMATS.join('|')}))?\\.v[12]\\+json`)
+const MEDIA_TYPE = new RegExp(`application/vnd\\.kafka(?:\\.(${EMBEDDED_FORMATS.join('|')}))?\\.v[12]\\+json`)
 
 /** Returns the format in the first of Confluent's media types that a header has. The default is binary. */
-export function formatOf(header: string | undefined): Format | undefined {
+export function formatOf(header: string | undefined): EmbeddedFormat | undefined {
   const match = MEDIA_TYPE.exec(header?.toLowerCase() ?? '')
-  return match ? ((match[1] as Format | undefined) ?? 'binary') : undefined
+  return match ? ((match[1] as EmbeddedFormat | undefined) ?? 'binary') : undefined
 }
 
 export function respond(body: unknown, type = V2, status = 200): HttpResponse {
@@ -81,16 +81,16 @@ const CODES = {
 type ErrorName = keyof typeof CODES
 
 export function proxyError(name: ErrorName, message: string): HttpError {
-  return refusal(Number(String(CODES[name]).slice(0, 3)), name, message)
+  return apiError(Number(String(CODES[name]).slice(0, 3)), name, message)
 }
 
 /** Returns the status and the body for an error. */
-export function errorOf(thrown: unknown, host: Host) {
+export function proxyErrorOf(thrown: unknown, host: BusHost) {
   const known =
     thrown instanceof JsonError
       ? proxyError('INVALID_REQUEST', `invalid JSON: ${thrown.message.slice(0, 200)}`)
       : thrown
-  const { status, error, message } = failureOf(known, host)
+  const { status, error, message } = apiFailureOf(known, host)
   const code = CODES[error as ErrorName] ?? (status === 403 ? 40301 : status === 503 ? 50003 : status)
   return { status, body: { error_code: code, message } }
 }

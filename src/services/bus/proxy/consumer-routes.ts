@@ -10,31 +10,31 @@
 import * as v from 'valibot'
 import { type HttpResponse, queryOf, type WritePart } from '../../../base/http/http.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
-import type { OffsetPlace } from '../../../client/offsets.ts'
-import { keyOf } from '../../../client/topic-partition.ts'
-import { Operation } from '../../../security/acl.ts'
+import type { SeekTarget } from '../../../client/offsets.ts'
+import { topicPartitionKey } from '../../../client/topic-partition.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { checkInput } from '../../api/input.ts'
 import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
 import type { Routes } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
 import { PollResponseMemory } from '../core/delivery-memory.ts'
-import { callBroker, remote } from '../core/remote.ts'
+import { callBroker, remoteMethod } from '../core/remote.ts'
 import { isJson } from '../events/is-json.ts'
 import {
-  type Call,
-  delegated,
-  FORMATS,
-  type Format,
+  delegatedRoute,
+  EMBEDDED_FORMATS,
+  type EmbeddedFormat,
   formatOf,
+  type ProxyCall,
   type ProxyRoute,
+  ProxyTotals,
   proxyError,
   respond,
-  Totals,
   V2,
 } from './call.ts'
-import type { Consumer } from './consumer.ts'
-import { findInstance, Instances, instanceKey } from './instances.ts'
+import type { ConsumerInstance } from './consumer-instance.ts'
+import { ConsumerInstances, findInstance, instanceKey } from './consumer-instances.ts'
 import { baseUrlOf } from './metadata.ts'
 import { renderRecords } from './render.ts'
 
@@ -52,12 +52,12 @@ interface Forwarded {
   /** Valid JSON. Parsed, it could take twenty times the memory while the request waits. */
   readonly body: string | undefined
   readonly query: Readonly<Record<string, string>>
-  readonly accepted: Format
+  readonly accepted: EmbeddedFormat
 }
 
 /** Records with their receipt, other JSON, or nothing. */
 type Result = { payload?: Buffer; receipt?: number; json?: unknown }
-type Operate = (consumer: Consumer, request: Forwarded, bus: Bus) => Promise<Result> | Promise<void>
+type Operate = (consumer: ConsumerInstance, request: Forwarded, bus: Bus) => Promise<Result> | Promise<void>
 
 const name = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
 /** Confluent's proxy takes a number or a boolean in a string too. */
@@ -82,7 +82,7 @@ const byPartition = <Entry extends { topic: string; partition: number }>(
 ) =>
   v.pipe(
     v.array(entry),
-    v.transform(entries => [...new Map(entries.map(given => [keyOf(given), given])).values()]),
+    v.transform(entries => [...new Map(entries.map(given => [topicPartitionKey(given), given])).values()]),
   )
 const partitionsBody = v.object({ partitions: byPartition(v.object(ofPartition)) })
 const commitBody = v.object({ offsets: v.nullish(byPartition(v.object(ofOffset))) })
@@ -108,19 +108,19 @@ const creationBody = v.object({
 
 /** The operations on an instance, by their method and the rest of their path. */
 const OPERATIONS: Readonly<Record<string, Operate>> = {
-  'DELETE ': (_, { key }, bus) => bus.part(Instances).delete(key, 'position'),
+  'DELETE ': (_, { key }, bus) => bus.part(ConsumerInstances).delete(key, 'position'),
   'GET /subscription': async consumer => ({ json: { topics: consumer.subscription } }),
   'DELETE /subscription': consumer => consumer.read(undefined),
   async 'POST /subscription'(consumer, { body }, bus) {
     const { topics, topic_pattern: pattern } = checkBody(body, subscriptionBody)
-    if (topics) bus.part(Instances).reserve(consumer, topics)
+    if (topics) bus.part(ConsumerInstances).reserve(consumer, topics)
     if (topics) await consumer.read(topics.length > 0 ? { topics: [...new Set(topics)] } : undefined)
     else if (pattern) await consumer.read({ pattern: compile(pattern) })
   },
   'GET /assignments': async consumer => ({ json: { partitions: consumer.assignment } }),
   'POST /assignments'(consumer, { body }, bus) {
     const { partitions } = checkBody(body, partitionsBody)
-    bus.part(Instances).reserve(
+    bus.part(ConsumerInstances).reserve(
       consumer,
       partitions.map(({ topic }) => topic),
     )
@@ -136,8 +136,8 @@ const OPERATIONS: Readonly<Record<string, Operate>> = {
   },
   async 'GET /offsets'(consumer, { body }) {
     const { partitions } = checkBody(body, partitionsBody)
-    const committed = new Map((await consumer.committed()).map(one => [keyOf(one), one]))
-    const found = partitions.flatMap(partition => committed.get(keyOf(partition)) ?? [])
+    const committed = new Map((await consumer.committed()).map(one => [topicPartitionKey(one), one]))
+    const found = partitions.flatMap(partition => committed.get(topicPartitionKey(partition)) ?? [])
     return { json: { offsets: found.map(one => ({ ...one, metadata: one.metadata ?? '' })) } }
   },
   /** The client names the last record that it has dealt with, and Kafka stores the next one. */
@@ -157,15 +157,15 @@ const OPERATIONS: Readonly<Record<string, Operate>> = {
   'POST /positions/end': seekTo({ at: 'end', shift: 0 }),
 }
 
-const operate = remote('proxy-operate', async (request: Forwarded, bus): Promise<Result> => {
-  const consumer = bus.part(Instances).use(request.key)
+const operate = remoteMethod('proxy-operate', async (request: Forwarded, bus): Promise<Result> => {
+  const consumer = bus.part(ConsumerInstances).use(request.key)
   return (await OPERATIONS[request.operation]!(consumer, request, bus)) ?? {}
 })
 
-const settle = remote(
+const settle = remoteMethod(
   'proxy-settle',
   async (input: { key: string; receipt: number; wasSent: boolean }, bus) => {
-    bus.part(Instances).use(input.key).settle(input.receipt, input.wasSent)
+    bus.part(ConsumerInstances).use(input.key).settle(input.receipt, input.wasSent)
     return {}
   },
 )
@@ -177,12 +177,12 @@ export const CONSUMER_ROUTES: Routes<ProxyRoute> = {
   ...Object.fromEntries(
     Object.keys(OPERATIONS).map(operation => [
       operation.replace(' ', ' /consumers/:group/instances/:instance'),
-      delegated(call => forward(operation, call)),
+      delegatedRoute(call => forward(operation, call)),
     ]),
   ),
 }
 
-async function create(call: Call): Promise<HttpResponse> {
+async function create(call: ProxyCall): Promise<HttpResponse> {
   const { bus, principal, request } = call
   const { group } = checkInput(call.parameters, v.object({ group: name }))
   const body = checkBody((await readBody(call)) ?? '{}', creationBody)
@@ -197,7 +197,7 @@ async function create(call: Call): Promise<HttpResponse> {
   const config = {
     group,
     principal,
-    format: choose('format', Object.fromEntries(FORMATS.map(format => [format, format]))),
+    format: choose('format', Object.fromEntries(EMBEDDED_FORMATS.map(format => [format, format]))),
     reset: choose('auto.offset.reset', {
       earliest: 'earliest',
       latest: 'latest',
@@ -214,12 +214,12 @@ async function create(call: Call): Promise<HttpResponse> {
   const chosen = body.id ?? body.name ?? undefined
   if (!(chosen ?? '').isWellFormed())
     throw proxyError('INVALID_FIELD', 'name: a URL cannot contain this text')
-  const id = await bus.part(Instances).create(config, chosen)
+  const id = await bus.part(ConsumerInstances).create(config, chosen)
   const path = `/consumers/${encodeURIComponent(group)}/instances/${encodeURIComponent(id)}`
   return respond({ instance_id: id, base_uri: baseUrlOf(call) + path })
 }
 
-async function forward(operation: string, call: Call): Promise<HttpResponse> {
+async function forward(operation: string, call: ProxyCall): Promise<HttpResponse> {
   const { bus, principal, request } = call
   const { group, instance, ...parameters } = call.parameters
   const key = instanceKey(principal, group!, instance!)
@@ -232,7 +232,7 @@ async function forward(operation: string, call: Call): Promise<HttpResponse> {
     accepted: formatOf(request.header('accept')) ?? 'binary',
   }
   const { owner, payload, receipt, json } = await bus
-    .part(Instances)
+    .part(ConsumerInstances)
     .atOwner(key, instance!, async owner => ({
       owner,
       ...(await callBroker(bus, owner, operate, input, FORWARD_MS)),
@@ -258,7 +258,7 @@ async function forward(operation: string, call: Call): Promise<HttpResponse> {
 }
 
 async function poll(
-  consumer: Consumer,
+  consumer: ConsumerInstance,
   { query, accepted, principal }: Forwarded,
   bus: Bus,
 ): Promise<Result> {
@@ -271,16 +271,16 @@ async function poll(
     // The records were fetched earlier, and perhaps for a request from another address.
     const topics = new Set(records.map(({ cursor }) => cursor.topic))
     requireRights(
-      Array.from(topics, topic => onTopic(topic, Operation.READ)),
+      Array.from(topics, topic => onTopic(topic, AclOperation.READ)),
       { host: bus.host, principal },
     )
     const rendered = await renderRecords({ bus, principal }, format, records)
-    bus.part(Totals).polled += rendered.count
+    bus.part(ProxyTotals).polled += rendered.count
     return rendered
   })
 }
 
-function seekTo(place: OffsetPlace): Operate {
+function seekTo(place: SeekTarget): Operate {
   return (consumer, { body }) => {
     const { partitions } = checkBody(body, partitionsBody)
     // As in Kafka's consumer, no partitions mean all.
@@ -300,7 +300,7 @@ function compile(pattern: string): LinearPattern {
   }
 }
 
-async function readBody({ request }: Call): Promise<string | undefined> {
+async function readBody({ request }: ProxyCall): Promise<string | undefined> {
   const bytes = await request.body.read(BODY_BYTES_MAX)
   if (bytes.length === 0) return undefined
   if (!formatOf(request.header('content-type')))

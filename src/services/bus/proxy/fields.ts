@@ -57,7 +57,7 @@ export function integerOf(
 }
 
 /** Returns a key or a value in a format without a schema. */
-export function bytesOf(
+export function fieldBytesOf(
   json: Json | undefined,
   format: 'binary' | 'json' | 'string',
   field: string,

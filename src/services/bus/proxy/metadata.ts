@@ -2,14 +2,14 @@
  * Describes brokers, topics and partitions, in the forms of v2 and v3. A caller sees what it may describe.
  */
 import { describeConfigs } from '../../../client/admin/configs.ts'
-import type { PartitionView, TopicView } from '../../../client/cluster-view.ts'
+import type { KnownPartition, KnownTopic } from '../../../client/cluster-view.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import type { Routes } from '../../router.ts'
-import { withClient } from '../core/context.ts'
-import { type Call, delegated, type ProxyRoute, proxyError, respond, V2, V3 } from './call.ts'
+import { withPrincipalClient } from '../core/context.ts'
+import { delegatedRoute, type ProxyCall, type ProxyRoute, proxyError, respond, V2, V3 } from './call.ts'
 
 export const METADATA_ROUTES: Routes<ProxyRoute> = {
   'GET /': { right: 'filtered', serve: async () => respond({}) },
@@ -59,7 +59,7 @@ export const METADATA_ROUTES: Routes<ProxyRoute> = {
  * Returns the URL at which the client has reached the proxy. Behind a load balancer, that is the balancer's.
  * Only the sender of the headers gets the URL, so forged ones mislead nobody else.
  */
-export function baseUrlOf({ request, bus }: Call): string {
+export function baseUrlOf({ request, bus }: ProxyCall): string {
   const first = (name: string, syntax: RegExp) => syntax.exec(request.header(name) ?? '')?.[0]
   const { membership } = bus.host
   const { endpoints } = membership.members().find(({ nodeId }) => nodeId === membership.nodeId)!
@@ -72,41 +72,46 @@ export function baseUrlOf({ request, bus }: Call): string {
 }
 
 /** Returns the id of the cluster. Throws if the path names another one. */
-export function requireCluster({ bus, parameters }: Call): string {
+export function requirePathCluster({ bus, parameters }: ProxyCall): string {
   const { clusterId } = bus.host.membership
   if ((parameters.cluster ?? clusterId) === clusterId) return clusterId
-  throw refusal(404, 'NOT_FOUND', `there is no such cluster: the id of this one is ${clusterId}`)
+  throw apiError(404, 'NOT_FOUND', `there is no such cluster: the id of this one is ${clusterId}`)
 }
 
-function describing(describe: (client: KafkaClient, call: Call) => Promise<unknown>, type = V2): ProxyRoute {
-  return delegated(call =>
-    withClient(call.bus.host, call.principal, async client => respond(await describe(client, call), type)),
+function describing(
+  describe: (client: KafkaClient, call: ProxyCall) => Promise<unknown>,
+  type = V2,
+): ProxyRoute {
+  return delegatedRoute(call =>
+    withPrincipalClient(call.bus.host, call.principal, async client =>
+      respond(await describe(client, call), type),
+    ),
   )
 }
 
-async function allTopics(client: KafkaClient): Promise<TopicView[]> {
+async function allTopics(client: KafkaClient): Promise<KnownTopic[]> {
   return (await client.refresh(null)).sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function isListed({ isInternal }: TopicView): boolean {
+function isListed({ isInternal }: KnownTopic): boolean {
   return !isInternal
 }
 
-async function findTopic(client: KafkaClient, { parameters }: Call): Promise<TopicView> {
+async function findTopic(client: KafkaClient, { parameters }: ProxyCall): Promise<KnownTopic> {
   const [topic] = await client.refresh([parameters.topic!])
   const error = topicErrorOf(topic!.name, topic!.errorCode)
   if (error) throw error
   return topic!
 }
 
-async function findPartition(client: KafkaClient, call: Call): Promise<PartitionView> {
+async function findPartition(client: KafkaClient, call: ProxyCall): Promise<KnownPartition> {
   const { name, partitions } = await findTopic(client, call)
   const found = partitions.find(({ partition }) => String(partition) === call.parameters.partition)
   if (found) return found
   throw proxyError('PARTITION_NOT_FOUND', `${name} has only the partitions 0 to ${partitions.length - 1}`)
 }
 
-function partitionJson({ partition, leader, replicas, inSync }: PartitionView) {
+function partitionJson({ partition, leader, replicas, inSync }: KnownPartition) {
   const replicaJson = (id: number) => ({ broker: id, leader: id === leader, in_sync: inSync.includes(id) })
   return { partition, leader, replicas: replicas.map(replicaJson) }
 }
@@ -121,8 +126,8 @@ function links<Name extends string>(self: string, paths: Record<Name, string>) {
   return Object.fromEntries(entries) as Record<Name, { related: string }>
 }
 
-function clusterJson(call: Call) {
-  const id = requireCluster(call)
+function clusterJson(call: ProxyCall) {
+  const id = requirePathCluster(call)
   const self = `${baseUrlOf(call)}/v3/clusters/${id}`
   return {
     kind: 'KafkaCluster',
@@ -140,7 +145,7 @@ function clusterJson(call: Call) {
   }
 }
 
-function topicJson({ name, isInternal, partitions }: TopicView, cluster: ReturnType<typeof clusterJson>) {
+function topicJson({ name, isInternal, partitions }: KnownTopic, cluster: ReturnType<typeof clusterJson>) {
   const self = `${cluster.topics.related}/${name}`
   return {
     kind: 'KafkaTopic',

@@ -6,7 +6,7 @@
  */
 import { OwnerQuota } from '../../../base/owner-quota.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 
 const BYTES_MAX = 256 << 20
 /** The memory of a record beside its JSON, with its error and its part of the response. */
@@ -23,7 +23,7 @@ export class ProduceMemory {
     let heldBytes = 0
     return bytes => {
       if (!this.#quota.allows(owner, bytes - heldBytes, BYTES_MAX - bytes))
-        throw refusal(503, 'UNAVAILABLE', 'too many records wait for this broker: try again later')
+        throw apiError(503, 'UNAVAILABLE', 'too many records wait for this broker: try again later')
       this.#quota.add(owner, bytes - heldBytes)
       heldBytes = bytes
     }

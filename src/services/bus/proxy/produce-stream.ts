@@ -13,13 +13,13 @@ import { isJsonArray, type Json, printJson } from '../../../base/json/json-parse
 import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
-import { refusal } from '../../api/failure.ts'
-import { type Call, errorOf, proxyError, V3 } from './call.ts'
-import { bytesOf, integerOf, invalid, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
-import { requireCluster } from './metadata.ts'
-import { store } from './produce.ts'
+import { apiError } from '../../api/failure.ts'
+import { type ProxyCall, proxyError, proxyErrorOf, V3 } from './call.ts'
+import { fieldBytesOf, integerOf, invalid, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
+import { requirePathCluster } from './metadata.ts'
+import { produceToTopic } from './produce.ts'
 import { ProduceMemory, RECORD_BYTES } from './produce-memory.ts'
-import { encodeAll, type FoundSchema, findSchema, SCHEMA_TYPES } from './schemas.ts'
+import { encodeAll, type FoundSchema, findSchema, PROXY_SCHEMA_TYPES } from './schemas.ts'
 
 const FIELDS = ['partition_id', 'headers', 'key', 'value', 'timestamp']
 const PART_FIELDS = [
@@ -39,9 +39,9 @@ const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ')
 /** The schemas that the records of one part of the body have named, by how they name them. */
 type Schemas = Map<string, Promise<FoundSchema>>
 
-export async function produceStream(call: Call): Promise<HttpResponse> {
+export async function produceStream(call: ProxyCall): Promise<HttpResponse> {
   const { request, bus } = call
-  requireCluster(call)
+  requirePathCluster(call)
   if (!/^application\/json *(?:;|$)/i.test(request.header('content-type') ?? ''))
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', `send the header Content-Type: ${V3}`)
   // This invites a client with `Expect: 100-continue`, which must happen before the response begins.
@@ -71,7 +71,7 @@ export async function produceStream(call: Call): Promise<HttpResponse> {
       }
       if (splitter.isInObject) throw proxyError('INVALID_REQUEST', 'the body ends within a record')
     } catch (error) {
-      if (!request.signal.aborted) await write(lineOf(errorOf(error, bus.host).body))
+      if (!request.signal.aborted) await write(lineOf(proxyErrorOf(error, bus.host).body))
     } finally {
       hold(0)
     }
@@ -80,7 +80,7 @@ export async function produceStream(call: Call): Promise<HttpResponse> {
 }
 
 /** `grow` counts the bytes of each record. With the defaults of its schema, it may be far above its JSON. */
-async function produceAll(call: Call, objects: readonly Buffer[], grow: (bytes: number) => void) {
+async function produceAll(call: ProxyCall, objects: readonly Buffer[], grow: (bytes: number) => void) {
   const { host } = call.bus
   const schemas: Schemas = new Map()
   const drafts = []
@@ -95,7 +95,7 @@ async function produceAll(call: Call, objects: readonly Buffer[], grow: (bytes: 
     await host.turnBudget.pause()
   }
   const results = (
-    await store(
+    await produceToTopic(
       call,
       drafts.flatMap(draft => ('error' in draft ? [] : [draft.record])),
     )
@@ -105,7 +105,7 @@ async function produceAll(call: Call, objects: readonly Buffer[], grow: (bytes: 
     const outcome = 'error' in draft ? draft : { ...draft, ...results.next().value! }
     lines += lineOf(
       'error' in outcome
-        ? failureLineOf(errorOf(outcome.error, host))
+        ? failureLineOf(proxyErrorOf(outcome.error, host))
         : {
             error_code: 200,
             cluster_id: host.membership.clusterId,
@@ -123,7 +123,7 @@ async function produceAll(call: Call, objects: readonly Buffer[], grow: (bytes: 
 }
 
 /** v3 has other codes than v2 for schemas, and for a partition that does not exist. */
-function failureLineOf({ status, body }: ReturnType<typeof errorOf>) {
+function failureLineOf({ status, body }: ReturnType<typeof proxyErrorOf>) {
   const code = body.error_code
   return { ...body, error_code: status === 422 ? status : code === 40403 ? 40401 : code }
 }
@@ -133,7 +133,7 @@ function lineOf(json: object): string {
 }
 
 /** Returns a record, and what the response says about its key and its value. */
-async function readRecord(call: Call, bytes: Buffer, schemas: Schemas) {
+async function readRecord(call: ProxyCall, bytes: Buffer, schemas: Schemas) {
   if (bytes.length > SMALL_MESSAGE_BYTES) await call.bus.host.turnBudget.yield()
   const parsed = parseRecord(call, bytes)
   const key = await encodePart(call, 'key', parsed.key, schemas)
@@ -143,7 +143,7 @@ async function readRecord(call: Call, bytes: Buffer, schemas: Schemas) {
 }
 
 /** The result has no tree of JSON, which takes far more memory than the streams count. */
-function parseRecord(call: Call, bytes: Buffer) {
+function parseRecord(call: ProxyCall, bytes: Buffer) {
   const fields = objectOf(parserOf(bytes).value(), 'a record', FIELDS)
   const headers = fields.get('headers') ?? []
   if (!isJsonArray(headers)) throw invalid('headers', 'an array')
@@ -168,7 +168,7 @@ function parsePart(part: RecordPart, json: Json | undefined): ParsedPart {
   const integer = (name: string) => integerOf(fields.get(name), `${part}.${name}`)
   const type = text('type')?.toUpperCase()
   const choice = {
-    type: SCHEMA_TYPES.get(type ?? ''),
+    type: PROXY_SCHEMA_TYPES.get(type ?? ''),
     text: text('schema'),
     id: integer('schema_id'),
     version: integer('schema_version'),
@@ -178,7 +178,11 @@ function parsePart(part: RecordPart, json: Json | undefined): ParsedPart {
   if (type === 'BINARY' || type === 'JSON' || type === 'STRING') {
     if (Object.values(choice).some(one => one !== undefined))
       throw invalid(part, `without a schema in ${type}`)
-    const bytes = bytesOf(fields.get('data'), type.toLowerCase() as Lowercase<typeof type>, `${part}.data`)
+    const bytes = fieldBytesOf(
+      fields.get('data'),
+      type.toLowerCase() as Lowercase<typeof type>,
+      `${part}.data`,
+    )
     return { bytes, report: { type, size: bytes?.length ?? -1 } }
   }
   if (choice.text === undefined ? type !== undefined : !choice.type)
@@ -189,7 +193,7 @@ function parsePart(part: RecordPart, json: Json | undefined): ParsedPart {
   return { json: Buffer.from(printJson(fields.get('data') ?? null)), choice }
 }
 
-async function encodePart(call: Call, part: RecordPart, parsed: ParsedPart, schemas: Schemas) {
+async function encodePart(call: ProxyCall, part: RecordPart, parsed: ParsedPart, schemas: Schemas) {
   if ('bytes' in parsed) return parsed
   const { json, choice } = parsed
   const name = JSON.stringify([part, choice])
@@ -207,9 +211,9 @@ async function encodePart(call: Call, part: RecordPart, parsed: ParsedPart, sche
 function headerOf(json: Json, index: number) {
   const field = `headers.${index}`
   const header = objectOf(json, field, ['name', 'value'])
-  const key = bytesOf(header.get('name'), 'string', `${field}.name`)
+  const key = fieldBytesOf(header.get('name'), 'string', `${field}.name`)
   if (!key) throw invalid(`${field}.name`, 'a string')
-  return { key, value: bytesOf(header.get('value'), 'binary', `${field}.value`) }
+  return { key, value: fieldBytesOf(header.get('value'), 'binary', `${field}.value`) }
 }
 
 function timestampOf(json: Json | undefined): number | undefined {
@@ -264,7 +268,7 @@ class ObjectSplitter {
     // A tiny part costs more memory than its bytes.
     this.unfinishedBytes += Math.max(bytes.length, 128)
     if (this.unfinishedBytes > JSON_BYTES_MAX)
-      this.failure = refusal(
+      this.failure = apiError(
         413,
         'REQUEST_TOO_LARGE',
         `a record may have at most ${JSON_BYTES_MAX} bytes of JSON`,

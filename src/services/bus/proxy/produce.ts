@@ -11,13 +11,21 @@ import { isJsonArray, isJsonObject } from '../../../base/json/json-parser.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
-import type { Host } from '../core/context.ts'
-import { type Produced, SharedProducer } from '../core/shared-producer.ts'
-import { type Call, type Format, formatOf, proxyError, respond, Totals, V2 } from './call.ts'
-import { bytesOf, integerOf, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
+import type { BusHost } from '../core/context.ts'
+import { type ProduceOutcome, SharedProducer } from '../core/shared-producer.ts'
+import {
+  type EmbeddedFormat,
+  formatOf,
+  type ProxyCall,
+  ProxyTotals,
+  proxyError,
+  respond,
+  V2,
+} from './call.ts'
+import { fieldBytesOf, integerOf, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
 import { type HoldBytes, ProduceMemory, RECORD_BYTES } from './produce-memory.ts'
-import { encodeAll, findSchema, SCHEMA_TYPES } from './schemas.ts'
+import { encodeAll, findSchema, PROXY_SCHEMA_TYPES } from './schemas.ts'
 
 const RECORDS_MAX = 10_000
 /** The number of records that are handed to the producer in one turn of the event loop. */
@@ -28,12 +36,12 @@ const NO_HEADERS: OutgoingRecord['headers'] = []
 
 type Draft = { -readonly [Field in keyof OutgoingRecord]: OutgoingRecord[Field] }
 
-export function produce(call: Call): Promise<HttpResponse> {
+export function produceV2(call: ProxyCall): Promise<HttpResponse> {
   const hold = call.bus.part(ProduceMemory).open(call.principal)
   return readAndStore(call, hold).finally(() => hold(0))
 }
 
-async function readAndStore(call: Call, hold: HoldBytes): Promise<HttpResponse> {
+async function readAndStore(call: ProxyCall, hold: HoldBytes): Promise<HttpResponse> {
   const { bus, request, parameters } = call
   const type = request.header('content-type')
   const format = formatOf(type)
@@ -42,7 +50,7 @@ async function readAndStore(call: Call, hold: HoldBytes): Promise<HttpResponse> 
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', message)
   }
   if (!/^\d{1,9}$/.test(parameters.partition ?? '0'))
-    throw refusal(404, 'NOT_FOUND', 'a partition is a number')
+    throw apiError(404, 'NOT_FOUND', 'a partition is a number')
   const { fields, records } = await readRecords(
     call,
     parserOf(await request.body.read(JSON_BYTES_MAX)),
@@ -52,7 +60,7 @@ async function readAndStore(call: Call, hold: HoldBytes): Promise<HttpResponse> 
   const hasSchemas = format !== 'binary' && format !== 'json'
   const keyId = hasSchemas ? await encodePart(call, format, 'key', fields, records) : null
   const valueId = hasSchemas ? await encodePart(call, format, 'value', fields, records) : null
-  const results = await store(call, records)
+  const results = await produceToTopic(call, records)
   const failures = new Map<unknown, ReturnType<typeof failedEntry>>()
   const offsets = results.map(result => {
     if ('offset' in result)
@@ -65,14 +73,17 @@ async function readAndStore(call: Call, hold: HoldBytes): Promise<HttpResponse> 
 }
 
 /** Writes records to the topic in the path. Never rejects. */
-export async function store({ bus, principal, parameters }: Call, records: readonly OutgoingRecord[]) {
-  const results: Produced[] = []
+export async function produceToTopic(
+  { bus, principal, parameters }: ProxyCall,
+  records: readonly OutgoingRecord[],
+) {
+  const results: ProduceOutcome[] = []
   for (let at = 0; at < records.length; at += SLICE_RECORDS) {
     const slice = records.slice(at, at + SLICE_RECORDS)
     const sending = bus.part(SharedProducer).send(principal, parameters.topic!, slice)
     results.push(...(await sending.catch(error => slice.map(() => ({ error })))))
   }
-  const totals = bus.part(Totals)
+  const totals = bus.part(ProxyTotals)
   for (const result of results) if ('offset' in result) totals.produced++
   return results
 }
@@ -81,7 +92,12 @@ export async function store({ bus, principal, parameters }: Call, records: reado
  * Returns the records and the other fields. In a format with schemas, the keys and values of the records
  * are still JSON.
  */
-async function readRecords({ bus, parameters }: Call, parser: JsonParser, format: Format, hold: HoldBytes) {
+async function readRecords(
+  { bus, parameters }: ProxyCall,
+  parser: JsonParser,
+  format: EmbeddedFormat,
+  hold: HoldBytes,
+) {
   const { host } = bus
   const records: Draft[] = []
   const fields = new Map<string, Json>()
@@ -91,8 +107,8 @@ async function readRecords({ bus, parameters }: Call, parser: JsonParser, format
   const draftOf = (): Draft => {
     const field = `records.${records.length}`
     const given = objectOf(parser.value(), field, RECORD_FIELDS, 'INVALID_FIELD')
-    const key = bytesOf(given.get('key'), plain, `${field}.key`)
-    const value = bytesOf(given.get('value'), plain, `${field}.value`)
+    const key = fieldBytesOf(given.get('key'), plain, `${field}.key`)
+    const value = fieldBytesOf(given.get('value'), plain, `${field}.value`)
     const partition = integerOf(given.get('partition'), `${field}.partition`) ?? ofPath
     return { key, value, headers: NO_HEADERS, timestamp, partition }
   }
@@ -103,7 +119,7 @@ async function readRecords({ bus, parameters }: Call, parser: JsonParser, format
     if (name !== 'records') continue
     for (const record of parser.elements(draftOf)) {
       if (records.length === RECORDS_MAX)
-        throw refusal(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
+        throw apiError(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
       records.push(record)
       hold(records.length * RECORD_BYTES)
       const pausing = host.turnBudget.pause()
@@ -123,8 +139,8 @@ function readScalar(parser: JsonParser): Json {
 
 /** Replaces the JSON in the keys or in the values by its encoding, and returns the id of the schema. */
 async function encodePart(
-  call: Call,
-  format: Format,
+  call: ProxyCall,
+  format: EmbeddedFormat,
   part: RecordPart,
   fields: ReadonlyMap<string, Json>,
   records: readonly Draft[],
@@ -136,7 +152,11 @@ async function encodePart(
     const message = `a record has a ${part}, so the request needs ${part}_schema or ${part}_schema_id`
     throw proxyError(part === 'key' ? 'KEY_SCHEMA_MISSING' : 'VALUE_SCHEMA_MISSING', message)
   }
-  const schema = await findSchema(call, part, { type: SCHEMA_TYPES.get(format.toUpperCase()), text, id })
+  const schema = await findSchema(call, part, {
+    type: PROXY_SCHEMA_TYPES.get(format.toUpperCase()),
+    text,
+    id,
+  })
   const encoded = await encodeAll(
     call,
     part,
@@ -147,8 +167,8 @@ async function encodePart(
   return schema.id
 }
 
-function failedEntry(error: unknown, host: Host) {
-  const { status, message } = failureOf(error, host)
+function failedEntry(error: unknown, host: BusHost) {
+  const { status, message } = apiFailureOf(error, host)
   const mayRetry = error instanceof KafkaError ? error.isRetriable : status === 503
   return {
     partition: null,

@@ -3,21 +3,21 @@
  * docs/reference/rest-proxy.md lists the routes, and the differences.
  */
 import { HttpError, type HttpHandler, pathOf } from '../../../base/http/http.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import { requireRouteRight } from '../../api/rights.ts'
 import { type Routes, routeFinder } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
-import { delegated, errorOf, type ProxyRoute, Totals, V2, V3 } from './call.ts'
+import { delegatedRoute, type ProxyRoute, ProxyTotals, proxyErrorOf, V2, V3 } from './call.ts'
+import { ConsumerInstances } from './consumer-instances.ts'
 import { CONSUMER_ROUTES } from './consumer-routes.ts'
-import { Instances } from './instances.ts'
 import { METADATA_ROUTES } from './metadata.ts'
-import { produce } from './produce.ts'
+import { produceV2 } from './produce.ts'
 import { produceStream } from './produce-stream.ts'
 
 export const PROXY_ROUTES: Routes<ProxyRoute> = {
-  'POST /topics/:topic': delegated(produce),
-  'POST /topics/:topic/partitions/:partition': delegated(produce),
-  'POST /v3/clusters/:cluster/topics/:topic/records': delegated(produceStream),
+  'POST /topics/:topic': delegatedRoute(produceV2),
+  'POST /topics/:topic/partitions/:partition': delegatedRoute(produceV2),
+  'POST /v3/clusters/:cluster/topics/:topic/records': delegatedRoute(produceStream),
   ...CONSUMER_ROUTES,
   ...METADATA_ROUTES,
 }
@@ -25,7 +25,7 @@ const findRoute = routeFinder(PROXY_ROUTES)
 
 export function openProxy(bus: Bus): HttpHandler {
   const { host } = bus
-  const [totals, instances] = [bus.part(Totals), bus.part(Instances)]
+  const [totals, instances] = [bus.part(ProxyTotals), bus.part(ConsumerInstances)]
   const { metrics } = host
   metrics.counter(
     'loggerhead_events_proxy_produced_total',
@@ -53,7 +53,7 @@ export function openProxy(bus: Bus): HttpHandler {
       return await found.handler.serve({ bus, principal, request, parameters: found.parameters })
     } catch (error) {
       if (request.signal.aborted) throw error
-      const { status, body } = errorOf(error, host)
+      const { status, body } = proxyErrorOf(error, host)
       const given = error instanceof HttpError && error.response.headers
       const headers = { ...given, 'content-type': path.startsWith('/v3/') ? V3 : V2 }
       return { status, headers, body: JSON.stringify(body) }
@@ -63,6 +63,6 @@ export function openProxy(bus: Bus): HttpHandler {
 
 function unknownRoute(methods: readonly string[]): HttpError {
   const allow = methods.join(', ')
-  if (allow) return refusal(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
-  return refusal(404, 'NOT_FOUND', 'the REST Proxy has no such route, and the event bus is below /events/v1')
+  if (allow) return apiError(405, 'METHOD_NOT_ALLOWED', `this path supports only ${allow}`, { allow })
+  return apiError(404, 'NOT_FOUND', 'the REST Proxy has no such route, and the event bus is below /events/v1')
 }

@@ -10,9 +10,9 @@ import type { TurnBudget } from '../../../base/clock.ts'
 import type { Decoding } from '../../../client/records/record-codec.ts'
 import { PIECE_BYTES, slicesOf } from '../events/cloud-event.ts'
 import { isJson, isJsonInSteps } from '../events/is-json.ts'
-import { type Call, type Format, proxyError } from './call.ts'
-import type { BufferedRecord } from './read-ahead.ts'
-import { decodeRecords } from './schemas.ts'
+import { type EmbeddedFormat, type ProxyCall, proxyError } from './call.ts'
+import type { BufferedRecord } from './consumer-prefetcher.ts'
+import { decodeWithSchemas } from './schemas.ts'
 
 /** The JSON of a key or a value, which is in pieces if it is large. */
 type Field = Decoding | { readonly json: readonly Buffer[] }
@@ -23,12 +23,12 @@ const NULL = { json: 'null' }
 const SLICE_CHARACTERS = 64 << 10
 
 export async function renderRecords(
-  call: Pick<Call, 'bus' | 'principal'>,
-  format: Format,
+  call: Pick<ProxyCall, 'bus' | 'principal'>,
+  format: EmbeddedFormat,
   records: readonly BufferedRecord[],
 ): Promise<{ payload: Buffer; count: number }> {
   const decode = format === 'binary' ? base64Of : format === 'json' ? jsonOf : undefined
-  const decoded = decode || records.length === 0 ? undefined : await decodeRecords(call, records)
+  const decoded = decode || records.length === 0 ? undefined : await decodeWithSchemas(call, records)
   const slices: Buffer[] = []
   let text = '['
   let count = 0
@@ -70,7 +70,7 @@ export async function renderRecords(
   return { payload: Buffer.concat([...slices, Buffer.from(`${text}]`)]), count }
 }
 
-async function largeFieldOf(bytes: Buffer, format: Format, budget: TurnBudget): Promise<Field> {
+async function largeFieldOf(bytes: Buffer, format: EmbeddedFormat, budget: TurnBudget): Promise<Field> {
   if (format === 'json') return (await isJsonInSteps(bytes, budget)) ? { json: [bytes] } : faultOf(bytes)
   const json = [QUOTE]
   for (const slice of slicesOf(bytes)) {

@@ -5,17 +5,17 @@
 import { HttpError } from '../../../base/http/http.ts'
 import type { Thread } from '../../../base/thread.ts'
 import { decodeTask, encodeTask } from '../../../client/records/tasks.ts'
-import { DEFAULT_LIMITS, type SchemaType } from '../../../schemas/format.ts'
+import { DEFAULT_SCHEMA_LIMITS, type SchemaType } from '../../../schemas/format.ts'
 import { type KeyedSource, nameRecord } from '../../../schemas/tasks.ts'
 import { findSchemaTag, type RecordPart, SCHEMA_HEADERS } from '../../../schemas/wire-format.ts'
-import { failureOf } from '../../api/failure.ts'
+import { apiFailureOf } from '../../api/failure.ts'
 import type { SchemaAccess } from '../../schema-access.ts'
 import type { Bus } from '../core/context.ts'
-import { type Call, proxyError } from './call.ts'
-import type { BufferedRecord } from './read-ahead.ts'
+import { type ProxyCall, proxyError } from './call.ts'
+import type { BufferedRecord } from './consumer-prefetcher.ts'
 
 /** The types of the registry, by the names that the proxy has for them. */
-export const SCHEMA_TYPES: ReadonlyMap<string, SchemaType> = new Map([
+export const PROXY_SCHEMA_TYPES: ReadonlyMap<string, SchemaType> = new Map([
   ['AVRO', 'AVRO'],
   ['JSONSCHEMA', 'JSON'],
   ['PROTOBUF', 'PROTOBUF'],
@@ -57,7 +57,11 @@ class SchemaThread {
 }
 
 /** Returns a schema with its version in the subject. A text is registered if the subject lacks it. */
-export async function findSchema(call: Call, part: RecordPart, choice: SchemaChoice): Promise<FoundSchema> {
+export async function findSchema(
+  call: ProxyCall,
+  part: RecordPart,
+  choice: SchemaChoice,
+): Promise<FoundSchema> {
   const { bus, principal, request } = call
   if ([choice.text, choice.id, choice.version].filter(one => one !== undefined).length > 1)
     throw proxyError('INVALID_REQUEST', `${part}: a schema, its id and its version exclude each other`)
@@ -71,7 +75,7 @@ export async function findSchema(call: Call, part: RecordPart, choice: SchemaCho
     return { subject, id, version, source: await sourceOf(registry, id, subject) }
   } catch (thrown) {
     if (!(thrown instanceof HttpError)) throw thrown
-    const { status, error, message } = failureOf(thrown, bus.host)
+    const { status, error, message } = apiFailureOf(thrown, bus.host)
     if (status === 403 || status >= 500) throw thrown
     const isInvalid = error === 'INVALID_SCHEMA' || error === 'INVALID_REQUEST'
     throw proxyError(isInvalid ? error : 'SERIALIZATION_FAILED', `the schema of the ${part}: ${message}`)
@@ -79,7 +83,12 @@ export async function findSchema(call: Call, part: RecordPart, choice: SchemaCho
 }
 
 /** Returns the keys or values for texts in JSON. Throws if one does not fit the schema. */
-export async function encodeAll(call: Call, part: RecordPart, schema: FoundSchema, texts: readonly string[]) {
+export async function encodeAll(
+  call: ProxyCall,
+  part: RecordPart,
+  schema: FoundSchema,
+  texts: readonly string[],
+) {
   const { id, source: found } = schema
   const job = { topic: '', schemas: [{ part, id, found }], part, id, type: found.type, texts }
   const outcome = await call.bus.part(SchemaThread).thread.run(encodeTask, job)
@@ -91,8 +100,8 @@ export async function encodeAll(call: Call, part: RecordPart, schema: FoundSchem
 /**
  * Decodes the first records, at least one. It stops at another topic, because that may have other schemas.
  */
-export async function decodeRecords(
-  { bus, principal }: Pick<Call, 'bus' | 'principal'>,
+export async function decodeWithSchemas(
+  { bus, principal }: Pick<ProxyCall, 'bus' | 'principal'>,
   buffered: readonly BufferedRecord[],
 ) {
   const { topic } = buffered[0]!.cursor
@@ -139,7 +148,7 @@ async function findVersion(registry: SchemaAccess, subject: string, choice: Sche
   })
 }
 
-async function subjectOf(call: Call, registry: SchemaAccess, part: RecordPart, choice: SchemaChoice) {
+async function subjectOf(call: ProxyCall, registry: SchemaAccess, part: RecordPart, choice: SchemaChoice) {
   const { strategy = 'TOPIC_NAME', type, text, id } = choice
   const { topic } = call.parameters
   if (strategy === 'TOPIC_NAME') return `${topic}-${part}`
@@ -152,7 +161,7 @@ async function subjectOf(call: Call, registry: SchemaAccess, part: RecordPart, c
       'INVALID_REQUEST',
       'use TOPIC_NAME, or RECORD_NAME or TOPIC_RECORD_NAME with a schema or id',
     )
-  const job = { source, indexes: [0], limits: DEFAULT_LIMITS }
+  const job = { source, indexes: [0], limits: DEFAULT_SCHEMA_LIMITS }
   const named = await call.bus.part(SchemaThread).thread.run(nameRecord, job)
   if ('fault' in named || !named.name)
     throw proxyError('INVALID_SCHEMA', 'fault' in named ? named.fault : 'it has no name')

@@ -26,13 +26,13 @@ export class CircuitBreaker {
     return this.#limit
   }
 
-  noteSuccess(): void {
+  recordSuccess(): void {
     this.#failures = 0
     this.#probes = 0
     this.#limit++
   }
 
-  noteFailure(now: number, isProbe: boolean): void {
+  recordFailure(now: number, isProbe: boolean): void {
     // The requests that were in flight when the circuit opened say nothing new.
     if (this.isOpen && !isProbe) return
     if (++this.#failures < FAILURES_MAX) return

@@ -8,37 +8,37 @@
  * the position is stored, so the next owner sends the finished events after it again.
  */
 
-import { type Gap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
+import { type OffsetGap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
-import type { RecordPlace } from '../events/cloud-event.ts'
+import type { EventOrigin } from '../events/cloud-event.ts'
 
 /** Why a partition is read. A redrive reads the dead letters. */
-export type Source = 'live' | 'replay' | 'redrive'
+export type CursorKind = 'live' | 'replay' | 'redrive'
 
-export interface Cursor extends RecordPlace {
+export interface PushCursor extends EventOrigin {
   readonly id: string
-  readonly source: Source
+  readonly source: CursorKind
   next: number
   /** Where a replay or a redrive ends. For live events, the end of the partition as last seen. */
   end: number
   /** The gaps of the partition as last seen. */
-  gaps?: readonly Gap[] | undefined
+  gaps?: readonly OffsetGap[] | undefined
   /** In the order of their offsets. */
-  readonly open: Set<Task>
+  readonly open: Set<DeliveryTask>
 }
 
 /** A record, with the place where it was published. */
-export interface PlacedRecord {
-  readonly place: RecordPlace
+export interface PublishedRecord {
+  readonly place: EventOrigin
   readonly record: BatchRecord
 }
 
 /** The facts that `__push_state` has of an event that waits, besides its record. */
-export interface Retry {
+export interface RetryState {
   readonly cursorId: string
   /** The offset in the cursor's partition. In a redrive, the record itself has that of the original. */
   readonly offset: number
-  readonly place: RecordPlace
+  readonly place: EventOrigin
   readonly timestamp: number
   readonly bytes: number
   attempts: number
@@ -48,9 +48,9 @@ export interface Retry {
 }
 
 /** An event that is not finished. */
-export interface Task extends Retry {
+export interface DeliveryTask extends RetryState {
   /** Undefined once `__push_state` has the event. */
-  cursor: Cursor | undefined
+  cursor: PushCursor | undefined
   /** Undefined while the event waits in `__push_state`. */
   record: BatchRecord | undefined
   /** `retrying` lasts from the due time until the event waits again. */
@@ -60,25 +60,25 @@ export interface Task extends Retry {
   isHurried?: boolean
 }
 
-export function cursorOf(source: Source, place: RecordPlace, next: number, end: number): Cursor {
+export function cursorOf(source: CursorKind, place: EventOrigin, next: number, end: number): PushCursor {
   const { topic, topicId, partition } = place
   return { id: cursorIdOf(source, place), source, topic, topicId, partition, next, end, open: new Set() }
 }
 
-export function cursorIdOf(source: Source, { topicId, partition }: RecordPlace): string {
+export function cursorIdOf(source: CursorKind, { topicId, partition }: EventOrigin): string {
   return `${source}/${topicId}/${partition}`
 }
 
-export function retryIdOf({ cursorId, offset }: Pick<Retry, 'cursorId' | 'offset'>): string {
+export function retryIdOf({ cursorId, offset }: Pick<RetryState, 'cursorId' | 'offset'>): string {
   return `${cursorId}/${offset}`
 }
 
-export function positionOf(cursor: Cursor): number {
+export function positionOf(cursor: PushCursor): number {
   return firstOf(cursor.open)?.offset ?? cursor.next
 }
 
 /** Returns the number of offsets that are not finished. */
-export function remainingOf(cursors: readonly Cursor[]): number {
+export function remainingOf(cursors: readonly PushCursor[]): number {
   return cursors.reduce(
     (sum, { open, next, end, gaps }) => sum + open.size + offsetsBetween(next, end, gaps),
     0,

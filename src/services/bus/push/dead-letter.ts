@@ -9,7 +9,7 @@
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import { storedHeadersOf } from '../events/cloud-event.ts'
-import type { PlacedRecord, Retry } from './cursor.ts'
+import type { PublishedRecord, RetryState } from './cursor.ts'
 
 const PREFIX = '__dlq.errors.'
 const NAMES = [
@@ -26,8 +26,8 @@ const NAMES = [
 
 type Fields<Value> = Record<(typeof NAMES)[number], Value>
 
-export function deadLetterOf(
-  { place, attempts, verdict }: Retry,
+export function pushDeadLetterOf(
+  { place, attempts, verdict }: RetryState,
   record: BatchRecord,
   group: string,
   nowMs: number,
@@ -55,7 +55,7 @@ export function deadLetterOf(
 }
 
 /** Returns the original of a dead letter, or undefined if the record is no dead letter of this group. */
-export function originalOf(letter: BatchRecord, group: string): PlacedRecord | undefined {
+export function originalOf(letter: BatchRecord, group: string): PublishedRecord | undefined {
   const added = letter.headers.slice(-NAMES.length)
   if (NAMES.some((name, index) => added[index]?.key.toString() !== PREFIX + name)) return undefined
   const fields = Object.fromEntries(

@@ -5,21 +5,21 @@
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
-import { refusal } from '../../api/failure.ts'
-import { type Cursor, cursorIdOf, cursorOf, positionOf } from './cursor.ts'
-import type { Runner } from './runner.ts'
-import type { Range } from './schemas.ts'
+import { apiError } from '../../api/failure.ts'
+import { cursorIdOf, cursorOf, type PushCursor, positionOf } from './cursor.ts'
+import type { ReplayRange } from './schemas.ts'
+import type { SubscriptionRunner } from './subscription-runner.ts'
 
 export type JobKind = 'replay' | 'redrive'
 
 /** Returns the cursors of a new job. `topics` are those that it may read. */
 export async function planJob(
   client: KafkaClient,
-  { delivery, ledger }: Runner,
+  { delivery, ledger }: SubscriptionRunner,
   kind: JobKind,
   topics: readonly string[],
-  range: Range,
-): Promise<Cursor[]> {
+  range: ReplayRange,
+): Promise<PushCursor[]> {
   const chosen = topics.filter(topic => topic === (range.topic ?? topic))
   if (chosen.length === 0) throw invalid(`topic: a ${kind} reads only ${topics.join(', ')}`)
   const views = await Promise.all(chosen.map(topic => client.requireTopic(topic)))
@@ -30,7 +30,7 @@ export async function planJob(
   if (partitions.length > 1 && (typeof range.from === 'number' || typeof range.to === 'number'))
     throw invalid('partition: an offset belongs to one partition, so name the topic and the partition')
   const bounds = await readBounds(client, partitions, 'read-committed')
-  const resolve = (limit: Range['from'], side: 'start' | 'end') => {
+  const resolve = (limit: ReplayRange['from'], side: 'start' | 'end') => {
     if (typeof limit === 'string') return offsetsAt(client, bounds, { at: 'time', timeMs: Date.parse(limit) })
     return bounds.map(bound => limit ?? bound[side])
   }
@@ -47,8 +47,8 @@ export async function planJob(
 }
 
 /** Returns whether a range leaves nothing out. */
-export function isWhole({ partition, from, to }: Range): boolean {
+export function isWhole({ partition, from, to }: ReplayRange): boolean {
   return partition === undefined && from === undefined && to === undefined
 }
 
-const invalid = (message: string) => refusal(400, 'INVALID_REQUEST', message)
+const invalid = (message: string) => apiError(400, 'INVALID_REQUEST', message)

@@ -1,24 +1,24 @@
 /**
  * Registers the metrics of subscriptions. A broker reports those that it delivers, and the counts move along.
  */
-import type { Labels } from '../../../base/metrics.ts'
+import type { MetricLabels } from '../../../base/metrics.ts'
 import type { Bus } from '../core/context.ts'
-import { Owners } from '../state/owner.ts'
-import type { Status } from './schemas.ts'
-import { subscriptions } from './subscription.ts'
+import { WorkerSupervisors } from '../state/worker-supervisor.ts'
+import type { PushStatus } from './schemas.ts'
+import { subscriptionKind } from './subscription-worker.ts'
 
 export function registerPushMetrics(bus: Bus): void {
   const { metrics } = bus.host
-  const owners = bus.part(Owners)
-  let statuses: [name: string, status: Status][] = []
+  const owners = bus.part(WorkerSupervisors)
+  let statuses: [name: string, status: PushStatus][] = []
   metrics.beforeReading(() => {
     statuses = owners
-      .workersOf(subscriptions)
+      .workersOf(subscriptionKind)
       .flatMap(({ name, runner }) => (runner ? [[name, runner.status()] as const] : []))
   })
-  const samples = (read: (status: Status) => number, labels: Labels = {}) =>
+  const samples = (read: (status: PushStatus) => number, labels: MetricLabels = {}) =>
     statuses.map(([subscription, status]) => ({ labels: { subscription, ...labels }, value: read(status) }))
-  const each = (read: (status: Status) => number) => () => samples(read)
+  const each = (read: (status: PushStatus) => number) => () => samples(read)
   metrics.gauge(
     'loggerhead_events_push_state',
     '1 for the state of a subscription: active, paused, circuit-open or blocked.',

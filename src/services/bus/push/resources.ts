@@ -1,6 +1,6 @@
 /** Holds what subscriptions on one broker share: memory, connections, and the thread of their filters. */
 import type { Thread } from '../../../base/thread.ts'
-import type { Bus, Host } from '../core/context.ts'
+import type { Bus, BusHost } from '../core/context.ts'
 
 const CONNECTIONS_MAX = 'loggerhead.events.push.connections.max'
 const WINDOW_BYTES = { ofAll: 64 << 20, min: 128 << 10, max: 4 << 20 }
@@ -11,7 +11,7 @@ export class PushResources {
   running = 0
   /** The connections to their sinks. Each takes a file descriptor, which the logs may need. */
   connections = 0
-  readonly #host: Host
+  readonly #host: BusHost
 
   constructor({ host }: Bus) {
     this.#host = host
@@ -29,7 +29,7 @@ export class PushResources {
    */
   requestsMaxFor(own: number): number {
     const left = this.#host.settings.value(CONNECTIONS_MAX) - (this.connections - own)
-    if (left < 4) this.#host.noteLimit(CONNECTIONS_MAX)
+    if (left < 4) this.#host.recordLimitHit(CONNECTIONS_MAX)
     return Math.max(1, Math.floor(left / 2))
   }
 

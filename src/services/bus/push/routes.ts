@@ -4,33 +4,33 @@
  */
 import * as v from 'valibot'
 import { isFairShare } from '../../../base/owner-quota.ts'
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { onGroup } from '../../api/rights.ts'
 import type { RouteResponse } from '../../api/route.ts'
-import { json } from '../../router.ts'
-import type { Remote } from '../core/remote.ts'
-import { type Call, route } from '../core/route.ts'
-import { Filter } from '../events/filter.ts'
-import { workerCall, workerList } from '../state/owner-calls.ts'
-import { TEST_MS_MAX } from './courier.ts'
+import { jsonResponse } from '../../router.ts'
+import type { RemoteMethod } from '../core/remote.ts'
+import { type BusCall, route } from '../core/route.ts'
+import { EventFilter } from '../events/event-filter.ts'
+import { workerCall, workerList } from '../state/worker-calls.ts'
 import { hasLoop } from './dead-letter.ts'
-import { type FullSpec, groupOf, rightsToDeliver } from './definition.ts'
+import { type FullSubscriptionSpec, rightsToDeliver, subscriptionGroupOf } from './definition.ts'
 import { PushResources } from './resources.ts'
-import type { Saved } from './saved-subscription.ts'
 import {
   attemptSchema,
-  type Range,
+  type ReplayRange,
   rangeSchema,
   specSchema,
   subscriptionName,
   subscriptionSchema,
 } from './schemas.ts'
-import { checkSink, clusterAddresses } from './sender.ts'
-import { headersProblemOf } from './sink-request.ts'
-import { type Subscription, subscriptions } from './subscription.ts'
+import { validateSinkHeaders } from './sink-request.ts'
+import type { SubscriptionSnapshot } from './subscription-snapshot.ts'
+import { type SubscriptionWorker, subscriptionKind } from './subscription-worker.ts'
+import { TEST_MS_MAX } from './webhook-dispatcher.ts'
+import { checkSink, clusterAddresses } from './webhook-sender.ts'
 
 const SUBSCRIPTIONS_MAX = 'loggerhead.events.push.subscriptions.max'
 /** The average number of partitions that a subscription may read. Each takes about 3 kB of memory. */
@@ -38,7 +38,7 @@ const PARTITIONS_EACH = 100
 const named = v.strictObject({ name: subscriptionName })
 const VIEW = { description: 'The subscription with its status.', schema: subscriptionSchema }
 
-type Asker = Pick<Call, 'bus' | 'host' | 'principal'>
+type Asker = Pick<BusCall, 'bus' | 'host' | 'principal'>
 
 interface Asked<Body = undefined> {
   readonly principal: Principal
@@ -46,27 +46,30 @@ interface Asked<Body = undefined> {
 }
 
 const put = workerCall(
-  subscriptions,
+  subscriptionKind,
   'put',
   { access: 'create' },
-  (one, { principal, body }: Asked<FullSpec>) => one.put(principal, body),
+  (one, { principal, body }: Asked<FullSubscriptionSpec>) => one.put(principal, body),
 )
-const list = workerList(subscriptions, 'list', (one, { principal }: { principal: Principal }) =>
+const list = workerList(subscriptionKind, 'list', (one, { principal }: { principal: Principal }) =>
   one.isVisibleTo(principal) ? one.view() : undefined,
 )
-const flows = workerList(subscriptions, 'flows', ({ name, runner }) => {
+const flows = workerList(subscriptionKind, 'flows', ({ name, runner }) => {
   if (!runner) return undefined
   const { spec, principal } = runner.definition
   return { name, user: principal.user, topics: spec.topics, deadLetterTopic: spec.deadLetterTopic }
 })
-export const saveSubscriptions = workerList(subscriptions, 'save', (one, input: { withSecrets: boolean }) =>
-  one.save(input.withSecrets),
+export const saveSubscriptions = workerList(
+  subscriptionKind,
+  'save',
+  (one, input: { withSecrets: boolean }) => one.save(input.withSecrets),
 )
 const restore = workerCall(
-  subscriptions,
+  subscriptionKind,
   'restore',
   { access: 'create' },
-  (one, input: { saved: Saved; spec: FullSpec }) => one.restore(input.saved, input.spec),
+  (one, input: { saved: SubscriptionSnapshot; spec: FullSubscriptionSpec }) =>
+    one.restore(input.saved, input.spec),
 )
 
 /** A route that the owner serves. Its only response has `status`, and by default the subscription. */
@@ -78,23 +81,33 @@ interface Action<Body> {
   /** The right on the group. The default is READ. */
   readonly operation?: number
   readonly isRead?: boolean
-  serve(subscription: Subscription, principal: Principal, body: Body): Promise<object> | object
+  serve(subscription: SubscriptionWorker, principal: Principal, body: Body): Promise<object> | object
 }
 
 function action<Body = undefined>(method: string, definition: Action<Body>) {
-  const { serve, status = 200, response = VIEW, operation = Operation.READ, isRead, ...declared } = definition
+  const {
+    serve,
+    status = 200,
+    response = VIEW,
+    operation = AclOperation.READ,
+    isRead,
+    ...declared
+  } = definition
   const options = { access: isRead ? 'read' : 'change', timeoutMs: TEST_MS_MAX + 5_000 } as const
-  const remote = workerCall(subscriptions, method, options, async (one, { principal, body }: Asked<Body>) =>
-    serve(one, principal, body),
+  const remote = workerCall(
+    subscriptionKind,
+    method,
+    options,
+    async (one, { principal, body }: Asked<Body>) => serve(one, principal, body),
   )
   const served = route({
     ...declared,
     input: named,
-    right: ({ name }) => [onGroup(groupOf(name), operation)],
+    right: ({ name }) => [onGroup(subscriptionGroupOf(name), operation)],
     responses: { [status]: response },
     async serve({ name }, call, body: Body) {
       const output = await remote.call(call.bus, name, { principal: call.principal, body })
-      return status === 204 ? { status } : json(status, output)
+      return status === 204 ? { status } : jsonResponse(status, output)
     },
   })
   return { ...served, remote }
@@ -103,7 +116,7 @@ function action<Body = undefined>(method: string, definition: Action<Body>) {
 const actions = {
   'GET /subscriptions/:name': action('describe', {
     summary: 'Describes a subscription.',
-    operation: Operation.DESCRIBE,
+    operation: AclOperation.DESCRIBE,
     isRead: true,
     serve: one => one.describe(),
   }),
@@ -129,13 +142,13 @@ const actions = {
     summary: 'Sends a range of the topics again.',
     body: rangeSchema,
     status: 202,
-    serve: (one, principal, range: Range) => one.startJob(principal, 'replay', range),
+    serve: (one, principal, range: ReplayRange) => one.startJob(principal, 'replay', range),
   }),
   'POST /subscriptions/:name/redrive': action('redrive', {
     summary: 'Sends dead letters again, to this subscription only.',
     body: rangeSchema,
     status: 202,
-    serve: (one, principal, range: Range) => one.startJob(principal, 'redrive', range),
+    serve: (one, principal, range: ReplayRange) => one.startJob(principal, 'redrive', range),
   }),
   'DELETE /subscriptions/:name/job': action('cancel', {
     summary: 'Cancels a replay or a redrive.',
@@ -179,7 +192,7 @@ export const subscriptionRoutes = {
     },
     async serve(_, { bus, principal }) {
       const views = await list.call(bus, { principal })
-      return json(200, { subscriptions: views.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+      return jsonResponse(200, { subscriptions: views.sort((a, b) => (a.name < b.name ? -1 : 1)) })
     },
   }),
   'PUT /subscriptions/:name': route({
@@ -195,13 +208,13 @@ export const subscriptionRoutes = {
       const spec = fullSpecOf(name, fields)
       await checkSpec(name, spec, call)
       const view = await put.call(call.bus, name, { principal: call.principal, body: spec })
-      return json(view.secret === undefined ? 200 : 201, view)
+      return jsonResponse(view.secret === undefined ? 200 : 201, view)
     },
   }),
   ...actions,
 }
 
-export const subscriptionRemotes: readonly Remote[] = [
+export const subscriptionRemotes: readonly RemoteMethod[] = [
   clusterAddresses,
   put,
   list,
@@ -214,7 +227,7 @@ export const subscriptionRemotes: readonly Remote[] = [
 /**
  * Creates a subscription of a lost cluster, within the rules for a PUT. Returns a sentence about its state.
  */
-export async function restoreSubscription(bus: Call['bus'], saved: Saved): Promise<string> {
+export async function restoreSubscription(bus: BusCall['bus'], saved: SubscriptionSnapshot): Promise<string> {
   const { name, fields } = saved
   const spec = fullSpecOf(name, fields.spec)
   await checkSpec(name, spec, { bus, host: bus.host, principal: fields.principal })
@@ -225,23 +238,23 @@ export async function restoreSubscription(bus: Call['bus'], saved: Saved): Promi
 function fullSpecOf(
   name: string,
   { deadLetterTopic = `dlq.${name}`, ...fields }: v.InferOutput<typeof specSchema>,
-): FullSpec {
+): FullSubscriptionSpec {
   return { ...fields, topics: [...new Set(fields.topics)], deadLetterTopic }
 }
 
-async function checkSpec(name: string, spec: FullSpec, call: Asker): Promise<void> {
+async function checkSpec(name: string, spec: FullSubscriptionSpec, call: Asker): Promise<void> {
   const { bus, host } = call
   const check = (field: string, problem: string | undefined) => {
-    if (problem) throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem}`)
+    if (problem) throw apiError(400, 'INVALID_REQUEST', `${field}: ${problem}`)
   }
-  check('headers', headersProblemOf(spec.headers))
-  check('filters', await new Filter(spec.filters, bus.part(PushResources).thread).findFault())
+  check('headers', validateSinkHeaders(spec.headers))
+  check('filters', await new EventFilter(spec.filters, bus.part(PushResources).thread).validate())
   check('sink', await checkSink(bus, spec.sink))
   if (spec.deadLetterTopic?.startsWith('__'))
     check('deadLetterTopic', 'names that begin with __ are for internal topics')
   const unknown = spec.topics.find(topic => !host.findTopic(topic))
   if (unknown)
-    throw refusal(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topics: there is no topic ${unknown}: create it first`)
+    throw apiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topics: there is no topic ${unknown}: create it first`)
   const all = await flows.call(bus, {})
   const others = all.filter(other => other.name !== name)
   if (hasLoop(spec, others))
@@ -270,9 +283,9 @@ function requireRoom({ host, principal }: Asker, after: Readers, before: Readers
   const partitionsMax = most * PARTITIONS_EACH
   const isTooWide = !fits(partitionsOf, partitionsMax)
   if (!isTooWide && fits(all => all.length, most)) return
-  host.noteLimit(SUBSCRIPTIONS_MAX)
+  host.recordLimitHit(SUBSCRIPTIONS_MAX)
   const problem = isTooWide
     ? `all subscriptions together may read ${partitionsMax} partitions`
     : 'there are too many subscriptions'
-  throw refusal(409, 'TOO_MANY_SUBSCRIPTIONS', limitText(problem, SUBSCRIPTIONS_MAX, most, 'delete one'))
+  throw apiError(409, 'TOO_MANY_SUBSCRIPTIONS', limitText(problem, SUBSCRIPTIONS_MAX, most, 'delete one'))
 }

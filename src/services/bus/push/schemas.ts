@@ -1,7 +1,7 @@
 /** Defines the requests and the responses of the subscriptions' routes. The tools use the same types. */
 import * as v from 'valibot'
-import { between, topicName } from '../../api/input.ts'
-import { filtersSchema } from '../events/filter.ts'
+import { integerBetween, topicName } from '../../api/input.ts'
+import { filtersSchema } from '../events/event-filter.ts'
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 }
 const DURATION = /^(\d{1,9})(ms|s|m|h|d)$/
@@ -22,7 +22,7 @@ const duration = (least: string, most: string) => {
     v.check(text => isWithin(durationMsOf(text)), message),
   )
 }
-const count = between(0, Number.MAX_SAFE_INTEGER)
+const count = integerBetween(0, Number.MAX_SAFE_INTEGER)
 
 /** A union reports the message of a time for every text, so that message must name the other choices too. */
 function timeOr<const Other extends v.GenericSchema>(other: Other, choices: string) {
@@ -58,7 +58,7 @@ export const specSchema = v.strictObject({
     '10h',
   ]),
   timeout: v.optional(duration('10ms', '5m'), '15s'),
-  concurrency: v.optional(between(1, 256), 16),
+  concurrency: v.optional(integerBetween(1, 256), 16),
   /** Requests per second. */
   rate: v.optional(v.nullable(v.pipe(v.number(), v.minValue(0.001), v.maxValue(1e6))), null),
   headers: v.optional(v.record(v.string(), v.string()), {}),
@@ -70,7 +70,7 @@ export const specSchema = v.strictObject({
 /** Chooses records by time, or by offsets in one partition. `from` is included, and `to` is not. */
 export const rangeSchema = v.strictObject({
   topic: v.optional(topicName),
-  partition: v.optional(between(0)),
+  partition: v.optional(integerBetween(0)),
   /** The default is the oldest record. For a redrive, it is where the last one has ended. */
   from: v.optional(timeOr(count, 'an offset')),
   /** The default is the end. A replay never goes beyond what the subscription has read. */
@@ -128,9 +128,9 @@ export const subscriptionSchema = v.object({
   status: statusSchema,
 })
 
-export type SpecInput = v.InferInput<typeof specSchema>
-export type Spec = v.InferOutput<typeof specSchema>
-export type Range = v.InferOutput<typeof rangeSchema>
-export type Attempt = v.InferOutput<typeof attemptSchema>
+export type SubscriptionInput = v.InferInput<typeof specSchema>
+export type SubscriptionSpec = v.InferOutput<typeof specSchema>
+export type ReplayRange = v.InferOutput<typeof rangeSchema>
+export type DeliveryAttempt = v.InferOutput<typeof attemptSchema>
 export type SubscriptionView = v.InferOutput<typeof subscriptionSchema>
-export type Status = SubscriptionView['status']
+export type PushStatus = SubscriptionView['status']

@@ -12,12 +12,12 @@ import { crypto, fingerprint } from '../../../security/hashes.ts'
 const PREFIX = 'whsec_'
 const KEY_BYTES = { min: 24, usual: 32, max: 64 }
 
-export function newSecret(random: Random): string {
+export function newWebhookSecret(random: Random): string {
   return PREFIX + random.bytes(KEY_BYTES.usual).toString('base64')
 }
 
 /** Returns whether a text is `whsec_` and 24 to 64 bytes in base64. */
-export function isSecret(text: string): boolean {
+export function isWebhookSecret(text: string): boolean {
   const key = keyOf(text)
   return (
     text === PREFIX + key.toString('base64') && key.length >= KEY_BYTES.min && key.length <= KEY_BYTES.max

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { addressProblemOf, urlProblemOf } from './sink-address.ts'
+import { validateSinkAddress, validateSinkUrl } from './sink-address.ts'
 
 const RULES = {
   production: { allowedNetworks: [], isDevelopment: false },
@@ -16,7 +16,7 @@ test.each([
   ['', '::ffff:8.8.8.8 ::ffff:7f00:1 ::7f00:1 ::ffff:0:7f00:1 2002:7f00:1:: 2001::1 64:ff9b::a9fe:a9fe'],
 ])('the rules [%s] allow %s', (expected, ips) => {
   for (const ip of ips.split(' ')) {
-    const allowing = Object.entries(RULES).filter(([, rules]) => addressProblemOf(ip, rules) === undefined)
+    const allowing = Object.entries(RULES).filter(([, rules]) => validateSinkAddress(ip, rules) === undefined)
     expect(allowing.map(([name]) => name).join(' '), ip).toBe(expected)
   }
 })
@@ -25,14 +25,14 @@ test('a range opens only its own addresses, and the refusal names the setting', 
   const rules = { allowedNetworks: ['10.1.0.0/16', '64:ff9b::/96'], isDevelopment: false }
   const refusal = 'a private address: to allow it, add its range to loggerhead.events.push.allowed.networks'
   const problems = ['10.1.2.3', '10.2.0.1', '64:ff9b::a01:203', '64:ff9b::a02:1'].map(ip =>
-    addressProblemOf(ip, rules),
+    validateSinkAddress(ip, rules),
   )
   expect(problems).toEqual([undefined, refusal, undefined, refusal])
 })
 
 test('a sink is a URL of HTTP or HTTPS without a password', () => {
-  expect(urlProblemOf('https://billing.example/hook?a=b')).toBeUndefined()
+  expect(validateSinkUrl('https://billing.example/hook?a=b')).toBeUndefined()
   for (const text of ['', 'billing.example', 'file:///etc/passwd', 'gopher://a', 'http://a:0'])
-    expect(urlProblemOf(text)).toMatch('must be a URL')
-  expect(urlProblemOf('https://ada:secret@billing.example')).toMatch('no user or password')
+    expect(validateSinkUrl(text)).toMatch('must be a URL')
+  expect(validateSinkUrl('https://ada:secret@billing.example')).toMatch('no user or password')
 })

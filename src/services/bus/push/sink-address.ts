@@ -56,7 +56,7 @@ const RANGES = ROWS.flatMap(([kind, access, ranges]) =>
 )
 
 /** Returns why no sink may have an IP address, as words that follow "has". Returns undefined if one may. */
-export function addressProblemOf(ip: string, rules: AddressRules): string | undefined {
+export function validateSinkAddress(ip: string, rules: AddressRules): string | undefined {
   const bits = ip.includes('/') ? undefined : ipPrefixOf(ip)
   if (bits === undefined) return 'no IP address'
   // The prefix of a mapped address is that of the IPv4 address in it.
@@ -67,7 +67,7 @@ export function addressProblemOf(ip: string, rules: AddressRules): string | unde
   if (access === 'always' || (access === 'development' && rules.isDevelopment)) return undefined
   if (!rules.allowedNetworks.some(network => bits.startsWith(ipPrefixOf(network)!)))
     return `${kind}: to allow it, add its range to ${ALLOWED_NETWORKS}`
-  return range === NAT64 ? addressProblemOf(ipv4AtEndOf(bits), rules) : undefined
+  return range === NAT64 ? validateSinkAddress(ipv4AtEndOf(bits), rules) : undefined
 }
 
 function ipv4AtEndOf(bits: string): string {
@@ -76,7 +76,7 @@ function ipv4AtEndOf(bits: string): string {
 }
 
 /** Returns why a text is no URL of a sink, or undefined if it is one. */
-export function urlProblemOf(text: string): string | undefined {
+export function validateSinkUrl(text: string): string | undefined {
   const url = URL.parse(text)
   if (!url || !/^https?:$/.test(url.protocol) || url.port === '0')
     return 'the sink must be a URL such as https://billing.example/hook'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../../base/random.ts'
-import { newSecret, WebhookSigner } from './signature.ts'
-import { headersProblemOf, sinkRequestOf } from './sink-request.ts'
+import { newWebhookSecret, WebhookSigner } from './signature.ts'
+import { sinkRequestOf, validateSinkHeaders } from './sink-request.ts'
 
 const DATA = '{"n":9223372036854775807}'
 const EVENT = {
@@ -20,7 +20,7 @@ test.each([
 ] as const)(
   'the format %s has its own body, and the signature covers that',
   async (format, text, [type, ceType]) => {
-    const secrets = [newSecret(new SeededRandom(1))]
+    const secrets = [newWebhookSecret(new SeededRandom(1))]
     const target = { sink: new URL('http://a'), format, headers: { authorization: 'x' }, secrets }
     const request = await sinkRequestOf(target, 'msg_1', EVENT, 5_999, { pause: () => undefined })
     const headers = Object.fromEntries(request.headers)
@@ -36,10 +36,10 @@ test.each([
 )
 
 test('a subscription has no headers that change where a request goes, where it ends or what it says', () => {
-  expect(headersProblemOf({ Authorization: 'Bearer x', 'User-Agent': 'billing' })).toBeUndefined()
+  expect(validateSinkHeaders({ Authorization: 'Bearer x', 'User-Agent': 'billing' })).toBeUndefined()
   for (const name of 'Host Connection transfer-encoding content-length ce-id loggerhead-webhook'.split(' '))
-    expect(headersProblemOf({ [name]: 'x' })).toBe(`only the broker may set the header "${name}"`)
-  expect(headersProblemOf({ a: 'secret\r\nb: c' })).toMatch(/^the header "a" may have only printable/)
-  expect(headersProblemOf({ 'a b': 'c' })).toBe('"a b" is no name of a header')
-  expect(headersProblemOf({ a: 'x'.repeat(9_000) })).toMatch('at most 32 headers')
+    expect(validateSinkHeaders({ [name]: 'x' })).toBe(`only the broker may set the header "${name}"`)
+  expect(validateSinkHeaders({ a: 'secret\r\nb: c' })).toMatch(/^the header "a" may have only printable/)
+  expect(validateSinkHeaders({ 'a b': 'c' })).toBe('"a b" is no name of a header')
+  expect(validateSinkHeaders({ a: 'x'.repeat(9_000) })).toMatch('at most 32 headers')
 })

@@ -21,8 +21,8 @@ import {
   structuredPiecesOf,
 } from '../events/cloud-event.ts'
 import { isJsonInSteps } from '../events/is-json.ts'
-import type { SinkRequest } from './sender.ts'
 import { WebhookSigner } from './signature.ts'
+import type { SinkRequest } from './webhook-sender.ts'
 
 const HEADERS_MAX = 32
 const HEADER_BYTES_MAX = 8 << 10
@@ -108,7 +108,7 @@ function headersOf(
 }
 
 /** Returns why a subscription cannot have these headers, or undefined. The text shows no value. */
-export function headersProblemOf(headers: Readonly<Record<string, string>>): string | undefined {
+export function validateSinkHeaders(headers: Readonly<Record<string, string>>): string | undefined {
   const all = Object.entries(headers)
   if (all.length > HEADERS_MAX || all.flat().join('').length > HEADER_BYTES_MAX)
     return `there may be at most ${HEADERS_MAX} headers, with ${HEADER_BYTES_MAX} characters together`

@@ -5,7 +5,7 @@ import { storedRecords } from '../../../../test/support/clients/stored-records.t
 import { loggedLines } from '../../../../test/support/fakes/logged-lines.ts'
 import { MemorySink, SINK_IP } from '../../../../test/support/fakes/memory-sink.ts'
 import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
-import { BILLING, PushScene, SUBSCRIPTIONS } from '../../../../test/support/fixtures/push-fixture.ts'
+import { BILLING, PushFixture, SUBSCRIPTIONS } from '../../../../test/support/fixtures/push-fixture.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
 import { deleteUser, listUsers, setPassword } from '../../../client/admin/users.ts'
 import { fetchCommitted } from '../../../client/group-offsets.ts'
@@ -15,15 +15,15 @@ import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics
 import { WebhookSigner } from './signature.ts'
 
 test('delivers the matching, committed events after the PUT, signed, and shows no secret again', () =>
-  PushScene.play(async scene => {
-    const { bus, sink, cluster } = scene
-    await scene.publish('{"n":9}')
+  PushFixture.play(async fixture => {
+    const { bus, sink, cluster } = fixture
+    await fixture.publish('{"n":9}')
     const spec = {
       format: 'structured',
       filters: [{ cel: 'data.n > 1' }],
       headers: { token: 'sesame' },
     } as const
-    const { status, json: created } = await scene.put({ ...spec, filters: [...spec.filters] })
+    const { status, json: created } = await fixture.put({ ...spec, filters: [...spec.filters] })
     expect([status, created.deadLetterTopic, created.headerNames]).toEqual([201, 'dlq.billing', ['token']])
     const aborted = await TransactionalProducer.open(cluster.client, {
       transactionalId: 't',
@@ -37,12 +37,17 @@ test('delivers the matching, committed events after the PUT, signed, and shows n
       partition: 0,
     })
     await aborted.flush()
-    await scene.publish('{"n":1} {"n":2} text')
+    await fixture.publish('{"n":1} {"n":2} text')
     expect(sink.requests).toEqual([])
     await aborted.abort()
     await cluster.pause(3_000)
-    expect(scene.bodies.map(body => JSON.parse(body).data)).toEqual([{ n: 2 }])
-    expect(await scene.status()).toMatchObject({ state: 'active', backlog: 0, delivered: 1, filterErrors: 1 })
+    expect(fixture.bodies.map(body => JSON.parse(body).data)).toEqual([{ n: 2 }])
+    expect(await fixture.status()).toMatchObject({
+      state: 'active',
+      backlog: 0,
+      delivered: 1,
+      filterErrors: 1,
+    })
     expect(await fetchCommitted(cluster.client, 'push.billing')).toContainEqual({
       topic: 'orders',
       partition: 0,
@@ -52,8 +57,8 @@ test('delivers the matching, committed events after the PUT, signed, and shows n
       'loggerhead_events_push_attempts_total{subscription="billing",result="delivered"} 1',
     )
 
-    const { secret } = (await scene.post('secret')).json
-    expect((await scene.post('test')).json).toMatchObject({ status: 200, attempt: 1 })
+    const { secret } = (await fixture.post('secret')).json
+    expect((await fixture.post('test')).json).toMatchObject({ status: 200, attempt: 1 })
     for (const [index, secrets] of [[created.secret], [secret, created.secret]].entries()) {
       const { headers, body } = sink.requests[index]!
       const signature = new WebhookSigner(
@@ -66,23 +71,23 @@ test('delivers the matching, committed events after the PUT, signed, and shows n
       expect(headers).toMatchObject({ 'webhook-signature': signature, token: 'sesame' })
     }
     const reads = [SUBSCRIPTIONS, BILLING, `${BILLING}/attempts`].map(path => bus.fetch(`GET ${path}`))
-    for (const { status, text } of await Promise.all([...reads, scene.put()])) {
+    for (const { status, text } of await Promise.all([...reads, fixture.put()])) {
       expect(status).toBe(200)
       expect(text).not.toMatch(/whsec_|sesame/)
     }
 
     expect((await bus.fetch(`DELETE ${BILLING}`)).status).toBe(204)
-    await scene.publish('late')
+    await fixture.publish('late')
     expect((await bus.fetch(`GET ${BILLING}`)).json.error).toBe('SUBSCRIPTION_NOT_FOUND')
     expect([sink.requests.length, sink.connections.size]).toEqual([2, 0])
   }))
 
 test('refuses a bad subscription with the name of the field, and one too many', () =>
-  PushScene.play(
-    async scene => {
-      const { bus, cluster } = scene
-      const refusalOf = async (...put: Parameters<PushScene['put']>) => {
-        const { status, json } = await scene.put(...put)
+  PushFixture.play(
+    async fixture => {
+      const { bus, cluster } = fixture
+      const refusalOf = async (...put: Parameters<PushFixture['put']>) => {
+        const { status, json } = await fixture.put(...put)
         return `${status} ${json.message}`
       }
       expect((await bus.fetch(`GET ${SUBSCRIPTIONS}`)).json).toEqual({ subscriptions: [] })
@@ -96,7 +101,7 @@ test('refuses a bad subscription with the name of the field, and one too many', 
       expect(cluster.brokers.get(1)!.context.cluster.metadata.findTopic('__push_state')).toBeUndefined()
 
       await bus.console.createTopic('failed')
-      await scene.put({ deadLetterTopic: 'failed' })
+      await fixture.put({ deadLetterTopic: 'failed' })
       expect(await refusalOf({ ordering: 'partition' })).toMatch(/^409 ordering: /)
       expect(await refusalOf({ topics: ['__push_state'] })).toMatch(/^403 .* READ on the topic __push_state/)
       expect(await refusalOf({ topics: ['failed'], deadLetterTopic: 'orders' }, 'back')).toMatch(/^400 dead/)
@@ -110,17 +115,17 @@ test('refuses a bad subscription with the name of the field, and one too many', 
   ))
 
 test('writes dead letters, and sends them and old events again with their ids, also across a restart', () =>
-  PushScene.play(async scene => {
-    const { cluster, sink, accepted } = scene
-    scene.respond = body => (body === 'a' ? 200 : { status: body === 'b' ? 500 : 422, body: 'no' })
-    await scene.put({ retry: ['10h'], rate: 2 })
-    await scene.publish('a b c', { thenMs: 2_000 })
-    expect(await scene.status()).toMatchObject({
+  PushFixture.play(async fixture => {
+    const { cluster, sink, accepted } = fixture
+    fixture.respond = body => (body === 'a' ? 200 : { status: body === 'b' ? 500 : 422, body: 'no' })
+    await fixture.put({ retry: ['10h'], rate: 2 })
+    await fixture.publish('a b c', { thenMs: 2_000 })
+    expect(await fixture.status()).toMatchObject({
       retries: 1,
       deadLetters: 1,
       oldestEventAgeMs: expect.any(Number),
     })
-    await scene.post('retry')
+    await fixture.post('retry')
     await cluster.pause(1_000)
     const letters = await storedRecords(cluster.client, 'dlq.billing')
     expect(letters.map(({ value }) => value)).toEqual(['c', 'b'])
@@ -133,65 +138,65 @@ test('writes dead letters, and sends them and old events again with their ids, a
       '__dlq.errors.message': 'status 500: no',
       '__dlq.errors.status': '500',
     })
-    const { attempts } = (await scene.bus.fetch(`GET ${BILLING}/attempts`)).json
+    const { attempts } = (await fixture.bus.fetch(`GET ${BILLING}/attempts`)).json
     expect(attempts[0]).toMatchObject({ offset: 1, attempt: 2, status: 500, response: 'no' })
 
-    scene.respond = () => 200
-    await scene.bus.console.produce('dlq.billing', ['no dead letter'])
-    await scene.post('pause')
-    expect((await scene.post('redrive', {})).json.status.job).toMatchObject({ kind: 'redrive', total: 3 })
-    expect((await scene.post('replay', {})).json.error).toBe('JOB_IN_PROGRESS')
+    fixture.respond = () => 200
+    await fixture.bus.console.produce('dlq.billing', ['no dead letter'])
+    await fixture.post('pause')
+    expect((await fixture.post('redrive', {})).json.status.job).toMatchObject({ kind: 'redrive', total: 3 })
+    expect((await fixture.post('replay', {})).json.error).toBe('JOB_IN_PROGRESS')
     cluster.hosts.get(1)!.cutPower()
     await cluster.start(1)
-    expect(await scene.status()).toMatchObject({ state: 'paused', deadLetters: 2, job: { total: 3 } })
-    await scene.post('resume')
+    expect(await fixture.status()).toMatchObject({ state: 'paused', deadLetters: 2, job: { total: 3 } })
+    await fixture.post('resume')
     await cluster.pause(2_000)
-    expect((await scene.post('redrive', {})).json.status.job.total).toBe(0)
-    await scene.post('replay', { partition: 0, from: 0, to: 1 })
+    expect((await fixture.post('redrive', {})).json.status.job.total).toBe(0)
+    await fixture.post('replay', { partition: 0, from: 0, to: 1 })
     await cluster.pause(1_000)
     expect(accepted).toEqual(['a', 'c', 'b', 'a'])
     expect(new Set(sink.requests.map(({ headers }) => headers['webhook-id'])).size).toBe(3)
 
-    await scene.post('pause')
-    await scene.post('replay', {})
+    await fixture.post('pause')
+    await fixture.post('replay', {})
     await cluster.pause(100)
-    expect((await scene.bus.fetch(`DELETE ${BILLING}/job`)).json.status.job).toMatchObject({
+    expect((await fixture.bus.fetch(`DELETE ${BILLING}/job`)).json.status.job).toMatchObject({
       total: 3,
       remaining: 0,
     })
-    await scene.post('resume')
+    await fixture.post('resume')
     await cluster.pause(2_000)
     expect(accepted).toHaveLength(4)
   }))
 
 test('says why events wait: a sink that is gone or down, or too many retries', () =>
-  PushScene.play(
-    async scene => {
-      const { cluster, accepted } = scene
-      await scene.put({ concurrency: 1, retry: ['1h'], deadLetterTopic: null })
-      scene.respond = () => 410
-      await scene.publish('a b c d e f g h i j k l m')
-      expect(await scene.status()).toMatchObject({
+  PushFixture.play(
+    async fixture => {
+      const { cluster, accepted } = fixture
+      await fixture.put({ concurrency: 1, retry: ['1h'], deadLetterTopic: null })
+      fixture.respond = () => 410
+      await fixture.publish('a b c d e f g h i j k l m')
+      expect(await fixture.status()).toMatchObject({
         state: 'paused',
         reason: expect.stringContaining('410'),
         backlog: 13,
       })
-      scene.respond = () => 'reset'
-      await scene.post('resume')
+      fixture.respond = () => 'reset'
+      await fixture.post('resume')
       await cluster.pause(500)
-      expect(await scene.status()).toMatchObject({ state: 'circuit-open', retries: 10, backlog: 3 })
-      scene.respond = () => 200
+      expect(await fixture.status()).toMatchObject({ state: 'circuit-open', retries: 10, backlog: 3 })
+      fixture.respond = () => 200
       await cluster.pause(2_000)
-      scene.respond = () => 500
-      await scene.publish('n o', { thenMs: 2_000 })
-      expect(await scene.status()).toMatchObject({ state: 'blocked', retries: 11, backlog: 1 })
+      fixture.respond = () => 500
+      await fixture.publish('n o', { thenMs: 2_000 })
+      expect(await fixture.status()).toMatchObject({ state: 'blocked', retries: 11, backlog: 1 })
       const broker = cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.events.push.retries.max')).toBeGreaterThan(0)
-      scene.respond = body => (body === 'n' ? 500 : 200)
-      await scene.post('retry')
+      fixture.respond = body => (body === 'n' ? 500 : 200)
+      await fixture.post('retry')
       await cluster.pause(500)
       expect(accepted.toSorted().join('')).toBe('abcdefghijklmo')
-      expect(await scene.status()).toMatchObject({
+      expect(await fixture.status()).toMatchObject({
         state: 'active',
         retries: 0,
         dropped: 1,
@@ -204,29 +209,32 @@ test('says why events wait: a sink that is gone or down, or too many retries', (
 test('follows new partitions and a topic that is created again, and reports what retention has deleted', () => {
   const { lines, logger } = loggedLines()
   logger.limited = (_cause, fields, text) => logger.error(fields, text)
-  return PushScene.play(
-    async scene => {
-      const { cluster, accepted } = scene
-      scene.respond = body => (body === 'a' ? 500 : 200)
-      await scene.put({ ordering: 'partition', retry: ['1h'] })
-      await scene.publish('a b c d')
+  return PushFixture.play(
+    async fixture => {
+      const { cluster, accepted } = fixture
+      fixture.respond = body => (body === 'a' ? 500 : 200)
+      await fixture.put({ ordering: 'partition', retry: ['1h'] })
+      await fixture.publish('a b c d')
       await trimPartitions(cluster.client, [{ topic: 'orders', partition: 0, offset: 3 }])
       await growTopics(cluster.client, new Map([['orders', 3]]))
-      await scene.publish('new', { partition: 2, thenMs: 12_000 })
+      await fixture.publish('new', { partition: 2, thenMs: 12_000 })
       const reason = '2 records of orders-0 were deleted before the subscription billing had read them'
       expect(lines).toContain(`error push-events-lost: ${reason}`)
       expect(cluster.brokers.get(1)!.health()).toContainEqual({ name: 'subscriptions', ok: true, reason })
-      scene.respond = () => 200
-      await scene.post('retry')
+      fixture.respond = () => 200
+      await fixture.post('retry')
       await cluster.pause(100)
 
       await deleteTopics(cluster.client, ['orders'])
       await cluster.pause(2_000)
-      expect(await scene.status()).toMatchObject({ state: 'blocked', reason: 'the topic orders was deleted' })
-      await scene.bus.console.createTopic('orders')
-      await scene.publish('again', { thenMs: 2_500 })
+      expect(await fixture.status()).toMatchObject({
+        state: 'blocked',
+        reason: 'the topic orders was deleted',
+      })
+      await fixture.bus.console.createTopic('orders')
+      await fixture.publish('again', { thenMs: 2_500 })
       expect(accepted).toEqual(['new', 'a', 'd', 'again'])
-      expect(await scene.status()).toMatchObject({ state: 'active', lost: 2, backlog: 0 })
+      expect(await fixture.status()).toMatchObject({ state: 'active', lost: 2, backlog: 0 })
     },
     { logger },
   )
@@ -241,62 +249,62 @@ const users = {
 } as const
 
 test('has the rights of its user, lends them to nobody, and pauses without them', () =>
-  PushScene.play(
-    async scene => {
-      const { bus, cluster, accepted } = scene
+  PushFixture.play(
+    async fixture => {
+      const { bus, cluster, accepted } = fixture
       await bus.console.createTopic('own')
-      scene.caller = bus.as('ann')
-      expect((await scene.put({ deadLetterTopic: 'own' })).json.message).toMatch(
+      fixture.caller = bus.as('ann')
+      expect((await fixture.put({ deadLetterTopic: 'own' })).json.message).toMatch(
         /needs the right WRITE on the topic own/,
       )
-      await scene.put()
-      scene.caller = bus.as('joe')
-      expect((await scene.caller.fetch(`GET ${SUBSCRIPTIONS}`)).json.subscriptions).toEqual([])
-      expect((await scene.caller.fetch(`GET ${BILLING}`)).status).toBe(403)
-      scene.caller = bus.as('eve')
+      await fixture.put()
+      fixture.caller = bus.as('joe')
+      expect((await fixture.caller.fetch(`GET ${SUBSCRIPTIONS}`)).json.subscriptions).toEqual([])
+      expect((await fixture.caller.fetch(`GET ${BILLING}`)).status).toBe(403)
+      fixture.caller = bus.as('eve')
       const tries = [
-        scene.put(),
-        scene.put({ topics: ['own'] }),
-        scene.post('secret'),
-        scene.caller.fetch(`GET ${BILLING}/attempts`),
-        scene.caller.fetch(`DELETE ${BILLING}`),
+        fixture.put(),
+        fixture.put({ topics: ['own'] }),
+        fixture.post('secret'),
+        fixture.caller.fetch(`GET ${BILLING}/attempts`),
+        fixture.caller.fetch(`DELETE ${BILLING}`),
       ]
       expect((await Promise.all(tries)).map(({ status }) => status)).toEqual([403, 403, 403, 403, 403])
 
-      scene.caller = bus.as('bob')
-      scene.respond = body => (body === 'bad' ? 400 : 500)
-      await scene.publish('bad waits')
-      expect(await scene.status()).toMatchObject({
+      fixture.caller = bus.as('bob')
+      fixture.respond = body => (body === 'bad' ? 400 : 500)
+      await fixture.publish('bad waits')
+      expect(await fixture.status()).toMatchObject({
         state: 'blocked',
         reason: expect.stringMatching(/^a dead letter cannot/),
         retries: 2,
       })
-      scene.respond = () => 200
+      fixture.respond = () => 200
       await deleteAcls(cluster.client, [aclOf('ann', 'READ TOPIC orders')])
-      await scene.post('retry')
+      await fixture.post('retry')
       await cluster.pause(100)
-      expect(await scene.status()).toMatchObject({
+      expect(await fixture.status()).toMatchObject({
         state: 'paused',
         reason: 'the user ann needs the right READ on the topic orders',
       })
-      expect([(await scene.post('resume')).status, accepted]).toEqual([409, []])
+      expect([(await fixture.post('resume')).status, accepted]).toEqual([409, []])
 
       await bus.console.createTopic('dlq.billing')
-      expect((await scene.put()).json.user).toBe('bob')
-      await scene.post('resume')
-      await scene.post('retry')
+      expect((await fixture.put()).json.user).toBe('bob')
+      await fixture.post('resume')
+      await fixture.post('retry')
       await cluster.pause(100)
-      expect(await scene.status()).toMatchObject({ state: 'active', delivered: 1, deadLetters: 1 })
+      expect(await fixture.status()).toMatchObject({ state: 'active', delivered: 1, deadLetters: 1 })
       await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'bob')!)
       // A new user with the name does not inherit the subscription.
       await setPassword(cluster.client, 'bob', 'another', cluster.client.random)
-      await scene.publish('secret', { thenMs: 2_500 })
-      scene.caller = bus
-      expect(await scene.status()).toMatchObject({
+      await fixture.publish('secret', { thenMs: 2_500 })
+      fixture.caller = bus
+      expect(await fixture.status()).toMatchObject({
         state: 'paused',
         reason: 'the user bob can no longer log in',
       })
-      expect((await scene.post('resume')).status).toBe(409)
+      expect((await fixture.post('resume')).status).toBe(409)
       expect(accepted).toEqual(['waits'])
     },
     { users },
@@ -306,19 +314,19 @@ test.each([
   ['its user was deleted', 'active'],
   ['somebody asked for it', 'paused'],
 ])('a subscription that paused because %s is %s after another user takes it over', (_, state) =>
-  PushScene.play(
-    async scene => {
-      const { bus, cluster } = scene
-      scene.caller = bus.as('bob')
-      await scene.put()
-      if (state === 'paused') await scene.post('pause')
-      scene.caller = bus
+  PushFixture.play(
+    async fixture => {
+      const { bus, cluster } = fixture
+      fixture.caller = bus.as('bob')
+      await fixture.put()
+      if (state === 'paused') await fixture.post('pause')
+      fixture.caller = bus
       await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'bob')!)
-      await scene.publish('waits', { thenMs: 2_500 })
-      const refused = await scene.post('resume')
-      await scene.put()
+      await fixture.publish('waits', { thenMs: 2_500 })
+      const refused = await fixture.post('resume')
+      await fixture.put()
       await cluster.pause(2_500)
-      expect(await scene.status()).toMatchObject({ state, delivered: state === 'active' ? 1 : 0 })
+      expect(await fixture.status()).toMatchObject({ state, delivered: state === 'active' ? 1 : 0 })
       expect(refused.json.message).toContain('loggerhead subscription create --replace')
     },
     { users },
@@ -326,60 +334,60 @@ test.each([
 )
 
 test('the next user of a subscription gets no waiting event of a topic that it may not read', () =>
-  PushScene.play(
-    async scene => {
-      const { bus, cluster } = scene
+  PushFixture.play(
+    async fixture => {
+      const { bus, cluster } = fixture
       await bus.console.createTopic('own')
-      scene.caller = bus.as('ann')
-      scene.respond = () => 400
-      await scene.put()
-      await scene.publish('secret')
-      scene.caller = bus
-      await scene.put({ topics: ['own'] })
-      await scene.post('pause')
+      fixture.caller = bus.as('ann')
+      fixture.respond = () => 400
+      await fixture.put()
+      await fixture.publish('secret')
+      fixture.caller = bus
+      await fixture.put({ topics: ['own'] })
+      await fixture.post('pause')
       await bus.console.createTopic('dlq.billing')
-      scene.caller = bus.as('eve')
-      await scene.put({ topics: ['own'] })
-      await scene.post('resume')
-      await scene.post('retry')
+      fixture.caller = bus.as('eve')
+      await fixture.put({ topics: ['own'] })
+      await fixture.post('resume')
+      await fixture.post('retry')
       await cluster.pause(100)
-      expect(await scene.status()).toMatchObject({ state: 'paused', retries: 1 })
+      expect(await fixture.status()).toMatchObject({ state: 'paused', retries: 1 })
       expect(await storedRecords(cluster.client, 'dlq.billing')).toEqual([])
     },
     { users },
   ))
 
 test('another broker goes on within 5 s after the owner is killed, with the retries and in order', () =>
-  PushScene.play(
-    async scene => {
-      const { cluster, accepted } = scene
-      scene.respond = body => (body === 'b' ? 500 : 200)
-      await scene.put({ ordering: 'partition', retry: ['4s', '4s'] })
-      await scene.publish('a b c')
-      const { broker } = await scene.status()
+  PushFixture.play(
+    async fixture => {
+      const { cluster, accepted } = fixture
+      fixture.respond = body => (body === 'b' ? 500 : 200)
+      await fixture.put({ ordering: 'partition', retry: ['4s', '4s'] })
+      await fixture.publish('a b c')
+      const { broker } = await fixture.status()
       cluster.hosts.get(broker)!.kill()
       const killedMs = cluster.client.clock.mono()
-      scene.respond = () => 200
-      await scene.publish('x', { partition: 1 })
+      fixture.respond = () => 200
+      await fixture.publish('x', { partition: 1 })
       await cluster.until(() => accepted.includes('x'))
       expect(cluster.client.clock.mono() - killedMs).toBeLessThan(5_000)
       await cluster.until(() => accepted.includes('c'))
       expect(accepted.filter(body => body !== 'x').join('')).toMatch(/^abb?c$/)
-      scene.caller = scene.bus.on((broker % 3) + 1)
-      expect(await scene.status()).toMatchObject({ state: 'active', backlog: 0, retries: 0 })
+      fixture.caller = fixture.bus.on((broker % 3) + 1)
+      expect(await fixture.status()).toMatchObject({ state: 'active', backlog: 0, retries: 0 })
     },
     { brokers: 3 },
   ))
 
 test('a single event outlasts an outage of its sink, which uses up none of its attempts', () => {
   const { lines, logger } = loggedLines()
-  return PushScene.play(
-    async scene => {
-      const { cluster } = scene
+  return PushFixture.play(
+    async fixture => {
+      const { cluster } = fixture
       const address = { host: SINK_IP, port: 3000 }
-      await scene.put({ sink: `http://${SINK_IP}:3000`, retry: ['1s'] })
-      await scene.publish('a', { thenMs: 10_000 })
-      expect(await scene.status()).toMatchObject({ state: 'circuit-open', backlog: 1, deadLetters: 0 })
+      await fixture.put({ sink: `http://${SINK_IP}:3000`, retry: ['1s'] })
+      await fixture.publish('a', { thenMs: 10_000 })
+      expect(await fixture.status()).toMatchObject({ state: 'circuit-open', backlog: 1, deadLetters: 0 })
       const sink = await MemorySink.listen(
         cluster.simulation.network,
         cluster.client.clock,
@@ -395,9 +403,9 @@ test('a single event outlasts an outage of its sink, which uses up none of its a
 })
 
 test('subscriptions and queues read only the last 1,000 headers of a record', () =>
-  PushScene.play(async scene => {
-    const { bus, cluster } = scene
-    await scene.put({ format: 'structured' })
+  PushFixture.play(async fixture => {
+    const { bus, cluster } = fixture
+    await fixture.put({ format: 'structured' })
     const headers = ['ce_early', 'ce_late', ...Array(999).fill('')].map(key => ({ key, value: 'x' }))
     await cluster.client.requireTopic('orders')
     const producer = new Producer(cluster.client)
@@ -409,17 +417,21 @@ test('subscriptions and queues read only the last 1,000 headers of a record', ()
     })
     await cluster.pause(100)
     for (const { early, late, loggerheadtruncated } of [
-      JSON.parse(scene.bodies[0]!),
+      JSON.parse(fixture.bodies[0]!),
       json.deliveries[0].event,
     ])
       expect([early, late, loggerheadtruncated]).toEqual([undefined, 'x', 'true'])
   }))
 
 test('a record whose headers are left out is marked in each attempt and after a redrive, and health warns', () =>
-  PushScene.play(async scene => {
-    const { cluster } = scene
-    scene.respond = () => 500
-    await scene.put({ format: 'structured', retry: ['1m'], filters: [{ exact: { partitionkey: 'wanted' } }] })
+  PushFixture.play(async fixture => {
+    const { cluster } = fixture
+    fixture.respond = () => 500
+    await fixture.put({
+      format: 'structured',
+      retry: ['1m'],
+      filters: [{ exact: { partitionkey: 'wanted' } }],
+    })
     const headers = Array(1_001).fill({ key: '', value: 'x' })
     await cluster.client.requireTopic('orders')
     const producer = new Producer(cluster.client)
@@ -438,18 +450,18 @@ test('a record whose headers are left out is marked in each attempt and after a 
     const reason = expect.stringContaining('offset 0 of orders-0')
     expect(cluster.brokers.get(1)!.health()).toContainEqual({ name: 'truncated events', ok: true, reason })
     await send('wanted')
-    await scene.post('retry')
+    await fixture.post('retry')
     await cluster.pause(2_000)
-    await scene.post('redrive', {})
+    await fixture.post('redrive', {})
     await cluster.pause(2_000)
-    expect(scene.bodies.map(body => JSON.parse(body).loggerheadtruncated)).toEqual(['true', 'true', 'true'])
+    expect(fixture.bodies.map(body => JSON.parse(body).loggerheadtruncated)).toEqual(['true', 'true', 'true'])
   }))
 
 test('subscriptions and queues render a large event in steps', () =>
-  PushScene.play(
-    async scene => {
-      const { bus, cluster } = scene
-      await scene.put({ format: 'structured' })
+  PushFixture.play(
+    async fixture => {
+      const { bus, cluster } = fixture
+      await fixture.put({ format: 'structured' })
       const from = vi.spyOn(Buffer, 'from')
       onTestFinished(() => from.mockRestore())
       const text = 'é"'.repeat(400_000)
@@ -467,8 +479,8 @@ test('subscriptions and queues render a large event in steps', () =>
         topics: ['orders'],
         from: 'earliest',
       })
-      await cluster.until(() => scene.bodies.length > 0)
-      expect([JSON.parse(scene.bodies[0]!).data === text, json.deliveries[0].event.data === text]).toEqual([
+      await cluster.until(() => fixture.bodies.length > 0)
+      expect([JSON.parse(fixture.bodies[0]!).data === text, json.deliveries[0].event.data === text]).toEqual([
         true,
         true,
       ])
@@ -481,16 +493,16 @@ test('subscriptions and queues render a large event in steps', () =>
   ))
 
 test('a batch that only a raised limit of decompression admits reaches a sink and a queue', () =>
-  PushScene.play(
-    async scene => {
+  PushFixture.play(
+    async fixture => {
       // Virtual time does not wait for Node's thread pool.
       const zlib = process.getBuiltinModule('node:zlib')
       const inPool = vi
         .spyOn(zlib, 'zstdDecompress')
         .mockImplementation((bytes, options, done) => done(null, zlib.zstdDecompressSync(bytes, options)))
       onTestFinished(() => inPool.mockRestore())
-      await scene.put()
-      const { client } = scene.cluster
+      await fixture.put()
+      const { client } = fixture.cluster
       await client.requireTopic('orders')
       const producer = new Producer(client, { compression: 'zstd' })
       await producer.send('orders', {
@@ -500,43 +512,44 @@ test('a batch that only a raised limit of decompression admits reaches a sink an
         timestamp: 0,
       })
       await producer.flush()
-      await scene.cluster.pause(1_000)
-      expect(scene.bodies.map(body => body.length)).toEqual([2 << 20])
+      await fixture.cluster.pause(1_000)
+      expect(fixture.bodies.map(body => body.length)).toEqual([2 << 20])
       const receive = { topics: ['orders'], from: 'earliest' }
       expect(
-        (await scene.bus.fetch('POST /events/v1/queues/q/receive', receive)).json.deliveries,
+        (await fixture.bus.fetch('POST /events/v1/queues/q/receive', receive)).json.deliveries,
       ).toHaveLength(1)
     },
     { settings: { 'loggerhead.decompressed.batch.ratio': 1_000_000 } },
   ))
 
 test('sinks that never respond get a limited number of connections, and stop no other subscription', () =>
-  PushScene.play(
-    async scene => {
-      scene.respond = body => (body === 'late' ? 200 : 'hang')
-      await scene.publish('a '.repeat(50).trim())
-      for (const name of 'abcdef') await scene.put({ from: 'earliest', concurrency: 50, timeout: '5m' }, name)
-      await scene.cluster.pause(5_000)
-      expect(scene.sink.connections.size).toBe(8 + 4 + 2 + 1 + 1 + 1)
-      const broker = scene.cluster.brokers.get(1)!
+  PushFixture.play(
+    async fixture => {
+      fixture.respond = body => (body === 'late' ? 200 : 'hang')
+      await fixture.publish('a '.repeat(50).trim())
+      for (const name of 'abcdef')
+        await fixture.put({ from: 'earliest', concurrency: 50, timeout: '5m' }, name)
+      await fixture.cluster.pause(5_000)
+      expect(fixture.sink.connections.size).toBe(8 + 4 + 2 + 1 + 1 + 1)
+      const broker = fixture.cluster.brokers.get(1)!
       expect(await hitsOf(broker, 'loggerhead.events.push.connections.max')).toBeGreaterThan(0)
-      await scene.put()
-      await scene.publish('late')
-      expect(scene.accepted).toEqual(['late'])
-      for (const name of 'abcdef') await scene.caller.fetch(`DELETE ${SUBSCRIPTIONS}/${name}`)
-      await scene.publish('a '.repeat(50).trim())
-      expect(scene.sink.connections.size).toBe(8)
+      await fixture.put()
+      await fixture.publish('late')
+      expect(fixture.accepted).toEqual(['late'])
+      for (const name of 'abcdef') await fixture.caller.fetch(`DELETE ${SUBSCRIPTIONS}/${name}`)
+      await fixture.publish('a '.repeat(50).trim())
+      expect(fixture.sink.connections.size).toBe(8)
     },
     { settings: { 'loggerhead.events.push.connections.max': '16' } },
   ))
 
 test('logs each event that it gives up', () => {
   const { lines, logger } = loggedLines()
-  return PushScene.play(
-    async scene => {
-      await scene.put({ deadLetterTopic: null, concurrency: 1 })
-      scene.respond = () => 400
-      await scene.publish('a b c', { thenMs: 2_000 })
+  return PushFixture.play(
+    async fixture => {
+      await fixture.put({ deadLetterTopic: null, concurrency: 1 })
+      fixture.respond = () => 400
+      await fixture.publish('a b c', { thenMs: 2_000 })
       expect(lines.filter(line => line.includes('given-up'))).toEqual(
         ['orders-0@0', 'orders-0@1, orders-0@2'].map(
           places =>

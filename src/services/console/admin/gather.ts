@@ -3,23 +3,23 @@
  * nothing runs while nobody asks.
  */
 import type { Clock } from '../../../base/clock.ts'
-import type { Answer, Silent } from '../../../broker/introspection/insight.ts'
-import type { Slice } from '../../../broker/introspection/slice.ts'
+import type { BrokerResult, Unavailable } from '../../../broker/introspection/introspection.ts'
+import type { ViewSlice } from '../../../broker/introspection/view-slice.ts'
 import type { onTopic } from '../../api/rights.ts'
-import type { Call, Host } from '../route.ts'
+import type { ConsoleCall, ConsoleHost } from '../route.ts'
 
-export interface Gathered<Row> {
+export interface GatheredRows<Row> {
   /** Each row has the id of the broker that has sent it. */
   readonly rows: (Row & { nodeId: number })[]
-  readonly silent: Silent[]
+  readonly silent: Unavailable[]
 }
 
 /** Returns all rows of a view with slices. A broker that falls silent may have sent some of them. */
 export async function gather<Row extends object>(
   nodeIds: Iterable<number>,
-  ask: (nodeId: number, skip: number) => Promise<Answer<Slice<Row>>>,
-): Promise<Gathered<Row>> {
-  const gathered: Gathered<Row> = { rows: [], silent: [] }
+  ask: (nodeId: number, skip: number) => Promise<BrokerResult<ViewSlice<Row>>>,
+): Promise<GatheredRows<Row>> {
+  const gathered: GatheredRows<Row> = { rows: [], silent: [] }
   const askOne = async (nodeId: number) => {
     for (let skip: number | undefined = 0; skip !== undefined; ) {
       const answer = await ask(nodeId, skip)
@@ -34,7 +34,7 @@ export async function gather<Row extends object>(
 }
 
 /** Returns the ids of the nodes that can have partitions. */
-export function brokersOf({ membership }: Host): Set<number> {
+export function brokersOf({ membership }: ConsoleHost): Set<number> {
   const started = membership.members().filter(({ hasStarted }) => hasStarted)
   return new Set([membership.nodeId, ...started.map(({ nodeId }) => nodeId)])
 }
@@ -43,7 +43,7 @@ export function brokersOf({ membership }: Host): Set<number> {
 const FRESH_MS = 900
 
 /** A value that is loaded on demand. The more it has cost, the longer it is used again. */
-export class Cached<Value> {
+export class CachedValue<Value> {
   readonly #clock: Clock
   readonly #load: () => Promise<{ value: Value; restMs: number }>
   #entry: { value: Promise<Value>; expiresAt: number } | undefined
@@ -78,7 +78,7 @@ export class Cached<Value> {
 
 /** Calls `visit` for each item, and lets other work run in between. */
 export async function forEachInTurns<Item>(
-  { turnBudget }: Host,
+  { turnBudget }: ConsoleHost,
   items: Iterable<Item>,
   visit: (item: Item) => void,
 ) {
@@ -90,7 +90,10 @@ export async function forEachInTurns<Item>(
 }
 
 /** Returns a function that tells whether the caller may describe a resource. It asks once for each name. */
-export function describable({ host, principal }: Call, rightOn: typeof onTopic): (name: string) => boolean {
+export function describable(
+  { host, principal }: ConsoleCall,
+  rightOn: typeof onTopic,
+): (name: string) => boolean {
   const known = new Map<string, boolean>()
   return name => {
     if (!known.has(name)) known.set(name, host.allows(principal, rightOn(name)))

@@ -3,22 +3,35 @@
  * each one only the lag in topics that they may describe.
  */
 import * as v from 'valibot'
-import { withinTime } from '../../../base/clock.ts'
+import { withTimeout } from '../../../base/clock.ts'
 import {
-  type DescribedGroup,
   type DescribedMember,
   deleteGroup,
   describeGroup,
+  type GroupDetails,
 } from '../../../client/groups.ts'
-import { byTopic, inOrder, keyOf, numbersByTopic } from '../../../client/topic-partition.ts'
+import {
+  byTopic,
+  numbersByTopic,
+  sortPartitions,
+  topicPartitionKey,
+} from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../../protocol/internal/topic-names.ts'
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
-import { type Call, route } from '../route.ts'
+import { type ConsoleCall, route } from '../route.ts'
 import { describable, forEachInTurns, orderOf, sortsOf } from './gather.ts'
-import { GroupStats, lagsOf, mostBehind, offsetsOf, type PartitionLag, rangesOf, totalOf } from './lags.ts'
+import {
+  GroupStats,
+  lagsOf,
+  mostBehind,
+  offsetRangesOf,
+  offsetsOf,
+  type PartitionLag,
+  totalLagOf,
+} from './lags.ts'
 import { TopicStats } from './topic-stats.ts'
 
 type Listed = Awaited<ReturnType<GroupStats['groups']['read']>>['rows'][number]
@@ -77,7 +90,7 @@ export const groupRoutes = {
     input: v.strictObject({ name: kafkaString, ...LISTING }),
     right: ({ name }) => [onGroup(name)],
     async serve({ name, ...listing }, call) {
-      const group = await findGroup(call, name)
+      const group = await findGroupDescription(call, name)
       const { partitions, ranges, isPartial } = await partitionsOf(call, group)
       const page = pageOf(
         partitions,
@@ -89,18 +102,21 @@ export const groupRoutes = {
       await call.singleton(GroupStats).addTimes(timed, ranges)
       const { type, state, assignor, coordinator } = group
       const members = pageOf(group.members, listing, one => `${one.clientId} ${one.memberId}`)
-      const lags = new Map(partitions.map(one => [keyOf(one), one]))
+      const lags = new Map(partitions.map(one => [topicPartitionKey(one), one]))
       // In a share group, a partition has no single owner.
       const owning = type === 'share' ? [] : group.members
       const owners = new Map(
-        owning.flatMap(one => one.assigned.map(own => [keyOf(own), one.clientId] as const)),
+        owning.flatMap(one => one.assigned.map(own => [topicPartitionKey(own), one.clientId] as const)),
       )
       return {
         ...{ type, state, assignor, coordinator, isPartial, size: group.members.length },
-        ...totalOf(partitions),
+        ...totalLagOf(partitions),
         topics: [...byTopic(partitions).keys()],
         members: { ...members, rows: members.rows.map(member => memberOf(member, lags)) },
-        partitions: { ...page, rows: page.rows.map(one => ({ ...one, owner: owners.get(keyOf(one)) })) },
+        partitions: {
+          ...page,
+          rows: page.rows.map(one => ({ ...one, owner: owners.get(topicPartitionKey(one)) })),
+        },
       }
     },
   }),
@@ -108,7 +124,7 @@ export const groupRoutes = {
   'DELETE /group': route({
     summary: 'Deletes a group without members, and its offsets.',
     input: v.strictObject({ name: kafkaString }),
-    right: ({ name }) => [onGroup(name, Operation.DELETE)],
+    right: ({ name }) => [onGroup(name, AclOperation.DELETE)],
     // In JSON, a character of a name takes up to six bytes.
     bodyBytesMax: 256 << 10,
     async serve({ name }, call) {
@@ -122,23 +138,30 @@ export const groupRoutes = {
 }
 
 /** Describes a group. It gives up long before the client would, so that the page soon says what is wrong. */
-export async function findGroup({ client, host }: Call, name: string): Promise<DescribedGroup> {
+export async function findGroupDescription(
+  { client, host }: ConsoleCall,
+  name: string,
+): Promise<GroupDetails> {
   const late = () =>
     new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the coordinator of the group does not answer')
-  return withinTime(host.clock, DESCRIBE_MS, describeGroup(await client(), name), late, 'console')
+  return withTimeout(host.clock, DESCRIBE_MS, describeGroup(await client(), name), late, 'console')
 }
 
 /** Returns whether some groups have no coordinator, and so are in nobody's list. */
-async function lacksCoordinators(call: Call): Promise<boolean> {
+async function lacksCoordinators(call: ConsoleCall): Promise<boolean> {
   const topics = await call.singleton(TopicStats).topics.read()
   return topics.some(({ name, leaderless }) => name === GROUP_TOPIC && leaderless > 0)
 }
 
 /** Adds the present lag to the rows of one page. */
-async function withLags(call: Call, groups: readonly Listed[], counts: (one: { topic: string }) => boolean) {
+async function withLags(
+  call: ConsoleCall,
+  groups: readonly Listed[],
+  counts: (one: { topic: string }) => boolean,
+) {
   const offsets = await offsetsOf(call.host, groups)
   const read = offsets.map(({ topics }) => topics.filter(counts))
-  const ranges = await rangesOf(call.host, [...new Set(read.flat().map(({ topic }) => topic))])
+  const ranges = await offsetRangesOf(call.host, [...new Set(read.flat().map(({ topic }) => topic))])
   const rows = []
   for (const [at, { nodeId: _, ...group }] of groups.entries()) {
     const partitions: PartitionLag[] = []
@@ -149,7 +172,7 @@ async function withLags(call: Call, groups: readonly Listed[], counts: (one: { t
     const isPartial = offsets[at]!.isPartial || partitions.some(({ lag }) => lag === null)
     rows.push({
       ...group,
-      ...totalOf(partitions),
+      ...totalLagOf(partitions),
       isPartial,
       topics: topics.slice(0, 3),
       topicCount: topics.length,
@@ -159,7 +182,7 @@ async function withLags(call: Call, groups: readonly Listed[], counts: (one: { t
 }
 
 /** Returns the lag in each partition in which a group has an offset, or whose topic a member reads. */
-async function partitionsOf(call: Call, { group: name, coordinator, type, members }: DescribedGroup) {
+async function partitionsOf(call: ConsoleCall, { group: name, coordinator, type, members }: GroupDetails) {
   const maySee = describable(call, onTopic)
   const { topics, isPartial } = (await offsetsOf(call.host, [{ name, nodeId: coordinator }]))[0]!
   const assigned = new Set(
@@ -175,24 +198,24 @@ async function partitionsOf(call: Call, { group: name, coordinator, type, member
       positions: Array.from({ length }, (_, partition): [number, null] => [partition, null]),
     }))
   const read = [...topics, ...unread].filter(({ topic }) => maySee(topic))
-  const ranges = await rangesOf(
+  const ranges = await offsetRangesOf(
     call.host,
     read.map(({ topic }) => topic),
   )
-  const partitions = inOrder(read.flatMap(one => lagsOf(one, ranges)))
+  const partitions = sortPartitions(read.flatMap(one => lagsOf(one, ranges)))
   return { partitions, ranges, isPartial: isPartial || partitions.some(({ lag }) => lag === null) }
 }
 
 function memberOf(member: DescribedMember, lags: ReadonlyMap<string, PartitionLag>) {
   const { memberId, instanceId, clientId, host, assigned, target = assigned, tasks } = member
-  const owned = new Set(assigned.map(keyOf))
+  const owned = new Set(assigned.map(topicPartitionKey))
   return {
     ...{ memberId, instanceId, clientId, host },
-    assigned: numbersByTopic(inOrder(assigned).slice(0, ASSIGNED_MAX)),
+    assigned: numbersByTopic(sortPartitions(assigned).slice(0, ASSIGNED_MAX)),
     hiddenCount: Math.max(0, assigned.length - ASSIGNED_MAX),
     /** Whether the coordinator wants it to have other partitions. */
-    isMoving: target.length !== owned.size || target.some(one => !owned.has(keyOf(one))),
+    isMoving: target.length !== owned.size || target.some(one => !owned.has(topicPartitionKey(one))),
     tasks: tasks && { active: tasks.active.length, standby: tasks.standby.length + tasks.warmup.length },
-    lag: totalOf([...owned].flatMap(key => lags.get(key) ?? [])).lag,
+    lag: totalLagOf([...owned].flatMap(key => lags.get(key) ?? [])).lag,
   }
 }

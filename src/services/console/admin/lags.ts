@@ -7,13 +7,13 @@
  */
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import type { GroupOffsets } from '../../../broker/introspection/group-lists.ts'
-import type { ViewOutput } from '../../../broker/introspection/insight.ts'
-import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
+import { type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
-import type { Host } from '../route.ts'
-import { brokersOf, byName, Cached, forEachInTurns, gather } from './gather.ts'
+import type { ConsoleHost } from '../route.ts'
+import { brokersOf, byName, CachedValue, forEachInTurns, gather } from './gather.ts'
 
-/** The partitions by `keyOf`. One is missing if it has no leader that answers. */
+/** The partitions by `topicPartitionKey`. One is missing if it has no leader that answers. */
 type Ranges = ReadonlyMap<string, ViewOutput<'partitionRanges'>['rows'][number] & { nodeId: number }>
 
 export interface PartitionLag extends TopicPartition {
@@ -29,21 +29,24 @@ const NAMED_TOPICS_MAX = 1_000
 const CALLS_AT_ONCE = 8
 const TIMES_KEPT_MS = 30_000
 
-export async function rangesOf(host: Host, names?: readonly string[]): Promise<Ranges> {
+export async function offsetRangesOf(host: ConsoleHost, names?: readonly string[]): Promise<Ranges> {
   const topics = names && names.length <= NAMED_TOPICS_MAX ? [...names] : undefined
   const { rows } = await gather(topics?.length === 0 ? [] : brokersOf(host), (nodeId, skip) =>
-    host.insight.ask(nodeId, 'partitionRanges', { topics, skip }),
+    host.introspection.ask(nodeId, 'partitionRanges', { topics, skip }),
   )
   const ranges = new Map<string, (typeof rows)[number]>()
-  await forEachInTurns(host, rows, row => ranges.set(keyOf(row), row))
+  await forEachInTurns(host, rows, row => ranges.set(topicPartitionKey(row), row))
   return ranges
 }
 
 /** Returns the offsets of groups, each from its coordinator. */
-export async function offsetsOf({ insight }: Host, groups: readonly { name: string; nodeId: number }[]) {
+export async function offsetsOf(
+  { introspection }: ConsoleHost,
+  groups: readonly { name: string; nodeId: number }[],
+) {
   const found = new Map<string, GroupOffsets>()
   await forEachConcurrently(CALLS_AT_ONCE, groups, async ({ name, nodeId }) => {
-    const answer = await insight.ask(nodeId, 'groupOffsets', { name, skip: 0 })
+    const answer = await introspection.ask(nodeId, 'groupOffsets', { name, skip: 0 })
     if (!answer.silence && answer.value.rows[0]) found.set(name, answer.value.rows[0])
   })
   return groups.map(({ name }) => found.get(name) ?? { name, topics: [], isPartial: true })
@@ -51,7 +54,7 @@ export async function offsetsOf({ insight }: Host, groups: readonly { name: stri
 
 export function lagsOf({ topic, positions }: GroupOffsets['topics'][number], ranges: Ranges): PartitionLag[] {
   return positions.map(([partition, offset, shareLag]) => {
-    const range = ranges.get(keyOf({ topic, partition }))
+    const range = ranges.get(topicPartitionKey({ topic, partition }))
     // Records that are deleted do not count.
     const unread = range ? offsetsBetween(Math.max(offset ?? 0, range.start), range.end, range.gaps) : null
     const lag = shareLag === undefined ? unread : shareLag
@@ -60,7 +63,7 @@ export function lagsOf({ topic, positions }: GroupOffsets['topics'][number], ran
 }
 
 /** Returns the sum of the lags in records and the largest in time. Each is null if none is known. */
-export function totalOf(partitions: readonly PartitionLag[]) {
+export function totalLagOf(partitions: readonly PartitionLag[]) {
   const total = { lag: null as number | null, lagMs: null as number | null }
   for (const { lag, lagMs } of partitions) {
     if (lag !== null) total.lag = (total.lag ?? 0) + lag
@@ -81,19 +84,19 @@ export function mostBehind(partitions: readonly PartitionLag[], count: number): 
 export class GroupStats {
   readonly groups
   /** The lags by group and topic. Reading all offsets costs much, so this only chooses and orders rows. */
-  readonly lags: Cached<ReadonlyMap<string, readonly { topic: string; lag: number }[]>>
-  readonly #host: Host
+  readonly lags: CachedValue<ReadonlyMap<string, readonly { topic: string; lag: number }[]>>
+  readonly #host: ConsoleHost
   /** The timestamps at offsets. With them, a group that is stuck causes few reads. */
-  readonly #times: Cached<Map<string, number | null>>
+  readonly #times: CachedValue<Map<string, number | null>>
 
-  constructor(host: Host) {
-    const { clock, insight } = host
+  constructor(host: ConsoleHost) {
+    const { clock, introspection } = host
     this.#host = host
-    this.#times = new Cached(clock, async () => ({ value: new Map(), restMs: TIMES_KEPT_MS }))
-    this.lags = new Cached(clock, () => this.#readLags())
-    this.groups = new Cached(clock, async () => {
+    this.#times = new CachedValue(clock, async () => ({ value: new Map(), restMs: TIMES_KEPT_MS }))
+    this.lags = new CachedValue(clock, () => this.#readLags())
+    this.groups = new CachedValue(clock, async () => {
       const { rows, silent } = await gather(brokersOf(host), (id, skip) =>
-        insight.ask(id, 'groupList', { skip }),
+        introspection.ask(id, 'groupList', { skip }),
       )
       // A group that moves to another coordinator may be listed by both.
       const unique = rows.sort(byName).filter((row, at) => row.name !== rows[at - 1]?.name)
@@ -108,19 +111,19 @@ export class GroupStats {
 
   /** Sets `lagMs` of these partitions. Each costs its leader the read of one batch. */
   async addTimes(partitions: Iterable<PartitionLag>, ranges: Ranges): Promise<void> {
-    const { insight, clock } = this.#host
+    const { introspection, clock } = this.#host
     const times = await this.#times.read()
     await forEachConcurrently(CALLS_AT_ONCE, partitions, async one => {
-      const range = ranges.get(keyOf(one))
+      const range = ranges.get(topicPartitionKey(one))
       if (!range || !one.lag) return
       const place = {
         topic: one.topic,
         partition: one.partition,
         offset: Math.max(one.offset ?? 0, range.start),
       }
-      const key = `${keyOf(place)} ${place.offset}`
+      const key = `${topicPartitionKey(place)} ${place.offset}`
       if (typeof times.get(key) !== 'number') {
-        const answer = await insight.ask(range.nodeId, 'batchTime', place)
+        const answer = await introspection.ask(range.nodeId, 'batchTime', place)
         times.set(key, answer.silence ? null : answer.value)
       }
       const timeMs = times.get(key)
@@ -131,14 +134,14 @@ export class GroupStats {
   async #readLags() {
     const host = this.#host
     const { rows } = await gather(brokersOf(host), (id, skip) =>
-      host.insight.ask(id, 'groupOffsets', { skip }),
+      host.introspection.ask(id, 'groupOffsets', { skip }),
     )
-    const ranges = await rangesOf(host, rows.length === 0 ? [] : undefined)
+    const ranges = await offsetRangesOf(host, rows.length === 0 ? [] : undefined)
     const lags = new Map<string, { topic: string; lag: number }[]>()
     let positions = ranges.size
     await forEachInTurns(host, rows, ({ name, topics }) => {
       for (const one of topics) positions += one.positions.length
-      const sums = topics.map(one => ({ topic: one.topic, lag: totalOf(lagsOf(one, ranges)).lag ?? 0 }))
+      const sums = topics.map(one => ({ topic: one.topic, lag: totalLagOf(lagsOf(one, ranges)).lag ?? 0 }))
       lags.set(name, sums)
     })
     return { value: lags, restMs: rows.length * 3 + positions * 0.3 }

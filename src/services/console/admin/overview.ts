@@ -3,11 +3,11 @@
  * shows it, and the sums over the topics that they may describe. The rest needs DESCRIBE on the cluster.
  */
 import * as v from 'valibot'
-import type { ViewOutput } from '../../../broker/introspection/insight.ts'
+import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { withoutReasons } from '../../../broker/metrics/health.ts'
 import { onCluster } from '../../api/rights.ts'
 import { route } from '../route.ts'
-import { type Rates, visibleTopics } from './topic-stats.ts'
+import { type TopicRates, visibleTopics } from './topic-stats.ts'
 
 export const overviewRoutes = {
   'GET /overview': route({
@@ -15,10 +15,10 @@ export const overviewRoutes = {
     input: v.strictObject({}),
     right: 'filtered',
     async serve(_, call) {
-      const { insight, membership } = call.host
+      const { introspection, membership } = call.host
       const seesCluster = call.host.allows(call.principal, onCluster())
       const [answers, { topics, total, loads }] = await Promise.all([
-        insight.askAll('summary', undefined),
+        introspection.askAll('summary', undefined),
         visibleTopics(call),
       ])
       const own = answers.find(({ nodeId }) => nodeId === membership.nodeId)
@@ -47,7 +47,7 @@ export const overviewRoutes = {
   }),
 }
 
-function whole({ listeners, checks, controllerId: _, ...held }: ViewOutput<'summary'>, rates?: Rates) {
+function whole({ listeners, checks, controllerId: _, ...held }: ViewOutput<'summary'>, rates?: TopicRates) {
   return {
     listeners,
     checks,

@@ -6,19 +6,19 @@ import * as v from 'valibot'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import { offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
-import { type OffsetPlace, offsetsAt, readBounds } from '../../../client/offsets.ts'
+import { offsetsAt, readBounds, type SeekTarget } from '../../../client/offsets.ts'
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
-import { keyOf } from '../../../client/topic-partition.ts'
+import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { shiftOffset } from '../../../protocol/offset-gaps.ts'
-import { Operation } from '../../../security/acl.ts'
-import { natural, partitionNumber } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
-import { findGroup } from './groups.ts'
+import { findGroupDescription } from './groups.ts'
 import { GroupStats } from './lags.ts'
-import { findTopic } from './topics.ts'
+import { findTopicMetadata } from './topics.ts'
 
 const PARTITIONS_MAX = 2_000
 
@@ -36,7 +36,7 @@ const preview = v.strictObject({
 const position = v.strictObject({
   topic: kafkaString,
   partition: partitionNumber,
-  offset: natural,
+  offset: nonNegativeInteger,
 })
 
 export const resetRoutes = {
@@ -47,9 +47,9 @@ export const resetRoutes = {
     async serve(input, call) {
       const { name, topic, partition, to, by } = input
       const client = await call.client()
-      const committed = await offsetsOfGroup(client, await findGroup(call, name))
+      const committed = await offsetsOfGroup(client, await findGroupDescription(call, name))
       const all = topic
-        ? partitionsOf([await findTopic(client, topic)])
+        ? partitionsOf([await findTopicMetadata(client, topic)])
         : await wholeTopics(client, committed)
       const wanted = all.filter(one => (partition ?? one.partition) === one.partition)
       if (wanted.length > PARTITIONS_MAX) {
@@ -58,9 +58,9 @@ export const resetRoutes = {
       }
       const bounds = await readBounds(client, wanted)
       const places = await offsetsAt(client, bounds, placeOf(input))
-      const offsets = new Map(committed.map(one => [keyOf(one), one.offset]))
+      const offsets = new Map(committed.map(one => [topicPartitionKey(one), one.offset]))
       const moves = bounds.map((one, at) => {
-        const before = offsets.get(keyOf(one)) ?? null
+        const before = offsets.get(topicPartitionKey(one)) ?? null
         const target =
           to === 'shift' ? shiftOffset(Math.max(before ?? 0, one.start), by, one.gaps) : places[at]!
         // Consumers ignore an offset outside the partition, and begin where `auto.offset.reset` says.
@@ -77,12 +77,12 @@ export const resetRoutes = {
       offsets: v.pipe(v.array(position), v.maxLength(PARTITIONS_MAX)),
     }),
     right: ({ name, offsets }) => [
-      onGroup(name, Operation.READ),
-      ...Array.from(new Set(offsets.map(({ topic }) => topic)), topic => onTopic(topic, Operation.READ)),
+      onGroup(name, AclOperation.READ),
+      ...Array.from(new Set(offsets.map(({ topic }) => topic)), topic => onTopic(topic, AclOperation.READ)),
     ],
     bodyBytesMax: 1 << 20,
     async serve({ name, offsets }, call) {
-      const { type, members } = await findGroup(call, name)
+      const { type, members } = await findGroupDescription(call, name)
       if (members.length > 0)
         throw new KafkaError(
           'NON_EMPTY_GROUP',
@@ -94,7 +94,7 @@ export const resetRoutes = {
   }),
 }
 
-function placeOf({ to, by }: v.InferOutput<typeof preview>): OffsetPlace {
+function placeOf({ to, by }: v.InferOutput<typeof preview>): SeekTarget {
   // Negative timestamps have special meanings.
   if (to === 'time') return { at: to, timeMs: Math.max(0, by) }
   return to === 'start' || to === 'end' ? { at: to, shift: 0 } : { at: 'offset', offset: by }

@@ -2,26 +2,26 @@
  * Knows all topics with their sizes and rates. A rate is the growth of the brokers' counters since the
  * previous reading, so the first reading of a visit has none.
  */
-import type { Silent, ViewOutput } from '../../../broker/introspection/insight.ts'
+import type { Unavailable, ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { onTopic } from '../../api/rights.ts'
-import type { Call, Host } from '../route.ts'
-import { brokersOf, byName, Cached, describable, forEachInTurns, gather } from './gather.ts'
+import type { ConsoleCall, ConsoleHost } from '../route.ts'
+import { brokersOf, byName, CachedValue, describable, forEachInTurns, gather } from './gather.ts'
 
 const COUNTERS = ['recordsIn', 'bytesIn', 'bytesOut'] as const
 
 /** The amounts that clients write and read in a second. */
-export type Rates = Record<(typeof COUNTERS)[number], number>
+export type TopicRates = Record<(typeof COUNTERS)[number], number>
 
 /** `records` counts offsets, so it includes transaction markers and the gaps that compaction leaves. */
-type Load = Rates & { bytes: number; records: number }
+type Load = TopicRates & { bytes: number; records: number }
 type Reading = ViewOutput<'topicLoads'>['rows'][number]
 
 interface Loads {
   /** The time of the reading, or null if it has no rates. */
   readonly ratesAtMs: number | null
   readonly byTopic: ReadonlyMap<string, Load>
-  readonly byBroker: ReadonlyMap<number, Rates>
-  readonly silent: Silent[]
+  readonly byBroker: ReadonlyMap<number, TopicRates>
+  readonly silent: Unavailable[]
 }
 
 /** After a longer pause, the growth of a counter says nothing about the present. */
@@ -30,27 +30,29 @@ const REST_MS_PER_ROW = 0.3
 const NO_LOAD: Load = { bytes: 0, records: 0, recordsIn: 0, bytesIn: 0, bytesOut: 0 }
 
 export class TopicStats {
-  readonly topics: Cached<ViewOutput<'topicList'>['rows']>
-  readonly loads: Cached<Loads>
-  readonly #host: Host
+  readonly topics: CachedValue<ViewOutput<'topicList'>['rows']>
+  readonly loads: CachedValue<Loads>
+  readonly #host: ConsoleHost
   /** The previous readings, by broker and topic. */
   #last = { readings: new Map<string, Reading>(), expiresAt: -Infinity }
 
-  constructor(host: Host) {
-    const { clock, insight, membership } = host
+  constructor(host: ConsoleHost) {
+    const { clock, introspection, membership } = host
     this.#host = host
-    this.loads = new Cached(clock, () => this.#readLoads())
-    this.topics = new Cached(clock, async () => {
-      const { rows } = await gather([membership.nodeId], (id, skip) => insight.ask(id, 'topicList', { skip }))
+    this.loads = new CachedValue(clock, () => this.#readLoads())
+    this.topics = new CachedValue(clock, async () => {
+      const { rows } = await gather([membership.nodeId], (id, skip) =>
+        introspection.ask(id, 'topicList', { skip }),
+      )
       return { value: rows.sort(byName), restMs: rows.length * REST_MS_PER_ROW }
     })
   }
 
   async #readLoads() {
-    const { clock, insight } = this.#host
+    const { clock, introspection } = this.#host
     const last = clock.mono() < this.#last.expiresAt ? this.#last.readings : undefined
     const { rows, silent } = await gather(brokersOf(this.#host), (nodeId, skip) =>
-      insight.ask(nodeId, 'topicLoads', { skip }),
+      introspection.ask(nodeId, 'topicLoads', { skip }),
     )
     const readings = new Map<string, Reading>()
     const [byTopic, byBroker] = [new Map<string, Load>(), new Map<number, Load>()]
@@ -91,7 +93,7 @@ function sumOf(a: Load, b = NO_LOAD): Load {
  * Returns the topics that the caller may describe, in the order of their names. The total leaves out the
  * internal ones.
  */
-export async function visibleTopics(call: Call) {
+export async function visibleTopics(call: ConsoleCall) {
   const stats = call.singleton(TopicStats)
   const [all, loads] = await Promise.all([stats.topics.read(), stats.loads.read()])
   const maySee = describable(call, onTopic)

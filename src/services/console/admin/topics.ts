@@ -1,17 +1,17 @@
 /** Lists, describes and changes topics. Reading needs no controller, and waits for no silent broker. */
 import * as v from 'valibot'
-import type { TopicView } from '../../../client/cluster-view.ts'
+import type { KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { keyOf } from '../../../client/topic-partition.ts'
+import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
-import { Operation } from '../../../security/acl.ts'
-import { natural, partitionNumber } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
-import { type Call, route } from '../route.ts'
+import { type ConsoleCall, route } from '../route.ts'
 import { orderOf, sortsOf } from './gather.ts'
-import { rangesOf } from './lags.ts'
+import { offsetRangesOf } from './lags.ts'
 import { TopicStats, visibleTopics } from './topic-stats.ts'
 
 type Topic = Awaited<ReturnType<typeof visibleTopics>>['topics'][number]
@@ -24,7 +24,7 @@ const KEYS = {
   in: (topic: Topic) => topic.load.bytesIn,
   out: (topic: Topic) => topic.load.bytesOut,
 }
-const upTo = (max: number) => v.pipe(natural, v.minValue(1), v.maxValue(max))
+const upTo = (max: number) => v.pipe(nonNegativeInteger, v.minValue(1), v.maxValue(max))
 
 export const topicRoutes = {
   'GET /topics': route({
@@ -49,12 +49,16 @@ export const topicRoutes = {
     right: ({ name }) => [onTopic(name)],
     async serve({ name, skip, limit }, call) {
       const [{ isInternal, partitions }, ranges, loads] = await Promise.all([
-        call.client().then(client => findTopic(client, name)),
-        rangesOf(call.host, [name]),
+        call.client().then(client => findTopicMetadata(client, name)),
+        offsetRangesOf(call.host, [name]),
         call.singleton(TopicStats).loads.read(),
       ])
       const all = partitions.map(({ partition, leader, replicas, inSync }) => {
-        const { start = null, end = null, bytes = null } = ranges.get(keyOf({ topic: name, partition })) ?? {}
+        const {
+          start = null,
+          end = null,
+          bytes = null,
+        } = ranges.get(topicPartitionKey({ topic: name, partition })) ?? {}
         return { partition, leader, replicas, inSync, start, end, bytes }
       })
       const { recordsIn = 0, bytesIn = 0, bytesOut = 0 } = loads.byTopic.get(name) ?? {}
@@ -96,7 +100,7 @@ export const topicRoutes = {
   'PATCH /topic': route({
     summary: 'Adds partitions to a topic, until it has this many.',
     input: v.strictObject({ name: kafkaString, partitions: upTo(2 ** 31 - 1) }),
-    right: ({ name }) => [onTopic(name, Operation.ALTER)],
+    right: ({ name }) => [onTopic(name, AclOperation.ALTER)],
     serve: ({ name, partitions }, call) =>
       changeTopic(call, client => growTopics(client, new Map([[name, partitions]]))),
   }),
@@ -113,9 +117,9 @@ export const topicRoutes = {
     input: v.strictObject({
       name: kafkaString,
       partition: v.optional(partitionNumber),
-      before: v.optional(natural),
+      before: v.optional(nonNegativeInteger),
     }),
-    right: ({ name }) => [onTopic(name, Operation.DELETE)],
+    right: ({ name }) => [onTopic(name, AclOperation.DELETE)],
     async serve({ name: topic, partition, before: offset = -1 }, call) {
       if (offset >= 0 && partition === undefined)
         throw new KafkaError(
@@ -123,7 +127,7 @@ export const topicRoutes = {
           'an offset belongs to one partition: choose the partition too',
         )
       const client = await call.client()
-      const { partitions } = await findTopic(client, topic)
+      const { partitions } = await findTopicMetadata(client, topic)
       const numbers = partition === undefined ? partitions.map(one => one.partition) : [partition]
       const trims = numbers.map(partition => ({ topic, partition, offset }))
       const outcomes = await trimPartitions(client, trims)
@@ -144,7 +148,7 @@ const TRIM_FAULTS: Readonly<Record<string, string>> = {
 }
 
 /** Returns a topic at once, even if its partitions have no leaders. */
-export async function findTopic(client: KafkaClient, name: string): Promise<TopicView> {
+export async function findTopicMetadata(client: KafkaClient, name: string): Promise<KnownTopic> {
   const [topic] = await client.refresh([name])
   if (topic && topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', `access to ${name} is denied`)
@@ -154,7 +158,7 @@ export async function findTopic(client: KafkaClient, name: string): Promise<Topi
 }
 
 async function changeTopic(
-  call: Call,
+  call: ConsoleCall,
   change: (client: KafkaClient) => Promise<readonly { error: KafkaError | undefined }[]>,
 ): Promise<void> {
   const [outcome] = await change(await call.client())

@@ -5,17 +5,17 @@
 import * as v from 'valibot'
 import { pause } from '../../../base/clock.ts'
 import type { FaultSpec } from '../../../broker/introspection/faults.ts'
-import type { Answer, ViewOutput } from '../../../broker/introspection/insight.ts'
-import { Operation } from '../../../security/acl.ts'
-import { refusal } from '../../api/failure.ts'
-import { between } from '../../api/input.ts'
+import type { BrokerResult, ViewOutput } from '../../../broker/introspection/introspection.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError } from '../../api/failure.ts'
+import { integerBetween } from '../../api/input.ts'
 import { onCluster } from '../../api/rights.ts'
 import { BROKER_ACTIONS, FAULT_LIFETIME_MS, type OutageControl } from '../../outages.ts'
-import { askOwn } from '../operations/answers.ts'
-import { type Host, route } from '../route.ts'
+import { queryLocalBroker } from '../operations/broker-results.ts'
+import { type ConsoleHost, route } from '../route.ts'
 
-const ALTER_CLUSTER = onCluster(Operation.ALTER)
-const FOR_DEVELOPERS = { exists: (host: Host) => host.allowsFaults, right: () => [ALTER_CLUSTER] }
+const ALTER_CLUSTER = onCluster(AclOperation.ALTER)
+const FOR_DEVELOPERS = { exists: (host: ConsoleHost) => host.allowsFaults, right: () => [ALTER_CLUSTER] }
 /** The time that this broker gets to send its response before it is killed or frozen. */
 const LAST_WORDS_MS = 300
 const RECONNECT_MS_MAX = 5_000
@@ -26,25 +26,25 @@ const NEW_FAULT = v.strictObject({
   api: name,
   effect: v.variant('kind', [
     v.strictObject({ kind: v.literal('error'), error: name }),
-    v.strictObject({ kind: v.literal('delay'), ms: between(1, 60_000) }),
+    v.strictObject({ kind: v.literal('delay'), ms: integerBetween(1, 60_000) }),
     v.strictObject({ kind: v.literal('disconnect') }),
   ]),
   options: v.optional(
     v.strictObject({
       topic: v.optional(name),
-      partition: v.optional(between(0)),
+      partition: v.optional(integerBetween(0)),
       clientId: v.optional(name),
-      skip: v.optional(between(0)),
-      times: v.optional(between(1)),
+      skip: v.optional(integerBetween(0)),
+      times: v.optional(integerBetween(1)),
       when: v.optional(v.picklist(['before', 'after'])),
     }),
     {},
   ),
-  broker: v.optional(between(0)),
+  broker: v.optional(integerBetween(0)),
 })
 
 /** Joins the copies of each fault, of which every broker has its own. */
-function joined(answers: readonly Answer<ViewOutput<'faults'>>[]) {
+function joined(answers: readonly BrokerResult<ViewOutput<'faults'>>[]) {
   const copies = answers.flatMap(answer =>
     answer.silence ? [] : answer.value.map(fault => ({ nodeId: answer.nodeId, fault })),
   )
@@ -56,7 +56,7 @@ function joined(answers: readonly Answer<ViewOutput<'faults'>>[]) {
   })).sort((a, b) => b.endsAt - a.endsAt)
 }
 
-function silencesOf(answers: readonly Answer<unknown>[]): string[] {
+function silencesOf(answers: readonly BrokerResult<unknown>[]): string[] {
   return answers.flatMap(answer => (answer.silence ? answer.message : []))
 }
 
@@ -78,7 +78,7 @@ export const faultRoutes = {
     right: 'filtered',
     async serve(_, { host, principal }) {
       if (!host.allows(principal, ALTER_CLUSTER)) return { faults: [], brokers: [] }
-      const faults = joined(await host.insight.askAll('faults', undefined))
+      const faults = joined(await host.introspection.askAll('faults', undefined))
       return { faults, brokers: (await host.outages?.list()) ?? [] }
     },
   }),
@@ -88,7 +88,7 @@ export const faultRoutes = {
     summary: 'Lists the APIs, the errors and the brokers that a fault can have.',
     input: v.strictObject({}),
     serve: async (_, { host }) => ({
-      ...(await askOwn(host, 'faultChoices', undefined)),
+      ...(await queryLocalBroker(host, 'faultChoices', undefined)),
       brokers: host.membership.members().map(({ nodeId }) => nodeId),
     }),
   }),
@@ -98,7 +98,7 @@ export const faultRoutes = {
     summary:
       'Injects an error, a delay or a disconnect for five minutes, on one broker or on all that answer.',
     input: NEW_FAULT,
-    async serve({ broker, ...spec }, { host: { insight, random } }) {
+    async serve({ broker, ...spec }, { host: { introspection, random } }) {
       // The brokers check the names of the API and the error.
       const fault = {
         id: random.bytes(8).toString('hex'),
@@ -107,14 +107,14 @@ export const faultRoutes = {
       }
       const answers =
         broker === undefined
-          ? await insight.askAll('addFault', fault)
-          : [await insight.ask(broker, 'addFault', fault)]
+          ? await introspection.askAll('addFault', fault)
+          : [await introspection.ask(broker, 'addFault', fault)]
       const missed = answers.filter(answer => answer.silence !== undefined)
       if (missed.length < answers.length) return { id: fault.id, missed: silencesOf(missed) }
       const refused = missed.find(({ silence }) => silence === 'failed')
       throw refused
-        ? refusal(400, 'INVALID_REQUEST', refused.message)
-        : refusal(503, 'BROKER_NOT_AVAILABLE', missed[0]!.message)
+        ? apiError(400, 'INVALID_REQUEST', refused.message)
+        : apiError(503, 'BROKER_NOT_AVAILABLE', missed[0]!.message)
     },
   }),
 
@@ -122,12 +122,12 @@ export const faultRoutes = {
     ...FOR_DEVELOPERS,
     summary: 'Removes a fault. Without an id, removes all of them, and ends all outages.',
     input: v.strictObject({ id: v.optional(name) }),
-    async serve({ id }, { host: { clock, insight, outages } }) {
+    async serve({ id }, { host: { clock, introspection, outages } }) {
       const resumed = id === undefined && outages ? await endOutages(outages) : []
       const deadline = clock.mono() + RECONNECT_MS_MAX
       // A broker that was frozen still has its faults, and needs a moment to connect again.
       for (;;) {
-        const answers = await insight.askAll('removeFaults', { id })
+        const answers = await introspection.askAll('removeFaults', { id })
         const isDone = !answers.some(({ nodeId, silence }) => silence && resumed.includes(nodeId))
         if (isDone || clock.mono() > deadline) return { missed: silencesOf(answers) }
         await pause(clock, 100, 'console-faults')
@@ -138,7 +138,7 @@ export const faultRoutes = {
   'POST /outages': route({
     ...FOR_DEVELOPERS,
     summary: 'Kills or freezes a broker for five minutes, restarts it, or brings it back.',
-    input: v.strictObject({ broker: between(0), action: v.picklist(BROKER_ACTIONS) }),
+    input: v.strictObject({ broker: integerBetween(0), action: v.picklist(BROKER_ACTIONS) }),
     exists: host => host.outages !== undefined,
     async serve({ broker: nodeId, action }, { host }) {
       const delayMs = nodeId === host.membership.nodeId ? LAST_WORDS_MS : 0

@@ -7,12 +7,12 @@
  * - Each round checks the rights again, also without changes. The feed ends when the user may read nothing.
  */
 import { EventType } from '../../../kv/messages.ts'
-import { isIn, type Span } from '../../../kv/mvcc/keys.ts'
+import { isInSpan, type KvSpan } from '../../../kv/mvcc/keys.ts'
 import { hullOf } from '../../../kv/mvcc/spans.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
 import { sleep } from '../live.ts'
-import type { Call } from '../route.ts'
-import type { StoreUser } from './store-user.ts'
+import type { ConsoleCall } from '../route.ts'
+import type { KvCaller } from './kv-caller.ts'
 import { describeKey, describeValue } from './texts.ts'
 
 const ROUND_MS = 250
@@ -21,7 +21,12 @@ const CHANGES_MAX = 25
 const PAST_REVISIONS = 100
 
 /** Yields the changes after a revision, the newest first. The first event comes at once, even without any. */
-export async function* followChanges(user: StoreUser, span: Span, after: number, { host, signal }: Call) {
+export async function* followChanges(
+  user: KvCaller,
+  span: KvSpan,
+  after: number,
+  { host, signal }: ConsoleCall,
+) {
   const round = () => sleep(host.clock, ROUND_MS, signal)
   let spans = user.readable(span)
   yield { changes: [], skipped: 0 }
@@ -31,7 +36,7 @@ export async function* followChanges(user: StoreUser, span: Span, after: number,
   const oldest = Math.max(store.compactedRevision, store.revision - PAST_REVISIONS)
   // A tab may remember the revision of a store that has been reset since.
   const startRevision = 1 + (after > store.revision ? oldest : Math.max(after, oldest))
-  const isWanted = ({ kv }: KvEvent) => spans.some(one => isIn(kv.key, one))
+  const isWanted = ({ kv }: KvEvent) => spans.some(one => isInSpan(kv.key, one))
   const ended = new AbortController()
   const watch = store.watches.watch(
     { span: hullOf(spans), startRevision, isWanted, owner: user.rights.user },

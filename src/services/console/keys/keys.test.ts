@@ -1,33 +1,33 @@
 import { expect, test } from 'vitest'
 import {
   type Caller,
-  ConsoleScene,
-  type SceneOptions,
+  ConsoleFixture,
+  type ConsoleFixtureOptions,
 } from '../../../../test/support/fixtures/console-fixture.ts'
 import { PermissionKind } from '../../../kv/access/key-rights.ts'
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import { formatKey, parseKey } from './texts.ts'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
-const storeOf = (scene: ConsoleScene) => scene.cluster.brokers.get(1)!.context.store
+const storeOf = (fixture: ConsoleFixture) => fixture.cluster.brokers.get(1)!.context.store
 const namesOf = async (caller: Caller, prefix = '') =>
   (await caller.call('GET /keys', { prefix })).entries.map(({ name, keys }) =>
     keys ? `${name} ${keys}` : name,
   )
 
-function play(story: (scene: ConsoleScene) => Promise<void>, options: SceneOptions = {}) {
-  return ConsoleScene.play(story, { settings: { 'loggerhead.kv.listeners': 'http://:2379' }, ...options })
+function play(story: (fixture: ConsoleFixture) => Promise<void>, options: ConsoleFixtureOptions = {}) {
+  return ConsoleFixture.play(story, { settings: { 'loggerhead.kv.listeners': 'http://:2379' }, ...options })
 }
 
-async function put(scene: ConsoleScene, ...keys: string[]) {
-  const store = await storeOf(scene).open()
+async function put(fixture: ConsoleFixture, ...keys: string[]) {
+  const store = await storeOf(fixture).open()
   await Promise.all(keys.map(key => store.put({ key: bytes(key), value: bytes('v') })))
   return store
 }
 
 /** Enables etcd's logins. `ann` may read `app/a…` and `shared`. */
-async function protect(scene: ConsoleScene) {
-  const { accounts } = (await storeOf(scene).node()).authorizer
+async function protect(fixture: ConsoleFixture) {
+  const { accounts } = (await storeOf(fixture).node()).authorizer
   const credentials = await accounts.credentialsOf('secret')
   const allow = (key: string, rangeEnd = '') => ({
     grantPermission: { role: 'app', kind: PermissionKind.READ, key: bytes(key), rangeEnd: bytes(rangeEnd) },
@@ -66,27 +66,29 @@ test('the text of a key leads back to its bytes, and has no invisible character'
 })
 
 test('looking creates no store, and a feed begins when the first key is written', () =>
-  play(async scene => {
-    const feed = scene.stream('GET /keys/changes', {})
+  play(async fixture => {
+    const feed = fixture.stream('GET /keys/changes', {})
     await feed.next()
-    expect(await scene.call('GET /store', {})).toEqual({ isRoot: true })
-    expect(await namesOf(scene)).toEqual([])
+    expect(await fixture.call('GET /store', {})).toEqual({ isRoot: true })
+    expect(await namesOf(fixture)).toEqual([])
     for (const route of ['GET /store/leases', 'GET /store/watchers', 'GET /store/regions'] as const)
-      expect((await scene.call(route, {})).rows).toEqual([])
-    await expect(scene.call('GET /key', { key: 'a' })).rejects.toMatchObject({ status: 404 })
-    await expect(scene.call('DELETE /key', { key: 'a', revision: 1 })).rejects.toMatchObject({ status: 409 })
-    expect((await storeOf(scene).node()).isUsed).toBe(false)
-    await scene.call('PUT /key', { key: 'a', value: '1', revision: 0 })
+      expect((await fixture.call(route, {})).rows).toEqual([])
+    await expect(fixture.call('GET /key', { key: 'a' })).rejects.toMatchObject({ status: 404 })
+    await expect(fixture.call('DELETE /key', { key: 'a', revision: 1 })).rejects.toMatchObject({
+      status: 409,
+    })
+    expect((await storeOf(fixture).node()).isUsed).toBe(false)
+    await fixture.call('PUT /key', { key: 'a', value: '1', revision: 0 })
     expect((await feed.next()).value).toMatchObject({ changes: [{ kind: 'created', key: 'a' }] })
     await feed.return()
   }))
 
 test('the tree has each folder once, with binary and overlong keys, in pages, also across regions', () =>
-  play(async scene => {
+  play(async fixture => {
     const many = Array.from({ length: 60 }, (_, index) => `big/${10 + index}`)
     const long = 'x'.repeat(1_024)
     const store = await put(
-      scene,
+      fixture,
       ...many,
       '/a',
       'big',
@@ -98,81 +100,83 @@ test('the tree has each folder once, with binary and overlong keys, in pages, al
       `${long}2`,
     )
     const top = ['/ 1', 'big', 'big/ 61', 'big0', `${long} 2`, '\\xff/ 1', '\\xff\\xff']
-    expect(await namesOf(scene)).toEqual(top)
-    expect(await namesOf(scene, '\\xff')).toEqual(top.slice(-2))
+    expect(await namesOf(fixture)).toEqual(top)
+    expect(await namesOf(fixture, '\\xff')).toEqual(top.slice(-2))
     await store.regions.split(bytes('big/30'))
-    expect(await namesOf(scene)).toEqual(top)
-    const { entries, next } = await scene.call('GET /keys', { prefix: 'big/' })
-    const rest = await scene.call('GET /keys', { prefix: 'big/', from: next })
+    expect(await namesOf(fixture)).toEqual(top)
+    const { entries, next } = await fixture.call('GET /keys', { prefix: 'big/' })
+    const rest = await fixture.call('GET /keys', { prefix: 'big/', from: next })
     expect([...entries, ...rest.entries].map(({ name }) => name)).toEqual(['big/', ...many])
-    expect(await scene.call('GET /key', { key: '\\xff/\\x00' })).toMatchObject({ region: 1 })
-    expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([
+    expect(await fixture.call('GET /key', { key: '\\xff/\\x00' })).toMatchObject({ region: 1 })
+    expect((await fixture.call('GET /store/regions', {})).rows).toMatchObject([
       { id: 0, from: '', to: 'big/30', leaderId: 1, replicas: [1] },
       { id: 1, from: 'big/30', bytes: expect.any(Number) },
     ])
   }))
 
 test('a write replaces only the revision that it names, and the history ends at a compaction', () =>
-  play(async scene => {
-    const write = (value: string, revision: number) => scene.call('PUT /key', { key: 'k', value, revision })
+  play(async fixture => {
+    const write = (value: string, revision: number) => fixture.call('PUT /key', { key: 'k', value, revision })
     const history = async () =>
-      (await scene.call('GET /key/history', { key: 'k' })).versions.map(({ value }) => value.text)
+      (await fixture.call('GET /key/history', { key: 'k' })).versions.map(({ value }) => value.text)
     const first = await write('one', 0)
     const second = await write('two', first.revision)
     await expect(write('late', 0)).rejects.toMatchObject({ error: 'KEY_EXISTS' })
     await expect(write('late', first.revision)).rejects.toMatchObject({ error: 'KEY_CHANGED' })
-    await expect(scene.call('DELETE /key', { key: 'k', ...first })).rejects.toMatchObject({ status: 409 })
-    const third = await scene.call('PUT /key', { key: 'k', value: '00 ff', encoding: 'hex', ...second })
+    await expect(fixture.call('DELETE /key', { key: 'k', ...first })).rejects.toMatchObject({ status: 409 })
+    const third = await fixture.call('PUT /key', { key: 'k', value: '00 ff', encoding: 'hex', ...second })
     expect(await history()).toEqual(['00ff', 'two', 'one'])
-    await (await storeOf(scene).open()).compact(second.revision)
+    await (await storeOf(fixture).open()).compact(second.revision)
     expect(await history()).toEqual(['00ff', 'two'])
-    await expect(scene.call('GET /key', { key: 'k', ...first })).rejects.toMatchObject({ error: 'COMPACTED' })
-    await scene.call('DELETE /key', { key: 'k', ...third })
-    expect(await namesOf(scene)).toEqual([])
+    await expect(fixture.call('GET /key', { key: 'k', ...first })).rejects.toMatchObject({
+      error: 'COMPACTED',
+    })
+    await fixture.call('DELETE /key', { key: 'k', ...third })
+    expect(await namesOf(fixture)).toEqual([])
   }))
 
 test('a lease keeps all digits of its id, stays with an edited key, and counts down', () =>
-  play(async scene => {
-    const [store, lease] = [await put(scene), 2n ** 63n - 1n]
+  play(async fixture => {
+    const [store, lease] = [await put(fixture), 2n ** 63n - 1n]
     await store.propose({ grant: { lease, ttl: 5 } })
     const { header } = await store.put({ key: bytes('k'), lease })
-    await scene.call('PUT /key', { key: 'k', value: 'edited', revision: header!.revision! })
-    await scene.cluster.pause(2_500)
-    expect((await scene.call('GET /store/leases', {})).rows).toMatchObject([
+    await fixture.call('PUT /key', { key: 'k', value: 'edited', revision: header!.revision! })
+    await fixture.cluster.pause(2_500)
+    expect((await fixture.call('GET /store/leases', {})).rows).toMatchObject([
       { id: '7fffffffffffffff', time: { left: 2, granted: 5 }, keys: [{ key: 'k' }] },
     ])
-    await scene.cluster.pause(4_000)
-    expect(await namesOf(scene)).toEqual([])
+    await fixture.cluster.pause(4_000)
+    expect(await namesOf(fixture)).toEqual([])
   }))
 
 test('a feed counts the changes that it leaves out, and its watcher ends with it', () =>
-  play(async scene => {
-    await put(scene, 'other')
-    for await (const { changes, skipped } of scene.stream('GET /keys/changes', { prefix: 'a/' })) {
-      if (changes.length === 0) await put(scene, ...Array.from({ length: 40 }, (_, index) => `a/${index}`))
+  play(async fixture => {
+    await put(fixture, 'other')
+    for await (const { changes, skipped } of fixture.stream('GET /keys/changes', { prefix: 'a/' })) {
+      if (changes.length === 0) await put(fixture, ...Array.from({ length: 40 }, (_, index) => `a/${index}`))
       else {
         expect([changes.length, skipped, changes[0]!.key]).toEqual([25, 15, 'a/39'])
-        expect((await scene.call('GET /store/watchers', {})).rows).toMatchObject([
+        expect((await fixture.call('GET /store/watchers', {})).rows).toMatchObject([
           { kind: 'prefix', from: 'a/' },
         ])
         break
       }
     }
-    await scene.cluster.pause(100)
-    expect((await scene.call('GET /store/watchers', {})).watchers).toBe(0)
+    await fixture.cluster.pause(100)
+    expect((await fixture.call('GET /store/watchers', {})).watchers).toBe(0)
   }))
 
 test("a caller who cannot reach the store's port is refused, and is told the setting", () =>
   play(
-    async scene => {
-      await put(scene, 'secret')
+    async fixture => {
+      await put(fixture, 'secret')
       const refusal = { status: 403, message: expect.stringContaining('loggerhead.kv.listeners') }
-      await expect(scene.call('GET /keys', {})).rejects.toMatchObject(refusal)
-      await expect(scene.call('GET /key', { key: 'secret' })).rejects.toMatchObject(refusal)
-      await expect(scene.call('PUT /key', { key: 'k', value: '', revision: 0 })).rejects.toMatchObject(
+      await expect(fixture.call('GET /keys', {})).rejects.toMatchObject(refusal)
+      await expect(fixture.call('GET /key', { key: 'secret' })).rejects.toMatchObject(refusal)
+      await expect(fixture.call('PUT /key', { key: 'k', value: '', revision: 0 })).rejects.toMatchObject(
         refusal,
       )
-      await expect(scene.call('POST /keys/login', { user: 'a', password: 'b' })).rejects.toMatchObject(
+      await expect(fixture.call('POST /keys/login', { user: 'a', password: 'b' })).rejects.toMatchObject(
         refusal,
       )
     },
@@ -180,20 +184,20 @@ test("a caller who cannot reach the store's port is refused, and is told the set
   ))
 
 test("with etcd's logins and open listeners, a caller gets the rights of a user of the store", () =>
-  play(async scene => {
-    await put(scene, 'app/a1', 'app/a2', 'app/b', 'private', 'shared')
-    const anonymous = scene.stream('GET /keys/changes', { prefix: 'quiet/' })
+  play(async fixture => {
+    await put(fixture, 'app/a1', 'app/a2', 'app/b', 'private', 'shared')
+    const anonymous = fixture.stream('GET /keys/changes', { prefix: 'quiet/' })
     await anonymous.next()
-    const accounts = await protect(scene)
+    const accounts = await protect(fixture)
     const needsLogin = { status: 403, error: 'STORE_LOGIN_REQUIRED' }
     await expect(anonymous.next()).rejects.toMatchObject(needsLogin)
     // The listeners check no password, so this one proves nothing.
-    for (const caller of [scene, scene.as('root'), scene.sending({ token: 'made-up' })])
+    for (const caller of [fixture, fixture.as('root'), fixture.sending({ token: 'made-up' })])
       await expect(caller.call('GET /keys', {})).rejects.toMatchObject(needsLogin)
-    const logIn = (password: string) => scene.call('POST /keys/login', { user: 'ann', password })
+    const logIn = (password: string) => fixture.call('POST /keys/login', { user: 'ann', password })
     await expect(logIn('wrong')).rejects.toMatchObject({ error: 'LOGIN_FAILED' })
 
-    const ann = scene.sending(await logIn('secret'))
+    const ann = fixture.sending(await logIn('secret'))
     expect(await namesOf(ann)).toEqual(['app/ 2', 'shared'])
     expect(await ann.call('GET /key', { key: 'shared' })).not.toHaveProperty('region')
     for (const [route, input] of [
@@ -214,22 +218,22 @@ test("with etcd's logins and open listeners, a caller gets the rights of a user 
 
 test("the password of the console counts in the store, but Kafka's ACLs give no keys", () =>
   play(
-    async scene => {
-      await put(scene, 'private', 'shared')
-      expect(await namesOf(scene)).toEqual(['private', 'shared'])
-      await expect(namesOf(scene.as('ann'))).rejects.toMatchObject({ error: 'PERMISSION_DENIED' })
-      await protect(scene)
-      expect(await namesOf(scene.as('ann'))).toEqual(['shared'])
+    async fixture => {
+      await put(fixture, 'private', 'shared')
+      expect(await namesOf(fixture)).toEqual(['private', 'shared'])
+      await expect(namesOf(fixture.as('ann'))).rejects.toMatchObject({ error: 'PERMISSION_DENIED' })
+      await protect(fixture)
+      expect(await namesOf(fixture.as('ann'))).toEqual(['shared'])
     },
     { users: { ann: ['ALL CLUSTER', 'ALL TOPIC *'] } },
   ))
 
 test('a user whom only the listeners know does not become the user of the store with that name', () =>
   play(
-    async scene => {
-      await put(scene, 'private')
-      await protect(scene)
-      await expect(namesOf(scene.as('root'))).rejects.toMatchObject({ error: 'STORE_LOGIN_REQUIRED' })
+    async fixture => {
+      await put(fixture, 'private')
+      await protect(fixture)
+      await expect(namesOf(fixture.as('root'))).rejects.toMatchObject({ error: 'STORE_LOGIN_REQUIRED' })
     },
     {
       users: {},
@@ -243,18 +247,18 @@ test('a user whom only the listeners know does not become the user of the store 
 
 test('without a majority, a broker shows its keys, leases and regions, and names the silent brokers', () =>
   play(
-    async scene => {
-      await scene.call('PUT /key', { key: 'a/k', value: 'v', revision: 0, ttl: 600 })
-      const store = await put(scene)
+    async fixture => {
+      await fixture.call('PUT /key', { key: 'a/k', value: 'v', revision: 0, ttl: 600 })
+      const store = await put(fixture)
       store.watches.open({ span: spanOf(bytes('a/k')), startRevision: 0, isWanted: () => true }, () => {})
-      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.cutPower()
-      await scene.cluster.pause(5_000)
-      expect(await namesOf(scene)).toEqual(['a/ 1'])
-      expect((await scene.call('GET /key', { key: 'a/k' })).value.text).toBe('v')
-      expect((await scene.call('GET /store', {})).figures).toMatchObject({ leaderId: -1 })
-      expect((await scene.call('GET /store/leases', {})).rows[0]).not.toHaveProperty('time')
-      expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([{ leaderId: -1 }])
-      expect(await scene.call('GET /store/watchers', {})).toMatchObject({
+      for (const nodeId of [2, 3]) fixture.cluster.hosts.get(nodeId)!.cutPower()
+      await fixture.cluster.pause(5_000)
+      expect(await namesOf(fixture)).toEqual(['a/ 1'])
+      expect((await fixture.call('GET /key', { key: 'a/k' })).value.text).toBe('v')
+      expect((await fixture.call('GET /store', {})).figures).toMatchObject({ leaderId: -1 })
+      expect((await fixture.call('GET /store/leases', {})).rows[0]).not.toHaveProperty('time')
+      expect((await fixture.call('GET /store/regions', {})).rows).toMatchObject([{ leaderId: -1 }])
+      expect(await fixture.call('GET /store/watchers', {})).toMatchObject({
         rows: [{ nodeId: 1, kind: 'key', from: 'a/k' }],
         silent: [{ nodeId: 2 }, { nodeId: 3 }],
       })
@@ -264,15 +268,15 @@ test('without a majority, a broker shows its keys, leases and regions, and names
 
 test('without a majority, a store with regions shows them, and refuses reads in time', () =>
   play(
-    async scene => {
-      await (await put(scene, 'a')).regions.split(bytes('m'))
-      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.clock.pause()
-      await scene.cluster.pause(5_000)
-      expect((await scene.call('GET /store', {})).figures).toMatchObject({ regions: 2 })
+    async fixture => {
+      await (await put(fixture, 'a')).regions.split(bytes('m'))
+      for (const nodeId of [2, 3]) fixture.cluster.hosts.get(nodeId)!.clock.pause()
+      await fixture.cluster.pause(5_000)
+      expect((await fixture.call('GET /store', {})).figures).toMatchObject({ regions: 2 })
       const silent = { problem: 'its leader does not answer', replicas: [1, 2, 3] }
-      expect((await scene.call('GET /store/regions', {})).rows).toMatchObject([silent, silent])
-      await expect(namesOf(scene)).rejects.toMatchObject({ status: 503 })
-      for (const nodeId of [2, 3]) scene.cluster.hosts.get(nodeId)!.clock.resume()
+      expect((await fixture.call('GET /store/regions', {})).rows).toMatchObject([silent, silent])
+      await expect(namesOf(fixture)).rejects.toMatchObject({ status: 503 })
+      for (const nodeId of [2, 3]) fixture.cluster.hosts.get(nodeId)!.clock.resume()
     },
     { brokers: 3 },
   ))

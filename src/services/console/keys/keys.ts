@@ -1,32 +1,38 @@
 /**
- * The routes for the keys of the key-value store. `StoreUser` checks all rights.
+ * The routes for the keys of the key-value store. `KvCaller` checks all rights.
  *
  * Invariants: a read sees this broker's replica, and a write names the revision that it replaces.
  */
 import * as v from 'valibot'
-import type { Owner } from '../../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../../base/owner-quota.ts'
 import { Compare, CompareTarget, DeleteRangeRequest, PutRequest, RequestOp } from '../../../kv/messages.ts'
-import type { Version } from '../../../kv/mvcc/view.ts'
+import type { KeyVersion } from '../../../kv/mvcc/view.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { loginOriginOf } from '../../../security/password-logins.ts'
-import { refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
-import { type Call, Download, route } from '../route.ts'
+import { loginOriginOf } from '../../../security/password-authenticator.ts'
+import { apiError } from '../../api/failure.ts'
+import { nonNegativeInteger } from '../../api/input.ts'
+import { type ConsoleCall, Download, route } from '../route.ts'
 import { followChanges } from './feed.ts'
-import { describeLease } from './store-state.ts'
-import { StoreUser } from './store-user.ts'
-import { describeValue, keyText, parseKey } from './texts.ts'
+import { KvCaller } from './kv-caller.ts'
+import { describeLease } from './kv-routes.ts'
+import { describeValue, keyInput, parseKey } from './texts.ts'
 import { listLevel, spanUnder } from './tree.ts'
 
 const VALUE_BYTES_SHOWN = 64 << 10
 const HISTORY_VERSIONS = 20
 
-const key = v.pipe(keyText, v.nonEmpty())
-const prefix = v.optional(keyText, '')
-const atRevision = v.strictObject({ key, revision: v.optional(v.pipe(natural, v.description('0: now.')), 0) })
-const replaced = v.pipe(natural, v.description("The revision of the key's last change. 0: it must be new."))
+const key = v.pipe(keyInput, v.nonEmpty())
+const prefix = v.optional(keyInput, '')
+const atRevision = v.strictObject({
+  key,
+  revision: v.optional(v.pipe(nonNegativeInteger, v.description('0: now.')), 0),
+})
+const replaced = v.pipe(
+  nonNegativeInteger,
+  v.description("The revision of the key's last change. 0: it must be new."),
+)
 
 export const keyRoutes = {
   'POST /keys/login': route({
@@ -35,13 +41,13 @@ export const keyRoutes = {
     right: 'delegated',
     isSafe: true,
     async serve({ user, password }, call) {
-      const { authorizer } = (await StoreUser.of(call)).node
+      const { authorizer } = (await KvCaller.of(call)).node
       const { accounts } = authorizer
       if (authorizer.isOpenTo(call.principal.host))
-        throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
+        throw apiError(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
       const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
       const token = isRight ? await accounts.tokens.issue(user) : undefined
-      if (token === undefined) throw refusal(403, 'LOGIN_FAILED', 'the name or the password is wrong')
+      if (token === undefined) throw apiError(403, 'LOGIN_FAILED', 'the name or the password is wrong')
       return { token }
     },
   }),
@@ -52,7 +58,7 @@ export const keyRoutes = {
     right: 'delegated',
     isSafe: true,
     async serve(_, call) {
-      const { accounts } = (await StoreUser.of(call)).node.authorizer
+      const { accounts } = (await KvCaller.of(call)).node.authorizer
       await accounts.tokens.logOut(call.request.header('token') ?? '')
     },
   }),
@@ -62,7 +68,7 @@ export const keyRoutes = {
     input: v.strictObject({ prefix, from: prefix }),
     right: 'delegated',
     async serve(input, call) {
-      const user = await StoreUser.of(call)
+      const user = await KvCaller.of(call)
       const [prefix, from] = [parseKey(input.prefix), parseKey(input.from)]
       const spans = user.readable(spanUnder(prefix))
       const level = await user.read(({ store }) => listLevel(store, { prefix, from, spans }, call.host.clock))
@@ -72,10 +78,10 @@ export const keyRoutes = {
 
   'GET /keys/changes': route({
     summary: 'Streams the changes of the keys with a prefix, after a revision.',
-    input: v.strictObject({ prefix, after: v.optional(natural, 0) }),
+    input: v.strictObject({ prefix, after: v.optional(nonNegativeInteger, 0) }),
     right: 'delegated',
     async *serve({ prefix, after }, call) {
-      yield* followChanges(await StoreUser.of(call), spanUnder(parseKey(prefix)), after, call)
+      yield* followChanges(await KvCaller.of(call), spanUnder(parseKey(prefix)), after, call)
     },
   }),
 
@@ -119,7 +125,9 @@ export const keyRoutes = {
       value: v.string(),
       encoding: v.optional(v.picklist(['utf8', 'hex']), 'utf8'),
       revision: replaced,
-      ttl: v.optional(v.pipe(natural, v.description('Seconds until a new lease of the key ends.'))),
+      ttl: v.optional(
+        v.pipe(nonNegativeInteger, v.description('Seconds until a new lease of the key ends.')),
+      ),
     }),
     right: 'delegated',
     bodyBytesMax: 1 << 20,
@@ -127,7 +135,7 @@ export const keyRoutes = {
       const text = encoding === 'hex' ? input.value.replace(/\s/g, '') : input.value
       const value = Buffer.from(text, encoding)
       if (encoding === 'hex' && 2 * value.length !== text.length)
-        throw refusal(400, 'INVALID_REQUEST', 'the value must be pairs of hexadecimal digits')
+        throw apiError(400, 'INVALID_REQUEST', 'the value must be pairs of hexadecimal digits')
       return compareAndSet(input, call, async (key, store, owner) => {
         const lease = ttl === undefined ? 0n : (await grantLease(store, call.host.random, { ttl }, owner)).id
         const ignoreLease = ttl === undefined && input.revision > 0
@@ -149,26 +157,26 @@ export const keyRoutes = {
 
 async function readKey<Result>(
   input: { key: string; revision: number },
-  call: Call,
-  describe: (version: Version, store: KvStore, user: StoreUser) => Promise<Result>,
+  call: ConsoleCall,
+  describe: (version: KeyVersion, store: KvStore, user: KvCaller) => Promise<Result>,
 ): Promise<Result> {
-  const [user, key] = [await StoreUser.of(call), parseKey(input.key)]
+  const [user, key] = [await KvCaller.of(call), parseKey(input.key)]
   user.require('read', key)
   const result = await user.read(async ({ store }) => {
     const version = await store.read(input.revision, async view => view.get(key))
     return version && describe(version, store, user)
   })
-  if (result === undefined) throw refusal(404, 'KEY_NOT_FOUND', 'there is no such key')
+  if (result === undefined) throw apiError(404, 'KEY_NOT_FOUND', 'there is no such key')
   return result
 }
 
-async function historyOf(newest: Version, store: KvStore) {
-  const before = async ({ key, version, modRevision }: Version) =>
+async function historyOf(newest: KeyVersion, store: KvStore) {
+  const before = async ({ key, version, modRevision }: KeyVersion) =>
     version > 1 && modRevision > store.compactedRevision
       ? store.read(modRevision - 1, async view => view.get(key))
       : undefined
   const versions = []
-  let next: Version | undefined = newest
+  let next: KeyVersion | undefined = newest
   for (; next && versions.length < HISTORY_VERSIONS; next = await before(next))
     versions.push({ revision: next.modRevision, version: next.version, value: describeValue(next.value) })
   return { versions, older: next?.modRevision }
@@ -176,15 +184,15 @@ async function historyOf(newest: Version, store: KvStore) {
 
 async function compareAndSet(
   input: { key: string; revision: number },
-  call: Call,
-  prepare: (key: Buffer, store: KvStore, owner: Owner) => Promise<Partial<RequestOp>>,
+  call: ConsoleCall,
+  prepare: (key: Buffer, store: KvStore, owner: QuotaOwner) => Promise<Partial<RequestOp>>,
 ): Promise<{ revision: number }> {
-  const [user, key] = [await StoreUser.of(call), parseKey(input.key)]
+  const [user, key] = [await KvCaller.of(call), parseKey(input.key)]
   user.require('write', key)
   // The outcome of a comparison says something about the key.
   user.require('read', key)
   const changed = `nothing was written: the key has changed since revision ${input.revision}`
-  if (input.revision > 0 && !user.node.isUsed) throw refusal(409, 'KEY_CHANGED', changed)
+  if (input.revision > 0 && !user.node.isUsed) throw apiError(409, 'KEY_CHANGED', changed)
   const { store } = await user.node.open()
   const { succeeded, header } = await store.transact(
     {
@@ -195,6 +203,6 @@ async function compareAndSet(
     { owner: user.rights.keyOwner },
   )
   if (succeeded) return { revision: header!.revision! }
-  if (input.revision === 0) throw refusal(409, 'KEY_EXISTS', 'this key exists already')
-  throw refusal(409, 'KEY_CHANGED', changed)
+  if (input.revision === 0) throw apiError(409, 'KEY_EXISTS', 'this key exists already')
+  throw apiError(409, 'KEY_CHANGED', changed)
 }

@@ -16,7 +16,7 @@ const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}]/u
 const CONTROL = /[^\P{Cc}\t\n]/u
 
 /** The input for a key, or for its beginning. */
-export const keyText = v.pipe(
+export const keyInput = v.pipe(
   v.string(),
   v.maxLength(4 * KEY_BYTES_SHOWN),
   v.check(text => parseKey(text).length <= KEY_BYTES_SHOWN, `a key may have ${KEY_BYTES_SHOWN} bytes here`),

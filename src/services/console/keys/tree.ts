@@ -4,9 +4,9 @@
  * Invariant: a page costs as much as its own entries. The scan skips a folder, however many keys it has.
  */
 import { type Clock, waitAtMost } from '../../../base/clock.ts'
-import type { Span } from '../../../kv/mvcc/keys.ts'
+import type { KvSpan } from '../../../kv/mvcc/keys.ts'
 import { intersect } from '../../../kv/mvcc/spans.ts'
-import type { Version, View } from '../../../kv/mvcc/view.ts'
+import type { KeyVersion, MvccView } from '../../../kv/mvcc/view.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
@@ -18,14 +18,14 @@ const COUNT_MS = 500
 const ZERO = Buffer.of(0)
 
 /** Returns the span of all keys that begin with some bytes. */
-export function spanUnder(prefix: Buffer): Span {
+export function spanUnder(prefix: Buffer): KvSpan {
   return prefix.every(byte => byte === 0xff) ? { from: prefix } : prefixRange(prefix)
 }
 
 /** Returns a page of the keys and folders after a prefix in some spans, and the start of the next one. */
 export async function listLevel(
   store: KvStore,
-  { prefix, from, spans }: { prefix: Buffer; from: Buffer; spans: readonly Span[] },
+  { prefix, from, spans }: { prefix: Buffer; from: Buffer; spans: readonly KvSpan[] },
   clock: Clock,
 ) {
   const found = await store.read(0, async view => {
@@ -52,7 +52,7 @@ export async function listLevel(
   return { entries, next: next && formatKey(next.name), keys: await countUnder(prefix) }
 }
 
-async function* entriesOf(view: View, prefix: Buffer, spans: readonly Span[], start: Buffer) {
+async function* entriesOf(view: MvccView, prefix: Buffer, spans: readonly KvSpan[], start: Buffer) {
   let from = start
   for (const span of spans) {
     for (let rest = intersect(span, { from }); rest; rest = intersect(span, { from })) {
@@ -73,7 +73,7 @@ async function* entriesOf(view: View, prefix: Buffer, spans: readonly Span[], st
 }
 
 /** Keys that are too long to be shown are one entry of the kind `cut`, if they begin alike. */
-function entryOf({ key, value, lease }: Version, prefix: Buffer) {
+function entryOf({ key, value, lease }: KeyVersion, prefix: Buffer) {
   const shown = key.subarray(0, KEY_BYTES_SHOWN)
   const slash = shown.indexOf('/', prefix.length)
   if (slash >= 0) return { kind: 'folder' as const, name: key.subarray(0, slash + 1) }
@@ -81,7 +81,7 @@ function entryOf({ key, value, lease }: Version, prefix: Buffer) {
   return { kind: 'key' as const, name: key, bytes: value.length, hasLease: lease !== 0n }
 }
 
-async function count(store: KvStore, spans: readonly Span[]): Promise<number> {
+async function count(store: KvStore, spans: readonly KvSpan[]): Promise<number> {
   let sum = 0
   for (const { from, to = ZERO } of spans) {
     const range = { key: from.length > 0 ? from : ZERO, rangeEnd: to, countOnly: true, serializable: true }

@@ -4,29 +4,29 @@ import { createAcls, deleteAcls, findAcls } from '../../../client/admin/acls.ts'
 import { alterQuotas, findQuotas } from '../../../client/admin/quotas.ts'
 import { deleteUser, listUsers, mechanismName, setPassword } from '../../../client/admin/users.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../../security/acl.ts'
 import type { AclFilter } from '../../../security/acl-filter.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
 import { route } from '../route.ts'
-import { aclOf, namesOf, ruleOf } from './rule.ts'
+import { aclNamesSchema, aclOf, namedAclOf } from './named-acl.ts'
 
 const filled = v.pipe(kafkaString, v.nonEmpty('must not be empty'))
 
 const RULE = {
-  permission: v.optional(namesOf(Permission), 'ALLOW'),
+  permission: v.optional(aclNamesSchema(AclPermission), 'ALLOW'),
   principal: v.pipe(filled, v.description('`User:NAME`, or `User:*` for everyone.')),
   host: v.optional(filled, '*'),
-  resourceType: namesOf(ResourceType),
-  patternType: v.optional(namesOf(PatternType), 'LITERAL'),
+  resourceType: aclNamesSchema(ResourceType),
+  patternType: v.optional(aclNamesSchema(PatternType), 'LITERAL'),
   name: filled,
 }
 
 const ALL_RULES: AclFilter = {
-  permission: Permission.ANY,
+  permission: AclPermission.ANY,
   principal: null,
   host: null,
-  operation: Operation.ANY,
+  operation: AclOperation.ANY,
   resourceType: ResourceType.ANY,
   patternType: PatternType.ANY,
   resourceName: null,
@@ -56,7 +56,7 @@ export const accessRoutes = {
     async serve({ name, password, replace }, call) {
       const client = await call.client()
       if (!replace && (await listUsers(client)).some(user => user.name === name))
-        throw refusal(409, 'USER_EXISTS', `the user ${name} exists already`)
+        throw apiError(409, 'USER_EXISTS', `the user ${name} exists already`)
       throwIfAny(await setPassword(client, name, password, call.host.random))
     },
   }),
@@ -80,14 +80,18 @@ export const accessRoutes = {
       const acls = hasAuthorizer ? await findAcls(await client(), [ALL_RULES]) : []
       const named = acls.map(acl => ({ acl, text: `${acl.principal} ${acl.resourceName}` }))
       const { rows, total } = pageOf(named, listing, ({ text }) => text)
-      return { rows: rows.map(({ acl }) => ruleOf(acl)), total, hasAuthorizer }
+      return { rows: rows.map(({ acl }) => namedAclOf(acl)), total, hasAuthorizer }
     },
   }),
   'POST /acls': route({
     summary: 'Creates one access rule for each of some operations.',
     input: v.strictObject({
       ...RULE,
-      operations: v.pipe(v.array(namesOf(Operation)), v.minLength(1, 'choose at least one'), v.maxLength(16)),
+      operations: v.pipe(
+        v.array(aclNamesSchema(AclOperation)),
+        v.minLength(1, 'choose at least one'),
+        v.maxLength(16),
+      ),
     }),
     right: 'delegated',
     async serve({ operations, ...rule }, { client }) {
@@ -97,7 +101,7 @@ export const accessRoutes = {
   }),
   'DELETE /acls': route({
     summary: 'Deletes exactly one access rule.',
-    input: v.strictObject({ ...RULE, operation: namesOf(Operation) }),
+    input: v.strictObject({ ...RULE, operation: aclNamesSchema(AclOperation) }),
     right: 'delegated',
     async serve(rule, { client }) {
       const deleted = await deleteAcls(await client(), [aclOf(rule)])

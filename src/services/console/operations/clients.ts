@@ -4,7 +4,7 @@ import type { ClientOrder } from '../../../broker/introspection/clients.ts'
 import { onCluster } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
-import { split } from './answers.ts'
+import { splitBrokerResults } from './broker-results.ts'
 
 const ROWS_MAX = 100
 const ORDERS: readonly ClientOrder[] = ['requests', 'in', 'out', 'opened', 'trouble']
@@ -23,7 +23,7 @@ export const clientRoutes = {
         order: sort.replace('-', '') as ClientOrder,
         isAscending: !sort.startsWith('-'),
       }
-      const { values, silent } = split(await host.insight.askAll('clients', question))
+      const { values, silent } = splitBrokerResults(await host.introspection.askAll('clients', question))
       const sum = (of: (value: (typeof values)[number]['value']) => number) =>
         values.reduce((sum, { value }) => sum + of(value), 0)
       const rows = values

@@ -14,18 +14,18 @@ import { ConnectionError } from '../../../client/connection-error.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
-import { natural } from '../../api/input.ts'
+import { nonNegativeInteger } from '../../api/input.ts'
 import { onCluster } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
-import { type Call, route } from '../route.ts'
-import { askOwn, split } from './answers.ts'
+import { type ConsoleCall, route } from '../route.ts'
+import { queryLocalBroker, splitBrokerResults } from './broker-results.ts'
 
 const MOVES_MAX = 100
 const PARTITIONS_SHOWN = 20
 const TIMEOUT_MS = 1_500
 const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort', 'PrepareEpochFence']
 
-const int32 = v.pipe(natural, v.maxValue(2 ** 31 - 1))
+const int32 = v.pipe(nonNegativeInteger, v.maxValue(2 ** 31 - 1))
 const PARTITION = { topic: kafkaString, partition: int32 }
 
 export const clusterRoutes = {
@@ -35,8 +35,8 @@ export const clusterRoutes = {
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
-        host.insight.askAll('member', undefined),
-        askOwn(host, 'layout', undefined),
+        host.introspection.askAll('member', undefined),
+        queryLocalBroker(host, 'layout', undefined),
       ])
       const brokers = answers.map(answer => ({
         nodeId: answer.nodeId,
@@ -53,10 +53,10 @@ export const clusterRoutes = {
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
-        host.insight.askAll('balancer', undefined),
-        askOwn(host, 'layout', undefined),
+        host.introspection.askAll('balancer', undefined),
+        queryLocalBroker(host, 'layout', undefined),
       ])
-      const { values, silent } = split(answers)
+      const { values, silent } = splitBrokerResults(answers)
       // Each broker remembers what it has begun while it was the controller.
       const balancers = values.flatMap(({ value }) => value ?? [])
       const begun = balancers.flatMap(({ begun }) => begun).sort((a, b) => b.at - a.at)
@@ -147,7 +147,7 @@ export const clusterRoutes = {
 }
 
 /** Returns the result of a request, or undefined if it fails or takes long. It ends with the call. */
-function briefly<Result>({ host }: Call, request: Promise<Result>): Promise<Result | undefined> {
+function briefly<Result>({ host }: ConsoleCall, request: Promise<Result>): Promise<Result | undefined> {
   return waitAtMost(host.clock, TIMEOUT_MS, request, 'console').catch(error => {
     if (error instanceof KafkaError || error instanceof ConnectionError) return undefined
     throw error

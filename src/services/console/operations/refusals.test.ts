@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { Metadata } from '../../../protocol/messages/metadata.ts'
 
 const users = { ann: ['READ TOPIC pay*'], bob: [], auditor: ['DESCRIBE CLUSTER'] } as const
@@ -7,30 +7,30 @@ const DENY = { permission: 'DENY', principal: 'User:*', resourceType: 'TOPIC', n
 
 /** Asks a broker for the metadata of topics, as a user. */
 async function describe(
-  scene: ConsoleScene,
+  fixture: ConsoleFixture,
   user: string,
   topics: { name: string | null; topicId?: string }[],
   nodeId = 1,
 ) {
-  const client = await scene.cluster.brokers
+  const client = await fixture.cluster.brokers
     .get(nodeId)!
     .clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
   await client.ask(Metadata, { topics, allowAutoTopicCreation: false })
   await client.close()
-  await scene.cluster.pause(10)
+  await fixture.cluster.pause(10)
 }
 
 test('a reader of rules sees the refusals of all brokers, with the rule that decided at the time', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.call('POST /acls', { ...DENY, operations: ['ALL'] })
-      await scene.cluster.pause(200)
-      await describe(scene, 'ann', [{ name: 'payroll' }], 2)
-      await describe(scene, 'ann', [{ name: 'payroll' }], 2)
-      await describe(scene, 'bob', [{ name: 'orders' }], 3)
-      await scene.call('DELETE /acls', { ...DENY, operation: 'ALL' })
-      await scene.cluster.pause(200)
-      expect((await scene.as('auditor').call('GET /refusals', {})).rows).toMatchObject([
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.call('POST /acls', { ...DENY, operations: ['ALL'] })
+      await fixture.cluster.pause(200)
+      await describe(fixture, 'ann', [{ name: 'payroll' }], 2)
+      await describe(fixture, 'ann', [{ name: 'payroll' }], 2)
+      await describe(fixture, 'bob', [{ name: 'orders' }], 3)
+      await fixture.call('DELETE /acls', { ...DENY, operation: 'ALL' })
+      await fixture.cluster.pause(200)
+      expect((await fixture.as('auditor').call('GET /refusals', {})).rows).toMatchObject([
         { nodeId: 3, user: 'bob', name: 'orders', verdict: { reason: 'no-rule' }, isAllowedNow: false },
         { nodeId: 2, user: 'ann', count: 2, verdict: { reason: 'deny', rule: DENY }, isAllowedNow: true },
       ])
@@ -39,15 +39,15 @@ test('a reader of rules sees the refusals of all brokers, with the rule that dec
   ))
 
 test('a user with few rights sees its own refusals, but no rule, and no name that it has not sent', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.createTopic('secret')
-      const { topicId } = await scene.cluster.client.requireTopic('secret')
-      await describe(scene, 'bob', [{ name: 'orders' }])
-      await describe(scene, 'ann', [{ name: 'invoices' }])
-      await describe(scene, 'ann', [{ name: null, topicId }])
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.createTopic('secret')
+      const { topicId } = await fixture.cluster.client.requireTopic('secret')
+      await describe(fixture, 'bob', [{ name: 'orders' }])
+      await describe(fixture, 'ann', [{ name: 'invoices' }])
+      await describe(fixture, 'ann', [{ name: null, topicId }])
       const seenBy = async (user: string, filter = '') =>
-        (await scene.as(user).call('GET /refusals', { filter })).rows
+        (await fixture.as(user).call('GET /refusals', { filter })).rows
       expect(await seenBy('ann')).toMatchObject([
         { name: null, verdict: null },
         { name: 'invoices', verdict: null },
@@ -59,15 +59,15 @@ test('a user with few rights sees its own refusals, but no rule, and no name tha
   ))
 
 test('a flood of refusals is bounded, and displaces none of another user', () =>
-  ConsoleScene.play(
-    async scene => {
-      await describe(scene, 'bob', [{ name: 'x'.repeat(30_000) }])
+  ConsoleFixture.play(
+    async fixture => {
+      await describe(fixture, 'bob', [{ name: 'x'.repeat(30_000) }])
       await describe(
-        scene,
+        fixture,
         'ann',
         Array.from({ length: 200 }, (_, index) => ({ name: `flood-${index}` })),
       )
-      const { rows } = await scene.call('GET /refusals', {})
+      const { rows } = await fixture.call('GET /refusals', {})
       expect(rows).toHaveLength(51)
       expect(rows.at(-1)).toMatchObject({ user: 'bob', name: `${'x'.repeat(255)}…` })
     },
@@ -75,11 +75,11 @@ test('a flood of refusals is bounded, and displaces none of another user', () =>
   ))
 
 test('only a reader of rules may ask about others and learns the reason, and asking is no refusal', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.call('POST /acls', { ...DENY, host: '10.1.0.0/16', operations: ['DESCRIBE'] })
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.call('POST /acls', { ...DENY, host: '10.1.0.0/16', operations: ['DESCRIBE'] })
       const ask = (asker: string, question: object) =>
-        scene.as(asker).call('GET /decision', {
+        fixture.as(asker).call('GET /decision', {
           user: 'ann',
           operation: 'DESCRIBE',
           resourceType: 'TOPIC',
@@ -98,7 +98,7 @@ test('only a reader of rules may ask about others and learns the reason, and ask
       expect(await ask('ann', { operation: 'WRITE' })).toMatchObject({ isAllowed: false, verdict: null })
       await expect(ask('bob', {})).rejects.toMatchObject({ status: 403 })
       await expect(ask('ann', { host: '10.1.2.3' })).rejects.toMatchObject({ status: 403 })
-      expect((await scene.call('GET /refusals', {})).rows).toEqual([])
+      expect((await fixture.call('GET /refusals', {})).rows).toEqual([])
     },
     { users },
   ))

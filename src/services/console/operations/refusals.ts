@@ -5,14 +5,14 @@
  * Others learn what they could find out by trying: that they were refused, and whether they would be now.
  */
 import * as v from 'valibot'
-import { CLUSTER_NAME, Operation, ResourceType } from '../../../security/acl.ts'
-import type { Verdict } from '../../../security/refusal-log.ts'
-import { refusal } from '../../api/failure.ts'
+import { AclOperation, CLUSTER_NAME, ResourceType } from '../../../security/acl.ts'
+import type { AccessDecision } from '../../../security/denial-log.ts'
+import { apiError } from '../../api/failure.ts'
 import { onCluster } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
-import { askOwn, split } from './answers.ts'
-import { nameIn, namesOf, ruleOf } from './rule.ts'
+import { queryLocalBroker, splitBrokerResults } from './broker-results.ts'
+import { aclNamesSchema, namedAclOf, nameIn } from './named-acl.ts'
 
 const ROWS_MAX = 100
 
@@ -25,7 +25,9 @@ export const refusalRoutes = {
     async serve({ filter }, call) {
       const seesAll = call.host.allows(call.principal, onCluster())
       const question = { reader: call.principal, seesAll, filter }
-      const { values, silent } = split(await call.host.insight.askAll('refusals', question))
+      const { values, silent } = splitBrokerResults(
+        await call.host.introspection.askAll('refusals', question),
+      )
       const logs = values.flatMap(({ nodeId, value }) => (value ? [{ nodeId, ...value }] : []))
       const rows = logs
         .flatMap(({ nodeId, rows }) => rows.map(row => ({ nodeId, ...row })))
@@ -33,7 +35,7 @@ export const refusalRoutes = {
         .slice(0, ROWS_MAX)
         .map(({ isNamed: _, operation, resourceType, verdict, ...row }) => ({
           ...row,
-          operation: nameIn(Operation, operation),
+          operation: nameIn(AclOperation, operation),
           resourceType: nameIn(ResourceType, resourceType),
           verdict: verdict && named(verdict),
         }))
@@ -47,8 +49,8 @@ export const refusalRoutes = {
     input: v.strictObject({
       user: v.optional(kafkaString),
       host: v.optional(v.pipe(v.string(), v.ip('must be an IP address'))),
-      operation: namesOf(Operation),
-      resourceType: namesOf(ResourceType),
+      operation: aclNamesSchema(AclOperation),
+      resourceType: aclNamesSchema(ResourceType),
       name: v.optional(kafkaString, CLUSTER_NAME),
     }),
     right: 'filtered',
@@ -58,13 +60,13 @@ export const refusalRoutes = {
       const user = input.user ?? principal.user
       if (!seesAll && (user !== principal.user || input.host !== undefined)) {
         const text = `the user ${principal.user} needs the right DESCRIBE on the cluster to ask about another user or address`
-        throw refusal(403, 'CLUSTER_AUTHORIZATION_FAILED', text)
+        throw apiError(403, 'CLUSTER_AUTHORIZATION_FAILED', text)
       }
       const address = input.host ?? principal.host.replace(/^\//, '')
-      const { isAllowed, verdict } = await askOwn(host, 'decision', {
+      const { isAllowed, verdict } = await queryLocalBroker(host, 'decision', {
         user,
         host: address,
-        operation: Operation[input.operation],
+        operation: AclOperation[input.operation],
         resourceType: ResourceType[input.resourceType],
         name: input.name,
       })
@@ -73,6 +75,6 @@ export const refusalRoutes = {
   }),
 }
 
-function named({ reason, rule }: Verdict) {
-  return { reason, rule: rule && ruleOf(rule) }
+function named({ reason, rule }: AccessDecision) {
+  return { reason, rule: rule && namedAclOf(rule) }
 }

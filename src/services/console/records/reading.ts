@@ -2,15 +2,22 @@
 import * as v from 'valibot'
 import type { ShownRecord } from '../../../client/records/shown-record.ts'
 import { copyTask, exportTask, findTask, showTask } from '../../../client/records/tasks.ts'
-import { Operation } from '../../../security/acl.ts'
-import { refusal } from '../../api/failure.ts'
-import { natural, partitionNumber } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError } from '../../api/failure.ts'
+import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { sleep } from '../live.ts'
-import { type Call, Download, route } from '../route.ts'
-import { PLACE, requireRecord, topicName } from './places.ts'
-import { type Bounds, type Cursor, findBounds, type Query, Search, type Taken } from './search.ts'
-import { TopicReader } from './topic-reader.ts'
+import { type ConsoleCall, Download, route } from '../route.ts'
+import { RECORD_ADDRESS, requireRecord, topicInput } from './record-address.ts'
+import {
+  findBounds,
+  RecordSearch,
+  type SearchBounds,
+  type SearchCursor,
+  type SearchHit,
+  type SearchQuery,
+} from './record-search.ts'
+import { TopicScanner } from './topic-scanner.ts'
 
 const PROGRESS_MS = 100
 const TAIL_MS = 500
@@ -22,10 +29,10 @@ const TAILS_MAX = 32
 
 const phrase = v.optional(v.pipe(v.string(), v.maxLength(1_000)))
 const format = v.optional(v.picklist(['auto', 'text', 'json', 'hex', 'schema']), 'auto')
-const SELECTION = { topic: topicName, partition: v.optional(partitionNumber), text: phrase, filter: phrase }
+const SELECTION = { topic: topicInput, partition: v.optional(partitionNumber), text: phrase, filter: phrase }
 const ORIGIN = {
   from: v.optional(v.picklist(['newest', 'oldest', 'offset', 'time']), 'newest'),
-  at: v.optional(natural),
+  at: v.optional(nonNegativeInteger),
 }
 const FORMATS = { keyFormat: format, valueFormat: format }
 const VIEW = {
@@ -34,24 +41,24 @@ const VIEW = {
   cursor: v.optional(v.array(v.pipe(v.number(), v.safeInteger(), v.minValue(-1))), []),
 }
 
-const mayRead = ({ topic }: { topic: string }) => [onTopic(topic, Operation.READ)]
+const mayRead = ({ topic }: { topic: string }) => [onTopic(topic, AclOperation.READ)]
 
 /** The numbers of records count offsets, so they include markers and the gaps of compaction. */
-export interface Progress {
+export interface SearchProgress {
   readonly scanned: number
   /** The records after the cursor. A tail has skipped them. */
   readonly remaining: number
   readonly bytes: number
-  readonly cursor: Cursor
+  readonly cursor: SearchCursor
   /** The records that wait for the end of a transaction. */
   readonly heldBack: number
-  readonly failures: Search['failures']
+  readonly failures: RecordSearch['failures']
   readonly unavailable: readonly { partitions: number[]; message: string }[]
 }
 
-type Event = { record: ShownRecord; progress?: never } | { progress: Progress; record?: never }
+type Event = { record: ShownRecord; progress?: never } | { progress: SearchProgress; record?: never }
 
-type Tailed = Omit<Query, 'limit'> & { topic: string; partition?: number | undefined }
+type Tailed = Omit<SearchQuery, 'limit'> & { topic: string; partition?: number | undefined }
 
 class OpenTails {
   count = 0
@@ -64,7 +71,7 @@ export const readingRoutes = {
       ...SELECTION,
       ...ORIGIN,
       ...VIEW,
-      limit: v.optional(v.pipe(natural, v.minValue(1), v.maxValue(200)), 50),
+      limit: v.optional(v.pipe(nonNegativeInteger, v.minValue(1), v.maxValue(200)), 50),
     }),
     right: mayRead,
     isSafe: true,
@@ -77,7 +84,7 @@ export const readingRoutes = {
         if (place >= 0)
           range[isBackwards ? 'end' : 'start'] = Math.max(range.start, Math.min(range.end, place))
       }
-      const search = new Search(reader, bounds, input, isBackwards ? 'backwards' : 'forwards')
+      const search = new RecordSearch(reader, bounds, input, isBackwards ? 'backwards' : 'forwards')
       const progress = () => progressOf(search, bounds, search.advance(input.cursor))
       let { isDone } = search
       yield progress()
@@ -102,7 +109,7 @@ export const readingRoutes = {
     async *serve(input, call): AsyncGenerator<Event> {
       const tails = call.singleton(OpenTails)
       if (tails.count >= TAILS_MAX)
-        throw refusal(429, 'TOO_MANY_REQUESTS', `${TAILS_MAX} tails are open on this broker: close one`)
+        throw apiError(429, 'TOO_MANY_REQUESTS', `${TAILS_MAX} tails are open on this broker: close one`)
       tails.count++
       try {
         yield* tail(input, call)
@@ -145,10 +152,10 @@ export const readingRoutes = {
 
   'GET /record': route({
     summary: 'Returns one record, also if its transaction is open or aborted.',
-    input: v.strictObject({ ...PLACE, ...FORMATS }),
+    input: v.strictObject({ ...RECORD_ADDRESS, ...FORMATS }),
     right: mayRead,
     async serve({ keyFormat, valueFormat, ...place }, call) {
-      const reader = await TopicReader.open(call, place.topic)
+      const reader = await TopicScanner.open(call, place.topic)
       const job = {
         partition: place.partition,
         offsets: [place.offset],
@@ -160,11 +167,11 @@ export const readingRoutes = {
 
   'GET /record/bytes': route({
     summary: 'Downloads the whole key or value of a record.',
-    input: v.strictObject({ ...PLACE, part: v.picklist(['key', 'value']) }),
+    input: v.strictObject({ ...RECORD_ADDRESS, part: v.picklist(['key', 'value']) }),
     right: mayRead,
     async serve({ part, ...place }, call) {
       const { topic, partition, offset } = place
-      const reader = await TopicReader.open(call, topic)
+      const reader = await TopicScanner.open(call, topic)
       const record = await requireRecord(place, reader.records(copyTask, { partition, offsets: [offset] }))
       return new Download(
         `${topic}-${partition}-${offset}.${part}`,
@@ -175,22 +182,25 @@ export const readingRoutes = {
 }
 
 /** Opens a topic, and refuses an invalid filter even if there is no record for it. */
-async function openReader(call: Call, { topic, filter }: { topic: string; filter?: string | undefined }) {
-  const reader = await TopicReader.open(call, topic)
+async function openReader(
+  call: ConsoleCall,
+  { topic, filter }: { topic: string; filter?: string | undefined },
+) {
+  const reader = await TopicScanner.open(call, topic)
   const nothing = { partition: 0, bytes: Buffer.alloc(0), aborted: [], from: 0, to: 0 }
   if (filter)
     await reader.inTurn(() => reader.run(findTask, { ...nothing, filter, limit: 1, keeps: 'first' }))
   return reader
 }
 
-async function* tail(input: Tailed & { cursor: Cursor }, call: Call): AsyncGenerator<Event> {
+async function* tail(input: Tailed & { cursor: SearchCursor }, call: ConsoleCall): AsyncGenerator<Event> {
   const { topic } = input
   const { topicId } = await openReader(call, input)
   for (let { cursor } = input; !call.signal.aborted; await sleep(call.host.clock, TAIL_MS, call.signal)) {
     // A new reader knows new partitions, schemas and rights.
-    const reader = await TopicReader.open(call, topic)
+    const reader = await TopicScanner.open(call, topic)
     if (reader.topicId !== topicId)
-      throw refusal(404, 'UNKNOWN_TOPIC_ID', `the topic ${topic} was deleted and created again`)
+      throw apiError(404, 'UNKNOWN_TOPIC_ID', `the topic ${topic} was deleted and created again`)
     const { records, progress } = await newestAfter(cursor, { ...input, limit: TAIL_RECORDS }, reader, call)
     for await (const record of records) yield { record }
     yield { progress }
@@ -199,16 +209,21 @@ async function* tail(input: Tailed & { cursor: Cursor }, call: Call): AsyncGener
 }
 
 /** Returns the newest records after a cursor, oldest first, and a cursor at the end of the topic. */
-async function newestAfter(cursor: Cursor, input: Tailed & Query, reader: TopicReader, call: Call) {
+async function newestAfter(
+  cursor: SearchCursor,
+  input: Tailed & SearchQuery,
+  reader: TopicScanner,
+  call: ConsoleCall,
+) {
   const bounds = await findBounds(reader, { ...input, from: 'newest' })
   for (const range of bounds.ranges) {
     // A partition that is new since the tail began is read from its start.
     const place = cursor.length === 0 ? -1 : (cursor[range.partition] ?? 0)
     range.start = place < 0 ? range.end : Math.max(range.start, Math.min(range.end, place))
   }
-  const search = new Search(reader, bounds, input, 'backwards')
+  const search = new RecordSearch(reader, bounds, input, 'backwards')
   const next = search.advance(cursor)
-  const hits: Taken[] = []
+  const hits: SearchHit[] = []
   const { clock } = call.host
   for (
     const endMs = clock.mono() + TAIL_MS;
@@ -222,10 +237,10 @@ async function newestAfter(cursor: Cursor, input: Tailed & Query, reader: TopicR
 }
 
 function progressOf(
-  search: Search,
-  { ranges, heldBack, failed }: Bounds,
-  cursor: Cursor,
-): { progress: Progress } {
+  search: RecordSearch,
+  { ranges, heldBack, failed }: SearchBounds,
+  cursor: SearchCursor,
+): { progress: SearchProgress } {
   const { remaining, bytes, failures } = search
   const total = ranges.reduce(
     (sum, { partition, start, end }) => sum + (failed.has(partition) ? 0 : end - start),

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { type Caller, ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import { type Caller, ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import {
   createTransactionTopics,
   PLACE,
@@ -10,7 +10,7 @@ import {
 } from '../../../../test/support/fixtures/transaction-steps.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
-import { loadCel } from '../../../client/records/scan.ts'
+import { loadCel } from '../../../client/records/record-scan.ts'
 import { trimPartitions } from '../../../client/topics.ts'
 
 await loadCel()
@@ -34,7 +34,7 @@ async function readAll(caller: Caller, input: Search, cursor: number[] = []): Pr
 }
 
 async function produce(
-  { cluster: { client } }: ConsoleScene,
+  { cluster: { client } }: ConsoleFixture,
   topic: string,
   records: Partial<OutgoingRecord>[],
   batchBytes = 500,
@@ -48,58 +48,62 @@ async function produce(
 
 describe('a search', () => {
   test('merges the partitions by time, and its pages neither repeat nor miss a record', () =>
-    ConsoleScene.play(async scene => {
-      await scene.createTopic('t', 4)
-      const now = scene.cluster.client.clock.wall()
+    ConsoleFixture.play(async fixture => {
+      await fixture.createTopic('t', 4)
+      const now = fixture.cluster.client.clock.wall()
       const all = numbers(120)
       // Partition 0 has most records, and partition 3 has none.
       const partitionOf = (n: number) => (n % 17 === 0 ? 2 : n < 40 && n % 3 === 0 ? 1 : 0)
       await produce(
-        scene,
+        fixture,
         't',
         all.map((value, n) => ({ value: Buffer.from(value), timestamp: now + n, partition: partitionOf(n) })),
       )
-      expect(await readAll(scene, { topic: 't', limit: 25 })).toEqual(all.toReversed())
-      expect(await readAll(scene, { topic: 't', limit: 25, from: 'oldest' })).toEqual(all)
+      expect(await readAll(fixture, { topic: 't', limit: 25 })).toEqual(all.toReversed())
+      expect(await readAll(fixture, { topic: 't', limit: 25, from: 'oldest' })).toEqual(all)
       const sevens = all.filter(value => value.includes('7'))
-      expect(await readAll(scene, { topic: 't', limit: 4, text: '7' })).toEqual(sevens.toReversed())
-      expect(await readAll(scene, { topic: 't', from: 'time', at: now + 101 })).toEqual(numbers(19, 101))
-      expect(await readAll(scene, { topic: 't', from: 'time', at: now + 500 })).toEqual([])
-      expect(await readAll(scene, { topic: 't', partition: 2, from: 'offset', at: 6 })).toEqual([
+      expect(await readAll(fixture, { topic: 't', limit: 4, text: '7' })).toEqual(sevens.toReversed())
+      expect(await readAll(fixture, { topic: 't', from: 'time', at: now + 101 })).toEqual(numbers(19, 101))
+      expect(await readAll(fixture, { topic: 't', from: 'time', at: now + 500 })).toEqual([])
+      expect(await readAll(fixture, { topic: 't', partition: 2, from: 'offset', at: 6 })).toEqual([
         '102',
         '119',
       ])
-      expect(await readAll(scene, { topic: 't', filter: 'int(value) % 50 == 0' })).toEqual(['100', '50', '0'])
-      const { cursor } = await search(scene, { topic: 't', partition: 2, limit: 2 })
-      await trimPartitions(scene.cluster.client, [{ topic: 't', partition: 2, offset: 4 }])
-      expect(await readAll(scene, { topic: 't', partition: 2 }, cursor)).toEqual(['85', '68'])
-      await expect(search(scene, { topic: 't', partition: 4 })).rejects.toMatchObject({ status: 404 })
-      await expect(search(scene, { topic: 't', partition: 3, filter: '1 +' })).rejects.toMatchObject({
+      expect(await readAll(fixture, { topic: 't', filter: 'int(value) % 50 == 0' })).toEqual([
+        '100',
+        '50',
+        '0',
+      ])
+      const { cursor } = await search(fixture, { topic: 't', partition: 2, limit: 2 })
+      await trimPartitions(fixture.cluster.client, [{ topic: 't', partition: 2, offset: 4 }])
+      expect(await readAll(fixture, { topic: 't', partition: 2 }, cursor)).toEqual(['85', '68'])
+      await expect(search(fixture, { topic: 't', partition: 4 })).rejects.toMatchObject({ status: 404 })
+      await expect(search(fixture, { topic: 't', partition: 3, filter: '1 +' })).rejects.toMatchObject({
         status: 400,
       })
     }))
 
   test('reads large batches of several partitions, and only the end of a long one', () =>
-    ConsoleScene.play(async scene => {
-      await scene.createTopic('t', 2)
-      const now = scene.cluster.client.clock.wall()
+    ConsoleFixture.play(async fixture => {
+      await fixture.createTopic('t', 2)
+      const now = fixture.cluster.client.clock.wall()
       const large = (n: number) => ({
         key: Buffer.from(`${n}`),
         value: Buffer.alloc(70_000, 'x'),
         timestamp: now + n,
         partition: n % 2,
       })
-      await produce(scene, 't', numbers(180).map(Number).map(large))
-      const { records, bytes } = await search(scene, { topic: 't', limit: 3 })
+      await produce(fixture, 't', numbers(180).map(Number).map(large))
+      const { records, bytes } = await search(fixture, { topic: 't', limit: 3 })
       expect(records.map(({ key, value }) => [key!.text, value!.isCut])).toEqual(
         ['179', '178', '177'].map(key => [key, true]),
       )
       expect(bytes).toBeLessThan(500_000)
       // This search is long enough to fetch while it scans.
-      const found = await search(scene, { topic: 't', filter: 'int(key) % 30 == 1' })
+      const found = await search(fixture, { topic: 't', filter: 'int(key) % 30 == 1' })
       expect(found.records.map(({ key }) => key!.text)).toEqual(['151', '121', '91', '61', '31', '1'])
       expect(found).toMatchObject({ scanned: 180, remaining: 0 })
-      const { body } = await scene.fetch('GET /record/bytes', {
+      const { body } = await fixture.fetch('GET /record/bytes', {
         topic: 't',
         partition: 1,
         offset: 0,
@@ -109,38 +113,41 @@ describe('a search', () => {
     }))
 
   test('hides or marks aborted records, passes gaps, and decodes the topics of coordinators', () =>
-    ConsoleScene.play(async scene => {
-      await createTransactionTopics(scene.cluster, { coordinator: [1], records: [1] })
-      const producer = await startProducer(scene.cluster, 'new')
+    ConsoleFixture.play(async fixture => {
+      await createTransactionTopics(fixture.cluster, { coordinator: [1], records: [1] })
+      const producer = await startProducer(fixture.cluster, 'new')
       const send = (values: string[]) =>
         producer.send(
           PLACE,
           values.map(value => Buffer.from(value)),
         )
-      await scene.produce('t', ['first'])
+      await fixture.produce('t', ['first'])
       for (const value of numbers(4)) {
         await send([value, value])
         await producer.end(value === '1')
       }
       await send(['open'])
-      expect(await search(scene, { topic: 't', limit: 2 })).toMatchObject({ values: ['1', '1'], heldBack: 1 })
-      expect(await readAll(scene, { topic: 't', from: 'oldest' })).toEqual(['first', '1', '1'])
-      const { records } = await search(scene, { topic: 't', showsAborted: true, limit: 5 })
+      expect(await search(fixture, { topic: 't', limit: 2 })).toMatchObject({
+        values: ['1', '1'],
+        heldBack: 1,
+      })
+      expect(await readAll(fixture, { topic: 't', from: 'oldest' })).toEqual(['first', '1', '1'])
+      const { records } = await search(fixture, { topic: 't', showsAborted: true, limit: 5 })
       expect(records.map(({ isAborted }) => isAborted)).toEqual([true, true, true, true, false])
-      const { body } = await scene.fetch('POST /records/export', { topic: 't' })
+      const { body } = await fixture.fetch('POST /records/export', { topic: 't' })
       expect(
         String(body)
           .trim()
           .split('\n')
           .map(line => JSON.parse(line).offset),
       ).toEqual([0, 4, 5])
-      await expect(scene.call('GET /record', { ...PLACE, offset: 3 })).rejects.toMatchObject({
+      await expect(fixture.call('GET /record', { ...PLACE, offset: 3 })).rejects.toMatchObject({
         error: 'RECORD_NOT_FOUND',
       })
-      await commitOffsets(scene.cluster.client, 'billing', [{ ...PLACE, offset: 7 }])
+      await commitOffsets(fixture.cluster.client, 'billing', [{ ...PLACE, offset: 7 }])
       const filter = 'key.type == "offsetCommit" && value.offset == 7'
       const [commit] = (
-        await search(scene, { topic: '__consumer_offsets', text: '"group":"billing"', filter })
+        await search(fixture, { topic: '__consumer_offsets', text: '"group":"billing"', filter })
       ).records
       expect(commit).toMatchObject({
         key: { format: 'json' },
@@ -149,28 +156,28 @@ describe('a search', () => {
     }))
 
   test('names the partition of a frozen broker, and shows the others', () =>
-    ConsoleScene.play(
-      async scene => {
-        await scene.cluster.createTopic('t', [[1], [3]])
-        await scene.cluster.pause(200)
-        await scene.produce('t', ['a'])
-        scene.cluster.hosts.get(3)!.clock.pause()
-        expect(await search(scene, { topic: 't' })).toMatchObject({
+    ConsoleFixture.play(
+      async fixture => {
+        await fixture.cluster.createTopic('t', [[1], [3]])
+        await fixture.cluster.pause(200)
+        await fixture.produce('t', ['a'])
+        fixture.cluster.hosts.get(3)!.clock.pause()
+        expect(await search(fixture, { topic: 't' })).toMatchObject({
           values: ['a'],
           unavailable: [{ partitions: [1] }],
         })
-        expect((await scene.fetch('POST /records/export', { topic: 't' })).status).toBe(503)
-        scene.cluster.hosts.get(3)!.clock.resume()
+        expect((await fixture.fetch('POST /records/export', { topic: 't' })).status).toBe(503)
+        fixture.cluster.hosts.get(3)!.clock.resume()
       },
       { brokers: 3 },
     ))
 })
 
 test('a tail sends what is new, and skips ahead if that is too much', () =>
-  ConsoleScene.play(async scene => {
-    await scene.createTopic('t')
-    await scene.produce('t', ['old'])
-    const tail = scene.stream('GET /records/tail', { topic: 't' })
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('t')
+    await fixture.produce('t', ['old'])
+    const tail = fixture.stream('GET /records/tail', { topic: 't' })
     const next = async () => {
       const values: string[] = []
       for (;;) {
@@ -180,103 +187,109 @@ test('a tail sends what is new, and skips ahead if that is too much', () =>
       }
     }
     expect(await next()).toEqual({ values: [], skipped: 0 })
-    await scene.produce('t', ['a', 'b'])
+    await fixture.produce('t', ['a', 'b'])
     expect(await next()).toEqual({ values: ['a', 'b'], skipped: 0 })
-    await scene.produce('t', numbers(1_000))
+    await fixture.produce('t', numbers(1_000))
     expect(await next()).toEqual({ values: numbers(100, 900), skipped: 900 })
     expect(await next()).toEqual({ values: [], skipped: 0 })
     await tail.return()
   }))
 
 test('a tail ends when its topic is created again, because its offsets mean nothing there', () =>
-  ConsoleScene.play(async scene => {
-    await scene.createTopic('t')
-    await scene.produce('t', numbers(5))
-    const tail = scene.stream('GET /records/tail', { topic: 't' })
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('t')
+    await fixture.produce('t', numbers(5))
+    const tail = fixture.stream('GET /records/tail', { topic: 't' })
     await tail.next()
-    await scene.call('DELETE /topic', { name: 't' })
-    await scene.createTopic('t')
+    await fixture.call('DELETE /topic', { name: 't' })
+    await fixture.createTopic('t')
     await expect(tail.next()).rejects.toMatchObject({ error: 'UNKNOWN_TOPIC_ID' })
   }))
 
 test('a broker has at most 32 tails, however many of them a tab asks for', () =>
-  ConsoleScene.play(async scene => {
-    await scene.createTopic('t')
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('t')
     const watches = Array(16).fill({ route: 'GET /records/tail', input: { topic: 't' } })
-    const tabs = [await scene.open('POST /live', { watches }), await scene.open('POST /live', { watches })]
-    await scene.cluster.pause(100)
-    const open = () => scene.stream('GET /records/tail', { topic: 't' }).next()
+    const tabs = [
+      await fixture.open('POST /live', { watches }),
+      await fixture.open('POST /live', { watches }),
+    ]
+    await fixture.cluster.pause(100)
+    const open = () => fixture.stream('GET /records/tail', { topic: 't' }).next()
     await expect(open()).rejects.toMatchObject({ status: 429 })
     for (const tab of tabs) tab.cancel()
-    await scene.cluster.pause(100)
+    await fixture.cluster.pause(100)
     expect((await open()).value).toHaveProperty('progress')
   }))
 
 test('a search reads large records only as fast as its caller takes them', () =>
-  ConsoleScene.play(async scene => {
-    await scene.createTopic('t')
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('t')
     const values = numbers(60).map(n => n.padEnd(60_000, '.'))
-    await scene.produce('t', values)
-    expect((await search(scene, { topic: 't', limit: 60 })).values).toEqual(values.toReversed())
-    const unread = await scene.open('POST /records/search', { topic: 't', limit: 60 })
-    await scene.cluster.pause(500)
-    await scene.call('DELETE /topic/records', { name: 't' })
+    await fixture.produce('t', values)
+    expect((await search(fixture, { topic: 't', limit: 60 })).values).toEqual(values.toReversed())
+    const unread = await fixture.open('POST /records/search', { topic: 't', limit: 60 })
+    await fixture.cluster.pause(500)
+    await fixture.call('DELETE /topic/records', { name: 't' })
     const lines = String((await unread.whole()).body).split('\n')
     expect(lines.length).toBeLessThan(50)
   }))
 
 test('readers that wait for a frozen broker do not hold up the others', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.cluster.createTopic('t', [[1], [3]])
-      await scene.cluster.pause(200)
-      await scene.produce('t', ['a'])
-      const { clock } = scene.cluster.client
-      scene.cluster.hosts.get(3)!.clock.pause()
-      const read = (partition: number) => scene.fetch('GET /record', { topic: 't', partition, offset: 0 })
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.cluster.createTopic('t', [[1], [3]])
+      await fixture.cluster.pause(200)
+      await fixture.produce('t', ['a'])
+      const { clock } = fixture.cluster.client
+      fixture.cluster.hosts.get(3)!.clock.pause()
+      const read = (partition: number) => fixture.fetch('GET /record', { topic: 't', partition, offset: 0 })
       const stuck = [read(1), read(1)]
-      await scene.cluster.pause(100)
+      await fixture.cluster.pause(100)
       const beganMs = clock.mono()
       expect((await read(0)).status).toBe(200)
       expect(clock.mono() - beganMs).toBeLessThan(1_000)
-      scene.cluster.hosts.get(3)!.clock.resume()
+      fixture.cluster.hosts.get(3)!.clock.resume()
       await Promise.all(stuck)
     },
     { brokers: 3 },
   ))
 
 test('records with a schema are sent, searched, edited and imported as JSON', () =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.createTopic('t')
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.createTopic('t')
       const schema =
         'syntax = "proto3"; message Other { bool b = 1; } message Order { int64 id = 1; string item = 2; }'
-      const registered = await scene.cluster
+      const registered = await fixture.cluster
         .portOf(1, 8081)
         .fetch('POST /subjects/t-value/versions', JSON.stringify({ schemaType: 'PROTOBUF', schema }), {
           'content-type': 'application/json',
         })
       expect(registered.status).toBe(200)
       const order = (item: string) => `{"id":"9223372036854775807","item":"${item}"}`
-      const original = await scene.call('POST /records', {
+      const original = await fixture.call('POST /records', {
         topic: 't',
         value: { as: 'schema', text: order('tea'), message: 'Order' },
       })
-      await scene.call('POST /records', {
+      await fixture.call('POST /records', {
         topic: 't',
         original,
         value: { as: 'schema', text: order('milk') },
       })
-      await scene.call('POST /records/import', { topic: 't', lines: '{"value":{"b":true},"valueSchema":1}' })
-      await scene.produce('t', [Buffer.of(0, 0, 0, 0, 9, 1)])
-      const { records, values } = await search(scene, { topic: 't', from: 'oldest' })
+      await fixture.call('POST /records/import', {
+        topic: 't',
+        lines: '{"value":{"b":true},"valueSchema":1}',
+      })
+      await fixture.produce('t', [Buffer.of(0, 0, 0, 0, 9, 1)])
+      const { records, values } = await search(fixture, { topic: 't', from: 'oldest' })
       expect(values).toEqual([order('tea'), order('milk'), '{"b":true}', '000000000901'])
       expect(records[0]!.value!.schema).toEqual({ type: 'PROTOBUF', id: 1 })
       expect(records[3]!.value!.problem).toBe('the value has the schema 9, which is not registered')
-      expect((await search(scene, { topic: 't', text: '"item":"m' })).values).toEqual([order('milk')])
-      const { record } = await scene.call('GET /record', { ...original, offset: 2, valueFormat: 'hex' })
+      expect((await search(fixture, { topic: 't', text: '"item":"m' })).values).toEqual([order('milk')])
+      const { record } = await fixture.call('GET /record', { ...original, offset: 2, valueFormat: 'hex' })
       expect(record.value!.text).toBe('0000000001000801')
-      const unfit = scene.call('POST /records', {
+      const unfit = fixture.call('POST /records', {
         topic: 't',
         original,
         value: { as: 'schema', text: '{"no":1}' },
@@ -290,13 +303,13 @@ test('records with a schema are sent, searched, edited and imported as JSON', ()
   ))
 
 test('a copy stays in the partition of its original, unless it gets another key or topic', () =>
-  ConsoleScene.play(async scene => {
-    for (const topic of ['t', 'other']) await scene.createTopic(topic, 7)
+  ConsoleFixture.play(async fixture => {
+    for (const topic of ['t', 'other']) await fixture.createTopic(topic, 7)
     // librdkafka sends this key to partition 6, and Java's producer to partition 4.
     const key = text('order-1')
-    const original = await scene.call('POST /records', { topic: 't', partition: 6, key })
+    const original = await fixture.call('POST /records', { topic: 't', partition: 6, key })
     const copy = async (changes: object) =>
-      (await scene.call('POST /records', { topic: 't', original, ...changes })).partition
+      (await fixture.call('POST /records', { topic: 't', original, ...changes })).partition
     expect(await copy({ value: text('edited') })).toBe(6)
     expect([await copy({ key }), await copy({ topic: 'other' }), await copy({ partition: 1 })]).toEqual([
       4, 4, 1,
@@ -304,25 +317,28 @@ test('a copy stays in the partition of its original, unless it gets another key 
   }))
 
 test('an import fits a topic for small batches, and says that a refused one may have left records', () =>
-  ConsoleScene.play(async scene => {
-    await scene.call('POST /topics', { name: 't', configs: [{ name: 'max.message.bytes', value: '20000' }] })
+  ConsoleFixture.play(async fixture => {
+    await fixture.call('POST /topics', {
+      name: 't',
+      configs: [{ name: 'max.message.bytes', value: '20000' }],
+    })
     const line = (length: number) => `{"value":"${'x'.repeat(length)}"}\n`
-    const send = (lines: string) => scene.call('POST /records/import', { topic: 't', lines, firstLine: 7 })
+    const send = (lines: string) => fixture.call('POST /records/import', { topic: 't', lines, firstLine: 7 })
     expect(await send(line(1_000).repeat(30))).toEqual({ count: 30 })
     await expect(send(line(1) + line(30_000))).rejects.toMatchObject({
       status: 413,
       error: 'MESSAGE_TOO_LARGE',
       message: expect.stringContaining('from line 7 on may have been imported'),
     })
-    expect((await search(scene, { topic: 't', limit: 1 })).values).toEqual(['x'])
+    expect((await search(fixture, { topic: 't', limit: 1 })).values).toEqual(['x'])
   }))
 
 test('a user reads, copies and sends back only what Kafka allows', () =>
-  ConsoleScene.play(
-    async scene => {
-      for (const topic of ['orders', 'secret', 'letters']) await scene.createTopic(topic, 2)
-      const [ann, refused] = [scene.as('ann'), { status: 403 }]
-      const secret = await scene.call('POST /records', { topic: 'secret', value: text('x') })
+  ConsoleFixture.play(
+    async fixture => {
+      for (const topic of ['orders', 'secret', 'letters']) await fixture.createTopic(topic, 2)
+      const [ann, refused] = [fixture.as('ann'), { status: 403 }]
+      const secret = await fixture.call('POST /records', { topic: 'secret', value: text('x') })
       await expect(search(ann, { topic: 'secret' })).rejects.toMatchObject(refused)
       await expect(ann.call('GET /record', secret)).rejects.toMatchObject(refused)
       await expect(ann.call('POST /records', { topic: 'orders', original: secret })).rejects.toMatchObject(
@@ -343,7 +359,7 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
         value: value === null ? null : Buffer.from(value),
         headers: Object.entries(headers).map(([key, value]) => ({ key, value })),
       })
-      await produce(scene, 'letters', [
+      await produce(fixture, 'letters', [
         letter(null, {
           '__dlq.errors.topic': 'orders',
           '__dlq.errors.partition': '1',
@@ -377,9 +393,9 @@ test('a user reads, copies and sends back only what Kafka allows', () =>
         { value: { text: 'connect' }, headers: [{ key: { text: 'own' } }] },
         { value: { text: 'spring' }, headers: [] },
       ])
-      expect((await search(scene, { topic: 'secret' })).values).toEqual(['x'])
+      expect((await search(fixture, { topic: 'secret' })).values).toEqual(['x'])
       expect(
-        await scene.as('bob').call('POST /records/send-back', { topic: 'letters', letters: [letters[0]!] }),
+        await fixture.as('bob').call('POST /records/send-back', { topic: 'letters', letters: [letters[0]!] }),
       ).toMatchObject({ unsent: [{ reason: 'the user bob needs the right WRITE on the topic orders' }] })
     },
     {

@@ -6,19 +6,19 @@
  */
 import * as v from 'valibot'
 import { Producer } from '../../../client/producer.ts'
-import { type DeadLetter, deadLetterOf, isRecordOf } from '../../../client/records/dead-letter.ts'
+import { type DeadLetter, isRecordOf, parseDeadLetter } from '../../../client/records/dead-letter.ts'
 import { copyTask, importTask } from '../../../client/records/tasks.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
-import { Operation } from '../../../security/acl.ts'
-import { failureOf, refusal } from '../../api/failure.ts'
-import { natural, partitionNumber } from '../../api/input.ts'
-import { lackOf, onTopic } from '../../api/rights.ts'
-import { statusOf } from '../../router.ts'
-import { type Call, route } from '../route.ts'
-import { PLACE, type Place, requireRecord, topicName } from './places.ts'
-import { TopicReader } from './topic-reader.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError, apiFailureOf } from '../../api/failure.ts'
+import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
+import { accessDeniedOf, onTopic } from '../../api/rights.ts'
+import { httpStatusOfError } from '../../router.ts'
+import { type ConsoleCall, route } from '../route.ts'
+import { RECORD_ADDRESS, type RecordAddress, requireRecord, topicInput } from './record-address.ts'
+import { TopicScanner } from './topic-scanner.ts'
 
 /** A record of 1 MiB fits, even if JSON escapes most of its bytes. */
 const BODY_BYTES_MAX = 8 << 20
@@ -46,18 +46,18 @@ const contents = v.optional(
 )
 /** A part that is left out is that of the original, if there is one. */
 const draft = v.strictObject({
-  topic: topicName,
+  topic: topicInput,
   partition: v.optional(partitionNumber),
   key: contents,
   value: contents,
   headers: v.optional(
     v.pipe(v.array(v.strictObject({ key: bytes, value: v.nullable(bytes) })), v.maxLength(1_000)),
   ),
-  original: v.optional(v.strictObject(PLACE)),
+  original: v.optional(v.strictObject(RECORD_ADDRESS)),
 })
 type Draft = v.InferOutput<typeof draft>
 
-const mayWrite = ({ topic }: { topic: string }) => [onTopic(topic, Operation.WRITE)]
+const mayWrite = ({ topic }: { topic: string }) => [onTopic(topic, AclOperation.WRITE)]
 
 export const sendingRoutes = {
   'POST /records': route({
@@ -65,7 +65,7 @@ export const sendingRoutes = {
     input: draft,
     right: input => [
       ...mayWrite(input),
-      ...(input.original ? [onTopic(input.original.topic, Operation.READ)] : []),
+      ...(input.original ? [onTopic(input.original.topic, AclOperation.READ)] : []),
     ],
     bodyBytesMax: BODY_BYTES_MAX,
     async serve(input, call) {
@@ -84,8 +84,8 @@ export const sendingRoutes = {
         timestamp: call.host.clock.wall(),
         partition: input.partition ?? (keepsKey ? input.original?.partition : undefined),
       }
-      await TopicReader.open(call, topic)
-      let place!: Place
+      await TopicScanner.open(call, topic)
+      let place!: RecordAddress
       const producer = new Producer(await call.client(), {
         delivered: ({ partition, baseOffset }) => (place = { topic, partition, offset: baseOffset }),
       })
@@ -98,16 +98,16 @@ export const sendingRoutes = {
   'POST /records/import': route({
     summary: 'Sends the records in JSON lines. If a line is invalid, it sends none.',
     input: v.strictObject({
-      topic: topicName,
+      topic: topicInput,
       lines: v.string(),
-      firstLine: v.optional(natural, 1),
+      firstLine: v.optional(nonNegativeInteger, 1),
       keepsPartitions: v.optional(v.boolean(), true),
       keepsTimestamps: v.optional(v.boolean(), true),
     }),
     right: mayWrite,
     bodyBytesMax: BODY_BYTES_MAX,
     async serve({ topic, lines, firstLine, keepsPartitions, keepsTimestamps }, call) {
-      const reader = await TopicReader.open(call, topic)
+      const reader = await TopicScanner.open(call, topic)
       const records = await reader.inTurn(() => reader.run(importTask, { lines, firstLine }))
       if (keepsPartitions) for (const { partition = 0 } of records) reader.partitions(partition)
       const producer = new Producer(await call.client(), { batchBytes: BATCH_BYTES })
@@ -122,8 +122,8 @@ export const sendingRoutes = {
         await producer.flush()
       } catch (error) {
         // Other batches may be stored, or still on their way. A second attempt would repeat them.
-        const { status, error: name, message } = failureOf(error, call.host)
-        throw refusal(
+        const { status, error: name, message } = apiFailureOf(error, call.host)
+        throw apiError(
           status,
           name,
           `${message}; some records from line ${firstLine} on may have been imported`,
@@ -136,15 +136,15 @@ export const sendingRoutes = {
   'POST /records/send-back': route({
     summary: 'Sends dead letters back to the topics that their headers name, and says which it has not sent.',
     input: v.strictObject({
-      topic: topicName,
+      topic: topicInput,
       letters: v.pipe(
-        v.array(v.strictObject({ partition: partitionNumber, offset: natural })),
+        v.array(v.strictObject({ partition: partitionNumber, offset: nonNegativeInteger })),
         v.maxLength(500),
       ),
     }),
-    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
     async serve({ topic, letters }, call) {
-      const reader = await TopicReader.open(call, topic)
+      const reader = await TopicScanner.open(call, topic)
       const sender = new LetterSender(call)
       const unsent: { partition: number; offset: number; reason: string }[] = []
       let sent = 0
@@ -158,7 +158,7 @@ export const sendingRoutes = {
           }
         } catch (error) {
           // The caller must learn which letters were sent before.
-          const { message } = failureOf(error, call.host)
+          const { message } = apiFailureOf(error, call.host)
           for (const offset of reasons.keys()) reasons.set(offset, message)
         }
         for (const [offset, reason] of reasons) unsent.push({ partition, offset, reason })
@@ -173,10 +173,14 @@ function bytesOf({ as, text }: v.InferOutput<typeof bytes>): Buffer {
   const digits = text.replace(/\s+/g, '')
   const decoded = Buffer.from(digits, 'hex')
   if (2 * decoded.length === digits.length) return decoded
-  throw refusal(400, 'INVALID_REQUEST', 'hex needs two digits from 0 to f for each byte')
+  throw apiError(400, 'INVALID_REQUEST', 'hex needs two digits from 0 to f for each byte')
 }
 
-async function readOriginal(place: Place, { key, value }: Draft, call: Call): Promise<BatchRecord> {
+async function readOriginal(
+  place: RecordAddress,
+  { key, value }: Draft,
+  call: ConsoleCall,
+): Promise<BatchRecord> {
   const editOf = (part: Draft[RecordPart]) =>
     part?.as === 'schema' && part.subject === undefined ? part.text : undefined
   const job = {
@@ -184,10 +188,15 @@ async function readOriginal(place: Place, { key, value }: Draft, call: Call): Pr
     offsets: [place.offset],
     edits: { key: editOf(key), value: editOf(value) },
   }
-  return requireRecord(place, (await TopicReader.open(call, place.topic)).records(copyTask, job))
+  return requireRecord(place, (await TopicScanner.open(call, place.topic)).records(copyTask, job))
 }
 
-async function contentsOf(input: Draft, part: RecordPart, original: BatchRecord | undefined, call: Call) {
+async function contentsOf(
+  input: Draft,
+  part: RecordPart,
+  original: BatchRecord | undefined,
+  call: ConsoleCall,
+) {
   const given = input[part]
   if (given === undefined) return original?.[part] ?? null
   if (given?.as !== 'schema') return given && bytesOf(given)
@@ -198,25 +207,25 @@ async function contentsOf(input: Draft, part: RecordPart, original: BatchRecord 
 
 /** Sends one letter after another, so that a refusal concerns only its own letter. */
 class LetterSender {
-  readonly #call: Call
-  readonly #topics = new Map<string, Promise<TopicReader>>()
+  readonly #call: ConsoleCall
+  readonly #topics = new Map<string, Promise<TopicScanner>>()
   #producer: Producer | undefined
 
-  constructor(call: Call) {
+  constructor(call: ConsoleCall) {
     this.#call = call
   }
 
   /** Returns the reason if the letter was not sent. */
   async send(record: BatchRecord): Promise<string | undefined> {
-    const letter = deadLetterOf(record)
+    const letter = parseDeadLetter(record)
     if (!letter) return 'no header names a topic'
     const { topic } = letter
-    if (!v.is(topicName, topic)) return 'its header has no name of a topic'
+    if (!v.is(topicInput, topic)) return 'its header has no name of a topic'
     // A producer that may write nowhere fails before it names a topic, and blames the cluster.
-    const lack = lackOf(onTopic(topic, Operation.WRITE), this.#call)
+    const lack = accessDeniedOf(onTopic(topic, AclOperation.WRITE), this.#call)
     if (lack) return lack.message
     try {
-      if (!this.#topics.has(topic)) this.#topics.set(topic, TopicReader.open(this.#call, topic))
+      if (!this.#topics.has(topic)) this.#topics.set(topic, TopicScanner.open(this.#call, topic))
       const reader = await this.#topics.get(topic)!
       const partition = (letter.partition ?? Infinity) < reader.partitionCount ? letter.partition : undefined
       const failed = (await this.#originalOf({ ...letter, partition }, reader)) ?? letter.copy
@@ -234,19 +243,19 @@ class LetterSender {
       return undefined
     } catch (error) {
       // An outage would make each of the other letters wait as long.
-      if (!(error instanceof KafkaError) || statusOf(error) === 503) throw error
+      if (!(error instanceof KafkaError) || httpStatusOfError(error) === 503) throw error
       // The first error of a producer is final.
       this.#producer = undefined
-      return failureOf(error, this.#call.host).message
+      return apiFailureOf(error, this.#call.host).message
     }
   }
 
   /** Returns the record of a share group's letter, whose copy may be missing or lack the headers. */
-  async #originalOf(letter: DeadLetter, reader: TopicReader): Promise<BatchRecord | undefined> {
+  async #originalOf(letter: DeadLetter, reader: TopicScanner): Promise<BatchRecord | undefined> {
     const { writer, topic, partition, offset, copy } = letter
     if (writer !== 'Kafka' || partition === undefined || offset === undefined) return undefined
     const { host, principal } = this.#call
-    if (copy && !host.allows(principal, onTopic(topic, Operation.READ))) return undefined
+    if (copy && !host.allows(principal, onTopic(topic, AclOperation.READ))) return undefined
     for await (const record of reader.records(copyTask, { partition, offsets: [offset] }))
       if (isRecordOf(letter, record)) return record
     return undefined

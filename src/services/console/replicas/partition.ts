@@ -2,12 +2,12 @@
 import * as v from 'valibot'
 import type { PartitionName } from '../../../broker/introspection/replicas.ts'
 import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
-import { refusal } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import { partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { RequiredRight } from '../../service.ts'
-import { askOwn } from '../operations/answers.ts'
-import type { Host } from '../route.ts'
+import { queryLocalBroker } from '../operations/broker-results.ts'
+import type { ConsoleHost } from '../route.ts'
 
 export const PARTITION = {
   topic: v.pipe(v.string(), v.description(`A topic, or ${METADATA_TOPIC} for the metadata log.`)),
@@ -19,8 +19,12 @@ export function onLog(topic: string, operation?: number): RequiredRight {
   return topic === METADATA_TOPIC ? onCluster(operation) : onTopic(topic, operation)
 }
 
-export async function requirePartition(host: Host, { topic, partition }: PartitionName) {
-  const summary = await askOwn(host, 'partition', { topic, partition })
+export async function requirePartition(host: ConsoleHost, { topic, partition }: PartitionName) {
+  const summary = await queryLocalBroker(host, 'partition', { topic, partition })
   if (summary) return summary
-  throw refusal(404, 'UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic} with a partition ${partition}`)
+  throw apiError(
+    404,
+    'UNKNOWN_TOPIC_OR_PARTITION',
+    `there is no topic ${topic} with a partition ${partition}`,
+  )
 }

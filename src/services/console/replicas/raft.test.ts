@@ -2,26 +2,26 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const METADATA = { topic: '__cluster_metadata', partition: 0 }
 
-const playOnThree = (story: (scene: ConsoleScene) => Promise<void>) =>
-  ConsoleScene.play(
-    async scene => {
-      await scene.createTopic('orders', 2)
-      await scene.produce('orders', ['a', 'b', 'c'])
-      await scene.cluster.pause(500)
-      await story(scene)
+const playOnThree = (story: (fixture: ConsoleFixture) => Promise<void>) =>
+  ConsoleFixture.play(
+    async fixture => {
+      await fixture.createTopic('orders', 2)
+      await fixture.produce('orders', ['a', 'b', 'c'])
+      await fixture.cluster.pause(500)
+      await story(fixture)
     },
     { brokers: 3 },
   )
 
 test('each replica reports its role, its vote and its log', () =>
-  playOnThree(async scene => {
+  playOnThree(async fixture => {
     const log = { term: 0, leaderId: 1, appendedEnd: 3, syncedEnd: 3, committedEnd: 3, vacancy: null }
-    expect(await scene.on(2).call('GET /raft', ORDERS)).toMatchObject({
+    expect(await fixture.on(2).call('GET /raft', ORDERS)).toMatchObject({
       voters: [1, 2, 3],
       replicas: [
         { nodeId: 1, value: { role: 'leader', votedFor: 1, ...log } },
@@ -30,15 +30,15 @@ test('each replica reports its role, its vote and its log', () =>
       ],
       elections: [{ term: 0, leaderId: 1, cause: 'created' }],
     })
-    const { replicas } = await scene.call('GET /raft', METADATA)
+    const { replicas } = await fixture.call('GET /raft', METADATA)
     const roles = replicas.map(answer => answer.silence ?? answer.value!.role)
     expect(roles.sort()).toEqual(['follower', 'follower', 'leader'])
   }))
 
 test('elections name their causes, outlive their winners, and a broker that returns adds none', () =>
-  playOnThree(async scene => {
-    const { cluster } = scene
-    const elections = async () => (await scene.on(3).call('GET /raft', ORDERS)).elections
+  playOnThree(async fixture => {
+    const { cluster } = fixture
+    const elections = async () => (await fixture.on(3).call('GET /raft', ORDERS)).elections
     cluster.hosts.get(1)!.kill()
     await cluster.pause(2_000)
     const lost = { term: 1, leaderId: 2, cause: 'lost', formerLeaderId: 1 }
@@ -51,20 +51,20 @@ test('elections name their causes, outlive their winners, and a broker that retu
   }))
 
 test('a frozen leader delays one sample, and is shown as silent while the others replace it', () =>
-  playOnThree(async scene => {
-    const { cluster } = scene
+  playOnThree(async fixture => {
+    const { cluster } = fixture
     cluster.hosts.get(1)!.clock.pause()
     const delays: number[] = []
     for (let sample = 0; sample < 12; sample++) {
       const start = cluster.client.clock.mono()
-      expect((await scene.on(3).call('GET /raft', ORDERS)).replicas[0]).toHaveProperty('silence')
+      expect((await fixture.on(3).call('GET /raft', ORDERS)).replicas[0]).toHaveProperty('silence')
       delays.push(cluster.client.clock.mono() - start)
       await cluster.pause(250)
     }
     expect(delays.filter(ms => ms > 50)).toHaveLength(1)
     cluster.hosts.get(1)!.clock.resume()
     await cluster.pause(2_000)
-    const raft = await scene.on(3).call('GET /raft', ORDERS)
+    const raft = await fixture.on(3).call('GET /raft', ORDERS)
     const { leaderId } = raft.elections[0]!
     expect([2, 3]).toContain(leaderId)
     expect(raft).toMatchObject({
@@ -74,34 +74,34 @@ test('a frozen leader delays one sample, and is shown as silent while the others
   }))
 
 test('without a majority, the last broker shows its own log, and why it no longer leads', () =>
-  playOnThree(async scene => {
-    const { cluster } = scene
+  playOnThree(async fixture => {
+    const { cluster } = fixture
     for (const nodeId of [2, 3]) cluster.hosts.get(nodeId)!.kill()
     await cluster.pause(3_000)
-    expect((await scene.call('GET /raft', ORDERS)).replicas).toMatchObject([
+    expect((await fixture.call('GET /raft', ORDERS)).replicas).toMatchObject([
       { value: { leaderId: -1, committedEnd: 3, vacancy: { cause: 'isolated' } } },
       { silence: 'down' },
       { silence: 'down' },
     ])
-    expect(await scene.call('GET /replicas', {})).toMatchObject({ total: 3, leaderless: 3 })
+    expect(await fixture.call('GET /replicas', {})).toMatchObject({ total: 3, leaderless: 3 })
     await cluster.start(2)
     await cluster.pause(2_000)
-    const [election] = (await scene.call('GET /raft', ORDERS)).elections
+    const [election] = (await fixture.call('GET /raft', ORDERS)).elections
     expect(election).toMatchObject({ cause: 'isolated', formerLeaderId: 1 })
     expect(election!.durationMs).toBeGreaterThan(2_000)
   }))
 
 test('the list has troubled partitions first, and can be filtered and paged', () =>
-  playOnThree(async scene => {
-    await scene.cluster.createTopic('zebras', [[3]])
-    await scene.cluster.createTopic('apples', [[1]])
-    scene.cluster.hosts.get(3)!.kill()
-    await scene.cluster.pause(5_000)
+  playOnThree(async fixture => {
+    await fixture.cluster.createTopic('zebras', [[3]])
+    await fixture.cluster.createTopic('apples', [[1]])
+    fixture.cluster.hosts.get(3)!.kill()
+    await fixture.cluster.pause(5_000)
     const names = async (input: object) =>
-      (await scene.call('GET /replicas', input)).rows.map(({ topic, partition }) => `${topic}-${partition}`)
+      (await fixture.call('GET /replicas', input)).rows.map(({ topic, partition }) => `${topic}-${partition}`)
     expect(await names({})).toEqual(['zebras-0', 'orders-0', 'orders-1', '__cluster_metadata-0', 'apples-0'])
     expect(await names({ skip: 2, limit: 2 })).toEqual(['orders-1', '__cluster_metadata-0'])
-    expect(await scene.call('GET /replicas', { filter: 'ORD', limit: 1 })).toMatchObject({
+    expect(await fixture.call('GET /replicas', { filter: 'ORD', limit: 1 })).toMatchObject({
       total: 2,
       underReplicated: 2,
       rows: [{ replicas: [{ value: { committedEnd: 3 } }, { nodeId: 2 }, { nodeId: 3, silence: 'down' }] }],
@@ -109,10 +109,10 @@ test('the list has troubled partitions first, and can be filtered and paged', ()
   }))
 
 test('a user sees only the topics that it may describe, and the metadata log only with the cluster', () =>
-  ConsoleScene.play(
-    async scene => {
-      for (const name of ['orders', 'salaries']) await scene.createTopic(name)
-      const ann = scene.as('ann')
+  ConsoleFixture.play(
+    async fixture => {
+      for (const name of ['orders', 'salaries']) await fixture.createTopic(name)
+      const ann = fixture.as('ann')
       expect(await ann.call('GET /replicas', {})).toMatchObject({ total: 1, rows: [ORDERS] })
       expect(await ann.call('GET /raft', ORDERS)).toMatchObject({ voters: [1] })
       for (const name of [METADATA, { topic: 'salaries', partition: 0 }, { topic: 'none', partition: 0 }])

@@ -3,9 +3,9 @@
  * without a leader.
  */
 import * as v from 'valibot'
-import type { Answer, ViewOutput } from '../../../broker/introspection/insight.ts'
+import type { BrokerResult, ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { LISTING } from '../listing.ts'
-import { askOwn } from '../operations/answers.ts'
+import { queryLocalBroker } from '../operations/broker-results.ts'
 import { route } from '../route.ts'
 import { onLog, PARTITION, requirePartition } from './partition.ts'
 
@@ -20,15 +20,15 @@ export const raftRoutes = {
     input: v.strictObject(LISTING),
     right: 'filtered',
     async serve(listing, { host, principal }) {
-      const { rows, ...counts } = await askOwn(host, 'partitions', { ...listing, principal })
+      const { rows, ...counts } = await queryLocalBroker(host, 'partitions', { ...listing, principal })
       const byNode = Map.groupBy(
         rows.flatMap(row => [...row.voters, ...row.learners].map(nodeId => ({ nodeId, row }))),
         ({ nodeId }) => nodeId,
       )
-      const replicas = new Map(rows.map(row => [row, [] as Answer<ViewOutput<'replicas'>[number]>[]]))
+      const replicas = new Map(rows.map(row => [row, [] as BrokerResult<ViewOutput<'replicas'>[number]>[]]))
       const asked = Array.from(byNode, async ([nodeId, held]) => {
         const names = held.map(({ row: { topic, partition } }) => ({ topic, partition }))
-        const answer = await host.insight.ask(nodeId, 'replicas', names, TIMEOUT_MS)
+        const answer = await host.introspection.ask(nodeId, 'replicas', names, TIMEOUT_MS)
         for (const [index, { row }] of held.entries())
           replicas.get(row)!.push(answer.silence ? answer : { nodeId, value: answer.value[index]! })
       })
@@ -43,7 +43,9 @@ export const raftRoutes = {
     right: ({ topic }) => [onLog(topic)],
     async serve(name, { host }) {
       const { voters, learners } = await requirePartition(host, name)
-      const asked = [...voters, ...learners].map(nodeId => host.insight.ask(nodeId, 'raft', name, TIMEOUT_MS))
+      const asked = [...voters, ...learners].map(nodeId =>
+        host.introspection.ask(nodeId, 'raft', name, TIMEOUT_MS),
+      )
       const answers = (await Promise.all(asked)).sort(byNodeId)
       const views = answers.flatMap(answer => (answer.silence ? [] : (answer.value ?? [])))
       const times = views.flatMap(({ electionsSince }) => electionsSince ?? [])
@@ -63,8 +65,8 @@ function byNodeId(a: { nodeId: number }, b: { nodeId: number }): number {
 }
 
 function withoutElections(
-  answer: Answer<ReplicaView | null>,
-): Answer<Omit<ReplicaView, 'elections' | 'electionsSince'> | null> {
+  answer: BrokerResult<ReplicaView | null>,
+): BrokerResult<Omit<ReplicaView, 'elections' | 'electionsSince'> | null> {
   if (answer.silence || !answer.value) return answer
   const { elections: _, electionsSince: __, ...value } = answer.value
   return { nodeId: answer.nodeId, value }

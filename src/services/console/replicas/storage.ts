@@ -1,7 +1,7 @@
 /** The routes of the page "Storage". Each shows one broker, because replicas differ in their files. */
 import * as v from 'valibot'
-import { Operation } from '../../../security/acl.ts'
-import { natural } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { nonNegativeInteger } from '../../api/input.ts'
 import { onCluster } from '../../api/rights.ts'
 import { route } from '../route.ts'
 import { onLog, PARTITION, requirePartition } from './partition.ts'
@@ -11,17 +11,17 @@ export const storageRoutes = {
     summary: 'Lists the segments of a replica, and tells what retention and compaction do next.',
     input: v.strictObject({
       ...PARTITION,
-      broker: v.optional(v.pipe(natural, v.description('By default, the leader.'))),
+      broker: v.optional(v.pipe(nonNegativeInteger, v.description('By default, the leader.'))),
     }),
     // The answer has the settings for retention.
-    right: ({ topic }) => [onLog(topic), onLog(topic, Operation.DESCRIBE_CONFIGS)],
+    right: ({ topic }) => [onLog(topic), onLog(topic, AclOperation.DESCRIBE_CONFIGS)],
     async serve({ broker, ...name }, { host, principal }) {
       const { leaderId, voters, learners } = await requirePartition(host, name)
       const brokers = [...voters, ...learners].sort((a, b) => a - b)
       const { nodeId: own } = host.membership
       const nodeId =
         [broker, leaderId, own].find(id => id !== undefined && brokers.includes(id)) ?? brokers[0]!
-      const log = await host.insight.ask(nodeId, 'segments', name)
+      const log = await host.introspection.ask(nodeId, 'segments', name)
       const tier = log.silence ? null : log.value?.tier
       // The text may have the address of the store.
       if (tier?.problem && !host.allows(principal, onCluster())) tier.problem = 'Its uploads have stopped.'
@@ -31,11 +31,13 @@ export const storageRoutes = {
 
   'GET /engines': route({
     summary: 'Describes the open storage engines of a broker.',
-    input: v.strictObject({ broker: v.optional(v.pipe(natural, v.description('By default, this one.'))) }),
+    input: v.strictObject({
+      broker: v.optional(v.pipe(nonNegativeInteger, v.description('By default, this one.'))),
+    }),
     right: () => [onCluster()],
-    async serve({ broker }, { host: { insight, membership } }) {
+    async serve({ broker }, { host: { introspection, membership } }) {
       const brokers = membership.members().map(({ nodeId }) => nodeId)
-      return { brokers, engines: await insight.ask(broker ?? membership.nodeId, 'engines', undefined) }
+      return { brokers, engines: await introspection.ask(broker ?? membership.nodeId, 'engines', undefined) }
     },
   }),
 }

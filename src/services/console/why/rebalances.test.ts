@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest'
 import { ConsumerMember } from '../../../../test/support/clients/heartbeat-member.ts'
-import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
-import { GroupMember } from '../../../client/group-member.ts'
+import { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
+import { GroupMembership } from '../../../client/group-membership.ts'
 
 const settings = { 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1 }
 
 test('any broker tells the rebalances that two coordinators have seen, and names a silent one', () =>
-  ConsoleScene.play(
-    async scene => {
-      const { cluster } = scene
-      await scene.createTopic('orders', 2)
+  ConsoleFixture.play(
+    async fixture => {
+      const { cluster } = fixture
+      await fixture.createTopic('orders', 2)
       const member = new ConsumerMember(cluster.client, 'billing', 'a', ['orders'])
       await member.heartbeat()
       const first = await cluster.client.findCoordinator('billing')
@@ -17,7 +17,7 @@ test('any broker tells the rebalances that two coordinators have seen, and names
       await cluster.pause(200)
       await member.leave()
       expect(await cluster.client.findCoordinator('billing')).not.toBe(first)
-      const caller = scene.on((first % 3) + 1)
+      const caller = fixture.on((first % 3) + 1)
       const causes = async () => {
         const { rebalances, silent } = await caller.call('GET /group/rebalances', { group: 'billing' })
         return [...rebalances.map(({ steps }) => steps[0]!.kind), ...silent.map(({ nodeId }) => nodeId)]
@@ -33,17 +33,17 @@ test('any broker tells the rebalances that two coordinators have seen, and names
   ))
 
 test('a user sees the groups that it may describe, and the topics that Kafka would show', () =>
-  ConsoleScene.play(
-    async scene => {
-      const { client } = scene.cluster
+  ConsoleFixture.play(
+    async fixture => {
+      const { client } = fixture.cluster
       const topics = ['orders', 'salaries']
-      for (const topic of topics) await scene.createTopic(topic)
-      const classic = new GroupMember(client, { group: 'shop-old', topics })
+      for (const topic of topics) await fixture.createTopic(topic)
+      const classic = new GroupMembership(client, { group: 'shop-old', topics })
       await classic.join()
       await classic.leave()
       for (const group of ['shop-new', 'payroll'])
         await new ConsumerMember(client, group, 'a', topics).heartbeat()
-      const ann = scene.as('ann')
+      const ann = fixture.as('ann')
       const groupsOf = async (filter: string) =>
         (await ann.call('GET /rebalances', { filter })).groups.map(({ group }) => group)
       const flowOf = async (group: string) =>

@@ -3,10 +3,10 @@
  * the group at the time, so they ask all brokers.
  */
 import * as v from 'valibot'
-import type { Answer } from '../../../broker/introspection/insight.ts'
+import type { BrokerResult } from '../../../broker/introspection/introspection.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING } from '../listing.ts'
-import { split } from '../operations/answers.ts'
+import { splitBrokerResults } from '../operations/broker-results.ts'
 import { route } from '../route.ts'
 
 const ROWS_MAX = 50
@@ -18,7 +18,7 @@ export const rebalanceRoutes = {
     right: 'filtered',
     async serve({ filter }, { host, principal }) {
       const { values, ...memory } = gather(
-        await host.insight.askAll('rebalancedGroups', { principal, filter }),
+        await host.introspection.askAll('rebalancedGroups', { principal, filter }),
       )
       const byGroup = Map.groupBy(
         values.flatMap(({ groups }) => groups).sort(newestFirst),
@@ -44,7 +44,7 @@ export const rebalanceRoutes = {
     input: v.strictObject({ group: kafkaString }),
     right: ({ group }) => [onGroup(group)],
     async serve({ group }, { host, principal }) {
-      const { values, ...memory } = gather(await host.insight.askAll('rebalances', { group }))
+      const { values, ...memory } = gather(await host.introspection.askAll('rebalances', { group }))
       const rebalances = values
         .flatMap(one => one.rebalances)
         .sort(newestFirst)
@@ -60,8 +60,8 @@ export const rebalanceRoutes = {
 }
 
 /** Returns the values of the brokers, the time from which they all remember, and those that are silent. */
-function gather<Value extends { since: number }>(answers: readonly Answer<Value>[]) {
-  const { values: answered, silent } = split(answers)
+function gather<Value extends { since: number }>(answers: readonly BrokerResult<Value>[]) {
+  const { values: answered, silent } = splitBrokerResults(answers)
   const values = answered.map(({ value }) => value)
   return { values, silent, since: Math.max(0, ...values.map(({ since }) => since)) }
 }

@@ -5,40 +5,40 @@
  */
 import * as v from 'valibot'
 import { listTransactions } from '../../../client/admin/transactions.ts'
-import { Operation } from '../../../security/acl.ts'
-import { refusal } from '../../api/failure.ts'
-import { natural, partitionNumber } from '../../api/input.ts'
+import { AclOperation } from '../../../security/acl.ts'
+import { apiError } from '../../api/failure.ts'
+import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
-import { askOwn, split } from '../operations/answers.ts'
+import { queryLocalBroker, splitBrokerResults } from '../operations/broker-results.ts'
 import { route } from '../route.ts'
 
 const READERS_MAX = 50
 /** A broker looks at each of its groups, and there may be thousands. */
 const READERS_TIMEOUT_MS = 3_000
 
-export const recordWayRoutes = {
+export const recordTraceRoutes = {
   'GET /record/way': route({
     summary: 'Tells the batch and the transaction of a record, and where each replica keeps it.',
-    input: v.strictObject({ topic: kafkaString, partition: partitionNumber, offset: natural }),
-    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    input: v.strictObject({ topic: kafkaString, partition: partitionNumber, offset: nonNegativeInteger }),
+    right: ({ topic }) => [onTopic(topic, AclOperation.READ)],
     async serve(address, { host, principal }) {
       const { topic, partition } = address
-      const nodeIds = await askOwn(host, 'replicaNodes', address)
+      const nodeIds = await queryLocalBroker(host, 'replicaNodes', address)
       if (nodeIds === null)
-        throw refusal(
+        throw apiError(
           404,
           'UNKNOWN_TOPIC_OR_PARTITION',
           `there is no topic ${topic} with a partition ${partition}`,
         )
       const answers = await Promise.all(
-        nodeIds.map(nodeId => host.insight.ask(nodeId, 'recordCopy', address)),
+        nodeIds.map(nodeId => host.introspection.ask(nodeId, 'recordCopy', address)),
       )
       const copies = answers.flatMap(one =>
         one.silence || !one.value ? [] : [{ nodeId: one.nodeId, ...one.value }],
       )
       if (copies.length === 0)
-        throw refusal(
+        throw apiError(
           503,
           'REPLICA_NOT_AVAILABLE',
           `no broker with a replica of ${topic}-${partition} answers`,
@@ -84,12 +84,12 @@ export const recordWayRoutes = {
     input: v.strictObject({ topic: kafkaString, partition: partitionNumber }),
     right: ({ topic }) => [onTopic(topic)],
     async serve(input, { host, principal }) {
-      const answers = await host.insight.askAll(
+      const answers = await host.introspection.askAll(
         'partitionReaders',
         { ...input, principal },
         READERS_TIMEOUT_MS,
       )
-      const { values, silent } = split(answers)
+      const { values, silent } = splitBrokerResults(answers)
       // While a group moves, two brokers may have it.
       const byGroup = new Map(values.flatMap(({ value }) => value.readers).map(one => [one.group, one]))
       const readers = [...byGroup.values()].sort((a, b) => (a.group < b.group ? -1 : 1))
@@ -103,7 +103,7 @@ export const recordWayRoutes = {
 
   'GET /record/producer': route({
     summary: 'Returns the transactional id that has a producer id now.',
-    input: v.strictObject({ producerId: natural }),
+    input: v.strictObject({ producerId: nonNegativeInteger }),
     right: 'delegated',
     async serve({ producerId }, call) {
       const [found] = await listTransactions(await call.client(), { producerIds: [producerId] })

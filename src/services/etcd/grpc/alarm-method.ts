@@ -1,9 +1,9 @@
-/** The method of etcd's service `Maintenance` that shows, raises and ends alarms. */
+/** The method of etcd's service `LsmMaintenance` that shows, raises and ends alarms. */
 import { AlarmType } from '../../../kv/machine/alarms.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { int64, message, repeated, unsignedId64 } from '../../../protocol/protobuf/protobuf-message.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const Action = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const
 const memberId = { name: 'memberID' }
@@ -19,7 +19,7 @@ export const AlarmResponse = {
   alarms: repeated(message(2, { memberId: unsignedId64(1, memberId), alarm: int64(2, { values }) })),
 }
 
-export function alarmMethod(node: StoreNode) {
+export function alarmMethod(node: KvServingNode) {
   const { region } = node.store
   return unary(AlarmRequest, AlarmResponse, async ({ action, memberId, alarm }) => {
     if (action === Action.ACTIVATE || action === Action.DEACTIVATE) {

@@ -29,7 +29,7 @@ export function auditServices(services: Services, audit: AuditLog, authorizer: K
       if (entries.length === 0) return response
       // The login was valid when the request began.
       const user = await authorizer.ownerOf(headers).catch(() => 'a user who has logged out')
-      for (const entry of entries) audit.note({ user, host: headers(CLIENT_HOST) ?? '' }, entry)
+      for (const entry of entries) audit.record({ user, host: headers(CLIENT_HOST) ?? '' }, entry)
       return response
     }
     return { ...method, unary }

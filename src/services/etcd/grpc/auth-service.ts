@@ -6,7 +6,7 @@
  */
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { NewAccessCommand } from '../../../kv/access/access-command.ts'
-import { PermissionKind, ROOT } from '../../../kv/access/key-rights.ts'
+import { PermissionKind, ROOT_ROLE } from '../../../kv/access/key-rights.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
@@ -19,9 +19,9 @@ import {
   repeated,
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
-import { loginOriginOf } from '../../../security/password-logins.ts'
+import { loginOriginOf } from '../../../security/password-authenticator.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const header = message(1, ResponseHeader)
 const Permission = {
@@ -46,7 +46,7 @@ const EVERYTHING: EncodableMessage<typeof Permission> = {
   rangeEnd: Buffer.of(0),
 }
 
-export function authMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+export function authMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   return {
     ...loginMethods(() => headerOf(node), authorizer),
     ...switchMethods(node, authorizer),
@@ -56,7 +56,7 @@ export function authMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMeth
 }
 
 /** Returns a function that changes users or roles for a client, and answers when that is done. */
-function changing(node: StoreNode, authorizer: KvAuthorizer) {
+function changing(node: KvServingNode, authorizer: KvAuthorizer) {
   return async (headers: RpcHeaders, command: NewAccessCommand) => {
     await authorizer.accounts.change(command, await authorizer.userOf(headers))
     return { header: headerOf(node) }
@@ -85,7 +85,7 @@ export function loginMethods(
   }
 }
 
-function switchMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+function switchMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   const { accounts } = authorizer
   const change = changing(node, authorizer)
   return {
@@ -97,7 +97,7 @@ function switchMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
   }
 }
 
-function userMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+function userMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   const { accounts } = authorizer
   const change = changing(node, authorizer)
   return {
@@ -126,7 +126,7 @@ function userMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
   }
 }
 
-function roleMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+function roleMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   const { access } = authorizer.accounts
   const change = changing(node, authorizer)
   return {
@@ -135,7 +135,7 @@ function roleMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
       const permissions = access.roles.get(role)
       if (!permissions) throw new KvError('ROLE_NOT_FOUND')
       const perm = permissions.map(({ kind, ...range }) => ({ permType: kind, ...range }))
-      return { header: headerOf(node), perm: role === ROOT ? [EVERYTHING] : perm }
+      return { header: headerOf(node), perm: role === ROOT_ROLE ? [EVERYTHING] : perm }
     }),
     RoleList: unary({}, { header, roles: repeated(string(2)) }, async () => ({
       header: headerOf(node),

@@ -3,7 +3,7 @@ import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import { KvError, Status } from '../../../kv/errors.ts'
+import { KvError, KvStatus } from '../../../kv/errors.ts'
 import { type RequestOp, TxnRequest } from '../../../kv/messages.ts'
 import {
   decodeMessage,
@@ -227,7 +227,7 @@ test('the errors of locks and elections have no status code, also if a login is 
     },
   )
   const message = 'etcdserver: invalid auth token'
-  await expect(calling).rejects.toMatchObject({ code: Status.UNKNOWN, message })
+  await expect(calling).rejects.toMatchObject({ code: KvStatus.UNKNOWN, message })
 })
 
 describe('a client that loses its right while it waits', () => {

@@ -5,8 +5,8 @@
  * While nobody needs to log in, a call costs one check more than without this file.
  */
 import type { RpcHeaders } from '../../../base/rpc.ts'
+import { AccessPermit } from '../../../kv/access/access-permit.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import { Permit } from '../../../kv/access/permit.ts'
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -14,15 +14,15 @@ import {
   TxnRequest,
 } from '../../../kv/messages.ts'
 import { checkTxn } from '../../../kv/mvcc/check.ts'
-import type { Reading } from '../../../kv/replica/reads.ts'
+import type { ReadConsistency } from '../../../kv/replica/read-barrier.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
-import { allOf } from '../../../kv/server/lock-waiters.ts'
+import { waiterRangeOf } from '../../../kv/server/lock-waiters.ts'
 import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-service.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from './method.ts'
 import { withoutStatus } from './session.ts'
-import type { StoreNode } from './store-node.ts'
 
 /** Throws the error for a client that has no right to make a request. */
 type Rule = (rights: ClientRights, request: never, store: KvStore) => void | Promise<void>
@@ -88,7 +88,7 @@ async function checkLeased(
   lease: bigint,
   store: KvStore,
   check: (key: Buffer) => void,
-  reading: Reading = { level: 'index' },
+  reading: ReadConsistency = { level: 'index' },
 ): Promise<void> {
   if (isRoot || lease === 0n) return
   await store.region.whenReadable(reading)
@@ -121,13 +121,13 @@ const place: Rule = async (
   { name, lease }: { readonly name: Buffer; readonly lease: bigint },
   store,
 ) => {
-  const { key, rangeEnd } = allOf(name)
+  const { key, rangeEnd } = waiterRangeOf(name)
   rights.requireRead(key, rangeEnd)
   rights.requireWrite(key, rangeEnd)
   await requireLease(rights, lease, store)
 }
 const places: Rule = (rights, { name }: { readonly name: Buffer }) => {
-  const { key, rangeEnd } = allOf(name)
+  const { key, rangeEnd } = waiterRangeOf(name)
   rights.requireRead(key, rangeEnd)
 }
 interface OwnPlace {
@@ -228,7 +228,7 @@ const returns: Readonly<Record<string, string>> = { Lock: 'Unlock', Campaign: 'R
 export function authorizeServices(
   services: Readonly<Record<string, EtcdMethods>>,
   authorizer: KvAuthorizer,
-  node: StoreNode,
+  node: KvServingNode,
 ): Readonly<Record<string, EtcdMethods>> {
   return Object.fromEntries(
     Object.entries(services).map(([service, methods]) => {
@@ -242,7 +242,7 @@ export function authorizeServices(
         const isPlain = service === 'v3lockpb.Lock' || service === 'v3electionpb.Election'
         const checkFor: CheckFor = (request, headers) => {
           const require = (rights: ClientRights) => rule(rights, request as never, node.store)
-          const permit = new Permit({ authorizer, headers, isOpen, require })
+          const permit = new AccessPermit({ authorizer, headers, isOpen, require })
           return () => {
             const checking = permit.check()
             return checking && isPlain ? withoutStatus(() => checking) : checking
@@ -258,7 +258,7 @@ export function authorizeServices(
 }
 
 /** Returns the check that is due before each answer to a request, and before the request is served. */
-type CheckFor = (request: unknown, headers: RpcHeaders) => Permit['check']
+type CheckFor = (request: unknown, headers: RpcHeaders) => AccessPermit['check']
 
 /** Guards a call that soon ends. For what it has read, the client needs the right at the end as well. */
 function guardUnary(
@@ -311,7 +311,7 @@ function guardWait(
 
 function guardStream(method: Extract<EtcdMethod, { stream: unknown }>, checkFor: CheckFor): EtcdMethod {
   const stream = (one: MessageStream) => {
-    let check: Permit['check'] | undefined
+    let check: AccessPermit['check'] | undefined
     async function* allowed() {
       for await (const request of one.requests) {
         check = checkFor(request, one.headers)

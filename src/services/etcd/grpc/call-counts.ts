@@ -2,7 +2,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../../base/metrics.ts'
 import type { RpcMessage, RpcMethod } from '../../../base/rpc.ts'
-import { Status } from '../../../kv/errors.ts'
+import { KvStatus } from '../../../kv/errors.ts'
 import { type EtcdMethod, type EtcdMethods, mapMethods } from './method.ts'
 
 export interface CallCount {
@@ -113,7 +113,8 @@ async function note<T>(count: CallCount, clock: Clock, call: Promise<T>, gone?: 
     return await call
   } catch (error) {
     const failure = (error as { readonly code?: unknown }).code
-    code = typeof failure === 'number' ? failure : gone?.aborted ? CODES.indexOf('Canceled') : Status.INTERNAL
+    code =
+      typeof failure === 'number' ? failure : gone?.aborted ? CODES.indexOf('Canceled') : KvStatus.INTERNAL
     throw error
   } finally {
     count.seconds.observe((clock.mono() - began) / 1_000)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import { readingOf, sessionOf } from './call-options.ts'
+import { readConsistencyOf, sessionOf } from './call-options.ts'
 
 test('a session belongs to its user, once users must log in and all brokers know of it', async () => {
   const accounts = new MemoryAccounts(new ManualClock())
@@ -20,6 +20,9 @@ test('headers take any lease and any revision, but no sequence that would be rou
     sessionOf(name => (name === 'sequence' ? sequence : client), authorizer)
   for (const id of ['-000000000000005', 'fffffffffffffffb']) expect((await session(id))?.lease).toBe(-5n)
   await expect(session('a', '9007199254740993')).rejects.toThrow('sequence is at most 9007199254740991')
-  const reading = readingOf(name => (name === 'min-revision' ? '9223372036854775807' : undefined), false)
+  const reading = readConsistencyOf(
+    name => (name === 'min-revision' ? '9223372036854775807' : undefined),
+    false,
+  )
   expect(reading.minRevision).toBe(2 ** 63)
 })

@@ -10,13 +10,13 @@
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
-import type { Session } from '../../../kv/machine/sessions.ts'
-import type { Reading, ReadLevel } from '../../../kv/replica/reads.ts'
+import type { WriteSession } from '../../../kv/machine/sessions.ts'
+import type { ReadConsistency, ReadLevel } from '../../../kv/replica/read-barrier.ts'
 
 const LEVELS: readonly string[] = ['log', 'index', 'lease', 'local'] satisfies ReadLevel[]
 
 /** Returns how fresh a read has to be. `isSerializable` is what the request says itself. */
-export function readingOf(headers: RpcHeaders, isSerializable: boolean): Reading {
+export function readConsistencyOf(headers: RpcHeaders, isSerializable: boolean): ReadConsistency {
   const maxStalenessMs = millisecondsOf(headers, 'max-staleness')
   const minRevision = numberOf(headers, 'min-revision')
   const isBounded = maxStalenessMs !== undefined || minRevision !== undefined
@@ -26,7 +26,10 @@ export function readingOf(headers: RpcHeaders, isSerializable: boolean): Reading
 }
 
 /** Returns the session in which a write is sent, if the client has one. It belongs to the client's user. */
-export async function sessionOf(headers: RpcHeaders, authorizer: KvAuthorizer): Promise<Session | undefined> {
+export async function sessionOf(
+  headers: RpcHeaders,
+  authorizer: KvAuthorizer,
+): Promise<WriteSession | undefined> {
   const client = headers('client-id')
   const sequence = numberOf(headers, 'sequence')
   if (client === undefined && sequence === undefined) return undefined

@@ -10,8 +10,8 @@ import { ResponseHeader } from '../../../kv/messages.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { bool, message, repeated, string, unsignedId64 } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { MemberChange } from '../../service.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const id = unsignedId64(1, { name: 'ID' })
 const isLearner = { name: 'isLearner' }
@@ -40,7 +40,7 @@ const REFUSALS = {
   'too many unstarted': 'MEMBERS_TOO_FEW',
 } as const
 
-export function clusterMethods(node: StoreNode): EtcdMethods {
+export function clusterMethods(node: KvServingNode): EtcdMethods {
   const requireMember = (id: bigint) => {
     const member = node.members().find(member => BigInt(member.id) === id)
     if (!member) throw new KvError('MEMBER_NOT_FOUND')
@@ -88,7 +88,7 @@ export function clusterMethods(node: StoreNode): EtcdMethods {
   }
 }
 
-async function change({ changeMember }: StoreNode, request: MemberChange): Promise<void> {
+async function change({ changeMember }: KvServingNode, request: MemberChange): Promise<void> {
   if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
   const outcome = await changeMember(request).catch(error => {
     if (!(error instanceof KafkaError)) throw error
@@ -98,7 +98,7 @@ async function change({ changeMember }: StoreNode, request: MemberChange): Promi
 }
 
 /** Returns the address of the first URL. A member has only one. */
-function peerAddressOf({ changeMember }: StoreNode, urls: readonly string[]) {
+function peerAddressOf({ changeMember }: KvServingNode, urls: readonly string[]) {
   checkUrls(urls)
   if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
   if (!urls[0]!.trim().startsWith('http')) throw new KvError('MEMBER_URLS_INVALID')

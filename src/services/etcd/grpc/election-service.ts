@@ -3,7 +3,7 @@ import type { Random } from '../../../base/random.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { KeyValue, ResponseHeader } from '../../../kv/messages.ts'
-import { Locks } from '../../../kv/server/locks.ts'
+import { KvLocks } from '../../../kv/server/locks.ts'
 import {
   bytes,
   type DecodedMessage,
@@ -11,9 +11,9 @@ import {
   int64,
   message,
 } from '../../../protocol/protobuf/protobuf-message.ts'
-import { type EtcdMethods, serverStreaming, unary, waiting } from './method.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
+import { blockingUnary, type EtcdMethods, serverStreaming, unary } from './method.ts'
 import { leaseOf, withoutStatus } from './session.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const header = message(1, ResponseHeader)
 /** The place of a leader in the election, by which it proves that it leads. */
@@ -25,20 +25,23 @@ const LeaderResponse = { header, kv: message(2, KeyValue) }
 const ProclaimRequest = { leader: message(1, LeaderKey), value: bytes(2) }
 const ResignRequest = { leader: message(1, LeaderKey) }
 
-export function electionMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
+export function electionMethods(node: KvServingNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
-  const locks = new Locks(store)
+  const locks = new KvLocks(store)
   return {
-    Campaign: waiting(CampaignRequest, CampaignResponse, ({ name, value, ...request }, signal, headers) =>
-      withoutStatus(async () => {
-        const owner = await authorizer.ownerOf(headers)
-        const lease = await leaseOf(store, random, request.lease, owner)
-        const { place, newest } = await locks.join(name, lease, value, await authorizer.keyOwnerOf(headers))
-        const isFirst = await locks.whenFirst(name, place, signal, owner)
-        if (isFirst === undefined) throw new KvError('NOT_LEADER')
-        const leader = { name, key: place.key, rev: place.revision, lease }
-        return { header: headerOf(node, newest), leader }
-      }),
+    Campaign: blockingUnary(
+      CampaignRequest,
+      CampaignResponse,
+      ({ name, value, ...request }, signal, headers) =>
+        withoutStatus(async () => {
+          const owner = await authorizer.ownerOf(headers)
+          const lease = await leaseOf(store, random, request.lease, owner)
+          const { place, newest } = await locks.join(name, lease, value, await authorizer.keyOwnerOf(headers))
+          const isFirst = await locks.whenFirst(name, place, signal, owner)
+          if (isFirst === undefined) throw new KvError('NOT_LEADER')
+          const leader = { name, key: place.key, rev: place.revision, lease }
+          return { header: headerOf(node, newest), leader }
+        }),
     ),
     Proclaim: unary(ProclaimRequest, { header }, ({ leader, value }, headers) =>
       withoutStatus(async () => {

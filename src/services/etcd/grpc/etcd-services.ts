@@ -7,6 +7,7 @@ import { clusterMethods } from './cluster-service.ts'
 import { electionMethods } from './election-service.ts'
 import { healthMethods } from './health-service.ts'
 import { kvMethods } from './kv-service.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { leaseMethods } from './lease-service.ts'
 import { lockMethods } from './lock-service.ts'
 import { regionMethods, restoreMethods } from './loggerhead-services.ts'
@@ -15,7 +16,6 @@ import { type EtcdMethods, rpcMethodOf } from './method.ts'
 import { withReflection } from './reflection-service.ts'
 import { requireLeader } from './require-leader.ts'
 import { snapshotMethods } from './snapshot-service.ts'
-import type { StoreNode } from './store-node.ts'
 import { type WatchMethodsOptions, watchMethods } from './watch-service.ts'
 
 export interface EtcdServicesOptions extends WatchMethodsOptions {
@@ -24,7 +24,7 @@ export interface EtcdServicesOptions extends WatchMethodsOptions {
 
 /** Returns the procedures by service. */
 export function etcdServices(
-  node: StoreNode,
+  node: KvServingNode,
   options: EtcdServicesOptions,
 ): Readonly<Record<string, EtcdMethods>> {
   const { random, authorizer } = options

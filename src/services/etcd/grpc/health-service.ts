@@ -3,8 +3,8 @@
 import { onAbort } from '../../../base/connection-fault.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { int64, string } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 
 const ServingStatus = { UNKNOWN: 0, SERVING: 1, NOT_SERVING: 2, SERVICE_UNKNOWN: 3 } as const
 const HealthCheckRequest = { service: string(1) }
@@ -13,7 +13,7 @@ const HealthCheckResponse = { status: int64(1, { values: ServingStatus }) }
 /** The name of the whole server. As in etcd, no service has its own status. */
 const WHOLE_SERVER = ''
 
-export function healthMethods({ readiness }: Pick<StoreNode, 'readiness'>): EtcdMethods {
+export function healthMethods({ readiness }: Pick<KvServingNode, 'readiness'>): EtcdMethods {
   const statusNow = () => (readiness.reason === undefined ? ServingStatus.SERVING : ServingStatus.NOT_SERVING)
   return {
     Check: unary(HealthCheckRequest, HealthCheckResponse, async ({ service }) => {

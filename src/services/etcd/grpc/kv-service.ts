@@ -1,5 +1,5 @@
 /** etcd's service `KV`: reads, writes, transactions and compaction. */
-import { callerOf, type RpcCaller, type RpcHeaders } from '../../../base/rpc.ts'
+import { type RpcCaller, type RpcHeaders, rpcCallerOf } from '../../../base/rpc.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
@@ -14,12 +14,12 @@ import {
   TxnResponse,
 } from '../../../kv/messages.ts'
 import { checkStreamedRange, type RangePart } from '../../../kv/mvcc/range.ts'
-import type { Call } from '../../../kv/server/kv-store.ts'
+import type { KvCall } from '../../../kv/server/kv-store.ts'
 import { bool, int64, message } from '../../../protocol/protobuf/protobuf-message.ts'
-import { type AnyMessage, StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
-import { readingOf, sessionOf } from './call-options.ts'
+import { type StreamableMessage, StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import { readConsistencyOf, sessionOf } from './call-options.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 /** All responses of a stream together are the response that `Range` would send. */
 const RangeStreamResponse = { rangeResponse: message(1, RangeResponse) }
@@ -31,32 +31,36 @@ export const CompactionResponse = { header: message(1, ResponseHeader) }
  */
 const LARGE_STREAMS_MAX = 64
 
-export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+export function kvMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
   const largeStreams = new Semaphore(LARGE_STREAMS_MAX)
   const header = (revision: number) => headerOf(node, revision)
-  const callOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
+  const callOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<KvCall> => ({
     // Hot path: a request without a login waits for no further promise.
     owner: authorizer.isOpenTo(headers) ? undefined : await authorizer.keyOwnerOf(headers),
     caller,
     headerOf: header,
   })
-  const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
+  const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<KvCall> => ({
     session: await sessionOf(headers, authorizer),
     ...(await callOf(headers, caller)),
   })
 
   return {
     Range: unary(RangeRequest, RangeResponse, async (request, headers, caller) =>
-      store.serveRange(request, readingOf(headers, request.serializable), await callOf(headers, caller)),
+      store.serveRange(
+        request,
+        readConsistencyOf(headers, request.serializable),
+        await callOf(headers, caller),
+      ),
     ),
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
       checkStreamedRange(request)
-      const reading = readingOf(stream.headers, request.serializable)
+      const reading = readConsistencyOf(stream.headers, request.serializable)
       const response = await store.serveRange(
         request,
         reading,
-        await callOf(stream.headers, callerOf(stream)),
+        await callOf(stream.headers, rpcCallerOf(stream)),
       )
       if (response instanceof StreamedMessage)
         await largeStreams.run(() => sendInParts(response, stream.send))
@@ -84,7 +88,7 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
 /** Sends each part of a response as a message. A part is read when the server has room for it. */
 async function sendInParts(
   response: StreamedMessage<typeof RangeResponse>,
-  send: (message: AnyMessage<typeof RangeStreamResponse>) => Promise<void>,
+  send: (message: StreamableMessage<typeof RangeStreamResponse>) => Promise<void>,
 ): Promise<void> {
   const parts = response.parts()[Symbol.asyncIterator]() as AsyncIterator<RangePart>
   try {

@@ -4,8 +4,8 @@ import { MemoryStore } from '../../../../test/support/fakes/memory-store.ts'
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { leaseMethods } from './lease-service.ts'
-import type { StoreNode } from './store-node.ts'
 
 test('the renewals of one stream share their round trips to the leader, and are answered in order', async () => {
   const { store, log, region } = await MemoryStore.open()
@@ -22,7 +22,7 @@ test('the renewals of one stream share their round trips to the leader, and are 
     return region.answer(question)
   }
   const { LeaseKeepAlive } = leaseMethods(
-    { store, term: 1 } as StoreNode,
+    { store, term: 1 } as KvServingNode,
     new SeededRandom(1),
     new KvAuthorizer(new MemoryAccounts(new ManualClock())),
   )

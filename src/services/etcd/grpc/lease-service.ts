@@ -14,8 +14,8 @@ import {
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, streaming, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const header = message(1, ResponseHeader)
 const ID = { name: 'ID' }
@@ -39,7 +39,7 @@ export const LeaseLeasesResponse = { header, leases: repeated(message(2, LeaseRe
 const BATCH_MAX = 256
 const RENEWALS_MAX = 16 * BATCH_MAX
 
-export function leaseMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
+export function leaseMethods(node: KvServingNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
   const { region } = store
   const renewing = new Semaphore(RENEWALS_MAX)

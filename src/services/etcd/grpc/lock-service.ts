@@ -3,11 +3,11 @@ import type { Random } from '../../../base/random.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
-import { Locks } from '../../../kv/server/locks.ts'
+import { KvLocks } from '../../../kv/server/locks.ts'
 import { bytes, id64, message } from '../../../protocol/protobuf/protobuf-message.ts'
-import { type EtcdMethods, unary, waiting } from './method.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
+import { blockingUnary, type EtcdMethods, unary } from './method.ts'
 import { leaseOf, withoutStatus } from './session.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 const LockRequest = { name: bytes(1), lease: id64(2) }
 /** The client unlocks with the key. As long as the key exists, the client has the lock. */
@@ -17,11 +17,11 @@ const UnlockResponse = { header: message(1, ResponseHeader) }
 
 const NO_VALUE = Buffer.alloc(0)
 
-export function lockMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
+export function lockMethods(node: KvServingNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
-  const locks = new Locks(store)
+  const locks = new KvLocks(store)
   return {
-    Lock: waiting(LockRequest, LockResponse, ({ name, lease }, signal, headers) =>
+    Lock: blockingUnary(LockRequest, LockResponse, ({ name, lease }, signal, headers) =>
       withoutStatus(async () => {
         const owner = await authorizer.ownerOf(headers)
         const { place } = await locks.join(

@@ -7,18 +7,18 @@
  * With `Regions`, `loggerhead kv region` lists, splits, merges and moves regions. A change can take minutes.
  * It goes on if its client leaves.
  */
-import { checkRestore, Restore } from '../../../kv/machine/restore.ts'
+import { checkRestore, RestoreCommand } from '../../../kv/machine/restore.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { bytes, int64, message, repeated, string } from '../../../protocol/protobuf/protobuf-message.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 export const RestoreResponse = { header: message(1, ResponseHeader) }
 
-export function restoreMethods(node: StoreNode): EtcdMethods {
+export function restoreMethods(node: KvServingNode): EtcdMethods {
   const { limiter, region } = node.store
   return {
-    Restore: unary(Restore, RestoreResponse, async restore => {
+    Restore: unary(RestoreCommand, RestoreResponse, async restore => {
       const bytes = checkRestore(restore)
       const { revision } = await limiter.run(bytes, () => region.propose({ restore }))
       return { header: headerOf(node, revision) }
@@ -26,7 +26,7 @@ export function restoreMethods(node: StoreNode): EtcdMethods {
   }
 }
 
-export const Region = {
+export const RegionMessage = {
   id: int64(1),
   from: bytes(2),
   /** Empty for the last region. */
@@ -41,13 +41,13 @@ export const Region = {
 
 /** The messages of the procedures. Each is an object of its own, so that reflection names it well. */
 export const regionMessages = {
-  List: { request: {}, response: { regions: repeated(message(1, Region)) } },
+  List: { request: {}, response: { regions: repeated(message(1, RegionMessage)) } },
   Split: { request: { key: bytes(1) }, response: { id: int64(1) } },
   Merge: { request: { one: int64(1), other: int64(2) }, response: { id: int64(1) } },
   Move: { request: { id: int64(1), brokerIds: repeated(int64(2)) }, response: {} },
 }
 
-export function regionMethods({ store }: StoreNode): EtcdMethods {
+export function regionMethods({ store }: KvServingNode): EtcdMethods {
   const { List, Split, Merge, Move } = regionMessages
   return {
     List: unary(List.request, List.response, async () => {

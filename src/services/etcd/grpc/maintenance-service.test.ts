@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { post } from '../../../../test/support/clients/store-calls.ts'
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { StoreBroker } from '../../../../test/support/fixtures/store-broker.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { maintenanceMethods } from './maintenance-service.ts'
 import type { EtcdMethod } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 
 test('only one client at a time makes the broker read the whole store for a hash, and none that has gone', async () => {
   let reading = 0
@@ -15,7 +15,7 @@ test('only one client at a time makes the broker read the whole store for a hash
     return { hash: 7, newest: 3 }
   }
   const store = { read, compactedRevision: 0, revision: 3 }
-  const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as StoreNode
+  const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as KvServingNode
   const { HashKV, Hash } = maintenanceMethods(node, new ManualClock())
   const ask = (method: EtcdMethod | undefined, hasGone = false) =>
     (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0n }, () => undefined, {

@@ -1,4 +1,4 @@
-/** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
+/** The part of etcd's service `LsmMaintenance` that shows the state of a member, and moves the leader. */
 
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
 import type { RpcCaller } from '../../../base/rpc.ts'
@@ -6,8 +6,8 @@ import { Semaphore } from '../../../base/semaphore.ts'
 import { KvError, requireCaller } from '../../../kv/errors.ts'
 import { nameOfAlarm } from '../../../kv/machine/alarms.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
-import { EMPTY_HASH, hashOf } from '../../../kv/mvcc/state-hash.ts'
-import { engineBytesOf } from '../../../kv/server/store-size.ts'
+import { EMPTY_HASH, stateHashOf } from '../../../kv/mvcc/state-hash.ts'
+import { engineBytesOf } from '../../../kv/server/kv-size.ts'
 import {
   bool,
   id64,
@@ -18,8 +18,8 @@ import {
   unsignedId64,
 } from '../../../protocol/protobuf/protobuf-message.ts'
 import { alarmMethod } from './alarm-method.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, unary } from './method.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
 
 /** The version of etcd whose API is served. Clients check it before they use new calls. */
 export const ETCD_VERSION = '3.7.0'
@@ -57,7 +57,7 @@ const LEADER_MS = 100
 const TRANSFER_MS = 1_000
 const MOVE_MS_MAX = 5_000
 
-export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
+export function maintenanceMethods(node: KvServingNode, clock: Clock): EtcdMethods {
   const { region, limits, space } = node.store
   // A hash reads the whole store. If many clients ask for one, they wait for each other, and nobody else
   // does.
@@ -66,7 +66,10 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
   const hashAt = (revision: number, caller: RpcCaller | undefined) =>
     hashes.run(async () => {
       requireCaller(caller)
-      return node.store.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest }))
+      return node.store.read(revision, async (view, newest) => ({
+        hash: await stateHashOf(view, soon),
+        newest,
+      }))
     })
   return {
     Status: unary({}, StatusResponse, async () => {
@@ -121,7 +124,7 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
 }
 
 /** Returns what keeps a member from serving all requests. */
-function problemsOf({ leaderId, store }: StoreNode): string[] {
+function problemsOf({ leaderId, store }: KvServingNode): string[] {
   const alarms = store.region.machine.alarms.map(({ memberId, alarm }) => {
     const member = memberId === 0n ? '' : `memberID:${memberId} `
     return `${member}alarm:${nameOfAlarm(alarm)}`

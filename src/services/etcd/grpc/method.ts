@@ -11,8 +11,8 @@ import {
   type ProtobufFields,
 } from '../../../protocol/protobuf/protobuf-message.ts'
 import {
-  type AnyMessage,
   encodeStreamed,
+  type StreamableMessage,
   StreamedMessage,
 } from '../../../protocol/protobuf/streamed-message.ts'
 
@@ -24,7 +24,7 @@ export interface MessageStream<
   readonly headers: RpcHeaders
   readonly requests: AsyncIterable<DecodedMessage<Request>>
   /** Sends a response. Resolves when the client is ready for more. */
-  send(response: AnyMessage<Response>): Promise<void>
+  send(response: StreamableMessage<Response>): Promise<void>
   /** Aborted when the client has gone or has cancelled the call. */
   readonly signal: AbortSignal
 }
@@ -33,7 +33,7 @@ type Serve<Request extends ProtobufFields, Response extends ProtobufFields> = (
   request: DecodedMessage<Request>,
   headers: RpcHeaders,
   caller?: RpcCaller,
-) => Promise<AnyMessage<Response>>
+) => Promise<StreamableMessage<Response>>
 
 interface Schemas {
   readonly request: ProtobufFields
@@ -116,7 +116,7 @@ export function serverStreaming<Request extends ProtobufFields, Response extends
 }
 
 /** Describes a procedure with one response, for which the client may have to wait long. */
-export function waiting<Request extends ProtobufFields, Response extends ProtobufFields>(
+export function blockingUnary<Request extends ProtobufFields, Response extends ProtobufFields>(
   request: Request,
   response: Response,
   serve: Wait<Request, Response>,
@@ -128,7 +128,7 @@ export function waiting<Request extends ProtobufFields, Response extends Protobu
 export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   const { request: requestFields, response: responseFields } = method
   if ('unary' in method) {
-    const encode = (response: AnyMessage<ProtobufFields>) =>
+    const encode = (response: StreamableMessage<ProtobufFields>) =>
       response instanceof StreamedMessage
         ? encodeStreamed(responseFields, response)
         : encodeMessage(responseFields, response)
@@ -150,7 +150,7 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   }
   // Many watchers get the same response, which is encoded only once.
   const encodings = new WeakMap<object, Buffer>()
-  const encode = (response: AnyMessage<ProtobufFields>) => {
+  const encode = (response: StreamableMessage<ProtobufFields>) => {
     if (response instanceof StreamedMessage) return encodeStreamed(responseFields, response)
     const known = encodings.get(response)
     if (known) return known

@@ -2,7 +2,7 @@
  * gRPC's own service `ServerReflection`, by which tools such as grpcurl learn the services and their
  * messages. It has two versions with the same messages.
  */
-import { Status } from '../../../kv/errors.ts'
+import { KvStatus } from '../../../kv/errors.ts'
 import {
   bytes,
   encoded,
@@ -69,7 +69,8 @@ function answerTo(
   const file = fileByFilename
     ? files.find(({ name }) => name === fileByFilename)
     : findSymbol(fileContainingSymbol, files)
-  if (!file) return { errorResponse: { errorCode: Status.NOT_FOUND, errorMessage: 'there is no such file' } }
+  if (!file)
+    return { errorResponse: { errorCode: KvStatus.NOT_FOUND, errorMessage: 'there is no such file' } }
   // A file can only be understood together with those that it imports.
   const needed = files.filter(one => one === file || file.dependencies.includes(one.name))
   return { fileDescriptorResponse: { fileDescriptorProto: needed.map(one => one.encoded).reverse() } }

@@ -12,8 +12,8 @@ import { type Clock, pause, type Timer } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import { KvError } from '../../../kv/errors.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 
 const CHECK_MS = 1_000
 const ELECTION_POLL_MS = 50
@@ -21,7 +21,7 @@ const ELECTION_POLL_MS = 50
 const MISSES_MAX = 3
 
 /** Returns procedures that do the same, and obey the header. */
-export function requireLeader(services: EtcdServices, node: StoreNode, clock: Clock): EtcdServices {
+export function requireLeader(services: EtcdServices, node: KvServingNode, clock: Clock): EtcdServices {
   const streams = new LeaderStreams(node, clock)
   const isRefused = (headers: RpcHeaders) => needsLeader(headers) && !hasLeader(node)
   const refuse = () => Promise.reject(new KvError('NO_LEADER'))
@@ -49,18 +49,18 @@ function needsLeader(headers: RpcHeaders): boolean {
   return (headers('hasleader') ?? headers('grpc-metadata-hasleader')) === 'true'
 }
 
-function hasLeader({ leaderId }: StoreNode): boolean {
+function hasLeader({ leaderId }: KvServingNode): boolean {
   return leaderId !== 0
 }
 
 /** The open streams that need a leader. */
 class LeaderStreams {
-  readonly #node: StoreNode
+  readonly #node: KvServingNode
   readonly #clock: Clock
   readonly #ends = new Set<(error: KvError) => void>()
   #timer: Timer | undefined
 
-  constructor(node: StoreNode, clock: Clock) {
+  constructor(node: KvServingNode, clock: Clock) {
     this.#node = node
     this.#clock = clock
   }

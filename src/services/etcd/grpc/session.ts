@@ -5,9 +5,9 @@
  * messages, but no status code.
  */
 
-import type { Owner } from '../../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../../base/owner-quota.ts'
 import type { Random } from '../../../base/random.ts'
-import { KvError, Status } from '../../../kv/errors.ts'
+import { KvError, KvStatus } from '../../../kv/errors.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 
@@ -15,7 +15,12 @@ import type { KvStore } from '../../../kv/server/kv-store.ts'
 const TTL = 60
 
 /** Returns the lease of a client, or a new one if it has none. */
-export async function leaseOf(store: KvStore, random: Random, lease: bigint, owner: Owner): Promise<bigint> {
+export async function leaseOf(
+  store: KvStore,
+  random: Random,
+  lease: bigint,
+  owner: QuotaOwner,
+): Promise<bigint> {
   return lease === 0n ? (await grantLease(store, random, { ttl: TTL }, owner)).id : lease
 }
 
@@ -30,5 +35,5 @@ export async function withoutStatus<T>(run: () => Promise<T>): Promise<T> {
 
 class ErrorWithoutStatus extends Error {
   override name = 'ErrorWithoutStatus'
-  readonly code = Status.UNKNOWN
+  readonly code = KvStatus.UNKNOWN
 }

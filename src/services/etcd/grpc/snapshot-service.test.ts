@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { SnapshotReader, verifyChecksum } from '../../../kv/backup/snapshot-reader.ts'
 import { decodeCommand, encodeCommand } from '../../../kv/machine/command.ts'
-import { Machine } from '../../../kv/machine/machine.ts'
+import { KvMachine } from '../../../kv/machine/kv-machine.ts'
 import { openMemoryEngine } from '../../../storage/engine/memory-engine.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { snapshotMethods } from './snapshot-service.ts'
-import type { StoreNode } from './store-node.ts'
 
 interface Response {
   readonly remainingBytes?: number
@@ -14,12 +14,12 @@ interface Response {
 
 /** Calls the procedure on a store with one key, whose value has many pages. */
 async function callSnapshot(send: (response: Response) => Promise<void>, signal: AbortSignal) {
-  const machine = await Machine.open(openMemoryEngine(), 'log')
+  const machine = await KvMachine.open(openMemoryEngine(), 'log')
   const put = { key: Buffer.from('key'), value: Buffer.alloc(1_000_000) }
   await machine.apply(decodeCommand(encodeCommand({ txn: { success: [{ put }] } })), 0)
   await machine.flush()
   const region = { machine, pause: async () => {} }
-  const { Snapshot } = snapshotMethods({ store: { region }, term: 1 } as unknown as StoreNode)
+  const { Snapshot } = snapshotMethods({ store: { region }, term: 1 } as unknown as KvServingNode)
   if (!Snapshot || !('stream' in Snapshot)) throw new Error('Snapshot has no stream')
   const requests = (async function* () {
     yield {}

@@ -1,11 +1,11 @@
-/** The part of etcd's service `Maintenance` that copies the whole store. */
+/** The part of etcd's service `LsmMaintenance` that copies the whole store. */
 import { Semaphore } from '../../../base/semaphore.ts'
+import { sendSnapshot } from '../../../kv/backup/send-snapshot.ts'
 import { STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'
-import { sendSnapshot } from '../../../kv/backup/store-moment.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { bytes, int64, message, string } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, serverStreaming } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 
 const SnapshotResponse = {
   header: message(1, ResponseHeader),
@@ -19,7 +19,7 @@ const SnapshotResponse = {
 /** Each snapshot scans the whole store twice, and holds megabytes meanwhile. Further ones wait. */
 const SNAPSHOTS_MAX = 4
 
-export function snapshotMethods(node: StoreNode): EtcdMethods {
+export function snapshotMethods(node: KvServingNode): EtcdMethods {
   const snapshots = new Semaphore(SNAPSHOTS_MAX)
   return {
     /**

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { EventType, KeyValue } from '../../../kv/messages.ts'
 import { completeMessage, encodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import { collect } from '../../../protocol/protobuf/streamed-message.ts'
+import { collectMessage } from '../../../protocol/protobuf/streamed-message.ts'
 import { WatchResponse } from './watch-messages.ts'
 import { fragmentsOf } from './watch-responses.ts'
 
@@ -15,7 +15,7 @@ const putsOf = (sizes: readonly number[]) =>
 async function cut(sizes: readonly number[], bytesMax: number) {
   const found: unknown[] = []
   for (const one of fragmentsOf(head, from => [putsOf(sizes).slice(from)], bytesMax)) {
-    const { events, fragment } = await collect(WatchResponse, one)
+    const { events, fragment } = await collectMessage(WatchResponse, one)
     found.push([events!.map(({ kv }) => kv!.value!.length), fragment === true])
   }
   return found

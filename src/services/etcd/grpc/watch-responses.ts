@@ -4,18 +4,18 @@
  * Many watchers get the same events. Their answers share the same objects, so each is encoded only once. A
  * large answer is streamed: it is encoded only when its client has room for it.
  */
-import { sizeOf } from '../../../kv/machine/history.ts'
+import { eventBytesOf } from '../../../kv/machine/history.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
 import { type NumberedEvent, StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { HeldChanges } from '../../../kv/server/watcher.ts'
 import { encodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import {
-  type AnyMessage,
   PART_BYTES,
+  type StreamableMessage,
   StreamedMessage,
   sharePart,
 } from '../../../protocol/protobuf/streamed-message.ts'
-import { headerOf, type StoreNode } from './store-node.ts'
+import { headerOf, type KvServingNode } from './kv-serving-node.ts'
 import { WatchResponse } from './watch-messages.ts'
 
 type Header = ReturnType<typeof headerOf>
@@ -24,7 +24,7 @@ type Part = readonly NumberedEvent[]
 type ReadEvents = (from: number) => Iterable<Part> | AsyncIterable<Part>
 
 /** The watch that an answer is for, and how it wants its events. */
-export interface Recipient {
+export interface WatchRecipient {
   readonly watchId: bigint
   readonly prevKv: boolean
   readonly fragment: boolean
@@ -36,12 +36,12 @@ const FRAGMENT_BYTES = 2 << 20
 const STREAMED_BYTES_MIN = 64 << 10
 
 export class WatchResponses {
-  readonly #node: StoreNode
+  readonly #node: KvServingNode
   #header: Header
   /** The last small answer. Clients often choose the same ids, and then get the same object. */
   #last: WatchResponse = {}
 
-  constructor(node: StoreNode) {
+  constructor(node: KvServingNode) {
     this.#node = node
     this.#header = headerOf(node)
   }
@@ -55,8 +55,8 @@ export class WatchResponses {
   /** Returns the responses that tell a watch of changes. Each must be sent before the next one is taken. */
   of(
     changes: HeldChanges | StoredChanges,
-    { watchId, prevKv, fragment }: Recipient,
-  ): Iterable<AnyMessage<typeof WatchResponse>> {
+    { watchId, prevKv, fragment }: WatchRecipient,
+  ): Iterable<StreamableMessage<typeof WatchResponse>> {
     const header = this.header(changes.revision)
     const bytesMax = fragment ? FRAGMENT_BYTES : Infinity
     if (changes instanceof StoredChanges)
@@ -97,7 +97,7 @@ const partsOf = remembered((events): readonly Part[] => {
       bytes = 0
     }
     parts.at(-1)!.push({ ...event, number })
-    bytes += sizeOf(event)
+    bytes += eventBytesOf(event)
   }
   return parts
 })

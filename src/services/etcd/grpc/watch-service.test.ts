@@ -4,9 +4,9 @@
 import { describe, expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory-region.ts'
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
-import { bytesOf, type RpcMessage } from '../../../base/rpc.ts'
+import { collectRpcMessage, type RpcMessage } from '../../../base/rpc.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import type { LimitValues } from '../../../kv/limits.ts'
+import type { KvLimitValues } from '../../../kv/limits.ts'
 import { bumpRevision } from '../../../kv/machine/restore.ts'
 import { EventType } from '../../../kv/messages.ts'
 import {
@@ -15,8 +15,8 @@ import {
   type EncodableMessage,
   encodeMessage,
 } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { rpcMethodOf } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 import { type WatchCreateRequest, WatchRequest, WatchResponse } from './watch-messages.ts'
 import { watchMethods } from './watch-service.ts'
 
@@ -26,11 +26,11 @@ type Response = DecodedMessage<typeof WatchResponse>
 const key = (text: string) => Buffer.from(text)
 const PROGRESS_MS = 1_000
 
-async function openStore(limits: Partial<LimitValues> = {}) {
+async function openStore(limits: Partial<KvLimitValues> = {}) {
   const { region, clock } = await openMemoryRegion()
   const store = storeOf(region, clock, { operations: 10_000, ...limits })
   const accounts = new MemoryAccounts(clock)
-  const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as StoreNode
+  const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as KvServingNode
   const options = { clock, progressMs: PROGRESS_MS, authorizer: new KvAuthorizer(accounts) }
   const method = rpcMethodOf(watchMethods(node, options).Watch!)
   if (!('stream' in method)) throw new Error('Watch has no stream')
@@ -58,7 +58,7 @@ async function openStore(limits: Partial<LimitValues> = {}) {
       await arrived.promise
       arrived = Promise.withResolvers()
       const { response, resolve } = unread.shift()!
-      const decoded = decodeMessage(WatchResponse, await bytesOf(response))
+      const decoded = decodeMessage(WatchResponse, await collectRpcMessage(response))
       resolve()
       return decoded
     }
@@ -275,7 +275,7 @@ describe('large answers', () => {
     while (unread.length === 0) await clock.settle()
     const { engine } = store.region.machine
     expect(engine.stats().openSnapshots).toBe(1)
-    const reading = expect(bytesOf(unread[0]!.response)).rejects.toThrow()
+    const reading = expect(collectRpcMessage(unread[0]!.response)).rejects.toThrow()
     await close()
     await reading
     await clock.settle()
@@ -327,9 +327,9 @@ test('all watches together have keys of a limited size, and a watch that ends ma
   const options = { span: { from: Buffer.alloc(16 << 20) }, startRevision: 0, isWanted: () => true }
   const ends = [new AbortController(), new AbortController()]
   for (const { signal } of ends) store.watches.watch(options, signal)
-  expect(store.watches.findRefusal()).toMatchObject({ error: 'TOO_MANY_REQUESTS' })
+  expect(store.watches.validateCapacity()).toMatchObject({ error: 'TOO_MANY_REQUESTS' })
   ends[0]!.abort()
-  expect(store.watches.findRefusal()).toBeUndefined()
+  expect(store.watches.validateCapacity()).toBeUndefined()
   await close()
 })
 

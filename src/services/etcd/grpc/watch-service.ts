@@ -13,20 +13,20 @@ import { ownCopyOf } from '../../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import { AccessPermit } from '../../../kv/access/access-permit.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import { Permit } from '../../../kv/access/permit.ts'
-import { KvError, Status } from '../../../kv/errors.ts'
+import { KvError, KvStatus } from '../../../kv/errors.ts'
 import { CompactedError } from '../../../kv/machine/history.ts'
 import { EventType } from '../../../kv/messages.ts'
-import { isIn, spanOf } from '../../../kv/mvcc/keys.ts'
-import { KEY_BYTES_MAX } from '../../../kv/mvcc/range.ts'
+import { isInSpan, spanOf } from '../../../kv/mvcc/keys.ts'
+import { KV_KEY_BYTES_MAX } from '../../../kv/mvcc/range.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
 import type { DecodedMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, type MessageStream, streaming } from './method.ts'
-import type { StoreNode } from './store-node.ts'
 import { type WatchCreateRequest, WatchFilter, WatchRequest, WatchResponse } from './watch-messages.ts'
-import { type Recipient, WatchResponses } from './watch-responses.ts'
+import { type WatchRecipient, WatchResponses } from './watch-responses.ts'
 
 type Create = DecodedMessage<typeof WatchCreateRequest>
 type Stream = MessageStream<typeof WatchRequest, typeof WatchResponse>
@@ -41,10 +41,10 @@ const FIRST_KEY = Buffer.of(0)
 const PROGRESS_RETRY_MS = 20
 
 const codeNames: Readonly<Record<number, string>> = {
-  [Status.INVALID_ARGUMENT]: 'InvalidArgument',
-  [Status.PERMISSION_DENIED]: 'PermissionDenied',
-  [Status.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
-  [Status.UNAUTHENTICATED]: 'Unauthenticated',
+  [KvStatus.INVALID_ARGUMENT]: 'InvalidArgument',
+  [KvStatus.PERMISSION_DENIED]: 'PermissionDenied',
+  [KvStatus.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
+  [KvStatus.UNAUTHENTICATED]: 'Unauthenticated',
 }
 
 export interface WatchMethodsOptions {
@@ -54,16 +54,16 @@ export interface WatchMethodsOptions {
   readonly authorizer: KvAuthorizer
 }
 
-export function watchMethods(node: StoreNode, options: WatchMethodsOptions): EtcdMethods {
+export function watchMethods(node: KvServingNode, options: WatchMethodsOptions): EtcdMethods {
   const answers = new WatchResponses(node)
   const serve = (stream: Stream) => new WatchStream(node, stream, answers, options).serve()
   return { Watch: streaming(WatchRequest, WatchResponse, serve) }
 }
 
 /** A watch of a client. */
-interface Running extends Recipient {
+interface Running extends WatchRecipient {
   readonly watcher: Watcher
-  readonly permit: Permit
+  readonly permit: AccessPermit
   readonly startRevision: number
   readonly progressNotify: boolean
   /** Whether nothing was sent for this watch since the last progress notification was due. */
@@ -71,7 +71,7 @@ interface Running extends Recipient {
 }
 
 class WatchStream {
-  readonly #node: StoreNode
+  readonly #node: KvServingNode
   readonly #stream: Stream
   readonly #answers: WatchResponses
   readonly #options: WatchMethodsOptions
@@ -90,7 +90,7 @@ class WatchStream {
   /** Exists while a request for progress waits for a watch. Further requests share its answer. */
   #retry: Timer | undefined
 
-  constructor(node: StoreNode, stream: Stream, answers: WatchResponses, options: WatchMethodsOptions) {
+  constructor(node: KvServingNode, stream: Stream, answers: WatchResponses, options: WatchMethodsOptions) {
     this.#node = node
     this.#stream = stream
     this.#answers = answers
@@ -146,7 +146,7 @@ class WatchStream {
   }
 
   /** Begins a watch, and returns its id. */
-  #begin(create: Create, permit: Permit): bigint {
+  #begin(create: Create, permit: AccessPermit): bigint {
     const { startRevision, prevKv, fragment, progressNotify } = create
     let { watchId } = create
     if (watchId === 0n) {
@@ -183,16 +183,17 @@ class WatchStream {
     return this.#running.has(watchId) || this.#failed.has(watchId)
   }
 
-  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, { user }: Permit): string | undefined {
-    if (Math.max(key.length, rangeEnd.length) > KEY_BYTES_MAX) return new KvError('REQUEST_TOO_LARGE').message
+  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, { user }: AccessPermit): string | undefined {
+    if (Math.max(key.length, rangeEnd.length) > KV_KEY_BYTES_MAX)
+      return new KvError('REQUEST_TOO_LARGE').message
     if (startRevision < 0) return new KvError('COMPACTED').message
-    if (!isIn(key, spanOf(key, rangeEnd))) return 'mvcc: watcher range is empty'
+    if (!isInSpan(key, spanOf(key, rangeEnd))) return 'mvcc: watcher range is empty'
     if (watchId !== 0n && this.#isTaken(watchId))
       return 'mvcc: duplicate watch ID provided on the WatchStream'
     const { limits, watches } = this.#node.store
     if (this.#running.size + this.#failed.size < limits.max.streamWatchers)
-      return watches.findRefusal(user)?.message
-    limits.note('streamWatchers')
+      return watches.validateCapacity(user)?.message
+    limits.recordHit('streamWatchers')
     return new KvError('TOO_MANY_REQUESTS').message
   }
 
@@ -290,8 +291,8 @@ class WatchStream {
   }
 }
 
-function permitOf({ key, rangeEnd }: Create, authorizer: KvAuthorizer, { headers }: Stream): Permit {
-  return new Permit({
+function permitOf({ key, rangeEnd }: Create, authorizer: KvAuthorizer, { headers }: Stream): AccessPermit {
+  return new AccessPermit({
     authorizer,
     headers,
     isOpen: () => authorizer.isOpenTo(headers),

@@ -7,13 +7,17 @@
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { JsonError, JsonParser } from '../../../base/json/json-parser.ts'
-import { callerOf } from '../../../base/rpc.ts'
-import { KvError, Status } from '../../../kv/errors.ts'
-import { messageFromJson, messageToJson } from '../../../protocol/protobuf/json-message.ts'
+import { rpcCallerOf } from '../../../base/rpc.ts'
+import { KvError, KvStatus } from '../../../kv/errors.ts'
+import { protobufFromJson, protobufToJson } from '../../../protocol/protobuf/json-message.ts'
 import type { ProtobufFields } from '../../../protocol/protobuf/protobuf-message.ts'
-import { type AnyMessage, StreamedMessage, streamJson } from '../../../protocol/protobuf/streamed-message.ts'
+import {
+  type StreamableMessage,
+  StreamedMessage,
+  streamJson,
+} from '../../../protocol/protobuf/streamed-message.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../grpc/method.ts'
-import { failureOf, httpStatusOf, json } from './responses.ts'
+import { httpStatusOf, kvFailureOf, kvJsonResponse } from './responses.ts'
 
 type Streaming = Extract<EtcdMethod, { readonly stream: unknown }>
 
@@ -100,15 +104,15 @@ export const GATEWAY_ROUTES: ReadonlyMap<string, { readonly service: string; rea
 export type OpenServices = () => Promise<Readonly<Record<string, EtcdMethods>>>
 
 /** Answers a request whose path begins with `/v3/`. */
-export async function answerGateway(
+export async function serveGateway(
   path: string,
   request: HttpRequest<Buffer>,
   open: OpenServices,
 ): Promise<HttpResponse> {
   const route = GATEWAY_ROUTES.get(path)
-  if (!route) return json(404, { code: Status.NOT_FOUND, message: 'Not Found' })
+  if (!route) return kvJsonResponse(404, { code: KvStatus.NOT_FOUND, message: 'Not Found' })
   if (request.method !== 'POST')
-    return json(501, { code: Status.UNIMPLEMENTED, message: 'Method Not Allowed' })
+    return kvJsonResponse(501, { code: KvStatus.UNIMPLEMENTED, message: 'Method Not Allowed' })
   try {
     const hasManyAnswers = streams.has(route.name)
     if (hasManyAnswers && request.body.length > STREAM_BODY_BYTES_MAX) throw new KvError('REQUEST_TOO_LARGE')
@@ -116,14 +120,14 @@ export async function answerGateway(
     const method = (await open())[route.service]?.[route.name]
     if (!method) {
       const message = `unknown method ${route.name} for service ${route.service}`
-      return json(501, { code: Status.UNIMPLEMENTED, message })
+      return kvJsonResponse(501, { code: KvStatus.UNIMPLEMENTED, message })
     }
     if ('stream' in method) return await answerStream(method, text, request, hasManyAnswers)
     const response = await callWith(text, method, request)
     return answerWith(method.response, response, request.signal)
   } catch (error) {
-    const failure = failureOf(error)
-    return json(httpStatusOf(failure.code), failure)
+    const failure = kvFailureOf(error)
+    return kvJsonResponse(httpStatusOf(failure.code), failure)
   }
 }
 
@@ -132,10 +136,10 @@ export async function answerGateway(
  * the memory of its text. So this one does neither, and nor does `nextMessage`.
  */
 function callWith(text: string, method: Exclude<EtcdMethod, Streaming>, request: HttpRequest<Buffer>) {
-  const message = nextMessage(parserOf(text), method.request) ?? messageFromJson(method.request, new Map())
+  const message = nextMessage(parserOf(text), method.request) ?? protobufFromJson(method.request, new Map())
   return 'wait' in method
     ? method.wait(message, request.signal, request.header)
-    : method.unary(message, request.header, callerOf(request))
+    : method.unary(message, request.header, rpcCallerOf(request))
 }
 
 /** No message has twenty fields, and one huge object is the slowest input for the parser. */
@@ -145,15 +149,15 @@ function parserOf(text: string): JsonParser {
 
 function nextMessage(parser: JsonParser, fields: ProtobufFields) {
   const value = parser.next()
-  return value === undefined ? undefined : messageFromJson(fields, value)
+  return value === undefined ? undefined : protobufFromJson(fields, value)
 }
 
 function answerWith(
   fields: ProtobufFields,
-  response: AnyMessage<ProtobufFields>,
+  response: StreamableMessage<ProtobufFields>,
   gone: AbortSignal,
 ): HttpResponse {
-  if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
+  if (!(response instanceof StreamedMessage)) return kvJsonResponse(200, protobufToJson(fields, response))
   // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
   onAbort(gone, () => response.release())
@@ -201,7 +205,7 @@ async function answerStream(
   return answerWith(method.response, answer, signal)
 }
 
-function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
+function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof protobufFromJson>> {
   const parser = parserOf(text)
   for (let message = nextMessage(parser, request); message; message = nextMessage(parser, request))
     yield message
@@ -222,7 +226,7 @@ async function answerInLines(
     started.resolve()
     const write = await writer.promise
     if (!(response instanceof StreamedMessage))
-      return write(`${JSON.stringify({ result: messageToJson(method.response, response) })}\n`)
+      return write(`${JSON.stringify({ result: protobufToJson(method.response, response) })}\n`)
     await write('{"result":')
     await writeStreamed(method.response, response, write)
     await write('}\n')
@@ -230,15 +234,15 @@ async function answerInLines(
   try {
     await Promise.race([started.promise, served])
   } catch (error) {
-    const failure = failureOf(error)
-    return json(httpStatusOf(failure.code), { error: failure })
+    const failure = kvFailureOf(error)
+    return kvJsonResponse(httpStatusOf(failure.code), { error: failure })
   }
   return {
     status: 200,
     headers: JSON_TYPE,
     body: async write => {
       writer.resolve(write)
-      await served.catch(error => write(`${JSON.stringify({ error: failureOf(error) })}\n`))
+      await served.catch(error => write(`${JSON.stringify({ error: kvFailureOf(error) })}\n`))
     },
   }
 }

@@ -1,16 +1,16 @@
 /** Answers `/health`, `/livez`, `/readyz` and `/version`, as etcd does. */
 import type { HttpResponse } from '../../../base/http/http.ts'
 import { AlarmType, nameOfAlarm } from '../../../kv/machine/alarms.ts'
+import type { KvServingNode, NodeReadiness } from '../grpc/kv-serving-node.ts'
 import { ETCD_VERSION } from '../grpc/maintenance-service.ts'
-import type { NodeReadiness, StoreNode } from '../grpc/store-node.ts'
-import { json, text } from './responses.ts'
+import { kvJsonResponse, kvTextResponse } from './responses.ts'
 
 const NO_LEADER = 'RAFT NO LEADER'
 /** The key that is read. It need not exist. */
 const KEY = Buffer.of(0)
 
 export interface HealthSources {
-  readonly open: () => Promise<{ readonly node: StoreNode }>
+  readonly open: () => Promise<{ readonly node: KvServingNode }>
   readonly isUsed: () => boolean
   readonly hasController: () => boolean
   readonly readiness: Pick<NodeReadiness, 'reason'>
@@ -22,18 +22,18 @@ export interface HealthSources {
  * replica. `?exclude=NOSPACE` ignores an alarm. A store that nobody has used yet is healthy if the cluster
  * could create it.
  */
-export async function answerHealth(query: URLSearchParams, sources: HealthSources): Promise<HttpResponse> {
+export async function serveHealth(query: URLSearchParams, sources: HealthSources): Promise<HttpResponse> {
   const serializable = query.get('serializable') === 'true'
   const findFault = async () => {
     const alarm = await findAlarm(sources, name => !query.getAll('exclude').includes(name))
-    return alarm ? `ALARM ${alarm}` : findProblem(sources, serializable)
+    return alarm ? `ALARM ${alarm}` : validateHealth(sources, serializable)
   }
   const reason = (serializable ? undefined : sources.readiness.reason) ?? (await findFault())
   const body = JSON.stringify({ health: String(reason === undefined), reason: reason ?? '' })
-  return reason === undefined ? text(200, body) : text(503, `${body}\n`)
+  return reason === undefined ? kvTextResponse(200, body) : kvTextResponse(503, `${body}\n`)
 }
 
-async function findProblem(
+async function validateHealth(
   { open, isUsed, hasController }: HealthSources,
   serializable: boolean,
 ): Promise<string | undefined> {
@@ -63,7 +63,7 @@ async function findAlarm(
 }
 
 type Check = (sources: HealthSources) => Promise<string | undefined>
-const isReadable: Check = sources => findProblem(sources, true)
+const isReadable: Check = sources => validateHealth(sources, true)
 const isIntact: Check = async sources => {
   const alarm = await findAlarm(sources, name => name === nameOfAlarm(AlarmType.CORRUPT))
   return alarm && `alarm activated: ${alarm}`
@@ -75,7 +75,7 @@ const probes: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   readyz: {
     data_corruption: isIntact,
     serializable_read: isReadable,
-    linearizable_read: sources => findProblem(sources, false),
+    linearizable_read: sources => validateHealth(sources, false),
     // A broker is a learner while the others fill it.
     non_learner: async ({ readiness }) => readiness.reason,
   },
@@ -85,7 +85,7 @@ const probes: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
  * Answers a probe such as `/readyz`, or one of its checks such as `/readyz/linearizable_read`. Returns
  * undefined if there is no such path.
  */
-export async function answerProbe(
+export async function serveProbe(
   path: string,
   query: URLSearchParams,
   sources: HealthSources,
@@ -102,10 +102,10 @@ export async function answerProbe(
     lines.push(problem === undefined ? `[+]${check} ok\n` : `[-]${check} failed: ${problem}\n`)
     isFine &&= problem === undefined
   }
-  if (!isFine) return text(503, `${lines.join('')}\n`)
-  return text(200, `${query.has('verbose') ? lines.join('') : ''}ok\n`)
+  if (!isFine) return kvTextResponse(503, `${lines.join('')}\n`)
+  return kvTextResponse(200, `${query.has('verbose') ? lines.join('') : ''}ok\n`)
 }
 
-export function answerVersion(): HttpResponse {
-  return json(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION })
+export function serveVersion(): HttpResponse {
+  return kvJsonResponse(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION })
 }

@@ -8,7 +8,7 @@
 
 import type { Clock } from '../../../base/clock.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../../base/http/http.ts'
-import { callerOf } from '../../../base/rpc.ts'
+import { rpcCallerOf } from '../../../base/rpc.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   Compare,
@@ -21,15 +21,15 @@ import {
 } from '../../../kv/messages.ts'
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import type { InteractiveTransaction } from '../../../kv/server/interactive-transaction.ts'
-import { endOfPrefix, type Item, readItems } from '../../../kv/server/items.ts'
+import { endOfPrefix, type KvItem, readItems } from '../../../kv/server/items.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { AuditLog } from '../../../security/audit-log.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import type { Routes } from '../../router.ts'
 import { checkPut } from '../grpc/authorize.ts'
-import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
-import { json, RequestError } from './responses.ts'
+import { leaseOfHex, readConsistencyOf, sessionOf } from '../grpc/call-options.ts'
+import { kvJsonResponse, RequestError } from './responses.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
 
@@ -87,26 +87,26 @@ async function get(key: Buffer, { request, query, store, transaction }: KeyReque
           freshnessOf(request, query),
         )
       ).items[0]
-  if (!found) return json(404, { message: 'there is no such key' })
+  if (!found) return kvJsonResponse(404, { message: 'there is no such key' })
   const isKnown = found.revision !== undefined && request.header('if-none-match') === etagOf(found)
   return isKnown ? { status: 304, headers: headersOf(found) } : show(found)
 }
 
 /** A client chooses with `?serializable=true`, as in etcd, or with headers. */
 const freshnessOf = ({ header }: HttpRequest<Buffer>, query: URLSearchParams) =>
-  readingOf(header, query.get('serializable') === 'true')
+  readConsistencyOf(header, query.get('serializable') === 'true')
 
-function show(item: Item): HttpResponse {
+function show(item: KvItem): HttpResponse {
   const headers = { 'content-type': 'application/octet-stream', ...headersOf(item) }
   return { status: 200, headers, body: item.value }
 }
 
-function headersOf(item: Item): Record<string, string> {
+function headersOf(item: KvItem): Record<string, string> {
   const etag = etagOf(item)
   return etag === undefined ? {} : { etag }
 }
 
-const etagOf = ({ revision }: Pick<Item, 'revision'>) =>
+const etagOf = ({ revision }: Pick<KvItem, 'revision'>) =>
   revision === undefined ? undefined : `"${revision}"`
 
 /** Answers with the first change of a key after the revision in `?wait=`. */
@@ -133,7 +133,9 @@ async function wait(
       if (!authorizer.isOpenTo(request.header)) (await authorizer.rightsOf(request.header)).requireRead(key)
       const { kv } = events[0]!
       const item = { key, value: kv.value, revision: kv.modRevision }
-      return kv.version > 0 ? show(item) : json(404, { message: 'the key was deleted' }, headersOf(item))
+      return kv.version > 0
+        ? show(item)
+        : kvJsonResponse(404, { message: 'the key was deleted' }, headersOf(item))
     }
     return { status: 304 }
   } finally {
@@ -157,11 +159,11 @@ async function list({ request, query, store, rights, transaction }: KeyRequest):
         { ...range, limit, revision: numberOf(query, 'revision') ?? 0 },
         freshnessOf(request, query),
       )
-  return json(200, { revision, more, keys: items.map(describe) })
+  return kvJsonResponse(200, { revision, more, keys: items.map(describe) })
 }
 
 /** Returns a key for JSON. Bytes that are not text are base64, under another name. */
-function describe({ key, value, revision }: Item) {
+function describe({ key, value, revision }: KvItem) {
   return { ...textOrBytes('key', key), ...textOrBytes('value', value), revision }
 }
 
@@ -188,7 +190,7 @@ async function put(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
 async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
   const { request, rights, audit, transaction } = one
   const report = (detail?: string): HttpResponse => {
-    audit.note(
+    audit.record(
       { user: rights.user, host: request.clientHost },
       { action: 'DeleteKey', target: `${key}`, detail },
     )
@@ -203,7 +205,7 @@ async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
   const change = { deleteRange: completeMessage(DeleteRangeRequest, { key }) }
   const { refusal, response } = await changeIf(key, change, one)
   if (refusal) return refusal
-  return response?.deleteRange?.deleted ? report() : json(404, { message: 'there is no such key' })
+  return response?.deleteRange?.deleted ? report() : kvJsonResponse(404, { message: 'there is no such key' })
 }
 
 /** Carries out a change if the key is as the client expects. Both are one command. */
@@ -224,7 +226,7 @@ async function changeIf(
       ],
     },
     await sessionOf(request.header, authorizer),
-    { caller: callerOf(request), owner: rights.keyOwner },
+    { caller: rpcCallerOf(request), owner: rights.keyOwner },
   )
   const response = responses?.[0]
   const revision = header?.revision
@@ -232,7 +234,7 @@ async function changeIf(
   const now = response?.range?.kvs?.[0]?.modRevision
   const headers = now === undefined ? undefined : { etag: `"${now}"` }
   const message = request.header('if-none-match') ? 'the key exists' : 'the key has another revision'
-  return { refusal: json(412, { message }, headers) }
+  return { refusal: kvJsonResponse(412, { message }, headers) }
 }
 
 function conditionsOf(key: Buffer, { header }: HttpRequest<Buffer>): Compare[] {

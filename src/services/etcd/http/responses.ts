@@ -1,15 +1,15 @@
 /** Makes answers with JSON, and turns errors into them. */
 import type { HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
-import { Status } from '../../../kv/errors.ts'
+import { KvStatus } from '../../../kv/errors.ts'
 
-export interface Failure {
+export interface KvHttpFailure {
   /** Status code of gRPC. */
   readonly code: number
   readonly message: string
 }
 
-export function json(
+export function kvJsonResponse(
   status: number,
   value: unknown,
   headers: Readonly<Record<string, string>> = {},
@@ -17,7 +17,7 @@ export function json(
   return { status, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(value) }
 }
 
-export function text(
+export function kvTextResponse(
   status: number,
   body: string,
   headers: Readonly<Record<string, string>> = {},
@@ -31,27 +31,27 @@ export class RequestError extends Error {
   /** Status code of gRPC. */
   readonly code: number
 
-  constructor(message: string, code: number = Status.INVALID_ARGUMENT) {
+  constructor(message: string, code: number = KvStatus.INVALID_ARGUMENT) {
     super(message)
     this.code = code
   }
 }
 
-export function failureOf(error: unknown): Failure {
+export function kvFailureOf(error: unknown): KvHttpFailure {
   const { message, code } = error as { readonly message: string; readonly code?: unknown }
-  if (error instanceof JsonError) return { code: Status.INVALID_ARGUMENT, message }
-  return { code: typeof code === 'number' ? code : Status.INTERNAL, message }
+  if (error instanceof JsonError) return { code: KvStatus.INVALID_ARGUMENT, message }
+  return { code: typeof code === 'number' ? code : KvStatus.INTERNAL, message }
 }
 
 const httpStatuses: Readonly<Record<number, number>> = {
-  [Status.INVALID_ARGUMENT]: 400,
-  [Status.DEADLINE_EXCEEDED]: 504,
-  [Status.NOT_FOUND]: 404,
-  [Status.RESOURCE_EXHAUSTED]: 429,
-  [Status.FAILED_PRECONDITION]: 400,
-  [Status.OUT_OF_RANGE]: 400,
-  [Status.UNIMPLEMENTED]: 501,
-  [Status.UNAVAILABLE]: 503,
+  [KvStatus.INVALID_ARGUMENT]: 400,
+  [KvStatus.DEADLINE_EXCEEDED]: 504,
+  [KvStatus.NOT_FOUND]: 404,
+  [KvStatus.RESOURCE_EXHAUSTED]: 429,
+  [KvStatus.FAILED_PRECONDITION]: 400,
+  [KvStatus.OUT_OF_RANGE]: 400,
+  [KvStatus.UNIMPLEMENTED]: 501,
+  [KvStatus.UNAVAILABLE]: 503,
   // Codes that the store itself does not use: cancelled, already exists, permission denied, aborted and
   // unauthenticated.
   1: 499,

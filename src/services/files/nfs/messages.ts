@@ -2,7 +2,7 @@
  * The messages of RPC (RFC 5531), and of NFS and MOUNT in version 3 (RFC 1813). The position of a procedure
  * in its table is its number.
  */
-import { type Time, TRANSFER_BYTES_MAX } from '../state/model.ts'
+import { type FileTime, TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
   array,
   bool,
@@ -25,7 +25,7 @@ import {
 export const LAST_FRAGMENT = 2 ** 31
 
 const auth = struct({ flavor: uint32, body: opaque(400) })
-export const Flavor = { NONE: 0, SYS: 1 } as const
+export const AuthFlavor = { NONE: 0, SYS: 1 } as const
 export const authSys = struct({
   stamp: uint32,
   machine: string(255),
@@ -86,16 +86,16 @@ const STATUS = {
   TOOSMALL: 10_005,
   BADTYPE: 10_007,
 } as const
-export type Status = keyof typeof STATUS
+export type NfsStatus = keyof typeof STATUS
 
 /** Describes a result or an error. An error has `absent` optional attributes, all of which are left out. */
-function orError<Value extends object>(type: Xdr<Value>, absent: number): Xdr<Value | Status> {
+function orError<Value extends object>(type: Xdr<Value>, absent: number): Xdr<Value | NfsStatus> {
   return {
     read(reader) {
       const status = reader.word()
       if (status === 0) return type.read(reader)
       for (let left = absent; left > 0; left--) reader.word(0)
-      return (Object.keys(STATUS) as Status[]).find(name => STATUS[name] === status)!
+      return (Object.keys(STATUS) as NfsStatus[]).find(name => STATUS[name] === status)!
     },
     write(writer, value) {
       writer.word(typeof value === 'string' ? STATUS[value] : 0)
@@ -132,7 +132,7 @@ const after = optional(attributes)
 /** The data for weak cache consistency: it tells a client whether its own call was the only change. */
 const wcc = struct({ before: optional(struct({ size: uint64, mtime: time, ctime: time })), after })
 
-const newTime: Xdr<Time | 'now' | undefined> = {
+const newTime: Xdr<FileTime | 'now' | undefined> = {
   read(reader) {
     const how = reader.word(2)
     return how === 2 ? time.read(reader) : how === 1 ? 'now' : undefined

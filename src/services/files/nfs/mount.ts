@@ -3,35 +3,39 @@
  * each later call is checked too. So no broker keeps a list of mounts.
  */
 import { forEachConcurrently } from '../../../base/semaphore.ts'
-import { isName } from '../../exports/names.ts'
-import { hold } from '../../exports/wait-for-leader.ts'
-import { FileType, NOBODY, ROOT } from '../state/model.ts'
-import { Flavor, type MOUNT } from './messages.ts'
-import type { Call, Handlers } from './rpc.ts'
-import { type FileSystems, Target } from './target.ts'
+import { isExportName } from '../../exports/names.ts'
+import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
+import { FileType, NOBODY_ID, ROOT_INODE } from '../state/model.ts'
+import { AuthFlavor, type MOUNT } from './messages.ts'
+import type { OncRpcCall, OncRpcHandlers } from './rpc.ts'
+import { type FileSystems, NfsTarget } from './target.ts'
 
 const EXPORT_QUERIES = 16
 
-export function mountProcedures({ logs, clock }: FileSystems): Handlers<typeof MOUNT.procedures, Call> {
+export function mountProcedures({
+  logs,
+  clock,
+}: FileSystems): OncRpcHandlers<typeof MOUNT.procedures, OncRpcCall> {
   return {
     NULL: async () => ({}),
     async MNT({ path }, call) {
       const [name = '', ...folders] = path.split('/').filter(part => part !== '')
-      const log = isName(name) && (await hold(clock, call.client.signal, () => logs.find(name)))
+      const log =
+        isExportName(name) && (await retryUntilLeader(clock, call.client.signal, () => logs.find(name)))
       if (!log) return 'NOENT'
-      const root = new Target(log, ROOT, call, clock)
-      let { attributes } = await root.read('getAttributes', { inode: ROOT })
+      const root = new NfsTarget(log, ROOT_INODE, call, clock)
+      let { attributes } = await root.read('getAttributes', { inode: ROOT_INODE })
       for (const folder of folders)
         attributes = (await root.read('lookup', { directory: attributes.inode, name: folder })).attributes
       if (attributes.type !== FileType.DIRECTORY) return 'NOTDIR'
-      return { handle: root.handleOf(attributes.inode), flavors: [Flavor.SYS, Flavor.NONE] }
+      return { handle: root.handleOf(attributes.inode), flavors: [AuthFlavor.SYS, AuthFlavor.NONE] }
     },
     DUMP: async () => [],
     UMNT: async () => ({}),
     UMNTALL: async () => ({}),
     // libnfs asks this during each mount. So it leaves out a file system without a leader, and does not wait.
     async EXPORT(_, { address, client }) {
-      const root = { inode: ROOT, caller: { uid: NOBODY, gid: NOBODY, groups: [], address } }
+      const root = { inode: ROOT_INODE, caller: { uid: NOBODY_ID, gid: NOBODY_ID, groups: [], address } }
       const names: string[] = []
       await forEachConcurrently(EXPORT_QUERIES, await logs.list(false).catch(() => []), async log => {
         client.signal.throwIfAborted()

@@ -6,22 +6,22 @@
  * verifier never changes.
  */
 import {
-  BLOCK_BYTES,
+  FILE_BLOCK_BYTES,
   FILE_BYTES_MAX,
   FileType,
   LINKS_MAX,
   NAME_BYTES_MAX,
   TRANSFER_BYTES_MAX,
 } from '../state/model.ts'
-import type { Creation } from '../state/names.ts'
+import type { FileCreation } from '../state/names.ts'
 import type { NFS } from './messages.ts'
-import type { Handlers } from './rpc.ts'
-import { HANDLE_BYTES, refuse, type Target } from './target.ts'
+import type { OncRpcHandlers } from './rpc.ts'
+import { failNfs, HANDLE_BYTES, type NfsTarget } from './target.ts'
 import { padded } from './xdr.ts'
 
 /** It serves for writes and for cookies, which both stay valid for ever. */
 const verifier = Buffer.alloc(8)
-const TRANSFER = { max: TRANSFER_BYTES_MAX, preferred: TRANSFER_BYTES_MAX, multiple: BLOCK_BYTES }
+const TRANSFER = { max: TRANSFER_BYTES_MAX, preferred: TRANSFER_BYTES_MAX, multiple: FILE_BLOCK_BYTES }
 /** Hard links, symbolic links, one PATHCONF for all files, and times that a client can set. */
 const PROPERTIES = 0x1b
 /** The bytes of a listing without entries, of an entry without its name, and of what READDIRPLUS adds. */
@@ -29,7 +29,7 @@ const [LISTING_BYTES, ENTRY_BYTES, PLUS_BYTES] = [108, 24, 96 + HANDLE_BYTES]
 /** The number of files has no limit of its own. FSSTAT estimates it from this size of an empty one. */
 const EMPTY_FILE_BYTES = 512
 
-export const procedures: Handlers<Omit<typeof NFS.procedures, 'NULL'>, Target> = {
+export const nfsProcedures: OncRpcHandlers<Omit<typeof NFS.procedures, 'NULL'>, NfsTarget> = {
   GETATTR: (_, target) => attributesOf(target),
   async SETATTR({ changes, guard }, target) {
     const { file } = await target.write('setAttributes', { inode: target.inode, attributes: changes, guard })
@@ -126,31 +126,31 @@ export const procedures: Handlers<Omit<typeof NFS.procedures, 'NULL'>, Target> =
   COMMIT: async (_, target) => ({ file: { after: await attributesOf(target) }, verifier }),
 }
 
-async function attributesOf(target: Target) {
+async function attributesOf(target: NfsTarget) {
   return target.show((await target.read('getAttributes', { inode: target.inode })).attributes)
 }
 
-async function create(target: Target, creation: Omit<Creation, 'directory'>) {
+async function create(target: NfsTarget, creation: Omit<FileCreation, 'directory'>) {
   const { inode, file, directory } = await target.write('create', { ...creation, directory: target.inode })
   const attributes = target.showChange(file).after
   return { handle: target.handleOf(inode!), attributes, directory: target.showChange(directory) }
 }
 
-async function remove(target: Target, name: string, isDirectory: boolean) {
+async function remove(target: NfsTarget, name: string, isDirectory: boolean) {
   const { directory } = await target.write('remove', { directory: target.inode, name, isDirectory })
   return { directory: target.showChange(directory) }
 }
 
 /** Returns as many entries as fit. `dirCount` is only a hint, so it never prevents the first one. */
 async function list(
-  target: Target,
+  target: NfsTarget,
   page: { cookie: number; maxCount: number; dirCount?: number },
   withAttributes: boolean,
 ) {
   const extraBytes = withAttributes ? PLUS_BYTES : 0
   let room = Math.min(page.maxCount, TRANSFER_BYTES_MAX) - LISTING_BYTES
   let nameRoom = page.dirCount || room
-  if (room < 0) refuse('TOOSMALL')
+  if (room < 0) failNfs('TOOSMALL')
   await target.call.reserve(room)
   const limit = Math.max(1, Math.ceil(Math.min(room / (ENTRY_BYTES + extraBytes), nameRoom / ENTRY_BYTES)))
   const found = await target.read('list', {
@@ -164,7 +164,7 @@ async function list(
     const bytes = ENTRY_BYTES + padded(entry.name.length)
     room -= bytes + extraBytes
     nameRoom -= bytes
-    if (room < 0 && entries.length === 0) refuse('TOOSMALL')
+    if (room < 0 && entries.length === 0) failNfs('TOOSMALL')
     if (room < 0 || (nameRoom < 0 && entries.length > 0)) break
     entries.push(
       attributes

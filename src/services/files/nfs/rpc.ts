@@ -13,16 +13,16 @@ import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation, type TcpClient } from '../../tcp-client.ts'
 import { TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
+  AuthFlavor,
   type acceptance,
   authSys,
   callBody,
   callHead,
-  Flavor,
   LAST_FRAGMENT,
   type replyBody,
   replyHead,
 } from './messages.ts'
-import { Reader, type ValueOf, Writer, type Xdr, XdrError } from './xdr.ts'
+import { type Xdr, XdrError, XdrReader, type XdrValue, XdrWriter } from './xdr.ts'
 
 const VERSION = 3
 const CALLS_MAX = 64
@@ -35,14 +35,14 @@ const FIRST_CALL_MS = 30_000
 const HOLD_MS_MAX = 60_000
 /** SHA-256 is slow, so the arguments after these bytes count only with their CRC. */
 const HASHED_BYTES = 256
-const NO_AUTH = { flavor: Flavor.NONE, body: Buffer.alloc(0) }
+const NO_AUTH = { flavor: AuthFlavor.NONE, body: Buffer.alloc(0) }
 
-export interface Call {
+export interface OncRpcCall {
   readonly client: TcpClient
   /** The client's address, as a result of `ruleAddressOf`. */
   readonly address: string
   /** Undefined with AUTH_NONE. */
-  readonly user: ValueOf<typeof authSys> | undefined
+  readonly user: XdrValue<typeof authSys> | undefined
   /** Returns a text that is the same for a call and its repetitions, on any connection. */
   identify(): string
   /** Waits for memory for a large answer, and returns it. Call it at most once. */
@@ -51,20 +51,20 @@ export interface Call {
   requireTimely(): void
 }
 
-export type Messages = Readonly<
+export type OncRpcMessages = Readonly<
   Record<string, { readonly args: Xdr<unknown>; readonly result: Xdr<unknown> }>
 >
 
-export type Handlers<Table extends Messages, Context> = {
+export type OncRpcHandlers<Table extends OncRpcMessages, Context> = {
   readonly [Name in keyof Table]: (
-    args: ValueOf<Table[Name]['args']>,
+    args: XdrValue<Table[Name]['args']>,
     context: Context,
-  ) => Promise<ValueOf<Table[Name]['result']>>
+  ) => Promise<XdrValue<Table[Name]['result']>>
 }
 
-type Procedure = Messages[string] & { run(args: unknown, call: Call): Promise<unknown> }
+type Procedure = OncRpcMessages[string] & { run(args: unknown, call: OncRpcCall): Promise<unknown> }
 
-export interface RpcServer {
+export interface OncRpcServer {
   readonly clock: Clock
   /** The procedures of each program, by their numbers. */
   readonly programs: ReadonlyMap<number, readonly Procedure[]>
@@ -74,10 +74,10 @@ export interface RpcServer {
 }
 
 type Memory = Awaited<ReturnType<TcpClient['allocate']>>
-type Reply = { body: ValueOf<typeof replyBody>; procedure?: Procedure; result?: unknown }
+type Reply = { body: XdrValue<typeof replyBody>; procedure?: Procedure; result?: unknown }
 
 /** Rejects when the connection has closed, or with the first failure of a call. */
-export async function serveRpc(client: TcpClient, address: string, server: RpcServer): Promise<void> {
+export async function serveOncRpc(client: TcpClient, address: string, server: OncRpcServer): Promise<void> {
   const window = new RequestWindow(server.load, CALLS_MAX)
   const mark = Buffer.alloc(4)
   const silence = server.clock.after(FIRST_CALL_MS, () => client.close(), 'nfs-first-call')
@@ -130,7 +130,12 @@ function uncounted(buffer: Buffer): Memory {
   return { buffer, release() {} }
 }
 
-async function answer(record: Memory, client: TcpClient, address: string, server: RpcServer): Promise<void> {
+async function answer(
+  record: Memory,
+  client: TcpClient,
+  address: string,
+  server: OncRpcServer,
+): Promise<void> {
   const { clock } = server
   const deadline = clock.mono() + HOLD_MS_MAX
   const timer = clock.after(HOLD_MS_MAX, () => client.close(), 'nfs-call')
@@ -145,12 +150,12 @@ async function answer(record: Memory, client: TcpClient, address: string, server
     client.signal.throwIfAborted()
   }
   try {
-    const reader = new Reader(record.buffer)
+    const reader = new XdrReader(record.buffer)
     const head = attempt(() => callHead.read(reader))
     if (!head) throw new ProtocolViolation('a record is no call of RPC')
     const call = { client, address, reserve, requireTimely }
     const { body, procedure, result } = await dispatch(head, reader, server, call)
-    const writer = new Writer()
+    const writer = new XdrWriter()
     writer.word(0)
     replyHead.write(writer, { xid: head.xid, type: 'reply', body })
     procedure?.result.write(writer, result)
@@ -167,17 +172,17 @@ async function answer(record: Memory, client: TcpClient, address: string, server
 }
 
 async function dispatch(
-  { xid, rpcVersion }: ValueOf<typeof callHead>,
-  reader: Reader,
-  { programs, onOtherVersion }: RpcServer,
-  call: Omit<Call, 'user' | 'identify'>,
+  { xid, rpcVersion }: XdrValue<typeof callHead>,
+  reader: XdrReader,
+  { programs, onOtherVersion }: OncRpcServer,
+  call: Omit<OncRpcCall, 'user' | 'identify'>,
 ): Promise<Reply> {
   if (rpcVersion !== 2) return { body: { kind: 'denied', status: { kind: 'RPC_MISMATCH', low: 2, high: 2 } } }
   const body = attempt(() => callBody.read(reader))
   if (!body) throw new ProtocolViolation('the header of a call is malformed')
   const { flavor, body: credential } = body.credential
-  const user = flavor === Flavor.SYS ? attempt(() => authSys.read(new Reader(credential))) : undefined
-  if (!user && flavor !== Flavor.NONE)
+  const user = flavor === AuthFlavor.SYS ? attempt(() => authSys.read(new XdrReader(credential))) : undefined
+  if (!user && flavor !== AuthFlavor.NONE)
     return { body: { kind: 'denied', status: { kind: 'AUTH_ERROR', why: 'BADCRED' } } }
   const program = programs.get(body.program)
   if (!program) return accepted({ kind: 'PROG_UNAVAIL' })
@@ -206,7 +211,7 @@ async function dispatch(
   return { ...accepted({ kind: 'SUCCESS' }), procedure, result }
 }
 
-function accepted(status: ValueOf<typeof acceptance>): Reply {
+function accepted(status: XdrValue<typeof acceptance>): Reply {
   return { body: { kind: 'accepted', verifier: NO_AUTH, status } }
 }
 

@@ -9,7 +9,7 @@ import {
 import type { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
-import { BLOCK_BYTES, FileType } from '../state/model.ts'
+import { FILE_BLOCK_BYTES, FileType } from '../state/model.ts'
 
 const verifier = Buffer.alloc(8)
 const changes = {}
@@ -28,7 +28,7 @@ async function mounted(cluster: SimulatedCluster, shape = {}) {
 }
 
 const play = (
-  story: (scene: Awaited<ReturnType<typeof mounted>>) => Promise<void>,
+  story: (fixture: Awaited<ReturnType<typeof mounted>>) => Promise<void>,
   brokers = 1,
   shape = {},
 ) => playExports(async ({ cluster }) => story(await mounted(cluster, shape)), { brokers })
@@ -256,7 +256,7 @@ test('the handles of a deleted file system are stale, also when another has its 
 test('a write that lets a file grow waits for the sweep of its old bytes', { tags: ['system'] }, () =>
   play(async ({ nfs, root }) => {
     const handle = await nfs.create(root, 'a')
-    const offsets = Array.from({ length: 1_600 }, (_, block) => block * BLOCK_BYTES)
+    const offsets = Array.from({ length: 1_600 }, (_, block) => block * FILE_BLOCK_BYTES)
     await Promise.all(offsets.map(offset => nfs.write(handle, offset, Buffer.from('old'))))
     const offset = offsets.at(-1)!
     await Promise.all([

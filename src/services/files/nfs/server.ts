@@ -1,14 +1,14 @@
 /** Serves NFS and MOUNT on one port. It turns the failures of procedures into statuses, and counts calls. */
-import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
+import { type BlobLogs, CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ruleAddressOf } from '../../exports/rules.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { TcpClient, TcpHandler } from '../../tcp-client.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
-import { MOUNT, NFS, type Status } from './messages.ts'
+import { MOUNT, NFS, type NfsStatus } from './messages.ts'
 import { mountProcedures } from './mount.ts'
-import { procedures } from './procedures.ts'
-import { type Call, type Messages, serveRpc } from './rpc.ts'
+import { nfsProcedures } from './procedures.ts'
+import { type OncRpcCall, type OncRpcMessages, serveOncRpc } from './rpc.ts'
 import { FileSystems } from './target.ts'
 
 type Host = Pick<ServiceHost, 'audit' | 'clock' | 'logger' | 'metrics' | 'isProtected'>
@@ -30,18 +30,21 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
   const mount = mountProcedures(systems)
   /** The number of answers, by procedure and status. */
   const counts = new Map<string, number>()
-  const statusOf = (error: unknown, procedure: string): Status => {
-    if (error instanceof Refusal) return error.code as Status
+  const statusOf = (error: unknown, procedure: string): NfsStatus => {
+    if (error instanceof CommandError) return error.code as NfsStatus
     if (!(error instanceof KafkaError)) throw error
     if (error.error === 'UNKNOWN_TOPIC_ID') return 'STALE'
     const fields = { event: 'nfs-call-failed', procedure, error: String(error) }
     logger.limited('nfs-call', fields, `${procedure} of NFS has failed: ${error.message}`, 'error')
     return 'IO'
   }
-  const tableOf = (messages: Messages, run: (name: string, args: never, call: Call) => Promise<unknown>) =>
+  const tableOf = (
+    messages: OncRpcMessages,
+    run: (name: string, args: never, call: OncRpcCall) => Promise<unknown>,
+  ) =>
     Object.entries(messages).map(([name, message]) => ({
       ...message,
-      async run(args: unknown, call: Call) {
+      async run(args: unknown, call: OncRpcCall) {
         const outcome = await run(name, args as never, call).catch(error => statusOf(error, name))
         // MOUNT does not know STALE.
         const result = name === 'MNT' && outcome === 'STALE' ? 'NOENT' : outcome
@@ -54,13 +57,13 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
         return result
       },
     }))
-  const nfs = async (name: string, args: { handle: Buffer; name?: string }, call: Call) => {
+  const nfs = async (name: string, args: { handle: Buffer; name?: string }, call: OncRpcCall) => {
     if (name === 'NULL') return {}
     const target = await systems.open(args.handle, call)
-    const result = await procedures[name as keyof typeof procedures](args as never, target)
+    const result = await nfsProcedures[name as keyof typeof nfsProcedures](args as never, target)
     if (name === 'REMOVE' || name === 'RMDIR') {
       const actor = { user: call.user && `uid ${call.user.uid}`, host: call.client.host }
-      host.audit.note(actor, {
+      host.audit.record(actor, {
         action: name,
         target: target.log.name,
         detail: `${args.name} in inode ${target.inode}`,
@@ -100,7 +103,7 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
   return client => {
     connections++
     const address = ruleAddressOf(client.host, host)
-    return serveRpc(client, address, { clock, programs, bytes, load, onOtherVersion }).finally(
+    return serveOncRpc(client, address, { clock, programs, bytes, load, onOtherVersion }).finally(
       () => connections--,
     )
   }

@@ -7,14 +7,20 @@
  * - A call waits while there is no leader. Its copies run once, because they have the same `call`.
  */
 import { type Clock, pause } from '../../../base/clock.ts'
-import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
+import { type BlobLogs, CommandError } from '../../../blob-log/blob-log.ts'
 import { readUuid } from '../../../protocol/uuid.ts'
-import { hold } from '../../exports/wait-for-leader.ts'
+import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
 import type { FileSystem, FileSystemMachine } from '../state/machine.ts'
-import { type Answer, type Attributes, type Caller, type Change, NOBODY } from '../state/model.ts'
-import type { Status } from './messages.ts'
-import type { Call } from './rpc.ts'
-import { Reader, uint64 } from './xdr.ts'
+import {
+  type AttributeChange,
+  type FileAttributes,
+  type FileCaller,
+  type FileCommandResult,
+  NOBODY_ID,
+} from '../state/model.ts'
+import type { NfsStatus } from './messages.ts'
+import type { OncRpcCall } from './rpc.ts'
+import { uint64, XdrReader } from './xdr.ts'
 
 const ID_BYTES = 16
 export const HANDLE_BYTES = ID_BYTES + 8
@@ -30,13 +36,13 @@ type InputOf<Operation extends (...all: never[]) => unknown> = Omit<
 type Success<Outcome> = Extract<Outcome, { status: 'OK' }>
 
 /** Ends a call with an error. */
-export function refuse(status: Status): never {
-  throw new Refusal(status, status)
+export function failNfs(status: NfsStatus): never {
+  throw new CommandError(status, status)
 }
 
 function parseHandle(handle: Buffer): { id: string; inode: number } {
-  if (handle.length !== HANDLE_BYTES) refuse('BADHANDLE')
-  return { id: readUuid(handle, 0), inode: uint64.read(new Reader(handle.subarray(ID_BYTES))) }
+  if (handle.length !== HANDLE_BYTES) failNfs('BADHANDLE')
+  return { id: readUuid(handle, 0), inode: uint64.read(new XdrReader(handle.subarray(ID_BYTES))) }
 }
 
 /** The file systems by their ids. */
@@ -51,11 +57,11 @@ export class FileSystems {
     this.clock = clock
   }
 
-  async open(handle: Buffer, call: Call): Promise<Target> {
+  async open(handle: Buffer, call: OncRpcCall): Promise<NfsTarget> {
     const { id, inode } = parseHandle(handle)
     for (const list of this.#listings)
-      if (!this.#known.has(id)) await hold(this.clock, call.client.signal, list)
-    return new Target(this.#known.get(id) ?? refuse('STALE'), inode, call, this.clock)
+      if (!this.#known.has(id)) await retryUntilLeader(this.clock, call.client.signal, list)
+    return new NfsTarget(this.#known.get(id) ?? failNfs('STALE'), inode, call, this.clock)
   }
 
   /** Returns a function whose callers share the next listing, so that forged handles cause few of them. */
@@ -72,17 +78,19 @@ export class FileSystems {
   }
 }
 
-/** The inode for which a call is meant. The methods that reach the log throw a `Refusal` with a status. */
-export class Target {
+/**
+ * The inode for which a call is meant. The methods that reach the log throw a `CommandError` with a status.
+ */
+export class NfsTarget {
   readonly log: FileSystem
   readonly inode: number
-  readonly call: Call
+  readonly call: OncRpcCall
   readonly #clock: Clock
-  readonly #caller: Caller
+  readonly #caller: FileCaller
   readonly #id: Buffer
 
-  constructor(log: FileSystem, inode: number, call: Call, clock: Clock) {
-    const { uid = NOBODY, gid = NOBODY, gids: groups = [] } = call.user ?? {}
+  constructor(log: FileSystem, inode: number, call: OncRpcCall, clock: Clock) {
+    const { uid = NOBODY_ID, gid = NOBODY_ID, gids: groups = [] } = call.user ?? {}
     this.log = log
     this.inode = inode
     this.call = call
@@ -93,21 +101,24 @@ export class Target {
 
   async read<Name extends keyof Queries>(name: Name, input: InputOf<Queries[Name]>) {
     const result = await this.hold(() => this.log.read(name, { ...input, caller: this.#caller } as never))
-    const { status } = result as { status: Status | 'OK' }
-    return status === 'OK' ? (result as Success<Awaited<ReturnType<Queries[Name]>>>) : refuse(status)
+    const { status } = result as { status: NfsStatus | 'OK' }
+    return status === 'OK' ? (result as Success<Awaited<ReturnType<Queries[Name]>>>) : failNfs(status)
   }
 
-  async write<Name extends keyof Commands>(name: Name, input: InputOf<Commands[Name]>): Promise<Answer> {
+  async write<Name extends keyof Commands>(
+    name: Name,
+    input: InputOf<Commands[Name]>,
+  ): Promise<FileCommandResult> {
     const command = { ...input, caller: this.#caller, call: this.call.identify() }
     for (; ; await pause(this.#clock, SWEEP_PAUSE_MS, 'nfs-sweep')) {
-      const answer = (await this.hold(() => this.log.write(name, command as never))) as Answer
+      const answer = (await this.hold(() => this.log.write(name, command as never))) as FileCommandResult
       if (answer.status === 'OK') return answer
-      if (answer.status !== 'SWEEPING') refuse(answer.status)
+      if (answer.status !== 'SWEEPING') failNfs(answer.status)
     }
   }
 
   hold<Output>(attempt: () => Promise<Output>): Promise<Output> {
-    return hold(this.#clock, this.call.client.signal, () => {
+    return retryUntilLeader(this.#clock, this.call.client.signal, () => {
       this.call.requireTimely()
       return attempt()
     })
@@ -122,15 +133,15 @@ export class Target {
   /** Returns the inode of a second handle, which must be in the same file system. */
   inodeOf(handle: Buffer): number {
     const { id, inode } = parseHandle(handle)
-    return id === this.log.id ? inode : refuse('XDEV')
+    return id === this.log.id ? inode : failNfs('XDEV')
   }
 
   /** Returns attributes as a client gets them. */
-  show(attributes: Attributes) {
+  show(attributes: FileAttributes) {
     return { ...attributes, device: attributes.device ?? ([0, 0] as const), fsid: this.#id.subarray(0, 8) }
   }
 
-  showChange({ before, after }: Change) {
+  showChange({ before, after }: AttributeChange) {
     return { before, after: after && this.show(after) }
   }
 }

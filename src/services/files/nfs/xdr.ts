@@ -7,11 +7,11 @@
  */
 
 export interface Xdr<Value> {
-  read(reader: Reader): Value
-  write(writer: Writer, value: Value): void
+  read(reader: XdrReader): Value
+  write(writer: XdrWriter, value: Value): void
 }
 
-export type ValueOf<Type> = Type extends Xdr<infer Value> ? Value : never
+export type XdrValue<Type> = Type extends Xdr<infer Value> ? Value : never
 type Fields = Readonly<Record<string, Xdr<unknown>>>
 
 /** The input is not what its description says. */
@@ -24,7 +24,7 @@ const CHUNK_BYTES = 2_048
 /** Returns the size of opaque data with its padding. */
 export const padded = (bytes: number) => (bytes + 3) & ~3
 
-export class Reader {
+export class XdrReader {
   readonly bytes: Buffer
   position = 0
 
@@ -57,7 +57,7 @@ export class Reader {
   }
 }
 
-export class Writer {
+export class XdrWriter {
   readonly #parts: Buffer[] = []
   #chunk = Buffer.allocUnsafe(CHUNK_BYTES / 8)
   #used = 0
@@ -195,7 +195,7 @@ type Struct<Values> = {
 
 export function struct<Types extends Fields>(
   types: Types,
-): Xdr<Struct<{ [Key in keyof Types]: ValueOf<Types[Key]> }>> {
+): Xdr<Struct<{ [Key in keyof Types]: XdrValue<Types[Key]> }>> {
   const fields = Object.entries(types)
   return {
     read(reader) {
@@ -215,7 +215,7 @@ export const nothing = struct({})
 export function union<Arms extends Readonly<Record<string, Xdr<object>>>>(
   arms: Arms,
   first = 0,
-): Xdr<{ [Kind in keyof Arms]: { kind: Kind } & ValueOf<Arms[Kind]> }[keyof Arms]> {
+): Xdr<{ [Kind in keyof Arms]: { kind: Kind } & XdrValue<Arms[Kind]> }[keyof Arms]> {
   const kinds = enumeration(Object.keys(arms), first)
   return {
     read(reader) {

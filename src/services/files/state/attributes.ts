@@ -1,30 +1,30 @@
 /** Reads and sets the attributes of inodes. */
-import type { View } from '../../../blob-log/blob-log.ts'
+import type { BlobView } from '../../../blob-log/blob-log.ts'
 import { resize } from './blocks.ts'
-import { type Call, touch } from './inodes.ts'
-import { FileType, fail, type NewAttributes, type Time } from './model.ts'
+import { type FileCall, touch } from './inodes.ts'
+import { type FileTime, FileType, fail, type NewFileAttributes } from './model.ts'
 import { accessOf, allowedMode, dropPrivileges, isDirectory, requireSettable } from './permissions.ts'
-import { attributesOf, type Inode, readUsage } from './records.ts'
+import { fileAttributesOf, type Inode, readUsage } from './records.ts'
 
 type Target = { readonly inode: number }
 
-export async function stat({ inodes }: Call<View>, { inode }: Target) {
-  return { attributes: attributesOf(await inodes.require(inode)) }
+export async function stat({ inodes }: FileCall<BlobView>, { inode }: Target) {
+  return { attributes: fileAttributesOf(await inodes.require(inode)) }
 }
 
 /** Returns all bits of ACCESS that the caller has. */
-export async function access({ inodes, user, isReadOnly }: Call<View>, input: Target) {
+export async function access({ inodes, user, isReadOnly }: FileCall<BlobView>, input: Target) {
   const inode = await inodes.require(input.inode)
-  return { attributes: attributesOf(inode), access: accessOf(user, inode, isReadOnly) }
+  return { attributes: fileAttributesOf(inode), access: accessOf(user, inode, isReadOnly) }
 }
 
-export async function readLink({ inodes }: Call<View>, input: Target) {
+export async function readLink({ inodes }: FileCall<BlobView>, input: Target) {
   const link = await inodes.require(input.inode)
   if (link.type !== FileType.SYMLINK) fail('INVAL')
-  return { attributes: attributesOf(link), target: link.detail as string }
+  return { attributes: fileAttributesOf(link), target: link.detail as string }
 }
 
-export async function statFileSystem(call: Call<View>, input: Target) {
+export async function statFileSystem(call: FileCall<BlobView>, input: Target) {
   return {
     ...(await stat(call, input)),
     ...(await readUsage(call.view)),
@@ -34,8 +34,8 @@ export async function statFileSystem(call: Call<View>, input: Target) {
 
 /** With a `guard`, the call fails unless that is the inode's `ctime`. */
 export async function setAttributes(
-  call: Call,
-  { attributes, guard, ...input }: Target & { attributes: NewAttributes; guard?: Time | undefined },
+  call: FileCall,
+  { attributes, guard, ...input }: Target & { attributes: NewFileAttributes; guard?: FileTime | undefined },
 ): Promise<void> {
   const { user } = call
   const { mode, uid, gid, size, atime, mtime } = attributes
@@ -55,7 +55,7 @@ export async function setAttributes(
 }
 
 /** Sets the times that a client has named. "Now" is the inode's `ctime`. */
-export function setTimes(inode: Inode, times: NewAttributes): void {
+export function setTimes(inode: Inode, times: NewFileAttributes): void {
   for (const name of ['atime', 'mtime'] as const) {
     const time = times[name]
     if (time && time !== 'now' && time[1] > 999_999_999) fail('INVAL')

@@ -5,13 +5,13 @@
  * - A blob has bytes after the end of its file only while it has a sweep. The file does not grow until then.
  * - No command visits more than some hundred blocks, whatever the size of the file.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { letterRange, putJson, readJson } from '../../../blob-log/records.ts'
 import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
-import { type Call, Inodes, modify, requireSpace } from './inodes.ts'
-import { BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
-import { dropPrivileges, READ, requireOpen, WRITE } from './permissions.ts'
-import { attributesOf, type Inode, keyOf, NUMBER_MAX, numberOf, usedBytesOf } from './records.ts'
+import { type FileCall, Inodes, modify, requireSpace } from './inodes.ts'
+import { FILE_BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
+import { dropPrivileges, READ, requireFileAccess, WRITE } from './permissions.ts'
+import { fileAttributesOf, fileKeyOf, type Inode, lastNumberOf, NUMBER_MAX, usedBytesOf } from './records.ts'
 
 /** A call frees this many blocks by their numbers. More need a scan, which could wait for the index. */
 const DIRECT_BLOCKS_MAX = 64
@@ -21,42 +21,42 @@ const SWEEP_BLOCKS = 512
 type Sweep = Record<'inode' | 'next', number>
 
 export async function read(
-  call: Call<View>,
+  call: FileCall<BlobView>,
   input: Record<'inode' | 'offset' | 'length', number> & { into?: Buffer | undefined },
 ) {
   const { offset } = input
   const file = await call.inodes.require(input.inode)
-  requireOpen(call.user, file, READ)
+  requireFileAccess(call.user, file, READ)
   const length = Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset))
   const data = input.into?.subarray(0, length) ?? Buffer.allocUnsafe(length)
-  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
+  const [first, end] = blocksOf(offset, data.length, FILE_BLOCK_BYTES)
   const blocks: StoredBlock[] = []
   for (let block = first; block < end; block++)
-    blocks.push({ key: keyOf('d', file.reference, block), offset: block * BLOCK_BYTES })
+    blocks.push({ key: fileKeyOf('d', file.reference, block), offset: block * FILE_BLOCK_BYTES })
   await readBlocks(call.view, blocks, offset, data)
-  return { attributes: attributesOf(file), isEnd: offset + data.length >= file.size, data }
+  return { attributes: fileAttributesOf(file), isEnd: offset + data.length >= file.size, data }
 }
 
 /** Writes all of `data`, or nothing. */
 export async function write(
-  call: Call,
+  call: FileCall,
   input: { inode: number; offset: number; data: Buffer },
 ): Promise<void> {
   const { view } = call
   const { offset, data } = input
   const file = await call.inodes.require(input.inode)
-  requireOpen(call.user, file, WRITE)
+  requireFileAccess(call.user, file, WRITE)
   if (data.length > TRANSFER_BYTES_MAX) fail('INVAL')
   if (data.length === 0) return
   await prepareSize(call, file, offset + data.length)
   const usedBytes = usedBytesOf(file)
-  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
+  const [first, end] = blocksOf(offset, data.length, FILE_BLOCK_BYTES)
   for (let block = first; block < end; block++) {
-    const key = keyOf('d', file.reference, block)
-    const at = block * BLOCK_BYTES - offset
-    const oldBytes = Math.min(BLOCK_BYTES, file.size - block * BLOCK_BYTES)
+    const key = fileKeyOf('d', file.reference, block)
+    const at = block * FILE_BLOCK_BYTES - offset
+    const oldBytes = Math.min(FILE_BLOCK_BYTES, file.size - block * FILE_BLOCK_BYTES)
     const exists = oldBytes > 0 && (await view.has(key))
-    let bytes = data.subarray(Math.max(0, at), at + BLOCK_BYTES)
+    let bytes = data.subarray(Math.max(0, at), at + FILE_BLOCK_BYTES)
     if (at < 0 || (exists && bytes.length < oldBytes)) {
       const old = exists ? (await view.get(key))! : Buffer.alloc(0)
       const merged = Buffer.concat([old], Math.max(old.length, Math.max(0, -at) + bytes.length))
@@ -74,12 +74,15 @@ export async function write(
 }
 
 /** Sets the size of a file. It must be the first change of its call. */
-export async function resize(call: Call, file: Inode, size: number): Promise<void> {
+export async function resize(call: FileCall, file: Inode, size: number): Promise<void> {
   const { view } = call
   await prepareSize(call, file, size)
   if (size < file.size) {
-    await freeBlocks(view, file, Math.ceil(size / BLOCK_BYTES))
-    const [key, keptBytes] = [keyOf('d', file.reference, Math.floor(size / BLOCK_BYTES)), size % BLOCK_BYTES]
+    await freeBlocks(view, file, Math.ceil(size / FILE_BLOCK_BYTES))
+    const [key, keptBytes] = [
+      fileKeyOf('d', file.reference, Math.floor(size / FILE_BLOCK_BYTES)),
+      size % FILE_BLOCK_BYTES,
+    ]
     const last = keptBytes > 0 ? await view.get(key) : undefined
     if (last && last.length > keptBytes) view.put(key, last.subarray(0, keptBytes))
     // With another blob, the file need not wait for the sweep.
@@ -89,12 +92,12 @@ export async function resize(call: Call, file: Inode, size: number): Promise<voi
 }
 
 /** Deletes the blocks of a file from `first` on, or leaves that to a sweep. */
-export async function freeBlocks(transaction: Transaction, file: Inode, first: number): Promise<void> {
-  const end = Math.ceil(file.size / BLOCK_BYTES)
+export async function freeBlocks(transaction: BlobTransaction, file: Inode, first: number): Promise<void> {
+  const end = Math.ceil(file.size / FILE_BLOCK_BYTES)
   if (file.count > 0 && end - first > DIRECT_BLOCKS_MAX)
-    return putJson(transaction, keyOf('g', file.reference), { inode: file.number, next: first })
+    return putJson(transaction, fileKeyOf('g', file.reference), { inode: file.number, next: first })
   for (let block = first; block < end && file.count > 0; block++) {
-    const key = keyOf('d', file.reference, block)
+    const key = fileKeyOf('d', file.reference, block)
     if (!(await transaction.has(key))) continue
     transaction.delete(key)
     file.count--
@@ -102,32 +105,32 @@ export async function freeBlocks(transaction: Transaction, file: Inode, first: n
 }
 
 /** Takes one bounded step of some sweep, if there is one. */
-export async function sweep(transaction: Transaction, _: object): Promise<{ isDone: boolean }> {
-  const [first] = await transaction.scan(rangeOf('g'), 1)
+export async function sweep(transaction: BlobTransaction, _: object): Promise<{ isDone: boolean }> {
+  const [first] = await transaction.scan(letterRange('g'), 1)
   if (!first) return { isDone: true }
   const inodes = new Inodes(transaction)
-  await sweepBlob(transaction, inodes, numberOf(first.key))
+  await sweepBlob(transaction, inodes, lastNumberOf(first.key))
   await inodes.save(transaction)
   return { isDone: false }
 }
 
 /** Takes one step in the sweep of a blob. Returns whether the blob has no sweep any more. */
-async function sweepBlob(transaction: Transaction, inodes: Inodes, blob: number): Promise<boolean> {
-  const key = keyOf('g', blob)
+async function sweepBlob(transaction: BlobTransaction, inodes: Inodes, blob: number): Promise<boolean> {
+  const key = fileKeyOf('g', blob)
   const progress = await readJson<Sweep>(transaction, key)
   if (!progress) return true
-  const range = { from: keyOf('d', blob, progress.next), to: keyOf('d', blob, NUMBER_MAX) }
+  const range = { from: fileKeyOf('d', blob, progress.next), to: fileKeyOf('d', blob, NUMBER_MAX) }
   const blocks = await transaction.scan(range, SWEEP_BLOCKS)
   for (const block of blocks) transaction.delete(block.key)
   const file = await inodes.find(progress.inode)
   if (file?.reference === blob) file.count -= blocks.length
   if (blocks.length < SWEEP_BLOCKS) transaction.delete(key)
-  else putJson(transaction, key, { ...progress, next: numberOf(blocks.at(-1)!.key) + 1 })
+  else putJson(transaction, key, { ...progress, next: lastNumberOf(blocks.at(-1)!.key) + 1 })
   return blocks.length < SWEEP_BLOCKS
 }
 
 /** Fails unless a file may reach a size. The call helps with the file's sweep, and waits for no other. */
-async function prepareSize({ view, inodes }: Call, file: Inode, size: number): Promise<void> {
+async function prepareSize({ view, inodes }: FileCall, file: Inode, size: number): Promise<void> {
   if (size > FILE_BYTES_MAX) fail('FBIG')
   if (size > file.size && !(await sweepBlob(view, inodes, file.reference))) fail('SWEEPING')
 }

@@ -5,17 +5,17 @@
  * - An entry has two records, and its directory counts it. So only a listing needs a scan.
  * - A name keeps its cookie for as long as it exists. So a listing has it once, whatever else changes.
  */
-import type { View } from '../../../blob-log/blob-log.ts'
-import { parseJson, putJson, readJson } from '../../../blob-log/records.ts'
-import { type Call, DOT_COOKIES, modify } from './inodes.ts'
-import { type DirectoryEntry, fail, NAME_BYTES_MAX, type Place } from './model.ts'
-import { EXECUTE, isDirectory, may, READ, requireRights } from './permissions.ts'
-import { attributesOf, type Inode, keyOf, NUMBER_MAX, numberOf } from './records.ts'
+import type { BlobView } from '../../../blob-log/blob-log.ts'
+import { parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
+import { DOT_COOKIES, type FileCall, modify } from './inodes.ts'
+import { type DirectoryEntry, fail, NAME_BYTES_MAX, type NameInDirectory } from './model.ts'
+import { EXECUTE, hasPermission, isDirectory, READ, requirePermission } from './permissions.ts'
+import { fileAttributesOf, fileKeyOf, type Inode, lastNumberOf, NUMBER_MAX } from './records.ts'
 
 const PAGE_ENTRIES_MAX = 512
 
 /** A name in a directory, with its inode and its cookie if it exists. */
-export interface Slot {
+export interface DirectorySlot {
   readonly directory: Inode
   readonly name: string
   readonly inode?: Inode | undefined
@@ -26,7 +26,7 @@ export function isDots(name: string): boolean {
   return name === '.' || name === '..'
 }
 
-export async function findSlot(call: Call<View>, place: Place): Promise<Slot> {
+export async function findSlot(call: FileCall<BlobView>, place: NameInDirectory): Promise<DirectorySlot> {
   const { name } = place
   const directory = await requireDirectory(call, place.directory, EXECUTE)
   if (name.length > NAME_BYTES_MAX) fail('NAMETOOLONG')
@@ -43,14 +43,14 @@ export async function findSlot(call: Call<View>, place: Place): Promise<Slot> {
   }
 }
 
-export async function lookup(call: Call<View>, place: Place) {
+export async function lookup(call: FileCall<BlobView>, place: NameInDirectory) {
   const { directory, inode = fail('NOENT') } = await findSlot(call, place)
-  return { attributes: attributesOf(inode), directory: attributesOf(directory) }
+  return { attributes: fileAttributesOf(inode), directory: fileAttributesOf(directory) }
 }
 
 /** Returns up to `limit` entries after the one with a cookie. A listing begins with the cookie 0. */
 export async function list(
-  call: Call<View>,
+  call: FileCall<BlobView>,
   input: Record<'directory' | 'cookie' | 'limit', number> & { withAttributes?: boolean },
 ) {
   const directory = await requireDirectory(call, input.directory, READ)
@@ -61,23 +61,23 @@ export async function list(
     { name: '.', inode: number, cookie: 1 },
     { name: '..', inode: reference, cookie: DOT_COOKIES },
   ].slice(input.cookie)
-  const range = { from: keyOf('l', number, input.cookie + 1), to: keyOf('l', number, NUMBER_MAX) }
+  const range = { from: fileKeyOf('l', number, input.cookie + 1), to: fileKeyOf('l', number, NUMBER_MAX) }
   for (const { key, value } of directory.count > 0 ? await call.view.scan(range, limit + 1) : []) {
-    const [inode, name] = parseJson<[number, string]>(value)
-    found.push({ name, inode, cookie: numberOf(key) })
+    const [inode, name] = parseJsonValue<[number, string]>(value)
+    found.push({ name, inode, cookie: lastNumberOf(key) })
   }
   const entries = found.slice(0, limit)
-  if (input.withAttributes && may(call.user, directory, EXECUTE))
+  if (input.withAttributes && hasPermission(call.user, directory, EXECUTE))
     for (const [index, entry] of entries.entries())
-      entries[index] = { ...entry, attributes: attributesOf(await call.inodes.require(entry.inode)) }
-  return { attributes: attributesOf(directory), entries, isEnd: found.length <= limit }
+      entries[index] = { ...entry, attributes: fileAttributesOf(await call.inodes.require(entry.inode)) }
+  return { attributes: fileAttributesOf(directory), entries, isEnd: found.length <= limit }
 }
 
 /** Enters an inode under a name that is free. A slot without a cookie gets the next one. */
-export function addEntry(call: Call, slot: Slot, inode: Inode): void {
+export function addEntry(call: FileCall, slot: DirectorySlot, inode: Inode): void {
   const { directory, name, cookie = ++directory.cookie } = slot
   putJson(call.view, nameKey(directory, name), [inode.number, cookie])
-  putJson(call.view, keyOf('l', directory.number, cookie), [inode.number, name])
+  putJson(call.view, fileKeyOf('l', directory.number, cookie), [inode.number, name])
   directory.count++
   if (isDirectory(inode)) {
     directory.links++
@@ -86,21 +86,25 @@ export function addEntry(call: Call, slot: Slot, inode: Inode): void {
   modify(call, directory)
 }
 
-export function deleteEntry(call: Call, { directory, name, inode, cookie }: Slot): void {
+export function deleteEntry(call: FileCall, { directory, name, inode, cookie }: DirectorySlot): void {
   call.view.delete(nameKey(directory, name))
-  call.view.delete(keyOf('l', directory.number, cookie!))
+  call.view.delete(fileKeyOf('l', directory.number, cookie!))
   directory.count--
   if (isDirectory(inode!)) directory.links--
   modify(call, directory)
 }
 
-async function requireDirectory({ inodes, user }: Call<View>, number: number, right: number): Promise<Inode> {
+async function requireDirectory(
+  { inodes, user }: FileCall<BlobView>,
+  number: number,
+  right: number,
+): Promise<Inode> {
   const directory = await inodes.require(number)
   if (!isDirectory(directory)) fail('NOTDIR')
-  requireRights(user, directory, right)
+  requirePermission(user, directory, right)
   return directory
 }
 
 function nameKey(directory: Inode, name: string): Buffer {
-  return Buffer.concat([keyOf('n', directory.number), Buffer.from(name, 'latin1')])
+  return Buffer.concat([fileKeyOf('n', directory.number), Buffer.from(name, 'latin1')])
 }

@@ -6,15 +6,15 @@
  * - The record of the usage is the sum of all inodes, because only `save` writes either.
  * - `ctime` grows with each change, whatever the clock says.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
 import { putJson } from '../../../blob-log/records.ts'
-import { type Change, FileType, fail, type Time, type User } from './model.ts'
+import { type AttributeChange, type FileTime, FileType, fail, type PosixUser } from './model.ts'
 import {
-  attributesOf,
   decodeInode,
   encodeInode,
+  fileAttributesOf,
+  fileKeyOf,
   type Inode,
-  keyOf,
   NUMBER_MAX,
   readUsage,
   USAGE,
@@ -27,17 +27,17 @@ export const DOT_COOKIES = 2
 const DIRECTORY_BYTES = 4_096
 
 export class Inodes {
-  readonly #view: View
+  readonly #view: BlobView
   readonly #loaded = new Map<number, { inode: Inode; value?: Buffer; before?: Inode }>()
 
-  constructor(view: View) {
+  constructor(view: BlobView) {
     this.#view = view
   }
 
   async find(number: number): Promise<Inode | undefined> {
     // The number comes from a handle, which a client can forge.
     if (!this.#loaded.has(number) && number >= 0 && number <= NUMBER_MAX) {
-      const value = await this.#view.get(keyOf('i', number))
+      const value = await this.#view.get(fileKeyOf('i', number))
       const before = value && decodeInode(number, value)
       if (before) this.#loaded.set(number, { inode: { ...before }, value, before })
     }
@@ -61,19 +61,19 @@ export class Inodes {
   }
 
   /** Returns how an inode has changed. Unless the command `isSaved`, it has not. */
-  changeOf(number: number | undefined, isSaved: boolean): Change {
+  changeOf(number: number | undefined, isSaved: boolean): AttributeChange {
     const { inode, before } = this.#loaded.get(number ?? -1) ?? {}
     const after = isSaved ? inode : before
-    return { before: before && attributesOf(before), after: after && attributesOf(after) }
+    return { before: before && fileAttributesOf(before), after: after && fileAttributesOf(after) }
   }
 
   /** Writes the inodes that have changed, and the usage. */
-  async save(transaction: Transaction): Promise<void> {
+  async save(transaction: BlobTransaction): Promise<void> {
     let [bytes, inodes] = [0, 0]
     for (const [number, { inode, value, before }] of this.#loaded) {
       const encoded = inode.links > 0 ? encodeInode(inode) : undefined
-      if (!encoded) transaction.delete(keyOf('i', number))
-      else if (!value?.equals(encoded)) transaction.put(keyOf('i', number), encoded)
+      if (!encoded) transaction.delete(fileKeyOf('i', number))
+      else if (!value?.equals(encoded)) transaction.put(fileKeyOf('i', number), encoded)
       bytes += (encoded ? usedBytesOf(inode) : 0) - (before ? usedBytesOf(before) : 0)
       inodes += (encoded ? 1 : 0) - (before ? 1 : 0)
     }
@@ -84,17 +84,17 @@ export class Inodes {
 }
 
 /** One call of a client that the address list has let in. */
-export interface Call<Source extends View = Transaction> {
+export interface FileCall<Source extends BlobView = BlobTransaction> {
   readonly view: Source
   readonly inodes: Inodes
   /** The caller, after a root that is not trusted has become nobody. */
-  readonly user: User
+  readonly user: PosixUser
   readonly isReadOnly: boolean
   readonly quotaBytes: number | undefined
 }
 
 /** Notes that the attributes of an inode have changed. */
-export function touch({ view }: Call, inode: Inode): void {
+export function touch({ view }: FileCall, inode: Inode): void {
   const now = timeOf(view.nowMs)
   const [seconds, nanoseconds] = inode.ctime
   if (now[0] > seconds || (now[0] === seconds && now[1] > nanoseconds)) inode.ctime = now
@@ -102,18 +102,18 @@ export function touch({ view }: Call, inode: Inode): void {
 }
 
 /** Notes that the contents of an inode have changed. */
-export function modify(call: Call, inode: Inode): void {
+export function modify(call: FileCall, inode: Inode): void {
   touch(call, inode)
   inode.mtime = inode.ctime
 }
 
 /** Fails unless the disks have room, and the quota allows some more bytes. */
-export async function requireSpace({ view, quotaBytes }: Call, bytes: number): Promise<void> {
+export async function requireSpace({ view, quotaBytes }: FileCall, bytes: number): Promise<void> {
   if (!view.hasRoom) fail('NOSPC')
   if (bytes > 0 && quotaBytes !== undefined && (await readUsage(view)).bytes + bytes > quotaBytes)
     fail('DQUOT')
 }
 
-function timeOf(ms: number): Time {
+function timeOf(ms: number): FileTime {
   return [Math.floor(ms / 1_000), Math.floor(ms % 1_000) * 1_000_000]
 }

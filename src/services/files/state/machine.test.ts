@@ -1,34 +1,34 @@
 import { describe, expect, test } from 'vitest'
 import { MemoryFileSystem } from '../../../../test/support/fakes/memory-file-system.ts'
 import {
-  BLOCK_BYTES,
+  FILE_BLOCK_BYTES,
   FILE_BYTES_MAX,
   FileType,
   LINKS_MAX,
-  type NewAttributes,
-  NOBODY,
-  ROOT,
+  type NewFileAttributes,
+  NOBODY_ID,
+  ROOT_INODE,
 } from './model.ts'
-import type { Creation } from './names.ts'
-import { keyOf } from './records.ts'
+import type { FileCreation } from './names.ts'
+import { fileKeyOf } from './records.ts'
 
 const { create } = MemoryFileSystem
 const data = Buffer.from('data')
-const at = (name: string, directory = ROOT) => ({ directory, name })
-const to = (toName: string, toDirectory = ROOT) => ({ toDirectory, toName })
+const at = (name: string, directory = ROOT_INODE) => ({ directory, name })
+const to = (toName: string, toDirectory = ROOT_INODE) => ({ toDirectory, toName })
 const statusOf = async (call: Promise<{ status: string }>) =>
   (await call.catch(({ code }) => ({ status: code }))).status
 
 describe('the address list', () => {
   test('is checked for each call, and a refused client stores nothing', async () => {
     const files = await create()
-    const inode = await files.add(ROOT, 'a')
+    const inode = await files.add(ROOT_INODE, 'a')
     const keys = [...files.keys]
     await files.write('configure', {
       rules: [{ range: '10.0.0.0/8' }, { range: '10.0.0.1', isReadOnly: true }],
     })
     expect(await statusOf(files.send('remove', at('a')))).toBe('ROFS')
-    expect(await files.ask('access', { inode: ROOT })).toMatchObject({ access: 1 | 2 })
+    expect(await files.ask('access', { inode: ROOT_INODE })).toMatchObject({ access: 1 | 2 })
     await files.write('configure', { rules: [{ range: '10.0.0.2' }] })
     expect(await statusOf(files.send('remove', at('a')))).toBe('ACCES')
     expect(await statusOf(files.ask('getAttributes', { inode }))).toBe('ACCES')
@@ -37,16 +37,16 @@ describe('the address list', () => {
 
   test('turns root and its group into nobody, who can still use the root directory', async () => {
     const files = await create()
-    const inode = await files.add(ROOT, 'secret', { mode: 0o660 })
+    const inode = await files.add(ROOT_INODE, 'secret', { mode: 0o660 })
     await files.write('configure', { rules: [{ range: '10.0.0.1' }] })
     expect(await statusOf(files.as(0, 0, [0]).ask('read', { inode, offset: 0, length: 1 }))).toBe('ACCES')
-    const mine = await files.ask('getAttributes', { inode: await files.add(ROOT, 'mine', { uid: 0 }) })
-    expect(mine.attributes).toMatchObject({ uid: NOBODY, gid: NOBODY })
+    const mine = await files.ask('getAttributes', { inode: await files.add(ROOT_INODE, 'mine', { uid: 0 }) })
+    expect(mine.attributes).toMatchObject({ uid: NOBODY_ID, gid: NOBODY_ID })
   })
 })
 
 describe('permissions', () => {
-  test.each<[string, number, number, NewAttributes, string]>([
+  test.each<[string, number, number, NewFileAttributes, string]>([
     ['the owner truncates a file without a write bit', 1, 0o444, { size: 0 }, 'OK'],
     ['another user does not', 2, 0o444, { size: 0 }, 'ACCES'],
     ['a writer sets the times to now', 2, 0o666, { atime: 'now', mtime: 'now' }, 'OK'],
@@ -57,13 +57,13 @@ describe('permissions', () => {
     ['no file is larger than a safe integer', 1, 0o666, { size: 2 ** 53 }, 'FBIG'],
   ])('%s', async (_, uid, mode, attributes, status) => {
     const files = await create()
-    const inode = await files.as(1).add(ROOT, 'a', { mode })
+    const inode = await files.as(1).add(ROOT_INODE, 'a', { mode })
     expect(await statusOf(files.as(uid).send('setAttributes', { inode, attributes }))).toBe(status)
   })
 
   test('the owner uses a file without bits, and others read a program, but ACCESS follows the bits', async () => {
     const files = await create()
-    const inode = await files.as(1).add(ROOT, 'a', { mode: 0o001 })
+    const inode = await files.as(1).add(ROOT_INODE, 'a', { mode: 0o001 })
     expect(await statusOf(files.send('write', { inode, offset: 0, data }))).toBe('OK')
     expect(await files.ask('access', { inode })).toMatchObject({ access: 0 })
     expect(await files.as(2).ask('read', { inode, offset: 0, length: 9 })).toMatchObject({
@@ -76,8 +76,8 @@ describe('permissions', () => {
 
   test('a sticky directory keeps a name from all but the owners of the file and of the directory', async () => {
     const files = await create({ uid: 3, mode: 0o1777 })
-    for (const name of 'ab') await files.as(1).add(ROOT, name)
-    await files.as(2).add(ROOT, 'c')
+    for (const name of 'ab') await files.as(1).add(ROOT_INODE, name)
+    await files.as(2).add(ROOT_INODE, 'c')
     expect(await statusOf(files.send('remove', at('a')))).toBe('PERM')
     expect(await statusOf(files.send('rename', { ...at('c'), ...to('a') }))).toBe('PERM')
     expect(await statusOf(files.as(1).send('remove', at('a')))).toBe('OK')
@@ -86,7 +86,7 @@ describe('permissions', () => {
 
   test('a listing has no attributes for a user who may not search the directory', async () => {
     const files = await create()
-    const directory = await files.add(ROOT, 'd/', { mode: 0o744 })
+    const directory = await files.add(ROOT_INODE, 'd/', { mode: 0o744 })
     const { entries } = await files
       .as(1)
       .ask('list', { directory, cookie: 0, limit: 1, withAttributes: true })
@@ -95,7 +95,7 @@ describe('permissions', () => {
 })
 
 describe('a creation', () => {
-  test.each<[Partial<Creation>, string]>([
+  test.each<[Partial<FileCreation>, string]>([
     [{ name: '\xff'.repeat(255) }, 'OK'],
     [{ name: 'x'.repeat(256) }, 'NAMETOOLONG'],
     [{ name: '' }, 'ACCES'],
@@ -121,7 +121,7 @@ describe('a creation', () => {
       attributes: { size: 3 },
     })
     const { entries } = await files.ask('list', {
-      directory: ROOT,
+      directory: ROOT_INODE,
       cookie: 2,
       limit: 9,
       withAttributes: true,
@@ -131,7 +131,7 @@ describe('a creation', () => {
 
   test('takes a file with its own verifier, and an unchecked one changes only the size', async () => {
     const files = await create()
-    const again = (more: Partial<Creation>) =>
+    const again = (more: Partial<FileCreation>) =>
       files.send('create', { ...at('a'), type: FileType.FILE, ...more })
     const inode = (await again({ verifier: 'one' })).inode!
     expect(await again({ verifier: 'one' })).toMatchObject({ status: 'OK', inode })
@@ -146,7 +146,7 @@ describe('a creation', () => {
 test('times grow although the clock goes back, and a guard sees each change', async () => {
   const files = await create()
   files.nowMs = 5_250
-  const inode = await files.add(ROOT, 'a')
+  const inode = await files.add(ROOT_INODE, 'a')
   files.nowMs = 1_000
   const { before, after } = (await files.send('write', { inode, offset: 0, data })).file
   expect(before).toMatchObject({ size: 0, mtime: [5, 250_000_000] })
@@ -162,7 +162,7 @@ test('a late copy of a call changes nothing, also after an error, and has no old
   const files = await create()
   await files.send('remove', at('a'))
   const removeAgain = files.repeat
-  const inode = await files.add(ROOT, 'a')
+  const inode = await files.add(ROOT_INODE, 'a')
   const createAgain = files.repeat
   await files.send('write', { inode, offset: 0, data })
   const { records } = await files.count(async () => {
@@ -175,13 +175,13 @@ test('a late copy of a call changes nothing, also after an error, and has no old
 
 test('a full disk refuses new data, and everything that frees space works', async () => {
   const files = await create()
-  const inode = await files.add(ROOT, 'a')
+  const inode = await files.add(ROOT_INODE, 'a')
   await files.send('write', { inode, offset: 0, data })
   files.hasRoom = false
   const { records } = await files.count(async () => {
     expect(await statusOf(files.send('write', { inode, offset: 0, data }))).toBe('NOSPC')
     expect(await statusOf(files.send('link', { inode, ...at('b') }))).toBe('NOSPC')
-    await expect(files.add(ROOT, 'b/')).rejects.toThrow('NOSPC')
+    await expect(files.add(ROOT_INODE, 'b/')).rejects.toThrow('NOSPC')
   })
   expect(records, 'only the answers').toBe(3)
   expect(await statusOf(files.send('setAttributes', { inode, attributes: { size: 1 } }))).toBe('OK')
@@ -190,10 +190,13 @@ test('a full disk refuses new data, and everything that frees space works', asyn
 
 test('a quota refuses growth, but neither overwrites nor holes', async () => {
   const files = await create({ quotaBytes: 4 })
-  const [inode, sparse] = [await files.add(ROOT, 'a'), await files.add(ROOT, 'b', { size: 2 ** 40 })]
+  const [inode, sparse] = [
+    await files.add(ROOT_INODE, 'a'),
+    await files.add(ROOT_INODE, 'b', { size: 2 ** 40 }),
+  ]
   const write = (offset: number) => statusOf(files.send('write', { inode, offset, data }))
   expect([await write(0), await write(0), await write(1)]).toEqual(['OK', 'OK', 'DQUOT'])
-  await expect(files.add(ROOT, 'c')).rejects.toThrow('DQUOT')
+  await expect(files.add(ROOT_INODE, 'c')).rejects.toThrow('DQUOT')
   expect(await files.ask('getUsage', { inode: sparse })).toMatchObject({ bytes: 4, inodes: 3, quotaBytes: 4 })
   await expect(files.write('configure', { quotaBytes: -1 })).rejects.toThrow('the quota is -1')
   await files.write('configure', { quotaBytes: null })
@@ -202,31 +205,37 @@ test('a quota refuses growth, but neither overwrites nor holes', async () => {
 
 test('a file has a limited number of links', async () => {
   const files = await create()
-  const inode = await files.add(ROOT, 'a')
+  const inode = await files.add(ROOT_INODE, 'a')
   const fields = [FileType.FILE, 0, LINKS_MAX - 1, 0, 0, 0, [0, 0], [0, 0], [0, 0], inode, 0, 0]
-  files.set(keyOf('i', inode).toString('latin1'), Buffer.from(JSON.stringify(fields)))
+  files.set(fileKeyOf('i', inode).toString('latin1'), Buffer.from(JSON.stringify(fields)))
   expect(await statusOf(files.send('link', { inode, ...at('b') }))).toBe('OK')
   expect(await statusOf(files.send('link', { inode, ...at('c') }))).toBe('MLINK')
 })
 
 test('a listing has each name once while its entries are removed, renamed, replaced and linked', async () => {
   const files = await create()
-  const inode = await files.add(ROOT, 'a')
+  const inode = await files.add(ROOT_INODE, 'a')
   for (const name of 'bcdef') await files.send('link', { inode, ...at(name) })
-  const first = await files.ask('list', { directory: ROOT, cookie: 0, limit: 5 })
+  const first = await files.ask('list', { directory: ROOT_INODE, cookie: 0, limit: 5 })
   expect(first).toMatchObject({ entries: ['.', '..', ...'abc'].map(name => ({ name })), isEnd: false })
   await files.send('remove', at('c'))
   await files.send('rename', { ...at('a'), ...to('z') })
-  await files.add(ROOT, 'new')
+  await files.add(ROOT_INODE, 'new')
   await files.send('rename', { ...at('new'), ...to('b') })
-  const rest = await files.ask('list', { directory: ROOT, cookie: first.entries.at(-1)!.cookie, limit: 3 })
+  const rest = await files.ask('list', {
+    directory: ROOT_INODE,
+    cookie: first.entries.at(-1)!.cookie,
+    limit: 3,
+  })
   expect(rest).toMatchObject({ entries: [...'def'].map(name => ({ name })), isEnd: true })
-  expect(await statusOf(files.ask('list', { directory: ROOT, cookie: 99, limit: 1 }))).toBe('BAD_COOKIE')
+  expect(await statusOf(files.ask('list', { directory: ROOT_INODE, cookie: 99, limit: 1 }))).toBe(
+    'BAD_COOKIE',
+  )
 })
 
 test('".." follows a directory that moves, and the search for a cycle has a bound', async () => {
   const files = await create()
-  const [path, moved] = [[ROOT], await files.add(ROOT, 'moved/')]
+  const [path, moved] = [[ROOT_INODE], await files.add(ROOT_INODE, 'moved/')]
   while (path.length < 1_002) path.push(await files.add(path.at(-1)!, 'd/'))
   const move = (name: string, depth: number) =>
     statusOf(files.send('rename', { ...at(name), ...to('x', path[depth]) }))
@@ -242,7 +251,7 @@ test('".." follows a directory that moves, and the search for a cycle has a boun
 describe('a truncation', () => {
   test('cuts the last block, so that the file grows with zeros', async () => {
     const files = await create()
-    const inode = await files.add(ROOT, 'a')
+    const inode = await files.add(ROOT_INODE, 'a')
     await files.send('write', { inode, offset: 0, data })
     for (const size of [2, 4]) await files.send('setAttributes', { inode, attributes: { size } })
     expect(String((await files.ask('read', { inode, offset: 0, length: 9 })).data)).toBe('da\0\0')
@@ -250,15 +259,18 @@ describe('a truncation', () => {
 
   test('lets a file grow only after its sweep, so that no old byte returns', async () => {
     const files = await create()
-    const inode = await files.add(ROOT, 'a')
+    const inode = await files.add(ROOT_INODE, 'a')
     await files.scatter(inode, 600)
     await files.send('setAttributes', { inode, attributes: { size: 1 } })
     expect(await statusOf(files.send('write', { inode, offset: 0, data: Buffer.of(2) }))).toBe('OK')
     expect(await statusOf(files.send('setAttributes', { inode, attributes: { size: 2 ** 30 } }))).toBe(
       'SWEEPING',
     )
-    expect(await files.repeat()).toMatchObject({ status: 'OK', file: { after: { usedBytes: BLOCK_BYTES } } })
-    expect((await files.ask('read', { inode, offset: 599 * BLOCK_BYTES, length: 1 })).data).toEqual(
+    expect(await files.repeat()).toMatchObject({
+      status: 'OK',
+      file: { after: { usedBytes: FILE_BLOCK_BYTES } },
+    })
+    expect((await files.ask('read', { inode, offset: 599 * FILE_BLOCK_BYTES, length: 1 })).data).toEqual(
       Buffer.of(0),
     )
     expect(files.letters).toBe('dhiilnu')
@@ -266,7 +278,7 @@ describe('a truncation', () => {
 
   test('to zero lets the largest file grow at once, and the sweep spares the new data', async () => {
     const files = await create()
-    const inode = await files.add(ROOT, 'a')
+    const inode = await files.add(ROOT_INODE, 'a')
     const last = { inode, offset: FILE_BYTES_MAX - data.length, data }
     expect(await statusOf(files.send('write', { ...last, offset: last.offset + 1 }))).toBe('FBIG')
     await files.send('write', last)
@@ -281,16 +293,17 @@ describe('a truncation', () => {
 test('the work of a call does not grow with its directory or its file', async () => {
   const costsAt = async (size: number) => {
     const files = await create()
-    const [inode, directory] = [await files.add(ROOT, 'large'), await files.add(ROOT, 'd/')]
-    for (let index = 0; index < size; index++) await files.add(ROOT, `${index}`)
+    const [inode, directory] = [await files.add(ROOT_INODE, 'large'), await files.add(ROOT_INODE, 'd/')]
+    for (let index = 0; index < size; index++) await files.add(ROOT_INODE, `${index}`)
     await files.scatter(inode, size)
     const costs: Record<string, string> = {}
     for (const [name, call] of Object.entries({
       lookup: () => files.ask('lookup', at('7')),
-      create: () => files.add(ROOT, 'new'),
-      list: () => files.ask('list', { directory: ROOT, cookie: size / 2, limit: 10, withAttributes: true }),
+      create: () => files.add(ROOT_INODE, 'new'),
+      list: () =>
+        files.ask('list', { directory: ROOT_INODE, cookie: size / 2, limit: 10, withAttributes: true }),
       rename: () => files.send('rename', { ...at('7'), ...to('7', directory) }),
-      write: () => files.send('write', { inode, offset: 0, data: Buffer.alloc(2 * BLOCK_BYTES) }),
+      write: () => files.send('write', { inode, offset: 0, data: Buffer.alloc(2 * FILE_BLOCK_BYTES) }),
       remove: () => files.send('remove', at('large')),
     }))
       costs[name] = Object.values(await files.count(call)).join(' ')

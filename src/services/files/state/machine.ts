@@ -1,24 +1,24 @@
 /**
  * The state machine of a file system: the one list of its commands and queries. All of them are pure. Those
- * for clients return a status. Those for operators throw a `Refusal`.
+ * for clients return a status. Those for operators throw a `CommandError`.
  */
 import {
   type BlobLog,
   type BlobMachine,
-  Refusal,
-  type Transaction,
-  type View,
+  type BlobTransaction,
+  type BlobView,
+  CommandError,
 } from '../../../blob-log/blob-log.ts'
 import { hasLetter, putJson, readJson } from '../../../blob-log/records.ts'
-import { type ExportRule, toStored } from '../../exports/rules.ts'
+import { type ExportRule, toStoredRules } from '../../exports/rules.ts'
 import { access, readLink, setAttributes, stat, statFileSystem } from './attributes.ts'
 import { read, sweep, write } from './blocks.ts'
 import { command, findAnswers, forgetAnswers, query } from './calls.ts'
 import { list, lookup } from './directories.ts'
 import { Inodes } from './inodes.ts'
-import { FileType, ROOT } from './model.ts'
+import { FileType, ROOT_INODE } from './model.ts'
 import { create, link, remove, rename } from './names.ts'
-import { HEADER, type Header, readUsage } from './records.ts'
+import { FILE_SYSTEM_HEADER, type FileSystemHeader, readUsage } from './records.ts'
 
 const repeatable = {
   setAttributes: command(setAttributes),
@@ -29,7 +29,7 @@ const repeatable = {
   rename: command(rename),
   sweep,
   forgetAnswers,
-  getOffset: async ({ offset }: Transaction, _: object) => ({ offset }),
+  getOffset: async ({ offset }: BlobTransaction, _: object) => ({ offset }),
 }
 
 export const fileSystemMachine = {
@@ -67,44 +67,51 @@ type Root = Partial<Record<'uid' | 'gid' | 'mode', number | undefined>>
  * By default everybody may write in the root directory, because a squashed root could not allow that later.
  * It is not sticky, so that programs with different users can replace each other's files.
  */
-async function initialize(transaction: Transaction, input: Configuration & Root): Promise<void> {
+async function initialize(transaction: BlobTransaction, input: Configuration & Root): Promise<void> {
   const { uid = 0, gid = 0, mode = 0o777 } = input
-  if (await transaction.has(HEADER)) throw new Refusal('AlreadyExists', 'the file system exists')
+  if (await transaction.has(FILE_SYSTEM_HEADER))
+    throw new CommandError('AlreadyExists', 'the file system exists')
   requireNumber('the user id', uid, 2 ** 32 - 1)
   requireNumber('the group id', gid, 2 ** 32 - 1)
   requireNumber('the mode', mode, 0o7777)
   putHeader(transaction, input)
   const inodes = new Inodes(transaction)
-  inodes.add({ number: ROOT, type: FileType.DIRECTORY, mode, uid, gid, reference: ROOT }, transaction.nowMs)
+  inodes.add(
+    { number: ROOT_INODE, type: FileType.DIRECTORY, mode, uid, gid, reference: ROOT_INODE },
+    transaction.nowMs,
+  )
   await inodes.save(transaction)
 }
 
 /** Replaces the address list or the quota. */
-async function configure(transaction: Transaction, change: Partial<Configuration>): Promise<void> {
+async function configure(transaction: BlobTransaction, change: Partial<Configuration>): Promise<void> {
   const header = await requireHeader(transaction)
   const { rules = header.rules, quotaBytes = header.quotaBytes } = change
   putHeader(transaction, { rules, quotaBytes })
 }
 
 /** Returns what an operator sees. */
-async function describe(view: View, _: object) {
+async function describe(view: BlobView, _: object) {
   const { rules, quotaBytes } = await requireHeader(view)
   const shown = rules.map(({ prefix: _prefix, ...rule }): ExportRule => rule)
   return { ...(await readUsage(view)), quotaBytes, rules: shown }
 }
 
-async function requireHeader(view: View): Promise<Header> {
-  const header = await readJson<Header>(view, HEADER)
-  if (!header) throw new Refusal('NoSuchFileSystem', 'the creation of the file system has not finished')
+async function requireHeader(view: BlobView): Promise<FileSystemHeader> {
+  const header = await readJson<FileSystemHeader>(view, FILE_SYSTEM_HEADER)
+  if (!header) throw new CommandError('NoSuchFileSystem', 'the creation of the file system has not finished')
   return header
 }
 
-function putHeader(transaction: Transaction, { rules, quotaBytes }: Configuration): void {
+function putHeader(transaction: BlobTransaction, { rules, quotaBytes }: Configuration): void {
   requireNumber('the quota', quotaBytes ?? 0, Number.MAX_SAFE_INTEGER)
-  putJson(transaction, HEADER, { rules: toStored(rules), quotaBytes: quotaBytes ?? undefined })
+  putJson(transaction, FILE_SYSTEM_HEADER, {
+    rules: toStoredRules(rules),
+    quotaBytes: quotaBytes ?? undefined,
+  })
 }
 
 function requireNumber(name: string, value: number, max: number): void {
   if (!(Number.isInteger(value) && value >= 0 && value <= max))
-    throw new Refusal('Invalid', `${name} is ${value}, but it must be a whole number from 0 to ${max}`)
+    throw new CommandError('Invalid', `${name} is ${value}, but it must be a whole number from 0 to ${max}`)
 }

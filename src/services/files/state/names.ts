@@ -7,38 +7,45 @@
  */
 import { setAttributes, setTimes } from './attributes.ts'
 import { freeBlocks, resize } from './blocks.ts'
-import { addEntry, deleteEntry, findSlot, isDots, type Slot } from './directories.ts'
-import { type Call, requireSpace, touch } from './inodes.ts'
+import { addEntry, type DirectorySlot, deleteEntry, findSlot, isDots } from './directories.ts'
+import { type FileCall, requireSpace, touch } from './inodes.ts'
 import {
-  type Device,
+  type DeviceNumber,
   FileType,
   fail,
   LINKS_MAX,
-  type NewAttributes,
-  type Place,
-  ROOT,
+  type NameInDirectory,
+  type NewFileAttributes,
+  ROOT_INODE,
   TARGET_BYTES_MAX,
 } from './model.ts'
-import { allowedMode, isDirectory, requireRemovable, requireRights, SET_GID, WRITE } from './permissions.ts'
+import {
+  allowedMode,
+  isDirectory,
+  requirePermission,
+  requireRemovable,
+  SET_GID,
+  WRITE,
+} from './permissions.ts'
 import type { Inode } from './records.ts'
 
 /** A directory cannot move to a place with more ancestors, because the search for a cycle visits them all. */
 const DEPTH_MAX = 1_000
 
 /** The input of CREATE, MKDIR, SYMLINK and MKNOD. */
-export interface Creation extends Place {
+export interface FileCreation extends NameInDirectory {
   readonly type: FileType
-  readonly attributes?: NewAttributes | undefined
+  readonly attributes?: NewFileAttributes | undefined
   /** Whether a file that exists is taken, as for UNCHECKED. Of the attributes, it gets only the size. */
   readonly isUnchecked?: boolean | undefined
   /** The verifier of EXCLUSIVE. A file that was created with it is taken, until it is changed. */
   readonly verifier?: string | undefined
   readonly target?: string | undefined
-  readonly device?: Device | undefined
+  readonly device?: DeviceNumber | undefined
 }
 
 /** Returns the number of the inode. */
-export async function create(call: Call, creation: Creation): Promise<number> {
+export async function create(call: FileCall, creation: FileCreation): Promise<number> {
   const { type, attributes = {}, verifier, target = '' } = creation
   const slot = await findSlot(call, creation)
   if (slot.inode) {
@@ -48,7 +55,7 @@ export async function create(call: Call, creation: Creation): Promise<number> {
     await setAttributes(call, { inode: number, attributes: { size: attributes.size } })
     return number
   }
-  requireRights(call.user, slot.directory, WRITE)
+  requirePermission(call.user, slot.directory, WRITE)
   const isDevice = type === FileType.BLOCK || type === FileType.CHARACTER
   if (isDevice && call.user.uid !== 0) fail('PERM')
   if (target.length > TARGET_BYTES_MAX) fail('NAMETOOLONG')
@@ -66,11 +73,11 @@ export async function create(call: Call, creation: Creation): Promise<number> {
   return inode.number
 }
 
-export async function link(call: Call, input: Place & { inode: number }): Promise<void> {
+export async function link(call: FileCall, input: NameInDirectory & { inode: number }): Promise<void> {
   const inode = await call.inodes.require(input.inode)
   const slot = await findSlot(call, input)
   if (slot.inode) fail('EXIST')
-  requireRights(call.user, slot.directory, WRITE)
+  requirePermission(call.user, slot.directory, WRITE)
   if (isDirectory(inode)) fail('PERM')
   if (inode.links >= LINKS_MAX) fail('MLINK')
   await requireSpace(call, 1)
@@ -80,15 +87,18 @@ export async function link(call: Call, input: Place & { inode: number }): Promis
 }
 
 /** Serves REMOVE, and RMDIR if `isDirectory` is set. */
-export async function remove(call: Call, input: Place & { isDirectory?: boolean }): Promise<void> {
+export async function remove(
+  call: FileCall,
+  input: NameInDirectory & { isDirectory?: boolean },
+): Promise<void> {
   const slot = await findSlot(call, input)
   if (isDots(slot.name)) fail(!input.isDirectory ? 'ISDIR' : slot.name === '.' ? 'INVAL' : 'NOTEMPTY')
   await unlink(call, slot, requireUnlinkable(call, slot, input.isDirectory ?? false))
 }
 
 export async function rename(
-  call: Call,
-  input: Place & { toDirectory: number; toName: string },
+  call: FileCall,
+  input: NameInDirectory & { toDirectory: number; toName: string },
 ): Promise<void> {
   const from = await findSlot(call, input)
   const to = await findSlot(call, { directory: input.toDirectory, name: input.toName })
@@ -98,10 +108,10 @@ export async function rename(
   const isMoved = from.directory !== to.directory
   if (isMoved && isDirectory(inode)) await requireOutside(call, to.directory, inode)
   requireRemovable(call.user, from.directory, inode)
-  requireRights(call.user, to.directory, WRITE)
+  requirePermission(call.user, to.directory, WRITE)
   if (to.inode) requireUnlinkable(call, to, isDirectory(inode))
   // Its entry ".." changes.
-  if (isMoved && isDirectory(inode)) requireRights(call.user, inode, WRITE)
+  if (isMoved && isDirectory(inode)) requirePermission(call.user, inode, WRITE)
   if (to.inode) await unlink(call, to, to.inode)
   deleteEntry(call, from)
   // With a new cookie, a program that renames each entry of a listing would never reach the end.
@@ -109,7 +119,12 @@ export async function rename(
   touch(call, inode)
 }
 
-function addInode({ inodes, user, view }: Call, parent: Inode, type: FileType, wanted: NewAttributes): Inode {
+function addInode(
+  { inodes, user, view }: FileCall,
+  parent: Inode,
+  type: FileType,
+  wanted: NewFileAttributes,
+): Inode {
   const inherited = parent.mode & SET_GID
   // Some clients always send an owner. Like Linux, we ignore that unless it comes from root.
   const { uid = user.uid, gid = inherited ? parent.gid : user.gid } = user.uid === 0 ? wanted : {}
@@ -120,7 +135,7 @@ function addInode({ inodes, user, view }: Call, parent: Inode, type: FileType, w
   return inodes.add({ number: view.offset, type, mode, uid, gid, reference: view.offset }, view.nowMs)
 }
 
-function requireUnlinkable({ user }: Call, slot: Slot, mustBeDirectory: boolean): Inode {
+function requireUnlinkable({ user }: FileCall, slot: DirectorySlot, mustBeDirectory: boolean): Inode {
   const { inode = fail('NOENT') } = slot
   requireRemovable(user, slot.directory, inode)
   if (isDirectory(inode) !== mustBeDirectory) fail(mustBeDirectory ? 'NOTDIR' : 'ISDIR')
@@ -128,7 +143,7 @@ function requireUnlinkable({ user }: Call, slot: Slot, mustBeDirectory: boolean)
 }
 
 /** Deletes a name, and with the last one its inode. */
-async function unlink(call: Call, slot: Slot, inode: Inode): Promise<void> {
+async function unlink(call: FileCall, slot: DirectorySlot, inode: Inode): Promise<void> {
   if (isDirectory(inode) && inode.count > 0) fail('NOTEMPTY')
   deleteEntry(call, slot)
   inode.links = isDirectory(inode) ? 0 : inode.links - 1
@@ -137,8 +152,8 @@ async function unlink(call: Call, slot: Slot, inode: Inode): Promise<void> {
 }
 
 /** Fails if a directory is `moved`, or below it. */
-async function requireOutside({ inodes }: Call, directory: Inode, moved: Inode): Promise<void> {
-  for (let at = directory, depth = 0; at.number !== ROOT && at.number !== moved.reference; depth++) {
+async function requireOutside({ inodes }: FileCall, directory: Inode, moved: Inode): Promise<void> {
+  for (let at = directory, depth = 0; at.number !== ROOT_INODE && at.number !== moved.reference; depth++) {
     if (at === moved) fail('INVAL')
     if (depth === DEPTH_MAX) fail('NAMETOOLONG')
     at = await inodes.require(at.reference)

@@ -11,10 +11,17 @@ import { temporaryFolder } from '../../../../test/support/fixtures/live-broker.t
 import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { pick, SeededRandom } from '../../../base/random.ts'
-import { type Answer, BLOCK_BYTES, FileType, type NewAttributes, ROOT, type User } from './model.ts'
+import {
+  FILE_BLOCK_BYTES,
+  type FileCommandResult,
+  FileType,
+  type NewFileAttributes,
+  type PosixUser,
+  ROOT_INODE,
+} from './model.ts'
 
-const SELF: User = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0, groups: [] }
-const OTHERS: User[] = [
+const SELF: PosixUser = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0, groups: [] }
+const OTHERS: PosixUser[] = [
   { uid: 1, gid: 1, groups: [2] },
   { uid: 2, gid: 2, groups: [] },
 ]
@@ -31,7 +38,7 @@ type Step = [real: () => unknown, ours: () => Promise<unknown>]
 /** Does what the client of a kernel does: it resolves paths, and asks for ACCESS before it opens a file. */
 class Client {
   readonly files: MemoryFileSystem
-  readonly sent: { repeat: () => Promise<Answer>; answer: Answer }[] = []
+  readonly sent: { repeat: () => Promise<FileCommandResult>; answer: FileCommandResult }[] = []
 
   constructor(files: MemoryFileSystem) {
     this.files = files
@@ -45,7 +52,7 @@ class Client {
   }
 
   async find(path: string): Promise<number> {
-    let directory = ROOT
+    let directory = ROOT_INODE
     for (const name of path.split('/'))
       directory = (await this.files.ask('lookup', { directory, name })).attributes.inode
     return directory
@@ -65,7 +72,7 @@ class Client {
     return this.send('create', { ...(await this.place(path)), type, attributes: { mode } })
   }
 
-  async set(inode: number, attributes: NewAttributes) {
+  async set(inode: number, attributes: NewFileAttributes) {
     return this.send('setAttributes', { inode, attributes })
   }
 }
@@ -103,7 +110,8 @@ function pickPath(random: SeededRandom, folder: string, verb: string): string {
 
 function pickStep(random: SeededRandom, client: Client, folder: string): [string, Step] {
   const pickSize = () =>
-    pick(random, [0, 1, 1, 2, 3, 100]) * BLOCK_BYTES + pick(random, [0, 1, random.below(BLOCK_BYTES)])
+    pick(random, [0, 1, 1, 2, 3, 100]) * FILE_BLOCK_BYTES +
+    pick(random, [0, 1, random.below(FILE_BLOCK_BYTES)])
   const verb = pick(random, VERBS)
   const [path, to] = [pickPath(random, folder, verb), pickPath(random, folder, 'create')]
   const [size, mode] = [pickSize(), pick(random, MODES)]
@@ -112,7 +120,7 @@ function pickStep(random: SeededRandom, client: Client, folder: string): [string
   const data = Buffer.alloc(1 + (pickSize() % 150_000), random.bytes(61))
   const remove = async (isDirectory: boolean) =>
     client.send('remove', { ...(await client.place(path)), isDirectory })
-  const scattered = Array.from({ length: random.below(20) ? 2 : 700 }, (_, block) => block * BLOCK_BYTES)
+  const scattered = Array.from({ length: random.below(20) ? 2 : 700 }, (_, block) => block * FILE_BLOCK_BYTES)
   const steps: Record<string, Step> = {
     create: [
       () => fs.closeSync(fs.openSync(real, 'wx', masked)),
@@ -147,7 +155,7 @@ function pickStep(random: SeededRandom, client: Client, folder: string): [string
 }
 
 /** Returns the error of a call as a status. No other code runs while the process has the user's ids. */
-function runAs(user: User, call: () => unknown): string {
+function runAs(user: PosixUser, call: () => unknown): string {
   const groups = process.getgroups!()
   try {
     if (user !== SELF) become(user)
@@ -160,7 +168,7 @@ function runAs(user: User, call: () => unknown): string {
   }
 }
 
-function become({ uid, gid, groups }: User): void {
+function become({ uid, gid, groups }: PosixUser): void {
   process.seteuid!(0)
   process.setgroups!(groups)
   process.setegid!(gid)
@@ -222,11 +230,11 @@ async function play(seed: number, folder: string): Promise<void> {
     }
     if (count % 50 > 0) continue
     const used = new Map<number, number>()
-    await compare(files.as(0), ROOT, folder, used)
+    await compare(files.as(0), ROOT_INODE, folder, used)
     const bytes = [...used.values()].reduce((sum, more) => sum + more)
     expect(await files.read('describe', {})).toMatchObject({ bytes, inodes: used.size })
   }
-  await removeAll(files, ROOT)
+  await removeAll(files, ROOT_INODE)
   await files.sweepAll()
   expect(files.letters).toBe('hiu')
   expect(await files.read('describe', {})).toMatchObject({ bytes: 0, inodes: 1 })

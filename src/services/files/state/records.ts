@@ -10,26 +10,26 @@
  *     g blob                the progress of a sweep
  *     r call                the answer to a call that must not run twice
  */
-import type { View } from '../../../blob-log/blob-log.ts'
-import { parseJson, readJson } from '../../../blob-log/records.ts'
+import type { BlobView } from '../../../blob-log/blob-log.ts'
+import { parseJsonValue, readJson } from '../../../blob-log/records.ts'
 import type { StoredRule } from '../../exports/rules.ts'
-import { type Attributes, BLOCK_BYTES, type Device, FileType, type Time } from './model.ts'
+import { type DeviceNumber, FILE_BLOCK_BYTES, type FileAttributes, type FileTime, FileType } from './model.ts'
 
 export const NUMBER_MAX = 2 ** 48 - 1
-export const HEADER = Buffer.from('h')
+export const FILE_SYSTEM_HEADER = Buffer.from('h')
 export const USAGE = Buffer.from('u')
 
-export interface Header {
+export interface FileSystemHeader {
   readonly rules: readonly StoredRule[]
   readonly quotaBytes?: number | undefined
 }
 
-export type Usage = Record<'bytes' | 'inodes', number>
+export type FileSystemUsage = Record<'bytes' | 'inodes', number>
 
 /** A command changes its inodes in place. One without links is deleted. */
 export interface Inode
   extends Record<'mode' | 'links' | 'uid' | 'gid' | 'size', number>,
-    Record<'atime' | 'mtime' | 'ctime', Time> {
+    Record<'atime' | 'mtime' | 'ctime', FileTime> {
   readonly number: number
   readonly type: FileType
   /** The blob of a file, or the parent of a directory. */
@@ -39,10 +39,10 @@ export interface Inode
   /** The last cookie that a directory has used. */
   cookie: number
   /** The target of a link, the numbers of a device, or the verifier of an exclusive creation. */
-  detail?: string | Device | undefined
+  detail?: string | DeviceNumber | undefined
 }
 
-export function keyOf(letter: 'i' | 'n' | 'l' | 'd' | 'g', ...numbers: number[]): Buffer {
+export function fileKeyOf(letter: 'i' | 'n' | 'l' | 'd' | 'g', ...numbers: number[]): Buffer {
   const key = Buffer.allocUnsafe(1 + 6 * numbers.length)
   key[0] = letter.charCodeAt(0)
   for (const [index, number] of numbers.entries()) key.writeUIntBE(number, 1 + 6 * index, 6)
@@ -50,12 +50,12 @@ export function keyOf(letter: 'i' | 'n' | 'l' | 'd' | 'g', ...numbers: number[])
 }
 
 /** Returns the last number in a key. */
-export function numberOf(key: Buffer): number {
+export function lastNumberOf(key: Buffer): number {
   return key.readUIntBE(key.length - 6, 6)
 }
 
-export async function readUsage(view: View): Promise<Usage> {
-  return (await readJson<Usage>(view, USAGE)) ?? { bytes: 0, inodes: 0 }
+export async function readUsage(view: BlobView): Promise<FileSystemUsage> {
+  return (await readJson<FileSystemUsage>(view, USAGE)) ?? { bytes: 0, inodes: 0 }
 }
 
 /** Returns an array without the names of the fields, because each call writes an inode or two. */
@@ -67,7 +67,9 @@ export function encodeInode(inode: Inode): Buffer {
 
 export function decodeInode(number: number, value: Buffer): Inode {
   const [type, mode, links, uid, gid, size, atime, mtime, ctime, reference, count, cookie, detail] =
-    parseJson<[FileType, ...Five, Time, Time, Time, number, number, number, Inode['detail']]>(value)
+    parseJsonValue<
+      [FileType, ...Five, FileTime, FileTime, FileTime, number, number, number, Inode['detail']]
+    >(value)
   return { number, type, mode, links, uid, gid, size, atime, mtime, ctime, reference, count, cookie, detail }
 }
 
@@ -75,10 +77,10 @@ type Five = [number, number, number, number, number]
 
 /** Returns the bytes that count against the quota. Holes of whole blocks do not. */
 export function usedBytesOf({ type, size, count }: Inode): number {
-  return type === FileType.FILE ? Math.min(size, count * BLOCK_BYTES) : 0
+  return type === FileType.FILE ? Math.min(size, count * FILE_BLOCK_BYTES) : 0
 }
 
-export function attributesOf(inode: Inode): Attributes {
+export function fileAttributesOf(inode: Inode): FileAttributes {
   const { number, type, mode, links, uid, gid, size, atime, mtime, ctime, detail } = inode
   const device = typeof detail === 'object' ? detail : undefined
   const usedBytes = usedBytesOf(inode)

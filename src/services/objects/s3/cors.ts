@@ -3,7 +3,7 @@ import { type HttpResponse, isHeaderName } from '../../../base/http/http.ts'
 import type { CorsRule } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'
 import type { S3Call } from './operation.ts'
-import { malformed, readXml, type XmlFields, type XmlNode } from './xml.ts'
+import { malformedXml, readXml, type XmlFields, type XmlNode } from './xml.ts'
 
 const RULES_MAX = 100
 const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE']
@@ -12,7 +12,8 @@ const ASKED_HEADERS_MAX = 100
 
 export async function readCors(call: S3Call): Promise<CorsRule[]> {
   const rules = (await readXml(call, 'CORSConfiguration')).only('CORSRule').children
-  if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`CORS needs 1 to ${RULES_MAX} rules.`)
+  if (rules.length === 0 || rules.length > RULES_MAX)
+    throw malformedXml(`CORS needs 1 to ${RULES_MAX} rules.`)
   return rules.map(ruleOf)
 }
 
@@ -30,7 +31,7 @@ function ruleOf(node: XmlNode): CorsRule {
   const headers = list('AllowedHeader', isHeaderName)
   const exposed = list('ExposeHeader', isHeaderName)
   const maxAgeSeconds = list('MaxAgeSeconds', text => /^\d{1,10}$/.test(text)).map(Number)[0]
-  if (!origins[0] || !methods[0]) throw malformed('A CORSRule needs AllowedOrigin and AllowedMethod.')
+  if (!origins[0] || !methods[0]) throw malformedXml('A CORSRule needs AllowedOrigin and AllowedMethod.')
   return { id: node.find('ID')?.text, origins, methods, headers, exposed, maxAgeSeconds }
 }
 

@@ -4,7 +4,7 @@ import { HttpError } from '../../../base/http/http.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { s3Error } from '../state/errors.ts'
-import { errorResponse, refusalFor } from './error-response.ts'
+import { errorResponse, toS3Error } from './error-response.ts'
 
 test.each<[Error, number, string]>([
   [new KafkaError('LEADER_NOT_AVAILABLE'), 503, 'ServiceUnavailable'],
@@ -17,7 +17,7 @@ test.each<[Error, number, string]>([
   [new TypeError('secret'), 500, 'InternalError'],
   [s3Error('NoSuchKey', undefined, { Key: '<' }), 404, '<Key>&lt;</Key><RequestId>id</RequestId>'],
 ])('%s becomes status %i with %s', (error, status, text) => {
-  const response = errorResponse(refusalFor(error, silentLogger), 'id')
+  const response = errorResponse(toS3Error(error, silentLogger), 'id')
   expect(response).toMatchObject({ status, body: expect.stringContaining(text) })
   expect(response.body).not.toContain('secret')
   expect(response.headers?.['retry-after']).toBe(status === 503 ? '1' : undefined)

@@ -6,13 +6,13 @@ import { isError } from '../../../base/built-ins.ts'
 import { CorruptionError, hasCode } from '../../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../../base/http/http.ts'
 import { type Logger, logBug } from '../../../base/logger.ts'
-import { Refusal } from '../../../blob-log/blob-log.ts'
+import { CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { ERRORS, type ErrorCode, s3Error } from '../state/errors.ts'
+import { S3_ERROR_TABLE, type S3ErrorCode, s3Error } from '../state/errors.ts'
 import { xmlResponse } from './xml.ts'
 
 /** By the name of a `KafkaError`, or by the status of an `HttpError`. All others are ServiceUnavailable. */
-const CODES: Readonly<Record<string, ErrorCode>> = {
+const CODES: Readonly<Record<string, S3ErrorCode>> = {
   CORRUPT_MESSAGE: 'InternalError',
   KAFKA_STORAGE_ERROR: 'InsufficientStorage',
   POLICY_VIOLATION: 'InvalidRequest',
@@ -28,8 +28,8 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   413: 'MaxMessageLengthExceeded',
 }
 
-export function refusalFor(error: unknown, logger: Logger): Refusal {
-  if (error instanceof Refusal) return error
+export function toS3Error(error: unknown, logger: Logger): CommandError {
+  if (error instanceof CommandError) return error
   if (error instanceof HttpError) return s3Error(CODES[error.response.status] ?? 'ServiceUnavailable')
   if (error instanceof KafkaError) {
     const code = CODES[error.error] ?? 'ServiceUnavailable'
@@ -43,8 +43,8 @@ export function refusalFor(error: unknown, logger: Logger): Refusal {
   return s3Error('InternalError')
 }
 
-export function errorResponse({ code, message, details }: Refusal, requestId: string): HttpResponse {
-  const [status] = ERRORS[code as ErrorCode] ?? ERRORS.InternalError
+export function errorResponse({ code, message, details }: CommandError, requestId: string): HttpResponse {
+  const [status] = S3_ERROR_TABLE[code as S3ErrorCode] ?? S3_ERROR_TABLE.InternalError
   const headers: Record<string, string> = status === 503 ? { 'retry-after': '1' } : {}
   const fields: Record<string, string> = { Code: code, Message: message }
   for (const [name, value] of Object.entries(details)) (/^[a-z]/.test(name) ? headers : fields)[name] = value

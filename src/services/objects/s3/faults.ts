@@ -1,7 +1,7 @@
 /** Carries out the faults that a test has set for an operation, in the order that Kafka's faults have. */
 import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { ServiceHost } from '../../service.ts'
-import { type ErrorCode, s3Error } from '../state/errors.ts'
+import { type S3ErrorCode, s3Error } from '../state/errors.ts'
 
 export async function withFaults(
   faults: NonNullable<ReturnType<ServiceHost['faultsFor']>>,
@@ -13,7 +13,7 @@ export async function withFaults(
     for (const fault of due) await fault.wait(http.signal)
     const drops = due.some(({ effect }) => effect.kind === 'disconnect')
     if (drops) http.disconnect?.()
-    const [code] = due.flatMap(({ effect }) => (effect.kind === 'error' ? (effect.error as ErrorCode) : []))
+    const [code] = due.flatMap(({ effect }) => (effect.kind === 'error' ? (effect.error as S3ErrorCode) : []))
     if (drops || http.signal.aborted) return s3Error('ServiceUnavailable')
     return code && s3Error(code, `${code}, by a fault`)
   }

@@ -4,7 +4,7 @@ import { KEPT_MAX } from '../state/lifecycle.ts'
 import { DAY_MS, type LifecycleRule } from '../state/lifecycle-rules.ts'
 import type { S3Call } from './operation.ts'
 import { tagFields, tagsIn } from './operations/attributes.ts'
-import { malformed, readXml, type XmlFields, type XmlNode } from './xml.ts'
+import { malformedXml, readXml, type XmlFields, type XmlNode } from './xml.ts'
 
 const RULES_MAX = 1_000
 const DAYS_MAX = 1_000_000
@@ -14,7 +14,7 @@ const ACTIONS = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMu
 export async function readLifecycle(call: S3Call): Promise<LifecycleRule[]> {
   const nodes = (await readXml(call, 'LifecycleConfiguration', 256 << 10)).only('Rule').children
   if (nodes.length === 0 || nodes.length > RULES_MAX)
-    throw malformed(`A lifecycle needs 1 to ${RULES_MAX} rules.`)
+    throw malformedXml(`A lifecycle needs 1 to ${RULES_MAX} rules.`)
   const rules = nodes.map(node =>
     ruleOf(node, node.find('ID')?.text || call.host.random.bytes(8).toString('hex')),
   )
@@ -24,7 +24,7 @@ export async function readLifecycle(call: S3Call): Promise<LifecycleRule[]> {
 
 function ruleOf(node: XmlNode, id: string): LifecycleRule {
   const status = node.only('ID', 'Status', 'Prefix', 'Filter', ...ACTIONS).require('Status').text
-  if (status !== 'Enabled' && status !== 'Disabled') throw malformed('Status must be Enabled or Disabled.')
+  if (status !== 'Enabled' && status !== 'Disabled') throw malformedXml('Status must be Enabled or Disabled.')
   if (id.length > 255) throw invalid('The ID of a rule may have at most 255 characters.')
   if (!ACTIONS.some(name => node.find(name))) throw s3Error('InvalidRequest', 'A rule needs an action.')
   const noncurrent = node
@@ -48,9 +48,10 @@ function ruleOf(node: XmlNode, id: string): LifecycleRule {
 
 function filterOf(rule: XmlNode) {
   const [prefix, filter] = [rule.find('Prefix'), rule.find('Filter')?.only('And', ...CONDITIONS)]
-  if (prefix && filter) throw malformed('A rule has either a Prefix or a Filter.')
+  if (prefix && filter) throw malformedXml('A rule has either a Prefix or a Filter.')
   if (!filter) return { isUnfiltered: prefix && (true as const), prefix: prefix?.text, tags: [] }
-  if (filter.children.length > 1) throw malformed('A Filter with several conditions needs And around them.')
+  if (filter.children.length > 1)
+    throw malformedXml('A Filter with several conditions needs And around them.')
   const all = filter.find('And')?.only(...CONDITIONS) ?? filter
   const sizeAbove = numberOf(all.find('ObjectSizeGreaterThan'), 0)
   const sizeBelow = numberOf(all.find('ObjectSizeLessThan'), (sizeAbove ?? 0) + 1)
@@ -60,7 +61,7 @@ function filterOf(rule: XmlNode) {
 function expirationOf(node: XmlNode | undefined): Pick<LifecycleRule, 'days' | 'dateMs' | 'expiresMarkers'> {
   if (!node) return {}
   const [only, second] = node.only('Days', 'Date', 'ExpiredObjectDeleteMarker').children
-  if (!only || second) throw malformed('Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.')
+  if (!only || second) throw malformedXml('Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.')
   if (only.name === 'Days') return { days: numberOf(only, 1, DAYS_MAX) }
   if (only.name === 'Date') {
     const dateMs = /^\d{4}-\d\d-\d\d(?:T.*(?:Z|[+-][\d:]+))?$/.test(only.text)
@@ -69,7 +70,7 @@ function expirationOf(node: XmlNode | undefined): Pick<LifecycleRule, 'days' | '
     if (dateMs % DAY_MS === 0) return { dateMs }
     throw invalid('Date must be a midnight in UTC, such as 2030-01-01T00:00:00Z.')
   }
-  if (only.text !== 'true' && only.text !== 'false') throw malformed(`${only.name} must be true or false.`)
+  if (only.text !== 'true' && only.text !== 'false') throw malformedXml(`${only.name} must be true or false.`)
   return { expiresMarkers: only.text === 'true' }
 }
 

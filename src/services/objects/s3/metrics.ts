@@ -43,7 +43,7 @@ export class S3Metrics {
     metrics.gauge('loggerhead_s3_bucket_live_bytes', live, sizes('liveBytes'))
   }
 
-  note(operation: string, request: HttpRequest, { status, headers, body }: HttpResponse, ms: number): void {
+  record(operation: string, request: HttpRequest, { status, headers, body }: HttpResponse, ms: number): void {
     const counts = this.#operations.get(operation) ?? {
       statuses: new Map(),
       histogram: new Histogram(SECONDS_BOUNDS),

@@ -6,8 +6,8 @@ import type { Semaphore } from '../../../base/semaphore.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { settings } from '../settings.ts'
-import type { Bucket } from '../state/machine.ts'
-import type { Cause, Checksum, ChecksumAlgorithm } from '../state/model.ts'
+import type { BucketLog } from '../state/machine.ts'
+import type { ChecksumAlgorithm, EventCause, ObjectChecksum } from '../state/model.ts'
 import type { BlobWriter } from '../store/blob-writer.ts'
 import type { Buckets } from '../store/buckets.ts'
 import type { KeyLookup } from './auth/access-keys.ts'
@@ -24,9 +24,16 @@ export interface S3Context {
 }
 
 /** An operation of Kafka's access rules, on the topic of a bucket. */
-export type Right = 'READ' | 'WRITE' | 'DELETE' | 'DESCRIBE' | 'CREATE' | 'ALTER_CONFIGS' | 'DESCRIBE_CONFIGS'
+export type BucketRight =
+  | 'READ'
+  | 'WRITE'
+  | 'DELETE'
+  | 'DESCRIBE'
+  | 'CREATE'
+  | 'ALTER_CONFIGS'
+  | 'DESCRIBE_CONFIGS'
 
-export interface Operation {
+export interface S3Operation {
   /** Amazon's name, such as `PutObject`. */
   readonly name: string
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE'
@@ -42,7 +49,7 @@ export interface Operation {
    * the caller may describe. With `form`, the signature is in the body, so the handler checks it and its
    * rights.
    */
-  readonly right: Right | 'filtered' | 'form'
+  readonly right: BucketRight | 'filtered' | 'form'
   /** Throws a `Refusal` of `s3Error` for an error of S3. */
   handle(call: S3Call): Promise<HttpResponse>
 }
@@ -60,19 +67,19 @@ export interface S3Call extends S3Context {
   readonly principal: Principal
   /** False for a request without a signature. */
   readonly isSigned: boolean
-  readonly cause: Cause
+  readonly cause: EventCause
   readonly signal: AbortSignal
   /** Tells the audit log what the operation has deleted: an object, or by default the request's target. */
   audit(effect?: { key?: string; detail?: string | undefined; isWhole?: boolean }): void
   /** Returns the bucket of the request, or throws NoSuchBucket. */
-  bucket(): Promise<Bucket>
+  bucket(): Promise<BucketLog>
   /** Returns whether the caller has a right on a bucket. A public prefix does not count. */
-  hasRight(right: Right, bucketName: string): boolean
+  hasRight(right: BucketRight, bucketName: string): boolean
   /** Throws AccessDenied unless the caller has a right on a bucket. With `key`, a public prefix counts. */
-  authorize(right: Right, bucketName: string, key?: string): Promise<void>
+  authorize(right: BucketRight, bucketName: string, key?: string): Promise<void>
   /** Returns the body. It gets a checksum with `algorithm`, if the client has sent none. Call it once. */
-  payload(algorithm?: ChecksumAlgorithm): Payload
-  /** Returns a whole body, which is checked like a `Payload`. Call this instead of `payload`. */
+  payload(algorithm?: ChecksumAlgorithm): S3Payload
+  /** Returns a whole body, which is checked like a `S3Payload`. Call this instead of `payload`. */
   readBody(bytesMax: number): Promise<Buffer>
 }
 
@@ -81,11 +88,11 @@ export interface S3Call extends S3Context {
  * instead of ending. A client with `Expect: 100-continue` sends the body when the iteration begins. A
  * part is valid until the next one is asked for.
  */
-export interface Payload extends AsyncIterable<Buffer> {
+export interface S3Payload extends AsyncIterable<Buffer> {
   /** The size that the client has announced, if it has. */
   readonly size: number | undefined
   /** The algorithm of the checksum that `digests` will have. */
   readonly algorithm: ChecksumAlgorithm | undefined
   /** Returns the MD5 in hex, and the checksum. Call it after the iteration has ended. */
-  digests(): { readonly etag: string; readonly checksum: Checksum | undefined }
+  digests(): { readonly etag: string; readonly checksum: ObjectChecksum | undefined }
 }

@@ -4,13 +4,13 @@
  * Invariant: a policy with anything else is refused whole. An ignored `Deny` or `Condition` would publish
  * more than its author wants.
  */
-import type { Policy } from '../state/configuration.ts'
+import type { BucketPolicy } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'
 import type { S3Call } from './operation.ts'
 
 const POLICY_BYTES_MAX = 20 << 10
 
-export async function readPolicy(call: S3Call): Promise<Policy> {
+export async function readPolicy(call: S3Call): Promise<BucketPolicy> {
   const text = String(await call.readBody(POLICY_BYTES_MAX))
   let parsed: unknown
   try {
@@ -22,7 +22,7 @@ export async function readPolicy(call: S3Call): Promise<Policy> {
   return { text, publicKeys: statements.flatMap(statement => publicKeysOf(statement, call.bucketName)) }
 }
 
-export function isPublic(policy: Policy | undefined, key: string): boolean {
+export function isPublic(policy: BucketPolicy | undefined, key: string): boolean {
   return !!policy?.publicKeys.some(one =>
     one.endsWith('*') ? key.startsWith(one.slice(0, -1)) : key === one,
   )

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest } from '../../../base/http/http.ts'
-import type { Refusal } from '../../../blob-log/blob-log.ts'
+import type { CommandError } from '../../../blob-log/blob-log.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { parseRequest } from './request.ts'
 import { routerOf } from './routing.ts'
@@ -64,7 +64,7 @@ test.each<[string, string, Record<string, string>?]>([
     try {
       return route(parse(line, headers)).name
     } catch (error) {
-      return (error as Refusal).code
+      return (error as CommandError).code
     }
   }
   expect(routed(), line).toBe(outcome)

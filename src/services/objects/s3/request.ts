@@ -32,13 +32,13 @@ export function parseRequest(request: HttpRequest, domains: readonly string[]): 
   headers.set('host', host)
   const hostBucket = bucketIn(host, domains)
   const [bucket, rawKey] = hostBucket ? [hostBucket, rawPath.slice(1)] : splitAt(rawPath.slice(1), '/')
-  const [bucketName, key] = [decode(bucket), requireKey(decode(rawKey))]
+  const [bucketName, key] = [decodeUrlPart(bucket), requireObjectKey(decodeUrlPart(rawKey))]
   if (bucketName === '' && rawPath !== '/') throw s3Error('InvalidURI')
   return { method, rawPath, query: parseQuery(rawQuery), headers, hostBucket, bucketName, key }
 }
 
 /** Returns a key, unless it is too long. */
-export function requireKey(key: string): string {
+export function requireObjectKey(key: string): string {
   if (Buffer.byteLength(key) > KEY_BYTES_MAX) throw s3Error('KeyTooLongError')
   return key
 }
@@ -62,7 +62,7 @@ function parseQuery(rawQuery: string): Map<string, string> {
   const query = new Map<string, string>()
   for (const pair of rawQuery.split('&')) {
     if (pair === '') continue
-    const [name, value] = splitAt(pair.replaceAll('+', ' '), '=').map(decode) as [string, string]
+    const [name, value] = splitAt(pair.replaceAll('+', ' '), '=').map(decodeUrlPart) as [string, string]
     // A signature sorts the values, so it would not say which of them counts.
     if ((query.get(name) ?? value) !== value)
       throw s3Error('InvalidArgument', 'A parameter has two values.', { ArgumentName: name })
@@ -71,7 +71,7 @@ function parseQuery(rawQuery: string): Map<string, string> {
   return query
 }
 
-export function decode(text: string): string {
+export function decodeUrlPart(text: string): string {
   try {
     // Each byte that is not escaped arrives as a character of Latin-1.
     return decodeURIComponent(text.replace(/[\x80-\xff]/g, byte => `%${byte.charCodeAt(0).toString(16)}`))

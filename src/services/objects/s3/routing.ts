@@ -5,7 +5,7 @@
  * `PUT /b/k?retention` would replace the object, and a client would take plain bytes for encrypted ones.
  */
 import { s3Error } from '../state/errors.ts'
-import type { Operation } from './operation.ts'
+import type { S3Operation } from './operation.ts'
 import type { S3Request } from './request.ts'
 
 /** The parameters that Amazon leaves to clients, such as `x-id`. Those of a signature are gone by now. */
@@ -23,13 +23,13 @@ const DEFAULTS = new Set([
 ])
 
 /** Returns a function that finds the operation of a request in a table, or throws. */
-export function routerOf(operations: readonly Operation[]) {
-  const rankOf = ({ subresources = [], header }: Operation) => 2 * subresources.length + (header ? 1 : 0)
+export function routerOf(operations: readonly S3Operation[]) {
+  const rankOf = ({ subresources = [], header }: S3Operation) => 2 * subresources.length + (header ? 1 : 0)
   const routes = Map.groupBy(
     operations.toSorted((a, b) => rankOf(b) - rankOf(a)),
     ({ method, target }) => `${method} ${target}`,
   )
-  return ({ method, bucketName, key, query, headers }: S3Request): Operation => {
+  return ({ method, bucketName, key, query, headers }: S3Request): S3Operation => {
     const operation = routes
       .get(`${method} ${key ? 'object' : bucketName ? 'bucket' : 'service'}`)
       ?.find(

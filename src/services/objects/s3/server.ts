@@ -6,23 +6,23 @@
  * - A request without a signature can only read public objects, unless the port is open to its client.
  */
 import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
-import type { Refusal } from '../../../blob-log/blob-log.ts'
+import type { CommandError } from '../../../blob-log/blob-log.ts'
 import { parseEndpoint } from '../../endpoints.ts'
-import type { Configuration, Kind } from '../state/configuration.ts'
+import type { BucketConfiguration, ConfigurationKind } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'
-import type { Bucket } from '../state/machine.ts'
+import type { BucketLog } from '../state/machine.ts'
 import { requireBucket } from '../store/buckets.ts'
 import { type KeyLookup, keyLookupFor } from './auth/access-keys.ts'
-import { authenticate, type Signed } from './auth/authenticate.ts'
+import { authenticateS3, type VerifiedSignature } from './auth/authenticate.ts'
 import { allows } from './auth/rights.ts'
-import { ANONYMOUS } from './auth/signing.ts'
+import { S3_ANONYMOUS } from './auth/signing.ts'
 import { corsHeadersOf, preflightOf } from './cors.ts'
-import { errorResponse, refusalFor } from './error-response.ts'
+import { isCrossSite, mayUseOpenPort, withSandboxHeaders } from './cross-site.ts'
+import { errorResponse, toS3Error } from './error-response.ts'
 import { withFaults } from './faults.ts'
 import { S3Metrics } from './metrics.ts'
 import type { S3Call, S3Context } from './operation.ts'
 import { OPERATIONS } from './operations/index.ts'
-import { confined, isForeign, mayUseOpenPort } from './other-sites.ts'
 import { openPayload, readPayload } from './payload/payload.ts'
 import { isPublic } from './policy.ts'
 import { parseRequest, type S3Request } from './request.ts'
@@ -33,7 +33,7 @@ interface Exchange {
   readonly http: HttpRequest
   readonly requestId: string
   operation?: string
-  bucket?: Bucket
+  bucket?: BucketLog
   /** The headers of the CORS rule that allows the request. */
   cors?: Record<string, string> | undefined
 }
@@ -67,9 +67,9 @@ export class S3Server {
     try {
       response = await this.#serve(parseRequest(http, this.#domains), exchange)
     } catch (error) {
-      response = errorResponse(await this.#refusalFor(error, exchange), requestId)
+      response = errorResponse(await this.#toS3Error(error, exchange), requestId)
     }
-    this.#metrics.note(exchange.operation ?? 'Unknown', http, response, clock.mono() - startedAt)
+    this.#metrics.record(exchange.operation ?? 'Unknown', http, response, clock.mono() - startedAt)
     const headers = { vary: 'origin', ...response.headers, ...exchange.cors, 'x-amz-request-id': requestId }
     return { ...response, headers }
   }
@@ -85,7 +85,7 @@ export class S3Server {
       )
     if (method === 'OPTIONS') return preflightOf(request.headers, exchange.cors !== undefined)
     const keys = keyLookupFor(host, exchange.http)
-    const signed = authenticate(request, keys, host.clock.wall())
+    const signed = authenticateS3(request, keys, host.clock.wall())
     const meant = signed ? { ...request, query: signed.query, headers: signed.headers } : request
     const operation = this.#route(meant)
     exchange.operation = operation.name
@@ -94,20 +94,25 @@ export class S3Server {
     const publicKey = isDownload && !call.query.has('versionId') ? key : undefined
     const { right } = operation
     if (right !== 'filtered' && right !== 'form') await call.authorize(right, bucketName, publicKey)
-    else if (keys.isOpen && isForeign(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
+    else if (keys.isOpen && isCrossSite(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
     const faults = host.faultsFor(operation.name, bucketName)
     const handle = () => operation.handle(call)
     const response = await (faults?.length ? withFaults(faults, exchange.http, handle) : handle())
-    return isDownload ? confined(response, !keys.isOpen || isForeign(request)) : response
+    return isDownload ? withSandboxHeaders(response, !keys.isOpen || isCrossSite(request)) : response
   }
 
-  #callOf(request: S3Request, exchange: Exchange, keys: KeyLookup, signed: Signed | undefined): S3Call {
+  #callOf(
+    request: S3Request,
+    exchange: Exchange,
+    keys: KeyLookup,
+    signed: VerifiedSignature | undefined,
+  ): S3Call {
     const { host, buckets } = this.#context
     const { http, requestId } = exchange
     const { bucketName, key } = request
     const { query, headers } = signed ?? request
     const principal = {
-      user: signed?.user ?? ANONYMOUS,
+      user: signed?.user ?? S3_ANONYMOUS,
       userId: signed && host.userIdOf(signed.user),
       host: http.clientHost,
     }
@@ -129,7 +134,7 @@ export class S3Server {
       signal: http.signal,
       bucket: async () => (exchange.bucket ??= await requireBucket(buckets, bucketName)),
       audit: ({ key: name = key, ...effect } = {}) =>
-        host.audit.note(principal, {
+        host.audit.record(principal, {
           action: exchange.operation!,
           target: name ? `${bucketName}/${name}` : bucketName,
           ...effect,
@@ -154,20 +159,23 @@ export class S3Server {
   }
 
   /** Returns undefined for a missing bucket too, because the caller may have no right to know of it. */
-  async #settingOf<K extends Kind>(bucketName: string, kind: K): Promise<Configuration[K] | undefined> {
+  async #settingOf<K extends ConfigurationKind>(
+    bucketName: string,
+    kind: K,
+  ): Promise<BucketConfiguration[K] | undefined> {
     try {
       const bucket = await this.#context.buckets.find(bucketName)
       return (await bucket?.read('configuration', { kinds: [kind] }))?.[kind]
     } catch (error) {
-      if (refusalFor(error, this.#context.host.logger).code === 'NoSuchBucket') return undefined
+      if (toS3Error(error, this.#context.host.logger).code === 'NoSuchBucket') return undefined
       throw error
     }
   }
 
   /** This broker may have used a deleted bucket, although its client has created the next one elsewhere. */
-  async #refusalFor(error: unknown, { bucket }: Exchange): Promise<Refusal> {
+  async #toS3Error(error: unknown, { bucket }: Exchange): Promise<CommandError> {
     const { host, buckets } = this.#context
-    const refusal = refusalFor(error, host.logger)
+    const refusal = toS3Error(error, host.logger)
     if (refusal.code !== 'NoSuchBucket' || refusal.details.BucketName || !bucket) return refusal
     const { name, id } = bucket
     const isReplaced = await buckets.find(name, true).then(

@@ -72,7 +72,7 @@ export class XmlNode {
 
   /** Throws if the element has children. Taken for empty, a prefix would match all keys. */
   get text(): string {
-    if (this.children.length > 0) throw malformed(`${this.name} cannot have elements.`)
+    if (this.children.length > 0) throw malformedXml(`${this.name} cannot have elements.`)
     return this.#text
   }
 
@@ -83,27 +83,27 @@ export class XmlNode {
   /** Returns a child that may occur once. */
   find(name: string): XmlNode | undefined {
     const [first, second] = this.all(name)
-    if (second) throw malformed(`${this.name} has more than one ${name}.`)
+    if (second) throw malformedXml(`${this.name} has more than one ${name}.`)
     return first
   }
 
   /** Returns a child that must occur once. */
   require(name: string): XmlNode {
     const child = this.find(name)
-    if (!child) throw malformed(`${this.name} needs ${name}.`)
+    if (!child) throw malformedXml(`${this.name} needs ${name}.`)
     return child
   }
 
   /** Throws NotImplemented for a child with another name, and refuses text, so that nothing is ignored. */
   only(...names: string[]): this {
-    if (this.#text.trim() !== '') throw malformed(`${this.name} cannot have text.`)
+    if (this.#text.trim() !== '') throw malformedXml(`${this.name} cannot have text.`)
     const other = this.children.find(({ name }) => !names.includes(name))
     if (other) throw s3Error('NotImplemented', `Loggerhead does not implement ${other.name} in ${this.name}.`)
     return this
   }
 }
 
-export function malformed(message?: string) {
+export function malformedXml(message?: string) {
   return s3Error('MalformedXML', message)
 }
 
@@ -134,7 +134,7 @@ const MARKUP =
 
 export async function parseDocument(body: Buffer, root: string, budget: TurnBudget): Promise<XmlNode> {
   const text = body.toString()
-  if (text.includes('\ufffd') && !body.equals(Buffer.from(text))) throw malformed('The XML is not UTF-8.')
+  if (text.includes('\ufffd') && !body.equals(Buffer.from(text))) throw malformedXml('The XML is not UTF-8.')
   const earlier: XmlNode[] = []
   /** The text up to the end of the root's first tag, and the start of what is not parsed yet. */
   let head = ''
@@ -144,10 +144,10 @@ export async function parseDocument(body: Buffer, root: string, budget: TurnBudg
   let countMax = PIECE_MARKUPS_MAX
   for (const { 0: markup, 1: tag, index } of text.matchAll(MARKUP)) {
     const end = index + markup.length
-    if (markup === '<') throw malformed() // such as a DOCTYPE
+    if (markup === '<') throw malformedXml() // such as a DOCTYPE
     if (tag && !tag.endsWith('/>')) depth += tag[1] === '/' ? -1 : 1
     if (depth > DEPTH_MAX || ++count > countMax || end - from > PIECE_LENGTH_MAX)
-      throw malformed('The XML is too deep or too large.')
+      throw malformedXml('The XML is too deep or too large.')
     if (depth === 0 && head) break
     if (depth !== 1 || (head && end - from < PIECE_LENGTH)) continue
     if (head) earlier.push(...parse(`<_>${text.slice(from, end)}</_>`).children)
@@ -156,9 +156,9 @@ export async function parseDocument(body: Buffer, root: string, budget: TurnBudg
     countMax = Math.min(MARKUPS_MAX, count + PIECE_MARKUPS_MAX)
     await budget.pause()
   }
-  if (text.length - from > PIECE_LENGTH_MAX) throw malformed('The XML is too large.')
+  if (text.length - from > PIECE_LENGTH_MAX) throw malformedXml('The XML is too large.')
   const node = parse(head + text.slice(from), earlier)
-  if (node.name !== root) throw malformed(`The root of the XML must be ${root}.`)
+  if (node.name !== root) throw malformedXml(`The root of the XML must be ${root}.`)
   return node
 }
 
@@ -166,6 +166,6 @@ function parse(text: string, earlier?: readonly XmlNode[]): XmlNode {
   try {
     return new XmlNode(parseXml(text).root!, earlier)
   } catch {
-    throw malformed()
+    throw malformedXml()
   }
 }

@@ -9,12 +9,12 @@
  * - A chunk that arrives late never touches a blob that is in use.
  * - Each data record belongs to a blob in one of the three states, so none is lost to the sweep.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { letterRange, parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import { s3Error } from './errors.ts'
-import { chunkKey, idKey, idOf } from './keys.ts'
-import { type Content, chunkCountOf } from './model.ts'
+import { chunkKey, idKey, idOfKey } from './keys.ts'
+import { chunkCountOf, type ObjectContent } from './model.ts'
 
 /** A pending blob becomes garbage when it has got no chunk for this long. */
 export const PENDING_MS = 600_000
@@ -37,13 +37,13 @@ export interface BlobGarbage {
 
 /** A blob whose earlier chunks are written. `data` is its last chunk, unless it is empty. */
 export interface NewBlob {
-  readonly content: Content
+  readonly content: ObjectContent
   readonly data?: Buffer | undefined
 }
 
 /** Adds a chunk to a blob. The first one that arrives creates the blob. */
 export async function writeChunk(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { id, chunk, data }: { id: string; chunk: number; data: Buffer },
 ): Promise<void> {
   transaction.requireRoom()
@@ -60,7 +60,7 @@ export async function writeChunk(
 }
 
 /** Takes a blob into use, with one reference. Refuses one that lacks a chunk. */
-export async function finishBlob(transaction: Transaction, { content, data }: NewBlob): Promise<void> {
+export async function finishBlob(transaction: BlobTransaction, { content, data }: NewBlob): Promise<void> {
   transaction.requireRoom()
   const last = chunkCountOf(content.size) - 1
   if (last > 0) {
@@ -73,7 +73,7 @@ export async function finishBlob(transaction: Transaction, { content, data }: Ne
 }
 
 /** Gives up a blob, if it is still pending. */
-export async function discardBlob(transaction: Transaction, { id }: { id: string }): Promise<void> {
+export async function discardBlob(transaction: BlobTransaction, { id }: { id: string }): Promise<void> {
   const pending = await readJson<Pending>(transaction, idKey('w', id))
   if (!pending) return
   transaction.delete(idKey('w', id))
@@ -83,19 +83,22 @@ export async function discardBlob(transaction: Transaction, { id }: { id: string
 
 /** Gives up the pending blobs whose writers have gone. Looks at a page of them, and returns where it ends. */
 export async function discardAbandoned(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { after }: { after?: string | undefined },
 ): Promise<{ next?: string | undefined; isEmpty: boolean }> {
-  const range = { ...rangeOf('w'), ...(after && { from: successorOf(idKey('w', after)) }) }
+  const range = { ...letterRange('w'), ...(after && { from: successorOf(idKey('w', after)) }) }
   const entries = await transaction.scan(range, PAGE)
   for (const { key, value } of entries)
-    if (transaction.ageOf(parseJson<Pending>(value).atMs) >= PENDING_MS)
-      await discardBlob(transaction, { id: idOf(key) })
-  return { next: entries.length === PAGE ? idOf(entries.at(-1)!.key) : undefined, isEmpty: !entries[0] }
+    if (transaction.ageOf(parseJsonValue<Pending>(value).atMs) >= PENDING_MS)
+      await discardBlob(transaction, { id: idOfKey(key) })
+  return { next: entries.length === PAGE ? idOfKey(entries.at(-1)!.key) : undefined, isEmpty: !entries[0] }
 }
 
 /** Deletes a blob that nothing refers to any more. Returns the number of records that this has cost. */
-export function deleteBlob(transaction: Transaction, { id, size }: Pick<Content, 'id' | 'size'>): number {
+export function deleteBlob(
+  transaction: BlobTransaction,
+  { id, size }: Pick<ObjectContent, 'id' | 'size'>,
+): number {
   const count = chunkCountOf(size)
   if (count > SMALL_CHUNKS) {
     putJson(transaction, idKey('g', id), { from: 0, to: count } satisfies BlobGarbage)
@@ -106,7 +109,7 @@ export function deleteBlob(transaction: Transaction, { id, size }: Pick<Content,
 }
 
 export async function readChunk(
-  view: View,
+  view: BlobView,
   { id, chunk }: { id: string; chunk: number },
 ): Promise<{ data: Buffer }> {
   const data = await view.get(chunkKey(id, chunk))

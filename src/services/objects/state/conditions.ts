@@ -18,26 +18,26 @@ export function isModified({ content, modifiedMs }: ObjectVersion, conditions: R
   const { ifMatch, ifNoneMatch, ifModifiedSinceMs = -Infinity, ifUnmodifiedSinceMs = Infinity } = conditions
   // The client knows the time from Last-Modified, which has whole seconds.
   const shownMs = modifiedMs - (modifiedMs % 1_000)
-  if (ifMatch !== undefined && !matches(ifMatch, content.etag)) throw failed('If-Match')
-  if (ifMatch === undefined && shownMs > ifUnmodifiedSinceMs) throw failed('If-Unmodified-Since')
+  if (ifMatch !== undefined && !matches(ifMatch, content.etag)) throw preconditionFailed('If-Match')
+  if (ifMatch === undefined && shownMs > ifUnmodifiedSinceMs) throw preconditionFailed('If-Unmodified-Since')
   return ifNoneMatch === undefined ? shownMs > ifModifiedSinceMs : !matches(ifNoneMatch, content.etag)
 }
 
 /** Throws unless a write may replace the current object. */
-export function requireWritable(
+export function requireWriteConditions(
   key: string,
   current: ObjectVersion | undefined,
   { ifMatch, ifNoneMatch }: WriteConditions = {},
 ): void {
   if (ifMatch !== undefined) {
     if (!current) throw s3Error('NoSuchKey', undefined, { Key: key })
-    if (!matches(ifMatch, current.content.etag)) throw failed('If-Match')
+    if (!matches(ifMatch, current.content.etag)) throw preconditionFailed('If-Match')
   }
   if (ifNoneMatch !== undefined && current && matches(ifNoneMatch, current.content.etag))
-    throw failed('If-None-Match')
+    throw preconditionFailed('If-None-Match')
 }
 
-export function failed(condition: string) {
+export function preconditionFailed(condition: string) {
   return s3Error('PreconditionFailed', undefined, { Condition: condition })
 }
 

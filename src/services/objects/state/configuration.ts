@@ -1,17 +1,17 @@
 /** The configuration of a bucket, and its life: created, in use, closed. */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { letterRange, putJson, readJson } from '../../../blob-log/records.ts'
 import { s3Error } from './errors.ts'
-import { type Letter, nameKey } from './keys.ts'
+import { type BucketKeyPrefix, nameKey } from './keys.ts'
 import type { LifecycleRule } from './lifecycle-rules.ts'
-import type { Notifications, Tags } from './model.ts'
+import type { Notifications, S3Tags } from './model.ts'
 
 /** Each part is one record, which is missing until a client sets it. */
-export interface Configuration {
+export interface BucketConfiguration {
   readonly versioning?: 'Enabled' | 'Suspended'
-  readonly tags?: Tags
+  readonly tags?: S3Tags
   readonly cors?: readonly CorsRule[]
-  readonly policy?: Policy
+  readonly policy?: BucketPolicy
   readonly lifecycle?: readonly LifecycleRule[]
   readonly notifications?: Notifications
   readonly created?: { readonly atMs: number; readonly owner: string }
@@ -29,37 +29,39 @@ export interface CorsRule {
   readonly maxAgeSeconds?: number | undefined
 }
 
-export interface Policy {
+export interface BucketPolicy {
   /** The JSON as the client has sent it. */
   readonly text: string
   /** The keys that everybody may read. One with `*` at its end is a prefix. */
   readonly publicKeys: readonly string[]
 }
 
-export type Kind = keyof Configuration
+export type ConfigurationKind = keyof BucketConfiguration
 
-export function configurationOf<K extends Kind>(view: View, kind: K): Promise<Configuration[K]> {
+export function configurationOf<K extends ConfigurationKind>(
+  view: BlobView,
+  kind: K,
+): Promise<BucketConfiguration[K]> {
   return readJson(view, nameKey('s', kind))
 }
 
 /** Returns some parts of the configuration. */
 export async function configuration(
-  view: View,
-  { kinds }: { kinds: readonly Kind[] },
-): Promise<Configuration> {
+  view: BlobView,
+  { kinds }: { kinds: readonly ConfigurationKind[] },
+): Promise<BucketConfiguration> {
   const found: Record<string, unknown> = {}
   for (const kind of kinds) found[kind] = await configurationOf(view, kind)
   return found
 }
 
-export type ConfigurationChange = { [K in Kind]-?: { kind: K; value: Configuration[K] } }[Exclude<
-  Kind,
-  'created' | 'closed'
->]
+export type ConfigurationChange = {
+  [K in ConfigurationKind]-?: { kind: K; value: BucketConfiguration[K] }
+}[Exclude<ConfigurationKind, 'created' | 'closed'>]
 
 /** Replaces a part of the configuration. Without a value, deletes it. */
 export async function configure(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { kind, value }: ConfigurationChange,
 ): Promise<void> {
   if (value === undefined) transaction.delete(nameKey('s', kind))
@@ -67,14 +69,15 @@ export async function configure(
 }
 
 /** Notes who has created the bucket, and when. The first call counts. */
-export async function initialize(transaction: Transaction, { owner }: { owner: string }): Promise<void> {
+export async function initialize(transaction: BlobTransaction, { owner }: { owner: string }): Promise<void> {
   if (await configurationOf(transaction, 'created')) return
   putJson(transaction, nameKey('s', 'created'), { atMs: transaction.nowMs, owner })
 }
 
 /** Closes an empty bucket. Uploads in progress end with it, as at Amazon. */
-export async function close(transaction: Transaction, _: object): Promise<void> {
-  const hasAny = async (letter: Letter) => (await transaction.scan(rangeOf(letter), 1)).length > 0
+export async function close(transaction: BlobTransaction, _: object): Promise<void> {
+  const hasAny = async (letter: BucketKeyPrefix) =>
+    (await transaction.scan(letterRange(letter), 1)).length > 0
   if ((await hasAny('c')) || (await hasAny('v'))) throw s3Error('BucketNotEmpty')
   if (await hasAny('e'))
     throw s3Error('OperationAborted', 'The bucket has notifications that are not delivered yet. Try again.')
@@ -83,6 +86,6 @@ export async function close(transaction: Transaction, _: object): Promise<void> 
 
 const CLOSED_KEY = nameKey('s', 'closed')
 
-export async function requireOpen(view: View): Promise<void> {
+export async function requireNotClosed(view: BlobView): Promise<void> {
   if (await view.has(CLOSED_KEY)) throw s3Error('NoSuchBucket')
 }

@@ -1,7 +1,7 @@
 /** The errors of S3 that we use, each with its HTTP status and its usual message. */
-import { Refusal } from '../../../blob-log/blob-log.ts'
+import { CommandError } from '../../../blob-log/blob-log.ts'
 
-export const ERRORS = {
+export const S3_ERROR_TABLE = {
   AccessControlListNotSupported: [400, 'The bucket has no ACLs. Use access rules, or a bucket policy.'],
   AccessDenied: [403, 'Access Denied'],
   AccessForbidden: [403, 'No CORS rule of the bucket allows this origin with this method and these headers.'],
@@ -67,7 +67,7 @@ export const ERRORS = {
   XAmzContentSHA256Mismatch: [400, 'The x-amz-content-sha256 does not match the body.'],
 } as const satisfies Record<string, readonly [status: number, message: string]>
 
-export type ErrorCode = keyof typeof ERRORS
+export type S3ErrorCode = keyof typeof S3_ERROR_TABLE
 
 /**
  * Returns an error to throw. Each detail becomes an element of the error's XML. One whose name begins with a
@@ -76,10 +76,10 @@ export type ErrorCode = keyof typeof ERRORS
  * @example
  * throw s3Error('NoSuchKey', undefined, { Key: key, 'x-amz-delete-marker': 'true' })
  */
-export function s3Error(code: ErrorCode, message?: string, details?: Record<string, string>): Refusal {
-  return new Refusal(code, message ?? ERRORS[code][1], details)
+export function s3Error(code: S3ErrorCode, message?: string, details?: Record<string, string>): CommandError {
+  return new CommandError(code, message ?? S3_ERROR_TABLE[code][1], details)
 }
 
-export function isS3Error(error: unknown, code: ErrorCode): error is Refusal {
-  return error instanceof Refusal && error.code === code
+export function isS3Error(error: unknown, code: S3ErrorCode): error is CommandError {
+  return error instanceof CommandError && error.code === code
 }

@@ -20,32 +20,32 @@
  */
 import { hasLetter } from '../../../blob-log/records.ts'
 import { escapeZeros, unescapeZeros } from '../../../storage/engine/key-escapes.ts'
-import { readUnsigned, unsignedBytesOf } from '../../../storage/int64.ts'
+import { encodeUint64, readUint64 } from '../../../storage/int64.ts'
 
-export type Letter = 's' | 'c' | 'v' | 'n' | 'u' | 'p' | 'm' | 'f' | 'w' | 'd' | 'r' | 'g' | 'e'
+export type BucketKeyPrefix = 's' | 'c' | 'v' | 'n' | 'u' | 'p' | 'm' | 'f' | 'w' | 'd' | 'r' | 'g' | 'e'
 
 export const ID_BYTES = 16
 const END_OF_NAME = Buffer.of(0, 0)
 const NUMBER_MAX = Number.MAX_SAFE_INTEGER
 
 /** Returns a letter and a name. The keys of all names that begin with this one begin with the result. */
-export function nameKey(letter: Letter, name: string): Buffer {
+export function nameKey(letter: BucketKeyPrefix, name: string): Buffer {
   return escapeZeros(Buffer.from(letter + name))
 }
 
 /** Returns the beginning of all keys of `v` or `u` with exactly this name. */
-export function wholeNameKey(letter: Letter, name: string): Buffer {
+export function wholeNameKey(letter: BucketKeyPrefix, name: string): Buffer {
   return Buffer.concat([nameKey(letter, name), END_OF_NAME])
 }
 
 /** Returns the name in a key of `c`, `v` or `u`. */
-export function nameOf(key: Buffer): string {
+export function objectNameOf(key: Buffer): string {
   const suffixBytes = hasLetter(key, 'c') ? 0 : END_OF_NAME.length + (hasLetter(key, 'v') ? 8 : ID_BYTES)
   return unescapeZeros(key.subarray(1, key.length - suffixBytes)).toString()
 }
 
 export function versionKey(name: string, number: number): Buffer {
-  return Buffer.concat([wholeNameKey('v', name), unsignedBytesOf(NUMBER_MAX - number)])
+  return Buffer.concat([wholeNameKey('v', name), encodeUint64(NUMBER_MAX - number)])
 }
 
 export function uploadKey(name: string, uploadId: string): Buffer {
@@ -53,7 +53,7 @@ export function uploadKey(name: string, uploadId: string): Buffer {
 }
 
 /** Returns a letter and an id, with room for `suffixBytes` more. */
-export function idKey(letter: Letter, id: string, suffixBytes = 0): Buffer {
+export function idKey(letter: BucketKeyPrefix, id: string, suffixBytes = 0): Buffer {
   const key = Buffer.allocUnsafe(1 + ID_BYTES + suffixBytes).fill(0)
   key[0] = letter.charCodeAt(0)
   key.write(id, 1, ID_BYTES, 'hex')
@@ -61,7 +61,7 @@ export function idKey(letter: Letter, id: string, suffixBytes = 0): Buffer {
 }
 
 /** Returns the id with which a key ends. */
-export function idOf(key: Buffer): string {
+export function idOfKey(key: Buffer): string {
   return key.toString('hex', key.length - ID_BYTES)
 }
 
@@ -81,10 +81,10 @@ export function chunkKey(blobId: string, chunk: number): Buffer {
   return key
 }
 
-export function eventKey(sequence: number): Buffer {
-  return Buffer.concat([Buffer.from('e'), unsignedBytesOf(sequence)])
+export function bucketEventKey(sequence: number): Buffer {
+  return Buffer.concat([Buffer.from('e'), encodeUint64(sequence)])
 }
 
 export function sequenceOf(key: Buffer): number {
-  return readUnsigned(key, 1)
+  return readUint64(key, 1)
 }

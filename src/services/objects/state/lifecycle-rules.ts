@@ -1,5 +1,5 @@
 /** The rules of a bucket's lifecycle, and the times at which they expire something. */
-import type { Tags, Version } from './model.ts'
+import type { S3Tags, VersionEntry } from './model.ts'
 
 export const DAY_MS = 86_400_000
 
@@ -10,7 +10,7 @@ export interface LifecycleRule {
   /** Set if the client has given the prefix in the old way, outside a filter. It expects it back there. */
   readonly isUnfiltered?: true | undefined
   readonly prefix?: string | undefined
-  readonly tags: Tags
+  readonly tags: S3Tags
   readonly sizeAbove?: number | undefined
   readonly sizeBelow?: number | undefined
   readonly days?: number | undefined
@@ -22,7 +22,7 @@ export interface LifecycleRule {
   readonly uploadDays?: number | undefined
 }
 
-export interface Expiry {
+export interface ObjectExpiry {
   readonly atMs: number
   readonly ruleId: string
 }
@@ -30,7 +30,7 @@ export interface Expiry {
 export function applies(
   rule: LifecycleRule,
   key: string,
-  version: Pick<Version, 'tags' | 'content'>,
+  version: Pick<VersionEntry, 'tags' | 'content'>,
 ): boolean {
   const { isEnabled, prefix = '', sizeAbove = -1, sizeBelow = Infinity } = rule
   const size = version.content?.size ?? 0
@@ -44,8 +44,8 @@ export function afterDays(sinceMs: number, days = Infinity): number {
 }
 
 /** Returns when the newest version of a name expires, if it does. The earliest rule counts. */
-export function expiryOf(key: string, version: Version, rules: readonly LifecycleRule[] = []) {
-  let first: Expiry | undefined
+export function expiryOf(key: string, version: VersionEntry, rules: readonly LifecycleRule[] = []) {
+  let first: ObjectExpiry | undefined
   for (const rule of rules) {
     const atMs = rule.dateMs ?? afterDays(version.modifiedMs, rule.days)
     if (atMs < (first?.atMs ?? Infinity) && applies(rule, key, version)) first = { atMs, ruleId: rule.id }

@@ -3,16 +3,16 @@
  * names with a common prefix count as one item, and the scan seeks past them. So a page costs what it shows,
  * however many names there are.
  */
-import type { View } from '../../../blob-log/blob-log.ts'
-import { parseJson } from '../../../blob-log/records.ts'
+import type { BlobView } from '../../../blob-log/blob-log.ts'
+import { parseJsonValue } from '../../../blob-log/records.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
-import type { Entry } from '../../../storage/engine.ts'
-import { idOf, isId, nameKey, nameOf, uploadKey, versionKey, wholeNameKey } from './keys.ts'
-import type { ObjectVersion, Upload, Version } from './model.ts'
-import { currentOf, findVersion, numberOf, olderOf } from './versions.ts'
+import type { EngineEntry } from '../../../storage/engine.ts'
+import { idOfKey, isId, nameKey, objectNameOf, uploadKey, versionKey, wholeNameKey } from './keys.ts'
+import type { MultipartUpload, ObjectVersion, VersionEntry } from './model.ts'
+import { currentOf, findObjectVersion, olderOf, versionNumberOf } from './versions.ts'
 
-export interface Listing {
+export interface ListingQuery {
   readonly prefix?: string | undefined
   readonly delimiter?: string | undefined
   /** The page begins after this name, and after its common prefix if it has one. */
@@ -21,7 +21,7 @@ export interface Listing {
 }
 
 /** `last` is the name or the prefix with which the page ends. It is set only if more follows. */
-export interface Page<Item> {
+export interface ListingPage<Item> {
   readonly items: Item[]
   readonly prefixes: string[]
   readonly last?: string | undefined
@@ -30,7 +30,7 @@ export interface Page<Item> {
 /** A listing leaves out the headers, which may be large. */
 type Listed<Value> = Omit<Value, 'headers'> & { readonly key: string }
 
-export type ListedVersion = Listed<Version> & { readonly isLatest: boolean }
+export type ListedVersion = Listed<VersionEntry> & { readonly isLatest: boolean }
 
 const READ_MAX = 256
 /**
@@ -41,17 +41,17 @@ const ESCAPED_IN_XML = /(?:[&<>"]|[^ -\ufffd])+/g
 
 /** Reads the names under one letter. */
 class Cursor {
-  readonly #view: View
+  readonly #view: BlobView
   readonly #letter: 'c' | 'v' | 'u'
   readonly #to: Buffer
   #from: Buffer
-  #entries: Entry[] = []
+  #entries: EngineEntry[] = []
   #at = 0
   /** Grows while the entries are used, and shrinks after a seek, which may well be followed by another. */
   #readSize = 1
   #hasEnded = false
 
-  constructor(view: View, letter: 'c' | 'v' | 'u', prefix: string) {
+  constructor(view: BlobView, letter: 'c' | 'v' | 'u', prefix: string) {
     const { from, to } = prefixRange(nameKey(letter, prefix))
     this.#view = view
     this.#letter = letter
@@ -60,7 +60,7 @@ class Cursor {
   }
 
   /** The next entry, after `fill`. */
-  get entry(): Entry | undefined {
+  get entry(): EngineEntry | undefined {
     return this.#entries[this.#at]
   }
 
@@ -100,7 +100,10 @@ class Cursor {
   }
 }
 
-export function listObjects(view: View, listing: Listing): Promise<Page<Listed<ObjectVersion>>> {
+export function listObjects(
+  view: BlobView,
+  listing: ListingQuery,
+): Promise<ListingPage<Listed<ObjectVersion>>> {
   return pageOf(cursorsOf(view, ['c'], listing), listing, (key, { value }) =>
     listed<ObjectVersion>(key, value),
   )
@@ -108,9 +111,9 @@ export function listObjects(view: View, listing: Listing): Promise<Page<Listed<O
 
 /** With `afterId`, the page begins with the older versions of the name in `after`. */
 export async function listVersions(
-  view: View,
-  listing: Listing & { afterId?: string | undefined },
-): Promise<Page<ListedVersion>> {
+  view: BlobView,
+  listing: ListingQuery & { afterId?: string | undefined },
+): Promise<ListingPage<ListedVersion>> {
   const { after, afterId } = listing
   let from: Buffer | undefined
   /** The last name whose newest version has gone by. */
@@ -118,7 +121,9 @@ export async function listVersions(
   if (after !== undefined && afterId !== undefined) {
     // A client may have deleted the version since the last page. A page ends with `null` only at the newest.
     const number =
-      afterId === 'null' ? (await findVersion(view, after, afterId))?.version.number : numberOf(afterId)
+      afterId === 'null'
+        ? (await findObjectVersion(view, after, afterId))?.version.number
+        : versionNumberOf(afterId)
     const newest = (await currentOf(view, after)) ?? (await olderOf(view, after, 1))[0]?.version
     const isWhole = number === undefined || !newest || newest.number < number
     from = isWhole ? nameKey('v', after) : successorOf(versionKey(after, number))
@@ -133,31 +138,31 @@ export async function listVersions(
   return pageOf(cursors, listing, (key, { value }) => {
     const isLatest = key !== seen
     seen = key
-    return { ...listed<Version>(key, value), isLatest }
+    return { ...listed<VersionEntry>(key, value), isLatest }
   })
 }
 
 /** With `afterId`, the page begins with the later uploads of the name in `after`. */
 export function listUploads(
-  view: View,
-  listing: Listing & { afterId?: string | undefined },
-): Promise<Page<Listed<Upload> & { readonly uploadId: string }>> {
+  view: BlobView,
+  listing: ListingQuery & { afterId?: string | undefined },
+): Promise<ListingPage<Listed<MultipartUpload> & { readonly uploadId: string }>> {
   const { after = '', afterId = '' } = listing
   const cursors = cursorsOf(view, ['u'], listing, ([cursor]) => {
     if (isId(afterId)) cursor!.seek(successorOf(uploadKey(after, afterId)))
     return isId(afterId)
   })
   return pageOf(cursors, listing, (key, entry) => ({
-    ...listed<Upload>(key, entry.value),
-    uploadId: idOf(entry.key),
+    ...listed<MultipartUpload>(key, entry.value),
+    uploadId: idOfKey(entry.key),
   }))
 }
 
 /** Returns cursors at the start of a page. `seekWithin` returns true if it has moved them into a name. */
 function cursorsOf(
-  view: View,
+  view: BlobView,
   letters: readonly ('c' | 'v' | 'u')[],
-  listing: Listing,
+  listing: ListingQuery,
   seekWithin?: (cursors: readonly Cursor[]) => boolean,
 ): Cursor[] {
   const { prefix = '', after } = listing
@@ -172,9 +177,9 @@ function cursorsOf(
 /** Merges cursors. For the same name, the first one goes first. */
 async function pageOf<Item>(
   cursors: readonly Cursor[],
-  listing: Listing,
-  itemOf: (name: string, entry: Entry) => Item,
-): Promise<Page<Item>> {
+  listing: ListingQuery,
+  itemOf: (name: string, entry: EngineEntry) => Item,
+): Promise<ListingPage<Item>> {
   const items: Item[] = []
   const prefixes: string[] = []
   let escapes = 0
@@ -183,7 +188,7 @@ async function pageOf<Item>(
     for (const cursor of cursors) {
       const filling = cursor.fill()
       if (filling) await filling
-      const name = cursor.entry && nameOf(cursor.entry.key)
+      const name = cursor.entry && objectNameOf(cursor.entry.key)
       if (name !== undefined && (!next || Buffer.from(name).compare(Buffer.from(next.name)) < 0))
         next = { cursor, name }
     }
@@ -202,11 +207,11 @@ async function pageOf<Item>(
   }
 }
 
-function commonPrefixOf(name: string, { prefix = '', delimiter }: Listing): string | undefined {
+function commonPrefixOf(name: string, { prefix = '', delimiter }: ListingQuery): string | undefined {
   const at = delimiter && name.startsWith(prefix) ? name.indexOf(delimiter, prefix.length) : -1
   return at < 0 ? undefined : name.slice(0, at + delimiter!.length)
 }
 
-function listed<Value extends Version | Upload>(key: string, value: Buffer): Listed<Value> {
-  return Object.assign(parseJson<Value>(value), { key, headers: undefined })
+function listed<Value extends VersionEntry | MultipartUpload>(key: string, value: Buffer): Listed<Value> {
+  return Object.assign(parseJsonValue<Value>(value), { key, headers: undefined })
 }

@@ -6,7 +6,7 @@ import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'
 import { readExtents } from '../store/blob-reader.ts'
 import { PENDING_MS } from './blobs.ts'
-import type { Listing, Page } from './listing.ts'
+import type { ListingPage, ListingQuery } from './listing.ts'
 import { CHUNK_BYTES, chunkCountOf, versionIdOf } from './model.ts'
 
 /** JavaScript's `<` puts U+10000 before U+FFFF, and UTF-8 does not. */
@@ -170,7 +170,7 @@ async function checkListings({ bucket, versions, uploads }: Pair, start: string,
   const compare = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b))
   async function check<Item extends { key: string }>(
     rows: string[][],
-    list: (listing: Listing & { afterId?: string | undefined }) => Promise<Page<Item>>,
+    list: (listing: ListingQuery & { afterId?: string | undefined }) => Promise<ListingPage<Item>>,
     rowOf: (item: Item) => string[],
   ) {
     const expected = rows

@@ -1,8 +1,15 @@
 /** The state machine of a bucket: the one list of its commands and queries. All of them are pure. */
-import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/blob-log.ts'
+import type { BlobLog, BlobMachine, BlobReader, BlobView } from '../../../blob-log/blob-log.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
 import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
-import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
+import {
+  close,
+  configuration,
+  configurationOf,
+  configure,
+  initialize,
+  requireNotClosed,
+} from './configuration.ts'
 import { listEvents, settleEvents } from './events.ts'
 import { clear, sweep } from './garbage.ts'
 import { expire } from './lifecycle.ts'
@@ -60,20 +67,20 @@ export const bucketMachine = {
     }),
     readChunk,
     readManifest,
-    isClosed: async (view: View, _: object) => (await configurationOf(view, 'closed')) === true,
+    isClosed: async (view: BlobView, _: object) => (await configurationOf(view, 'closed')) === true,
   },
 } satisfies BlobMachine
 
 export type BucketMachine = typeof bucketMachine
-export type Bucket = BlobLog<BucketMachine>
-export type BucketReader = BlobReader<BucketMachine>
+export type BucketLog = BlobLog<BucketMachine>
+export type BucketLogReader = BlobReader<BucketMachine>
 
 /** Lets operations answer NoSuchBucket from the moment at which the bucket is closed. */
 function whileOpen<Table extends Record<string, (source: never, input: never) => Promise<unknown>>>(
   table: Table,
 ): Table {
-  const guard = (run: Table[string]) => async (source: View, input: never) => {
-    await requireOpen(source)
+  const guard = (run: Table[string]) => async (source: BlobView, input: never) => {
+    await requireNotClosed(source)
     return run(source as never, input)
   }
   return Object.fromEntries(

@@ -5,16 +5,16 @@
  *     blob (16) │ part number (2) │ size (6)
  */
 import { ID_BYTES } from './keys.ts'
-import type { Part } from './model.ts'
+import type { UploadedPart } from './model.ts'
 
 const ENTRY_BYTES = ID_BYTES + 8
 
 /** A blob, and its place in an object. */
-export interface Extent extends Pick<Part, 'id' | 'partNumber' | 'size'> {
+export interface ContentExtent extends Pick<UploadedPart, 'id' | 'partNumber' | 'size'> {
   readonly start: number
 }
 
-export function formatManifest(parts: readonly Part[]): Buffer {
+export function formatManifest(parts: readonly UploadedPart[]): Buffer {
   const manifest = Buffer.allocUnsafe(parts.length * ENTRY_BYTES)
   for (const [i, { id, partNumber, size }] of parts.entries()) {
     const at = i * ENTRY_BYTES
@@ -26,7 +26,7 @@ export function formatManifest(parts: readonly Part[]): Buffer {
 }
 
 /** Yields the parts, without those that end before the position `from`. */
-export function* extentsOf(manifest: Buffer, from = 0): Generator<Extent> {
+export function* extentsOf(manifest: Buffer, from = 0): Generator<ContentExtent> {
   for (let at = 0, start = 0; at < manifest.length; at += ENTRY_BYTES) {
     const size = manifest.readUIntBE(at + ID_BYTES + 2, 6)
     if (start + size >= from) {

@@ -9,7 +9,7 @@ export const CHUNK_BYTES = 256 << 10
 export type ChecksumAlgorithm = 'CRC32' | 'CRC32C' | 'CRC64NVME' | 'SHA1' | 'SHA256'
 export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE'
 
-export interface Checksum {
+export interface ObjectChecksum {
   readonly algorithm: ChecksumAlgorithm
   readonly type: ChecksumType
   /** The text of the header: base64, and for a composite one `-` and the number of parts. */
@@ -17,53 +17,53 @@ export interface Checksum {
 }
 
 /** Bytes that never change. Copies within a bucket share them. */
-export interface Content {
+export interface ObjectContent {
   /** The id of a blob, or with `partCount` that of a completed upload: 32 hex digits. */
   readonly id: string
   readonly size: number
   /** Without quotes. */
   readonly etag: string
-  readonly checksum?: Checksum | undefined
+  readonly checksum?: ObjectChecksum | undefined
   readonly partCount?: number | undefined
 }
 
-export type Tags = readonly (readonly [key: string, value: string])[]
+export type S3Tags = readonly (readonly [key: string, value: string])[]
 
 /** The metadata that a client sets for an object. */
-export interface Attributes {
+export interface ObjectAttributes {
   /** The headers that GET returns, such as `content-type` and `x-amz-meta-*`, with names in lower case. */
   readonly headers: Readonly<Record<string, string>>
-  readonly tags?: Tags | undefined
+  readonly tags?: S3Tags | undefined
 }
 
 /** A version of an object, or without `content` a delete marker. */
-export interface Version extends Attributes {
+export interface VersionEntry extends ObjectAttributes {
   /** The offset of the batch that has created it. This orders the versions, and no clock does. */
   readonly number: number
   /** Set if it was written with versioning enabled. Otherwise its id is `null`. */
   readonly hasId?: true | undefined
   readonly modifiedMs: number
-  readonly content?: Content | undefined
+  readonly content?: ObjectContent | undefined
 }
 
-export interface ObjectVersion extends Version {
-  readonly content: Content
+export interface ObjectVersion extends VersionEntry {
+  readonly content: ObjectContent
 }
 
 /** A multipart upload in progress. */
-export interface Upload extends Attributes {
+export interface MultipartUpload extends ObjectAttributes {
   readonly initiatedMs: number
   readonly initiator: string
-  readonly checksum?: Pick<Checksum, 'algorithm' | 'type'> | undefined
+  readonly checksum?: Pick<ObjectChecksum, 'algorithm' | 'type'> | undefined
 }
 
-export interface Part extends Content {
+export interface UploadedPart extends ObjectContent {
   readonly partNumber: number
   readonly modifiedMs: number
 }
 
 /** The cause of a change, for its event. A rule of the lifecycle has no `user`. */
-export interface Cause {
+export interface EventCause {
   readonly user?: string
   readonly host?: string
   readonly requestId?: string
@@ -94,7 +94,7 @@ export interface Notifications {
 }
 
 /** Returns the id of a version, as clients see it. */
-export function versionIdOf({ number, hasId }: Pick<Version, 'number' | 'hasId'>): string {
+export function versionIdOf({ number, hasId }: Pick<VersionEntry, 'number' | 'hasId'>): string {
   return hasId ? number.toString(16).padStart(16, '0') : 'null'
 }
 

@@ -5,16 +5,16 @@
  * Invariant: the parts belong either to the upload or to the object, never to both. So an abort after a
  * completion finds no upload, and a repeated completion adds no second version.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { parseJson, putJson, readJson } from '../../../blob-log/records.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { deleteBlob, finishBlob, type NewBlob } from './blobs.ts'
 import { s3Error } from './errors.ts'
 import { deleteUnlistedParts } from './garbage.ts'
 import { idKey, isId, partKey, uploadKey } from './keys.ts'
 import { formatManifest } from './manifest.ts'
-import type { Content, Part, Upload } from './model.ts'
-import { createObject, type Found, type Write } from './objects.ts'
+import type { MultipartUpload, ObjectContent, UploadedPart } from './model.ts'
+import { createObject, type FoundObject, type ObjectWrite } from './objects.ts'
 
 export const PARTS_MAX = 10_000
 const PAGE = 1_000
@@ -25,39 +25,39 @@ export interface UploadAddress {
 }
 
 export async function createUpload(
-  transaction: Transaction,
-  { key, uploadId, ...upload }: UploadAddress & Omit<Upload, 'initiatedMs'>,
+  transaction: BlobTransaction,
+  { key, uploadId, ...upload }: UploadAddress & Omit<MultipartUpload, 'initiatedMs'>,
 ): Promise<void> {
   transaction.requireRoom()
   putJson(transaction, uploadKey(key, uploadId), { ...upload, initiatedMs: transaction.nowMs })
 }
 
 /** Returns an upload in progress, or throws NoSuchUpload. */
-export async function headUpload(view: View, { key, uploadId }: UploadAddress): Promise<Upload> {
-  const upload = isId(uploadId) && (await readJson<Upload>(view, uploadKey(key, uploadId)))
+export async function headUpload(view: BlobView, { key, uploadId }: UploadAddress): Promise<MultipartUpload> {
+  const upload = isId(uploadId) && (await readJson<MultipartUpload>(view, uploadKey(key, uploadId)))
   if (!upload) throw s3Error('NoSuchUpload', undefined, { UploadId: uploadId })
   return upload
 }
 
 /** Returns what the completion of an upload has answered, as long as its object exists. */
 export async function findCompletion(
-  view: View,
+  view: BlobView,
   { key, uploadId }: UploadAddress,
-): Promise<Found | undefined> {
-  const found = isId(uploadId) && (await readJson<Found & { key: string }>(view, idKey('f', uploadId)))
+): Promise<FoundObject | undefined> {
+  const found = isId(uploadId) && (await readJson<FoundObject & { key: string }>(view, idKey('f', uploadId)))
   return found && found.key === key ? found : undefined
 }
 
 /** Adds a part to an upload, or replaces one. */
 export async function putPart(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   input: UploadAddress & NewBlob & { partNumber: number },
-): Promise<Part> {
+): Promise<UploadedPart> {
   const { uploadId, partNumber, content } = input
   await headUpload(transaction, input)
   await finishBlob(transaction, input)
   const key = partKey(uploadId, partNumber)
-  const old = await readJson<Part>(transaction, key)
+  const old = await readJson<UploadedPart>(transaction, key)
   if (old) deleteBlob(transaction, old)
   const part = { ...content, partNumber, modifiedMs: transaction.nowMs }
   putJson(transaction, key, part)
@@ -68,25 +68,28 @@ export async function putPart(
  * Returns parts after a number. Those of a completed upload may include some that its manifest leaves out.
  */
 export async function listParts(
-  view: View,
+  view: BlobView,
   { uploadId, after, max }: { uploadId: string; after: number; max: number },
-): Promise<{ parts: Part[]; isTruncated: boolean }> {
+): Promise<{ parts: UploadedPart[]; isTruncated: boolean }> {
   const range = {
     ...prefixRange(idKey('p', uploadId)),
     from: partKey(uploadId, Math.min(after, PARTS_MAX) + 1),
   }
   const entries = await view.scan(range, max + 1)
-  return { parts: entries.slice(0, max).map(({ value }) => parseJson(value)), isTruncated: max in entries }
+  return {
+    parts: entries.slice(0, max).map(({ value }) => parseJsonValue(value)),
+    isTruncated: max in entries,
+  }
 }
 
 /** Returns the parts with some numbers, or throws InvalidPart. */
 export async function findParts(
-  view: View,
+  view: BlobView,
   { uploadId, numbers }: { uploadId: string; numbers: readonly number[] },
-): Promise<{ parts: Part[] }> {
-  const parts: Part[] = []
+): Promise<{ parts: UploadedPart[] }> {
+  const parts: UploadedPart[] = []
   for (const number of numbers) {
-    const part = await readJson<Part>(view, partKey(uploadId, number))
+    const part = await readJson<UploadedPart>(view, partKey(uploadId, number))
     if (!part) throw s3Error('InvalidPart', undefined, { PartNumber: `${number}` })
     parts.push(part)
   }
@@ -97,18 +100,24 @@ export async function findParts(
  * The caller has read the parts, checked them, and computed the ETag and the checksum. So the leader only
  * makes sure that none of them was replaced since.
  */
-export interface Completion extends Write, UploadAddress, Pick<Content, 'etag' | 'checksum'> {
+export interface UploadCompletion
+  extends ObjectWrite,
+    UploadAddress,
+    Pick<ObjectContent, 'etag' | 'checksum'> {
   /** The blobs of the chosen parts, in the order of their numbers. */
   readonly blobIds: readonly string[]
 }
 
-export async function completeUpload(transaction: Transaction, input: Completion): Promise<Found> {
+export async function completeUpload(
+  transaction: BlobTransaction,
+  input: UploadCompletion,
+): Promise<FoundObject> {
   const { key, uploadId: id, etag, checksum } = input
   const earlier = await findCompletion(transaction, input)
   if (earlier) return earlier
   const { headers, tags } = await headUpload(transaction, input)
   const chosen = new Set(input.blobIds)
-  const parts: Part[] = []
+  const parts: UploadedPart[] = []
   for (let after = 0, hasMore = true; hasMore; ) {
     const page = await listParts(transaction, { uploadId: id, after, max: PAGE })
     parts.push(...page.parts.filter(part => chosen.has(part.id)))
@@ -126,14 +135,14 @@ export async function completeUpload(transaction: Transaction, input: Completion
   return found
 }
 
-export async function abortUpload(transaction: Transaction, address: UploadAddress): Promise<void> {
+export async function abortUpload(transaction: BlobTransaction, address: UploadAddress): Promise<void> {
   await headUpload(transaction, address)
   transaction.delete(uploadKey(address.key, address.uploadId))
   deleteUnlistedParts(transaction, address.uploadId)
 }
 
 /** Returns the manifest of a content with `partCount`. */
-export async function readManifest(view: View, { id }: { id: string }): Promise<{ data: Buffer }> {
+export async function readManifest(view: BlobView, { id }: { id: string }): Promise<{ data: Buffer }> {
   const data = await view.get(idKey('m', id))
   if (!data) throw s3Error('InternalError', 'The list of parts is lost. `loggerhead check` names all such.')
   return { data }

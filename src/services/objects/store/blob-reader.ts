@@ -1,18 +1,18 @@
 /** Reads the bytes of an object from an open view of its bucket. It yields the right bytes, or it throws. */
 import { s3Error } from '../state/errors.ts'
-import type { BucketReader } from '../state/machine.ts'
-import { type Extent, extentsOf } from '../state/manifest.ts'
-import { CHUNK_BYTES, type Content } from '../state/model.ts'
+import type { BucketLogReader } from '../state/machine.ts'
+import { type ContentExtent, extentsOf } from '../state/manifest.ts'
+import { CHUNK_BYTES, type ObjectContent } from '../state/model.ts'
 
 /** Number of chunks that are read before the client wants them. */
 const READ_AHEAD = 2
 
 /** Returns the parts of a content from a position on. One that was put as a whole is a single part. */
 export async function readExtents(
-  reader: BucketReader,
-  content: Content,
+  reader: BucketLogReader,
+  content: ObjectContent,
   from = 0,
-): Promise<Iterable<Extent>> {
+): Promise<Iterable<ContentExtent>> {
   const { id, size, partCount } = content
   if (partCount === undefined) return [{ id, size, partNumber: 1, start: 0 }]
   return extentsOf((await reader.read('readManifest', { id })).data, from)
@@ -20,8 +20,8 @@ export async function readExtents(
 
 /** Yields the bytes from `start` up to, but without, `end`. */
 export async function* readContent(
-  reader: BucketReader,
-  content: Content,
+  reader: BucketLogReader,
+  content: ObjectContent,
   start = 0,
   end = content.size,
   mayReadAhead = () => true,
@@ -44,7 +44,12 @@ export async function* readContent(
   for (const reading of ahead) yield await reading
 }
 
-async function readWithinChunk(reader: BucketReader, id: string, from: number, to: number): Promise<Buffer> {
+async function readWithinChunk(
+  reader: BucketLogReader,
+  id: string,
+  from: number,
+  to: number,
+): Promise<Buffer> {
   const chunk = Math.floor(from / CHUNK_BYTES)
   const { data } = await reader.read('readChunk', { id, chunk })
   const end = Math.min(CHUNK_BYTES, to - chunk * CHUNK_BYTES)

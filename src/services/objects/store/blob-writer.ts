@@ -9,12 +9,12 @@
 
 import { assert } from '../../../base/assert.ts'
 import { BufferPool, type BufferRef } from '../../../base/buffer-pool.ts'
-import { type Owner, OwnerQuota } from '../../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../../base/owner-quota.ts'
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { s3Error } from '../state/errors.ts'
 import { ID_BYTES } from '../state/keys.ts'
-import type { Bucket } from '../state/machine.ts'
+import type { BucketLog } from '../state/machine.ts'
 import { CHUNK_BYTES } from '../state/model.ts'
 
 /** Number of chunks that one upload, and all together, may have sent without an answer. */
@@ -50,8 +50,8 @@ export class BlobWriter {
    *   bucket.write('putPart', { key, uploadId, partNumber, data, content: { id, size, etag: body.etag } }))
    */
   async write<Result>(
-    owner: Owner,
-    bucket: Bucket,
+    owner: QuotaOwner,
+    bucket: BucketLog,
     body: (AsyncIterable<Buffer> | Iterable<Buffer>) & { readonly size?: number | undefined },
     finish: (blob: WrittenBlob) => Promise<Result>,
   ): Promise<Result> {
@@ -96,7 +96,7 @@ export class BlobWriter {
   }
 
   /** Sends a full chunk. The caller has a permit of `#inFlight`. */
-  #send(bucket: Bucket, id: string, chunk: number, ref: BufferRef): Promise<void> {
+  #send(bucket: BucketLog, id: string, chunk: number, ref: BufferRef): Promise<void> {
     const sending = bucket.write('writeChunk', { id, chunk, data: ref.buffer })
     // After a failure, the command may still wait for its turn, so its buffer is not used again.
     sending

@@ -2,11 +2,11 @@
 import type { BlobLogs } from '../../../blob-log/blob-log.ts'
 import { ownerOf } from '../../../security/authorizer.ts'
 import { s3Error } from '../state/errors.ts'
-import type { Bucket, BucketMachine } from '../state/machine.ts'
+import type { BucketLog, BucketMachine } from '../state/machine.ts'
 
 export type Buckets = BlobLogs<BucketMachine>
 
-export async function requireBucket(buckets: Buckets, name: string): Promise<Bucket> {
+export async function requireBucket(buckets: Buckets, name: string): Promise<BucketLog> {
   const bucket = await buckets.find(name)
   if (!bucket) throw s3Error('NoSuchBucket', undefined, { BucketName: name })
   return bucket
@@ -31,7 +31,7 @@ export async function createBucket(buckets: Buckets, name: string, owner: string
 }
 
 /** Deletes an empty bucket. It is gone once it is closed, and its leader sees to the topic if this fails. */
-export async function deleteBucket(bucket: Bucket): Promise<void> {
+export async function deleteBucket(bucket: BucketLog): Promise<void> {
   await bucket.write('close', {})
   await bucket.delete().catch(() => {})
 }

@@ -12,7 +12,7 @@ import { TransactionalProducer } from '../../../client/records/transactional-pro
 import { requireNamedTopic } from '../../../client/share/share-start.ts'
 import type { ServiceHost } from '../../service.ts'
 import { type listEvents, matches } from '../state/events.ts'
-import type { Bucket } from '../state/machine.ts'
+import type { BucketLog } from '../state/machine.ts'
 import type { Notifications } from '../state/model.ts'
 
 type Page = Awaited<ReturnType<typeof listEvents>>
@@ -24,7 +24,7 @@ const RECORDS_MAX = 1_000
 
 export class EventProducer {
   readonly #host: ServiceHost<never>
-  readonly #bucket: Bucket
+  readonly #bucket: BucketLog
   readonly #topic: string
   readonly #id: string
   readonly #client: KafkaClient
@@ -34,7 +34,7 @@ export class EventProducer {
   /** Starts at one, so that a partition which refuses records leaves few aborted ones in the others. */
   #recordsMax = 1
 
-  constructor(host: ServiceHost<never>, bucket: Bucket, topic: string, client: KafkaClient) {
+  constructor(host: ServiceHost<never>, bucket: BucketLog, topic: string, client: KafkaClient) {
     this.#host = host
     this.#bucket = bucket
     this.#topic = topic

@@ -3,13 +3,13 @@ import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 import { TurnBudget } from '../../../base/clock.ts'
 import { DAY_MS } from '../state/lifecycle-rules.ts'
-import type { Bucket } from '../state/machine.ts'
-import { expiring } from './upkeep.ts'
+import type { BucketLog } from '../state/machine.ts'
+import { lifecycleJob } from './leader-jobs.ts'
 
 test('the lifecycle runs through all pages, and every hour only while a rule is enabled', async () => {
   const bucket = new MemoryBucket()
-  const job = expiring(new TurnBudget(new ManualClock()))
-  const run = () => job.run(bucket as unknown as Bucket, new AbortController().signal)
+  const job = lifecycleJob(new TurnBudget(new ManualClock()))
+  const run = () => job.run(bucket as unknown as BucketLog, new AbortController().signal)
   const content = { id: '0'.repeat(32), size: 0, etag: '' }
   for (let i = 0; i < 120; i++)
     await bucket.write('putObject', { key: `${i}`, content, headers: {}, via: 'Put', cause: {} })

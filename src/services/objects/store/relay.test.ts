@@ -1,9 +1,9 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import type { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import type { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { playS3, type SendS3 } from '../../../../test/support/fixtures/s3-fixture.ts'
-import { Place, requireOffsets } from '../../../client/offsets.ts'
-import { Reader } from '../../../client/reader.ts'
+import { OffsetSpec, requireOffsets } from '../../../client/offsets.ts'
+import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
 import { DeleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { IncrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ZERO_UUID } from '../../../protocol/schema.ts'
@@ -17,26 +17,28 @@ const notify = (s3: SendS3, ...rules: string[]) =>
     body: `<NotificationConfiguration>${rules.join('')}</NotificationConfiguration>`,
   })
 
-async function eventsIn({ cluster: { client } }: ConsoleScene, topic: string) {
+async function eventsIn({ cluster: { client } }: ConsoleFixture, topic: string) {
   await client.requireTopic(topic)
   const all = client.view.topics.get(topic)!.partitions.map((_, partition) => ({ topic, partition }))
-  const ends = await requireOffsets(client, all, Place.END)
+  const ends = await requireOffsets(client, all, OffsetSpec.END)
   const positions = all.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
   const events = []
-  for await (const { records } of new Reader(client, positions, { isolation: 'read-committed' }).batches())
+  for await (const { records } of new PartitionFetcher(client, positions, {
+    isolation: 'read-committed',
+  }).batches())
     for (const { key, value } of records)
       events.push({ key: String(key), ...JSON.parse(String(value)).Records[0] })
   return events
 }
 
-async function gaugeOf({ cluster }: ConsoleScene, name: string): Promise<number> {
+async function gaugeOf({ cluster }: ConsoleFixture, name: string): Promise<number> {
   const text = await cluster.brokers.get(1)!.metrics()
   return Number(RegExp(`^loggerhead_s3_events_${name}{bucket="photos"} (.*)`, 'm').exec(text)?.[1])
 }
 
 test('rules choose events by name and key, and wrong rules are refused', () =>
-  playS3(async (s3, scene) => {
-    await scene.createTopic('events')
+  playS3(async (s3, fixture) => {
+    await fixture.createTopic('events')
     await s3('PUT /photos')
     const refusals = [
       [rule('missing'), 'InvalidArgument'],
@@ -55,7 +57,7 @@ test('rules choose events by name and key, and wrong rules are refused', () =>
     expect((await s3('DELETE /photos')).status).toBe(204)
     const object = { key: 'a/x+%2B.png', sequencer: expect.stringMatching(/^[\dA-F]{16}$/) }
     const eTag = 'd41d8cd98f00b204e9800998ecf8427e'
-    expect((await eventsIn(scene, 'events')).map(one => [one.key, one.eventName, one.s3.object])).toEqual([
+    expect((await eventsIn(fixture, 'events')).map(one => [one.key, one.eventName, one.s3.object])).toEqual([
       ['photos/a/x +.png', 'ObjectCreated:Put', { ...object, size: 0, eTag }],
       ['photos/a/x +.png', 'ObjectRemoved:Delete', object],
     ])
@@ -63,13 +65,13 @@ test('rules choose events by name and key, and wrong rules are refused', () =>
     await s3('PUT /photos')
     await notify(s3, created)
     await s3('PUT /photos/again.png')
-    await scene.cluster.pause(1_000)
-    expect((await eventsIn(scene, 'events')).at(-1).key).toBe('photos/again.png')
+    await fixture.cluster.pause(1_000)
+    expect((await eventsIn(fixture, 'events')).at(-1).key).toBe('photos/again.png')
   }))
 
 test('events wait for a deleted topic, show in the metrics, and end with their rules', () =>
-  playS3(async (s3, scene) => {
-    const { cluster } = scene
+  playS3(async (s3, fixture) => {
+    const { cluster } = fixture
     const loseTopic = async (key: string) => {
       await cluster.ask(1, DeleteTopics, {
         topics: [{ name: 'events', topicId: ZERO_UUID }],
@@ -78,18 +80,18 @@ test('events wait for a deleted topic, show in the metrics, and end with their r
       await s3(`PUT /photos/${key}`)
       await cluster.pause(90_000)
     }
-    await scene.createTopic('events')
+    await fixture.createTopic('events')
     await s3('PUT /photos')
     await notify(s3, rule('events'))
     await s3('PUT /photos/early')
     await cluster.pause(1_000)
     await loseTopic('late')
-    expect(await gaugeOf(scene, 'waiting')).toBe(1)
-    expect(await gaugeOf(scene, 'delay_seconds')).toBeCloseTo(90, 0)
-    await scene.createTopic('events')
+    expect(await gaugeOf(fixture, 'waiting')).toBe(1)
+    expect(await gaugeOf(fixture, 'delay_seconds')).toBeCloseTo(90, 0)
+    await fixture.createTopic('events')
     await cluster.pause(31_000)
-    expect((await eventsIn(scene, 'events')).map(({ key }) => key)).toEqual(['photos/late'])
-    expect(await gaugeOf(scene, 'waiting')).toBe(0)
+    expect((await eventsIn(fixture, 'events')).map(({ key }) => key)).toEqual(['photos/late'])
+    expect(await gaugeOf(fixture, 'waiting')).toBe(0)
 
     await loseTopic('dropped')
     for (const key of ['early', 'late', 'dropped']) await s3(`DELETE /photos/${key}`)
@@ -99,8 +101,8 @@ test('events wait for a deleted topic, show in the metrics, and end with their r
   }))
 
 test('a topic that refuses records neither fills nor delays another, and gets its events later', () =>
-  playS3(async (s3, scene) => {
-    const { cluster } = scene
+  playS3(async (s3, fixture) => {
+    const { cluster } = fixture
     const limit = (value: string) =>
       cluster.ask(1, IncrementalAlterConfigs, {
         validateOnly: false,
@@ -112,8 +114,8 @@ test('a topic that refuses records neither fills nor delays another, and gets it
           },
         ],
       })
-    const keysIn = async (topic: string) => (await eventsIn(scene, topic)).map(({ key }) => key)
-    for (const topic of ['good', 'bad']) await scene.createTopic(topic, 1)
+    const keysIn = async (topic: string) => (await eventsIn(fixture, topic)).map(({ key }) => key)
+    for (const topic of ['good', 'bad']) await fixture.createTopic(topic, 1)
     await limit('100')
     await s3('PUT /photos')
     await notify(s3, rule('good'), rule('bad', undefined, filter('prefix', '1')))
@@ -122,7 +124,7 @@ test('a topic that refuses records neither fills nor delays another, and gets it
     await cluster.pause(10_000)
     expect(await keysIn('good')).toEqual(keys)
     expect(cluster.brokers.get(1)!.context.cluster.partitions.find('good', 0)!.log.aborted.isEmpty).toBe(true)
-    expect(await gaugeOf(scene, 'waiting')).toBe(11)
+    expect(await gaugeOf(fixture, 'waiting')).toBe(11)
 
     await cluster.brokers.get(1)!.close()
     await cluster.start(1)
@@ -130,14 +132,14 @@ test('a topic that refuses records neither fills nor delays another, and gets it
     await cluster.pause(10_000)
     expect(await keysIn('bad')).toEqual(keys.filter(key => key.includes('/1')))
     expect(await keysIn('good')).toEqual(keys)
-    expect(await gaugeOf(scene, 'waiting')).toBe(0)
+    expect(await gaugeOf(fixture, 'waiting')).toBe(0)
   }))
 
 test('each change has one event, although the leader dies or is cut off at every step of a delivery', () =>
   playS3(
-    async (s3, scene) => {
-      const { cluster } = scene
-      await scene.createTopic('events', 2)
+    async (s3, fixture) => {
+      const { cluster } = fixture
+      await fixture.createTopic('events', 2)
       await s3('PUT /photos')
       await s3('PUT /photos?versioning', {
         body: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
@@ -160,7 +162,7 @@ test('each change has one event, although the leader dies or is cut off at every
         await cluster.pause(3_000)
       }
       await cluster.pause(45_000)
-      const events = await eventsIn(scene, 'events')
+      const events = await eventsIn(fixture, 'events')
       for (const key of ['a', 'b']) {
         const versions = (await s3(`GET /photos?versions&prefix=${key}`)).all('VersionId').reverse()
         const own = events.filter(one => one.key === `photos/${key}`)

@@ -7,14 +7,14 @@
 
 import { type Clock, pause } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
-import type { Leadership } from '../../../blob-log/blob-log.ts'
-import { keepRunning } from '../../../blob-log/upkeep.ts'
+import type { BlobLeadership } from '../../../blob-log/blob-log.ts'
+import { runLeaderJob } from '../../../blob-log/leader-job.ts'
 import type { ServiceHost } from '../../service.ts'
 import { awaits, BACKLOG_KEY, type BucketEvent, EVENTS_PAGE } from '../state/events.ts'
-import type { Bucket, BucketMachine } from '../state/machine.ts'
+import type { BucketLog, BucketMachine } from '../state/machine.ts'
 import type { NotificationRule } from '../state/model.ts'
+import { type BucketJob, untilClosed } from './leader-jobs.ts'
 import { TopicRelay } from './topic-relay.ts'
-import { type Job, untilClosed } from './upkeep.ts'
 
 const RULES_KEY = Buffer.from('snotifications')
 /** While events wait, their age is checked this often, and whether their rules are deleted. */
@@ -24,7 +24,9 @@ const LATE_MS = 60_000
 const DRAIN_MS = 5_000
 
 /** Registers the metrics, and returns a function that creates the job for a leadership. */
-export function openRelays(host: ServiceHost<never>): (leadership: Leadership<BucketMachine>) => Job {
+export function openRelays(
+  host: ServiceHost<never>,
+): (leadership: BlobLeadership<BucketMachine>) => BucketJob {
   const relays = new Set<Relay>()
   const each = (read: (relay: Relay) => number) => () =>
     [...relays]
@@ -52,7 +54,7 @@ export function openRelays(host: ServiceHost<never>): (leadership: Leadership<Bu
 }
 
 /** Waits a few seconds for the events that wait now. The caller goes on even if some are left. */
-export async function awaitEvents(bucket: Bucket, clock: Clock): Promise<void> {
+export async function awaitEvents(bucket: BucketLog, clock: Clock): Promise<void> {
   const deadline = clock.mono() + DRAIN_MS
   let { events, last } = await bucket.read('listEvents', { max: 1 })
   while (events[0] && events[0].sequence <= last && clock.mono() < deadline) {
@@ -61,7 +63,7 @@ export async function awaitEvents(bucket: Bucket, clock: Clock): Promise<void> {
   }
 }
 
-class Relay implements Job {
+class Relay implements BucketJob {
   readonly name = 'the delivery of the notifications'
   readonly bucketName: string
   /** Whether the bucket has notifications. */
@@ -69,13 +71,13 @@ class Relay implements Job {
   waiting = 0
   #oldestMs: number | undefined
   readonly #host: ServiceHost<never>
-  readonly #leadership: Leadership<BucketMachine>
+  readonly #leadership: BlobLeadership<BucketMachine>
   /** The jobs of the topics, by their names. */
   readonly #topics = new Map<string, { wake(key: Buffer): void; stop(): void }>()
   /** The rules, as JSON, with which all events were last compared. */
   #checkedRules = ''
 
-  constructor(host: ServiceHost<never>, leadership: Leadership<BucketMachine>) {
+  constructor(host: ServiceHost<never>, leadership: BlobLeadership<BucketMachine>) {
     this.#host = host
     this.#leadership = leadership
     this.bucketName = leadership.log.name
@@ -92,10 +94,10 @@ class Relay implements Job {
     return key.equals(BACKLOG_KEY) || key.equals(RULES_KEY) ? 0 : undefined
   }
 
-  async run(bucket: Bucket, signal: AbortSignal): Promise<number | undefined> {
+  async run(bucket: BucketLog, signal: AbortSignal): Promise<number | undefined> {
     const { count, events, notifications } = await bucket.read('listEvents', { max: 1 })
     signal.throwIfAborted()
-    this.#note(count, events[0]?.atMs, notifications !== undefined)
+    this.#record(count, events[0]?.atMs, notifications !== undefined)
     const rules = notifications?.rules ?? []
     for (const { topic } of rules) if (!this.#topics.has(topic)) this.#start(topic)
     const text = JSON.stringify(rules)
@@ -117,10 +119,10 @@ class Relay implements Job {
     }
     const job = new TopicRelay(this.#host, topic, stop)
     const watch = (wake: (key: Buffer) => void) => void this.#topics.set(topic, { wake, stop })
-    keepRunning(untilClosed(job), { ...this.#leadership, signal: ending.signal, watch }, this.#host.clock)
+    runLeaderJob(untilClosed(job), { ...this.#leadership, signal: ending.signal, watch }, this.#host.clock)
   }
 
-  async #dropUnwanted(bucket: Bucket): Promise<void> {
+  async #dropUnwanted(bucket: BucketLog): Promise<void> {
     for (let after = 0; ; ) {
       const { events, notifications } = await bucket.read('listEvents', { max: EVENTS_PAGE, after })
       const unwanted = unwantedOf(events, notifications?.rules ?? [])
@@ -134,7 +136,7 @@ class Relay implements Job {
     }
   }
 
-  #note(waiting: number, oldestMs: number | undefined, isUsed: boolean): void {
+  #record(waiting: number, oldestMs: number | undefined, isUsed: boolean): void {
     this.waiting = waiting
     this.#oldestMs = oldestMs
     this.isUsed = isUsed

@@ -5,15 +5,15 @@
  *
  * After a crash between the last two steps, the position tells the next leader what is delivered.
  */
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import type { ServiceHost } from '../../service.ts'
 import { awaits, EVENTS_PAGE } from '../state/events.ts'
-import type { Bucket } from '../state/machine.ts'
+import type { BucketLog } from '../state/machine.ts'
 import type { Notifications } from '../state/model.ts'
 import { EventProducer } from './event-producer.ts'
-import type { Job } from './upkeep.ts'
+import type { BucketJob } from './leader-jobs.ts'
 
-export class TopicRelay implements Job {
+export class TopicRelay implements BucketJob {
   readonly name: string
   readonly #host: ServiceHost<never>
   readonly #topic: string
@@ -38,7 +38,7 @@ export class TopicRelay implements Job {
     return this.#hasFailed ? 1_000 : 0
   }
 
-  async run(bucket: Bucket, signal: AbortSignal): Promise<number | undefined> {
+  async run(bucket: BucketLog, signal: AbortSignal): Promise<number | undefined> {
     const topic = this.#topic
     const page = await bucket.read('listEvents', { max: EVENTS_PAGE, after: this.#after })
     const { notifications } = page
@@ -92,10 +92,10 @@ export class TopicRelay implements Job {
     return true
   }
 
-  #requireRights({ topic }: Bucket, { principal, needsListing }: Notifications): void {
+  #requireRights({ topic }: BucketLog, { principal, needsListing }: Notifications): void {
     if (!this.#host.canLogIn(principal))
       throw new Error(`${principal.user} cannot log in any more: set the notifications as another user`)
-    if (needsListing && !this.#host.authorizeBlobLog(principal, Operation.DESCRIBE, topic, true))
+    if (needsListing && !this.#host.authorizeBlobLog(principal, AclOperation.DESCRIBE, topic, true))
       throw new Error(`${principal.user} needs the right DESCRIBE on the topic ${topic}`)
   }
 }

@@ -13,10 +13,10 @@ import {
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type Routes, routeFinder } from '../../router.ts'
 import type { ServiceHost } from '../../service.ts'
-import { Code, RegistryError } from '../state/errors.ts'
-import { Call, type Parts, RawText, type Route, route } from './call.ts'
+import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RawText, RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 import { DEFAULT_TYPE, responseTypeOf } from './media.ts'
-import { Rights } from './rights.ts'
+import { RegistryRights } from './rights.ts'
 import { schemaRoutes } from './schemas.ts'
 import { contextNamed, scopeRoutes } from './scopes.ts'
 import { subjectRoutes } from './subjects.ts'
@@ -24,7 +24,7 @@ import { subjectRoutes } from './subjects.ts'
 /** The version of Confluent's registry whose responses this one has. */
 const API_VERSION = '8.3.1'
 
-const otherRoutes: Routes<Route> = {
+const otherRoutes: Routes<RegistryRoute> = {
   'GET /': route('filtered', () => ({})),
   'POST /': route('filtered', () => ({})),
   'GET /v1/metadata/id': route('filtered', (_, { clusterId }) => ({
@@ -52,13 +52,13 @@ type Host = Pick<ServiceHost, 'authenticate' | 'authorize' | 'allows' | 'audit'>
 /** `onResponse` hears of each response, with its error if it has one. */
 export function registryApi(
   host: Host,
-  parts: Parts,
+  parts: RegistryContext,
   onResponse: (status: number, error?: RegistryError) => void,
 ): HttpHandler {
   return async request => {
     let type = DEFAULT_TYPE
     try {
-      const rights = new Rights(host, await host.authenticate(request))
+      const rights = new RegistryRights(host, await host.authenticate(request))
       const route = routeOf(request)
       type = responseTypeOf(request.header('accept'))
       const response = responseOf(await callRoute(request, rights, parts, route), type)
@@ -80,11 +80,11 @@ export function registryApi(
 /** Returns the result of the route that a request names. */
 export async function callRoute(
   request: Omit<HttpRequest, 'clientHost'>,
-  rights: Rights,
-  parts: Parts,
+  rights: RegistryRights,
+  parts: RegistryContext,
   { handler: { right, serve }, ...match } = routeOf(request),
 ): Promise<unknown> {
-  const call = new Call(request, parts, { rights, right, ...match })
+  const call = new RegistryCall(request, parts, { rights, right, ...match })
   try {
     if (typeof right === 'function') right(call)
     const result = await serve(call, parts)
@@ -106,8 +106,11 @@ function routeOf({ method, url }: Pick<HttpRequest, 'method' | 'url'>) {
   const found = findRoute(method, ['', ...(segments.length > 0 ? segments : [''])])
   if ('methods' in found) {
     if (found.methods.length === 0)
-      throw new RegistryError(Code.NOT_FOUND, `the registry has no path ${path}`)
-    throw new RegistryError(Code.METHOD_NOT_ALLOWED, `${path} supports only ${found.methods.join(', ')}`)
+      throw new RegistryError(RegistryCode.NOT_FOUND, `the registry has no path ${path}`)
+    throw new RegistryError(
+      RegistryCode.METHOD_NOT_ALLOWED,
+      `${path} supports only ${found.methods.join(', ')}`,
+    )
   }
   const context = named === undefined ? undefined : contextNamed(decode(named))
   return { ...found, context, query: queryOf(url) }
@@ -117,7 +120,7 @@ function decode(segment: string): string {
   try {
     return decodeURIComponent(segment)
   } catch {
-    throw new RegistryError(Code.BAD_REQUEST, `${segment} is not percent-encoded UTF-8`)
+    throw new RegistryError(RegistryCode.BAD_REQUEST, `${segment} is not percent-encoded UTF-8`)
   }
 }
 
@@ -158,15 +161,15 @@ export function registryErrorOf(error: unknown): RegistryError {
     const message = text.startsWith('{') ? (JSON.parse(text) as { error: string }).error : text
     if (status !== 413) return new RegistryError(status, message)
     return new RegistryError(
-      Code.SCHEMA_TOO_LARGE,
+      RegistryCode.SCHEMA_TOO_LARGE,
       `${message}: see loggerhead.schemas.schema.max.bytes`,
       'schemaBytesMax',
     )
   }
   if (!(error instanceof KafkaError)) throw error
   if (error.error === 'LEADER_NOT_AVAILABLE')
-    return new RegistryError(Code.NO_LEADER, `${error.message}: try again`)
+    return new RegistryError(RegistryCode.NO_LEADER, `${error.message}: try again`)
   if (error.error === 'REQUEST_TIMED_OUT')
-    return new RegistryError(Code.TIMEOUT, `${error.message}: try again`)
-  return new RegistryError(Code.STORE_ERROR, `the topic _schemas cannot be used: ${error.message}`)
+    return new RegistryError(RegistryCode.TIMEOUT, `${error.message}: try again`)
+  return new RegistryError(RegistryCode.STORE_ERROR, `the topic _schemas cannot be used: ${error.message}`)
 }

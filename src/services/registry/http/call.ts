@@ -3,46 +3,46 @@ import { isUtf8 } from 'node:buffer'
 import { assert } from '../../../base/assert.ts'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http/http.ts'
-import type { Fault } from '../../../schemas/tasks.ts'
+import type { SchemaFailure } from '../../../schemas/tasks.ts'
 import type { SchemaStore } from '../log/store.ts'
-import { Code, limitError, RegistryError } from '../state/errors.ts'
-import { type Fields, object } from '../state/fields.ts'
-import type { Proposal } from '../state/matching.ts'
-import { type Resolved, resolve, resolveAlias, type View } from '../state/queries.ts'
-import { LATEST, readDefinition } from '../state/schema-definition.ts'
+import { limitError, RegistryCode, RegistryError } from '../state/errors.ts'
+import { type JsonFields, object } from '../state/fields.ts'
+import type { ProposedSchema } from '../state/matching.ts'
+import { type RegistryView, type ResolvedSchema, resolveAlias, resolveReferences } from '../state/queries.ts'
+import { LATEST_VERSION, readDefinition } from '../state/schema-definition.ts'
 import type { RegistryState } from '../state/state.ts'
-import { contextOf, qualify } from '../state/subjects.ts'
+import { contextOf, qualifySubject } from '../state/subjects.ts'
 import { type BodyLimiter, SMALL_BYTES } from './body-limiter.ts'
 import { requireBodyType } from './media.ts'
-import type { Rights } from './rights.ts'
+import type { RegistryRights } from './rights.ts'
 
 /** The parts of the registry that all requests share. */
-export interface Parts {
+export interface RegistryContext {
   readonly store: Pick<SchemaStore, 'peek' | 'read' | 'sync' | 'view' | 'write'>
   readonly texts: {
-    format(schema: Resolved, format: string, signal: AbortSignal): Promise<string>
-    parseBody(body: Buffer, signal: AbortSignal): Promise<{ value: unknown } | Fault>
+    format(schema: ResolvedSchema, format: string, signal: AbortSignal): Promise<string>
+    parseBody(body: Buffer, signal: AbortSignal): Promise<{ value: unknown } | SchemaFailure>
   }
   readonly turns: TurnBudget
   readonly bodies: BodyLimiter
   readonly clusterId: () => string
 }
 
-export interface Route {
+export interface RegistryRoute {
   /**
    * The permission that an authenticated caller needs:
    *
-   * - an operation on the subject in the path. That may be an alias, so `Call.subject` checks it, against the
-   *   same state that the route uses.
-   * - `filtered`: the route shows only the subjects for which `Rights.maySee` is true.
+   * - an operation on the subject in the path. That may be an alias, so `RegistryCall.subject` checks it,
+   *   against the same state that the route uses.
+   * - `filtered`: the route shows only the subjects for which `RegistryRights.maySee` is true.
    * - a function, which throws before the route runs.
    */
-  readonly right: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'filtered' | ((call: Call) => void)
+  readonly right: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'filtered' | ((call: RegistryCall) => void)
   /** Returns the value for the body of the response: a `RawText`, any JSON, or null for none. */
-  readonly serve: (call: Call, parts: Parts) => unknown
+  readonly serve: (call: RegistryCall, parts: RegistryContext) => unknown
 }
 
-export function route(right: Route['right'], serve: Route['serve']): Route {
+export function route(right: RegistryRoute['right'], serve: RegistryRoute['serve']): RegistryRoute {
   return { right, serve }
 }
 
@@ -62,28 +62,28 @@ const VALUES_MAX = 1_000
 /** The byte order mark, with which Windows' tools begin a file. */
 const BOM = Buffer.from('\ufeff')
 
-export class Call {
-  readonly rights: Rights
+export class RegistryCall {
+  readonly rights: RegistryRights
   readonly parameters: Readonly<Record<string, string>>
   readonly query: URLSearchParams
   /** The context in a path that begins with `/contexts/NAME`. */
   readonly context: string | undefined
   readonly #request: Omit<HttpRequest, 'clientHost'>
-  readonly #parts: Parts
-  readonly #right: Route['right']
+  readonly #parts: RegistryContext
+  readonly #right: RegistryRoute['right']
   readonly #flags: Record<string, boolean> = {}
   #leave: (() => void) | undefined
 
   constructor(
     request: Omit<HttpRequest, 'clientHost'>,
-    parts: Parts,
+    parts: RegistryContext,
     {
       right,
       rights,
       parameters,
       query,
       context,
-    }: Pick<Route, 'right'> & Pick<Call, 'rights' | 'parameters' | 'query' | 'context'>,
+    }: Pick<RegistryRoute, 'right'> & Pick<RegistryCall, 'rights' | 'parameters' | 'query' | 'context'>,
   ) {
     this.#request = request
     this.#parts = parts
@@ -101,7 +101,7 @@ export class Call {
 
   /** The scope in the path. Without one, it is the context. */
   get scope(): string {
-    return qualify(this.parameters.subject ?? '', this.context)
+    return qualifySubject(this.parameters.subject ?? '', this.context)
   }
 
   /** Returns the subject that the path means, if the user has the route's right to it. */
@@ -116,10 +116,11 @@ export class Call {
   /** The version in the path. */
   get version(): number {
     const text = this.parameters.version!.trim()
-    const number = text.toLowerCase() === 'latest' ? LATEST : /^[+-]?\d+$/.test(text) ? Number(text) : 0
-    if (number === LATEST || (number > 0 && number < 2 ** 31)) return number
+    const number =
+      text.toLowerCase() === 'latest' ? LATEST_VERSION : /^[+-]?\d+$/.test(text) ? Number(text) : 0
+    if (number === LATEST_VERSION || (number > 0 && number < 2 ** 31)) return number
     throw new RegistryError(
-      Code.INVALID_VERSION,
+      RegistryCode.INVALID_VERSION,
       `the version is ${text}, and must be latest or a number from 1 to 2147483647`,
     )
   }
@@ -163,14 +164,14 @@ export class Call {
   }
 
   /** Returns the fields of the body, without `references`, whose values have no limit. */
-  async fields(): Promise<Fields> {
+  async fields(): Promise<JsonFields> {
     return { ...(await this.#readBody(SMALL_BYTES)), references: null }
   }
 
-  async #readBody(bytesMax: number): Promise<Fields> {
+  async #readBody(bytesMax: number): Promise<JsonFields> {
     requireBodyType(this.#request.header('content-type'))
     const body = await this.#request.body.read(bytesMax)
-    if (!isUtf8(body)) throw new RegistryError(Code.BAD_REQUEST, 'the body must be UTF-8')
+    if (!isUtf8(body)) throw new RegistryError(RegistryCode.BAD_REQUEST, 'the body must be UTF-8')
     const json = body.subarray(0, BOM.length).equals(BOM) ? body.subarray(BOM.length) : body
     this.#leave = await this.#parts.bodies.enter(body.length)
     const isLarge = body.length > SMALL_BYTES
@@ -179,28 +180,28 @@ export class Call {
       : parseSmall(json.toString())
     if ('fault' in parsed)
       throw new RegistryError(
-        Code.BAD_REQUEST,
+        RegistryCode.BAD_REQUEST,
         `the body is no JSON that the registry takes: ${parsed.fault}`,
       )
-    if (parsed.value === null) throw new RegistryError(Code.NO_BODY, 'the request needs a body')
+    if (parsed.value === null) throw new RegistryError(RegistryCode.NO_BODY, 'the request needs a body')
     const fields = object(parsed.value, 'the body')
     if (hasTooManyValues({ ...fields, references: null }))
       throw new RegistryError(
-        Code.BAD_REQUEST,
+        RegistryCode.BAD_REQUEST,
         `beside its references, a body may have ${VALUES_MAX} values: send less metadata`,
       )
     return fields
   }
 
   /** Returns the schema in the body, and its `fields`. */
-  async proposal(): Promise<Omit<Proposal, 'subject'> & { fields: Fields }> {
+  async proposal(): Promise<Omit<ProposedSchema, 'subject'> & { fields: JsonFields }> {
     const { limits } = this.#parts.store.view
     const fields = await this.#readBody(SMALL_BYTES + ESCAPE_FACTOR * limits.schemaBytesMax)
     const { schema, ...beside } = readDefinition(fields)
     const bytes = Buffer.byteLength(schema)
     if (bytes > limits.schemaBytesMax)
       throw limitError(
-        Code.SCHEMA_TOO_LARGE,
+        RegistryCode.SCHEMA_TOO_LARGE,
         limits,
         'schemaBytesMax',
         `the schema has ${bytes} bytes`,
@@ -208,7 +209,7 @@ export class Call {
       )
     if (JSON.stringify(beside).length > SMALL_BYTES)
       throw new RegistryError(
-        Code.SCHEMA_TOO_LARGE,
+        RegistryCode.SCHEMA_TOO_LARGE,
         `references, metadata and rules may have ${SMALL_BYTES} bytes together`,
       )
     return {
@@ -221,7 +222,7 @@ export class Call {
   /**
    * Returns the subject in the path, if the user may use it, and may see all that a schema for it refers to.
    */
-  subjectFor({ definition }: Pick<Proposal, 'definition'>, state: RegistryState): string {
+  subjectFor({ definition }: Pick<ProposedSchema, 'definition'>, state: RegistryState): string {
     const subject = this.subject(state)
     for (const reference of definition.references ?? []) this.rights.require('DESCRIBE', reference.subject)
     // A refusal may quote any of the schemas to which these refer in turn.
@@ -238,25 +239,25 @@ export class Call {
   #number(name: string): number {
     const text = this.query.get(name) || '0'
     if (/^[+-]?\d+$/.test(text)) return Number(text)
-    throw new RegistryError(Code.NOT_FOUND, `${name} is ${text}, and must be a number`)
+    throw new RegistryError(RegistryCode.NOT_FOUND, `${name} is ${text}, and must be a number`)
   }
 }
 
 /** Returns nothing if the references are invalid. Each route has its own answer to that. */
 function dependenciesOf(
-  view: View,
+  view: RegistryView,
   subject: string,
-  definition: Proposal['definition'],
-): Resolved['dependencies'] {
+  definition: ProposedSchema['definition'],
+): ResolvedSchema['dependencies'] {
   try {
-    return resolve(view, contextOf(subject), definition, true).dependencies
+    return resolveReferences(view, contextOf(subject), definition, true).dependencies
   } catch (error) {
     if (error instanceof RegistryError) return []
     throw error
   }
 }
 
-function hasTooManyValues(fields: Fields): boolean {
+function hasTooManyValues(fields: JsonFields): boolean {
   const values: unknown[] = [fields]
   for (const value of values) {
     if (typeof value === 'object' && value !== null) values.push(...Object.values(value).slice(0, VALUES_MAX))

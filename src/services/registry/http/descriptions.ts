@@ -2,17 +2,17 @@
  * Schemas and versions in Confluent's JSON. A response has no field that Confluent's lacks, because old Java
  * clients fail on one.
  */
-import { resolveStored, type View } from '../state/queries.ts'
-import type { Definition } from '../state/schema-definition.ts'
-import type { Version } from '../state/state.ts'
-import { contextOf, qualify } from '../state/subjects.ts'
-import type { Call, Parts } from './call.ts'
+import { type RegistryView, resolveStored } from '../state/queries.ts'
+import type { SchemaDefinition } from '../state/schema-definition.ts'
+import type { SubjectVersion } from '../state/state.ts'
+import { contextOf, qualifySubject } from '../state/subjects.ts'
+import type { RegistryCall, RegistryContext } from './call.ts'
 
-export function describeSchema({ schema: { guid, definition }, timestamp, deletion }: Version) {
+export function describeSchema({ schema: { guid, definition }, timestamp, deletion }: SubjectVersion) {
   return { guid, ...definition, ts: timestamp, deleted: deletion !== undefined }
 }
 
-export function describeVersion(version: Version) {
+export function describeVersion(version: SubjectVersion) {
   return {
     subject: version.subject,
     version: version.version,
@@ -24,10 +24,10 @@ export function describeVersion(version: Version) {
 /**
  * Returns the description of a schema of a subject as the parameters `format` and `referenceFormat` want it.
  */
-export async function reformat<Description extends Definition>(
-  call: Call,
-  { texts }: Parts,
-  view: View,
+export async function reformat<Description extends SchemaDefinition>(
+  call: RegistryCall,
+  { texts }: RegistryContext,
+  view: RegistryView,
   subject: string,
   description: Description,
 ): Promise<Description> {
@@ -42,6 +42,6 @@ export async function reformat<Description extends Definition>(
     schema = await texts.format(resolved, format, call.signal)
   }
   if (call.query.get('referenceFormat') === 'qualified')
-    references = references?.map(one => ({ ...one, subject: qualify(one.subject, context) }))
+    references = references?.map(one => ({ ...one, subject: qualifySubject(one.subject, context) }))
   return { ...description, references, schema }
 }

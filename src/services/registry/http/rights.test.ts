@@ -2,35 +2,38 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { RegistryScene } from '../../../../test/support/fixtures/registry-fixture.ts'
+import { RegistryFixture } from '../../../../test/support/fixtures/registry-fixture.ts'
 import { createAcls } from '../../../client/admin/acls.ts'
-import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl.ts'
+import { AclOperation, AclPermission, PatternType, ResourceType } from '../../../security/acl.ts'
 
 const as = (user: string) => ({ authorization: `Basic ${btoa(`${user}:${user}-secret`)}` })
 const [ROOT, ALICE] = [as('root'), as('alice')]
 
 /** Plays a story in which alice has some rights to the topic `orders`. The subject `secret` has the id 2. */
-const playWith = (operations: (keyof typeof Operation)[], story: (scene: RegistryScene) => Promise<void>) =>
-  RegistryScene.play(
-    async scene => {
+const playWith = (
+  operations: (keyof typeof AclOperation)[],
+  story: (fixture: RegistryFixture) => Promise<void>,
+) =>
+  RegistryFixture.play(
+    async fixture => {
       const rule = {
         resourceType: ResourceType.TOPIC,
         resourceName: 'orders',
         patternType: PatternType.LITERAL,
         host: '*',
-        permission: Permission.ALLOW,
+        permission: AclPermission.ALLOW,
         principal: 'User:alice',
       }
       await createAcls(
-        scene.cluster.client,
-        operations.map(name => ({ ...rule, operation: Operation[name] })),
+        fixture.cluster.client,
+        operations.map(name => ({ ...rule, operation: AclOperation[name] })),
       )
-      await scene.cluster.pause(1_000)
-      await scene.register(1, 'a-secret', '"int"', ROOT)
-      await scene.register(1, 'orders-value', '"int"', ROOT)
-      await scene.register(1, 'secret', '{"type":"fixed","name":"Secret","size":1}', ROOT)
-      await scene.register(1, ':.hidden:secret', '"long"', ROOT)
-      await story(scene)
+      await fixture.cluster.pause(1_000)
+      await fixture.register(1, 'a-secret', '"int"', ROOT)
+      await fixture.register(1, 'orders-value', '"int"', ROOT)
+      await fixture.register(1, 'secret', '{"type":"fixed","name":"Secret","size":1}', ROOT)
+      await fixture.register(1, ':.hidden:secret', '"long"', ROOT)
+      await story(fixture)
     },
     host => ({
       listeners: `PLAINTEXT://${host}:9092,SASL_PLAINTEXT://${host}:9094,CONTROLLER://${host}:9093`,
@@ -64,9 +67,9 @@ test.each([
   ['DELETE', ['DESCRIBE', 'DELETE']],
   ['ALTER_CONFIGS', ['ALTER_CONFIGS']],
 ] as const)('with %s on a topic, a user may do with its subjects what needs %j', (operation, granted) =>
-  playWith([operation], async scene => {
+  playWith([operation], async fixture => {
     for (const [line, body, needed] of REQUESTS) {
-      const { error_code } = await scene.call(2, line, body, ALICE)
+      const { error_code } = await fixture.call(2, line, body, ALICE)
       expect([line, error_code]).toEqual([
         line,
         (granted as readonly string[]).includes(needed) ? undefined : 40301,
@@ -76,17 +79,17 @@ test.each([
 )
 
 test('lists hide what a user may not see, and no id, alias or reference shows it', () =>
-  playWith(['ALL'], async scene => {
-    const call = (line: string, body?: object) => scene.call(2, line, body, ALICE)
+  playWith(['ALL'], async fixture => {
+    const call = (line: string, body?: object) => fixture.call(2, line, body, ALICE)
     expect(await call('GET /subjects')).toEqual(['orders-value'])
     expect(await call('GET /contexts')).toEqual(['.'])
     expect(await call('GET /schemas?subjectPrefix=:*:')).toMatchObject([{ subject: 'orders-value' }])
     expect(await call('GET /schemas/ids/1/subjects')).toEqual(['orders-value'])
     expect(await call('GET /schemas/ids/1')).toMatchObject({ subject: 'orders-value' })
     await call('PUT /config/orders-key', { alias: 'secret' })
-    const { guid } = await scene.call(1, 'GET /schemas/ids/2', undefined, ROOT)
+    const { guid } = await fixture.call(1, 'GET /schemas/ids/2', undefined, ROOT)
     const references = [{ name: 'Secret', subject: 'secret', version: 1 }]
-    await scene.register(1, 'orders', { schema: '["null","Secret"]', references }, ROOT)
+    await fixture.register(1, 'orders', { schema: '["null","Secret"]', references }, ROOT)
     const indirect = [{ name: 'U', subject: 'orders', version: 1 }]
     const refusals = await Promise.all([
       call('POST /compatibility/subjects/orders/versions?verbose=true', {
@@ -106,14 +109,14 @@ test('lists hide what a user may not see, and no id, alias or reference shows it
   }))
 
 test('a client logs in with a password or a bearer token, or gets 401', () =>
-  playWith(['READ'], async scene => {
-    const seconds = Math.floor(scene.cluster.client.clock.wall() / 1_000)
+  playWith(['READ'], async fixture => {
+    const seconds = Math.floor(fixture.cluster.client.clock.wall() / 1_000)
     const tokenFor = (exp: number) =>
       [{ alg: 'none' }, { sub: 'alice', iat: seconds - 7_200, exp }]
         .map(part => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`)
         .join('')
     const subjects = (authorization?: string) =>
-      scene.call(3, 'GET /subjects', undefined, authorization ? { authorization } : {})
+      fixture.call(3, 'GET /subjects', undefined, authorization ? { authorization } : {})
     expect(await subjects(`Bearer ${tokenFor(seconds + 3_600)}`)).toEqual(['orders-value'])
     for (const wrong of [
       undefined,

@@ -4,16 +4,16 @@
  * `-value`.
  */
 
-import type { Owner } from '../../../base/owner-quota.ts'
-import { Operation } from '../../../security/acl.ts'
+import type { QuotaOwner } from '../../../base/owner-quota.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import type { AuditEntry } from '../../../security/audit-log.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
-import { Code, RegistryError } from '../state/errors.ts'
-import { isContext, topicOf } from '../state/subjects.ts'
+import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { isContext, topicOfSubject } from '../state/subjects.ts'
 
-export class Rights {
+export class RegistryRights {
   readonly #host: Pick<ServiceHost, 'authorize' | 'allows' | 'audit'>
   readonly #principal: Principal
 
@@ -23,17 +23,17 @@ export class Rights {
   }
 
   /** The user towards whose share of the registry a write counts. */
-  get owner(): Owner {
+  get owner(): QuotaOwner {
     return ownerOf(this.#principal.user)
   }
 
   /** Reports what the user has deleted. */
   audit(entry: AuditEntry): void {
-    this.#host.audit.note(this.#principal, entry)
+    this.#host.audit.record(this.#principal, entry)
   }
 
   maySee(subject: string): boolean {
-    return this.#host.allows(this.#principal, onTopic(topicOf(subject)))
+    return this.#host.allows(this.#principal, onTopic(topicOfSubject(subject)))
   }
 
   get maySeeCluster(): boolean {
@@ -41,8 +41,8 @@ export class Rights {
   }
 
   require(operation: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS', subject: string): void {
-    const name = topicOf(subject)
-    if (!this.#host.authorize(this.#principal, onTopic(name, Operation[operation])))
+    const name = topicOfSubject(subject)
+    if (!this.#host.authorize(this.#principal, onTopic(name, AclOperation[operation])))
       throw this.refusal(`${operation} on the topic ${name}, whose rights the subject ${subject} has`)
   }
 
@@ -59,11 +59,14 @@ export class Rights {
 
   /** Throws unless the user may change what concerns all subjects, such as their ids. */
   requireAdministrator(): void {
-    if (!this.#host.authorize(this.#principal, onCluster(Operation.ALTER)))
+    if (!this.#host.authorize(this.#principal, onCluster(AclOperation.ALTER)))
       throw this.refusal('ALTER on the cluster')
   }
 
   refusal(right: string): RegistryError {
-    return new RegistryError(Code.FORBIDDEN, `the user ${this.#principal.user} needs the right ${right}`)
+    return new RegistryError(
+      RegistryCode.FORBIDDEN,
+      `the user ${this.#principal.user} needs the right ${right}`,
+    )
   }
 }

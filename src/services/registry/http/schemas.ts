@@ -1,16 +1,16 @@
 /** The routes under `/schemas`: by id, by GUID, and the list of all. */
 import { SCHEMA_TYPES } from '../../../schemas/formats.ts'
 import type { Routes } from '../../router.ts'
-import { rulesOf } from '../state/annotations.ts'
-import { Code, RegistryError } from '../state/errors.ts'
-import { findById, hasPrefix, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
-import type { RegistryState, StoredSchema, Version } from '../state/state.ts'
-import { isContext, qualify } from '../state/subjects.ts'
-import { type Call, type Parts, RawText, type Route, route } from './call.ts'
+import { ruleSetRulesOf } from '../state/annotations.ts'
+import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { findById, hasPrefix, type RegistryView, resolveAlias, subjectsWith } from '../state/queries.ts'
+import type { RegistryState, StoredSchema, SubjectVersion } from '../state/state.ts'
+import { isContext, qualifySubject } from '../state/subjects.ts'
+import { RawText, type RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 import { describeSchema, describeVersion, reformat } from './descriptions.ts'
 import { SCHEMAS_MAX } from './subjects.ts'
 
-export const schemaRoutes: Routes<Route> = {
+export const schemaRoutes: Routes<RegistryRoute> = {
   'GET /schemas/ids/:id': route('filtered', readById),
   'GET /schemas/ids/:id/schema': route(
     'filtered',
@@ -57,14 +57,14 @@ export const schemaRoutes: Routes<Route> = {
 }
 
 /** Finds a version. A state that is not `isCurrent` may lack the latest writes. */
-type Search = (state: RegistryState, isCurrent: boolean) => Version | undefined
+type Search = (state: RegistryState, isCurrent: boolean) => SubjectVersion | undefined
 
 /** Returns the search for the id in the path. */
-function searchOf(call: Call): Search {
+function searchOf(call: RegistryCall): Search {
   const { id } = call.parameters
   if (!/^[+-]?\d+$/.test(id!) || Number(id) !== (Number(id) | 0))
-    throw new RegistryError(Code.NOT_FOUND, `the id is ${id}, and must be a number`)
-  const scope = qualify(call.query.get('subject') ?? '', call.context)
+    throw new RegistryError(RegistryCode.NOT_FOUND, `the id is ${id}, and must be a number`)
+  const scope = qualifySubject(call.query.get('subject') ?? '', call.context)
   return (state, isCurrent) => {
     const hint = resolveAlias(state, scope)
     const found = findById(state, Number(id), hint)
@@ -74,10 +74,10 @@ function searchOf(call: Call): Search {
   }
 }
 
-function readById(call: Call, parts: Parts) {
+function readById(call: RegistryCall, parts: RegistryContext) {
   const find = searchOf(call)
   const wantsMaxId = call.flag('fetchMaxId')
-  const describe = async (found: Version, view: View) => {
+  const describe = async (found: SubjectVersion, view: RegistryView) => {
     const { subject, version, schema } = found
     const description = await reformat(call, parts, view, subject, {
       subject,
@@ -94,11 +94,11 @@ function readById(call: Call, parts: Parts) {
  * leader is not asked. The user must be allowed to see a subject of one of the `equals`.
  */
 async function readOne<Description>(
-  call: Call,
-  { store }: Parts,
+  call: RegistryCall,
+  { store }: RegistryContext,
   find: Search,
-  equals: (state: RegistryState, found: Version) => readonly StoredSchema[],
-  describe: (version: Version, view: View) => Promise<Description>,
+  equals: (state: RegistryState, found: SubjectVersion) => readonly StoredSchema[],
+  describe: (version: SubjectVersion, view: RegistryView) => Promise<Description>,
 ): Promise<Description> {
   const known = call.flag('fetchMaxId') ? undefined : store.peek(state => find(state, false))
   if (known && call.rights.maySee(known.subject)) return describe(known, store.view)
@@ -113,7 +113,7 @@ async function readOne<Description>(
 }
 
 /** Returns a version of some schemas whose subject the user may see. */
-async function requireVisible(call: Call, schemas: readonly StoredSchema[]): Promise<Version> {
+async function requireVisible(call: RegistryCall, schemas: readonly StoredSchema[]): Promise<SubjectVersion> {
   const visible = await call.find(
     schemas.flatMap(({ versions }) => versions),
     ({ subject }) => call.rights.maySee(subject),
@@ -123,9 +123,9 @@ async function requireVisible(call: Call, schemas: readonly StoredSchema[]): Pro
 }
 
 async function listVersions<Entry>(
-  call: Call,
+  call: RegistryCall,
   state: RegistryState,
-  select: (version: Version) => Entry[],
+  select: (version: SubjectVersion) => Entry[],
 ): Promise<Entry[]> {
   const schema = searchOf(call)(state, true)?.schema
   if (!schema) throw schemaNotFound(call)
@@ -136,7 +136,7 @@ async function listVersions<Entry>(
   )
 }
 
-async function listSchemas(call: Call, state: RegistryState) {
+async function listSchemas(call: RegistryCall, state: RegistryState) {
   const [includesDeleted, isLatestOnly, ruleType] = [
     call.flag('deleted'),
     call.flag('latestOnly'),
@@ -146,7 +146,11 @@ async function listSchemas(call: Call, state: RegistryState) {
   const aliases = new Map<string, string[]>()
   await call.find(call.flag('aliases') ? [...state.configs.keys()] : [], alias => {
     const subject = resolveAlias(state, alias)
-    if (subject !== alias && hasPrefix(alias, qualify(prefix, call.context)) && call.rights.maySee(alias))
+    if (
+      subject !== alias &&
+      hasPrefix(alias, qualifySubject(prefix, call.context)) &&
+      call.rights.maySee(alias)
+    )
       aliases.get(subject)?.push(alias) ?? aliases.set(subject, [alias])
     return false
   })
@@ -155,7 +159,8 @@ async function listSchemas(call: Call, state: RegistryState) {
       .filter(({ deletion }) => includesDeleted || !deletion)
       .slice(isLatestOnly ? -1 : 0)
       .filter(
-        ({ schema }) => !ruleType || rulesOf(schema.definition.ruleSet).some(({ type }) => type === ruleType),
+        ({ schema }) =>
+          !ruleType || ruleSetRulesOf(schema.definition.ruleSet).some(({ type }) => type === ruleType),
       )
   const subjects = union(subjectsWith(state, prefix, call.context), [...aliases.keys()].sort())
   const versions = await call.page(subjects, versionsOf, SCHEMAS_MAX)
@@ -173,6 +178,9 @@ function* union(subjects: Iterable<string | undefined>, others: readonly string[
   yield* others.slice(at)
 }
 
-function schemaNotFound({ parameters }: Call): RegistryError {
-  return new RegistryError(Code.SCHEMA_NOT_FOUND, `Schema ${parameters.id ?? parameters.guid} not found`)
+function schemaNotFound({ parameters }: RegistryCall): RegistryError {
+  return new RegistryError(
+    RegistryCode.SCHEMA_NOT_FOUND,
+    `Schema ${parameters.id ?? parameters.guid} not found`,
+  )
 }

@@ -1,19 +1,19 @@
 /** The routes under `/config`, `/mode` and `/contexts`. */
 import type { Routes } from '../../router.ts'
-import { type Config, LEVELS, MODES, readConfig } from '../state/config.ts'
-import { Code, RegistryError } from '../state/errors.ts'
+import { COMPATIBILITY_LEVELS, REGISTRY_MODES, readConfig, type ScopeConfig } from '../state/config.ts'
+import { RegistryCode, RegistryError } from '../state/errors.ts'
 import { optional, text } from '../state/fields.ts'
-import { configOf, modeOf, ownConfigOf, ownModeOf, subjectsWith } from '../state/queries.ts'
+import { modeOf, ownConfigOf, ownModeOf, scopeConfigOf, subjectsWith } from '../state/queries.ts'
 import { DEFAULT_CONTEXT } from '../state/subjects.ts'
-import { type Call, type Parts, type Route, route } from './call.ts'
+import { type RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 
-const OWN_MODES = MODES.filter(mode => mode !== 'FORWARD')
+const OWN_MODES = REGISTRY_MODES.filter(mode => mode !== 'FORWARD')
 
-const reader = ({ rights, scope }: Call) => rights.requireReader(scope)
-const owner = ({ rights, scope }: Call) => rights.requireOwner(scope)
-const administrator = ({ rights }: Call) => rights.requireAdministrator()
+const reader = ({ rights, scope }: RegistryCall) => rights.requireReader(scope)
+const owner = ({ rights, scope }: RegistryCall) => rights.requireOwner(scope)
+const administrator = ({ rights }: RegistryCall) => rights.requireAdministrator()
 
-export const scopeRoutes: Routes<Route> = {
+export const scopeRoutes: Routes<RegistryRoute> = {
   'GET /config': route(reader, describeConfig),
   'GET /config/:subject': route(reader, describeConfig),
   'PUT /config': route(owner, setConfig),
@@ -51,39 +51,39 @@ export const scopeRoutes: Routes<Route> = {
 export function contextNamed(text: string): string {
   const name = text.replace(/^:|:$/g, '')
   if (name.includes(':'))
-    throw new RegistryError(Code.BAD_REQUEST, `the context ${text} has a colon in its name`)
+    throw new RegistryError(RegistryCode.BAD_REQUEST, `the context ${text} has a colon in its name`)
   return name.startsWith('.') ? name : `.${name}`
 }
 
-function describeConfig(call: Call, { store }: Parts) {
+function describeConfig(call: RegistryCall, { store }: RegistryContext) {
   const { scope } = call
   return store.read(view => {
-    const config = call.flag('defaultToGlobal') ? configOf(view, scope) : ownConfigOf(view, scope)
+    const config = call.flag('defaultToGlobal') ? scopeConfigOf(view, scope) : ownConfigOf(view, scope)
     if (config) return config
     throw new RegistryError(
-      Code.NO_CONFIG,
+      RegistryCode.NO_CONFIG,
       `${scope} has no config of its own: add defaultToGlobal=true for the one that applies`,
     )
   })
 }
 
 /** A `PUT` calls the level `compatibility`, and all other requests `compatibilityLevel`. */
-async function setConfig(call: Call, { store }: Parts) {
+async function setConfig(call: RegistryCall, { store }: RegistryContext) {
   const { scope } = call
   const fields = await call.fields()
   const wanted = optional(fields, 'compatibility', text)
-  const level = LEVELS.find(level => level === wanted?.toUpperCase())
+  const level = COMPATIBILITY_LEVELS.find(level => level === wanted?.toUpperCase())
   if (wanted !== undefined && !level)
     throw new RegistryError(
-      Code.INVALID_LEVEL,
-      `compatibility is ${wanted}, and must be one of ${LEVELS.join(', ')}`,
+      RegistryCode.INVALID_LEVEL,
+      `compatibility is ${wanted}, and must be one of ${COMPATIBILITY_LEVELS.join(', ')}`,
     )
   const isSent = (name: string) => (name === 'compatibilityLevel' ? 'compatibility' : name) in fields
   const sent = Object.entries(readConfig({ ...fields, compatibilityLevel: level })).filter(([name]) =>
     isSent(name),
   )
   const changes = Object.fromEntries(sent.map(([name, value]) => [name, value ?? null]))
-  const config = (await store.write({ kind: 'set-config', scope, changes }, call.rights.owner)) as Config
+  const config = (await store.write({ kind: 'set-config', scope, changes }, call.rights.owner)) as ScopeConfig
   return Object.fromEntries(
     Object.entries(config).map(([name, value]) => [
       name === 'compatibilityLevel' ? 'compatibility' : name,
@@ -92,23 +92,23 @@ async function setConfig(call: Call, { store }: Parts) {
   )
 }
 
-function deleteConfig({ scope, rights }: Call, { store }: Parts) {
+function deleteConfig({ scope, rights }: RegistryCall, { store }: RegistryContext) {
   return store.write({ kind: 'delete-config', scope }, rights.owner)
 }
 
-function describeMode(call: Call, { store }: Parts) {
+function describeMode(call: RegistryCall, { store }: RegistryContext) {
   const { scope } = call
   return store.read(({ state }) => {
     const mode = call.flag('defaultToGlobal') ? modeOf(state, scope) : ownModeOf(state, scope)
     if (mode) return { mode }
     throw new RegistryError(
-      Code.NO_MODE,
+      RegistryCode.NO_MODE,
       `${scope} has no mode of its own: add defaultToGlobal=true for the one that applies`,
     )
   })
 }
 
-async function setMode(call: Call, { store }: Parts) {
+async function setMode(call: RegistryCall, { store }: RegistryContext) {
   const { scope } = call
   const fields = await call.fields()
   const wanted = optional(fields, 'mode', text)
@@ -116,7 +116,7 @@ async function setMode(call: Call, { store }: Parts) {
   // Null removes the mode. A misspelled field must not do that.
   if (!mode && fields.mode !== null)
     throw new RegistryError(
-      Code.INVALID_MODE,
+      RegistryCode.INVALID_MODE,
       `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()
@@ -124,7 +124,7 @@ async function setMode(call: Call, { store }: Parts) {
   return { mode: wanted ?? null }
 }
 
-function deleteMode(call: Call, { store }: Parts) {
+function deleteMode(call: RegistryCall, { store }: RegistryContext) {
   return store.write(
     { kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') },
     call.rights.owner,

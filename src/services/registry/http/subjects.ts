@@ -1,35 +1,35 @@
 /** The routes under `/subjects` and `/compatibility`. */
 import type { Routes } from '../../router.ts'
 import { propertyOf } from '../state/annotations.ts'
-import { Code, RegistryError, subjectNotFound, versionNotFound } from '../state/errors.ts'
+import { RegistryCode, RegistryError, subjectNotFound, versionNotFound } from '../state/errors.ts'
 import { int32, optional } from '../state/fields.ts'
 import {
-  findConflict,
-  type Inspection,
+  type AnalyzerView,
+  findIncompatibility,
   lookUp,
-  type Match,
-  type Proposal,
+  type ProposedSchema,
   prepare,
+  type SchemaMatch,
 } from '../state/matching.ts'
 import {
-  configOf,
   findVersion,
   hasSubject,
   liveVersionsOf,
   missingVersion,
-  namesakesOf,
+  scopeConfigOf,
+  subjectInAllContexts,
   subjectsWith,
 } from '../state/queries.ts'
-import { describeMatch, type Registered } from '../state/registration.ts'
-import { LATEST } from '../state/schema-definition.ts'
-import type { RegistryState, Version } from '../state/state.ts'
-import { type Call, type Parts, RawText, type Route, route } from './call.ts'
+import { describeMatch, type RegisteredSchema } from '../state/registration.ts'
+import { LATEST_VERSION } from '../state/schema-definition.ts'
+import type { RegistryState, SubjectVersion } from '../state/state.ts'
+import { RawText, type RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 import { describeVersion, reformat } from './descriptions.ts'
 
 /** The most entries that Confluent's registry returns of a list of schemas. */
 export const SCHEMAS_MAX = 1_000
 
-export const subjectRoutes: Routes<Route> = {
+export const subjectRoutes: Routes<RegistryRoute> = {
   'GET /subjects': route('filtered', (call, { store }) =>
     store.read(({ state }) => {
       const [isOnly, includesDeleted] = [call.flag('deletedOnly'), call.flag('deleted')]
@@ -120,12 +120,12 @@ export const subjectRoutes: Routes<Route> = {
       [fields.schemaTagsToAdd, fields.schemaTagsToRemove].some(tags => Array.isArray(tags) && tags.length > 0)
     )
       throw new RegistryError(
-        Code.INVALID_SCHEMA,
+        RegistryCode.INVALID_SCHEMA,
         'this registry does not edit the tags of a schema: write them into its text',
       )
     const numbers = {
       id: id >= 0 ? id : undefined,
-      version: version === 0 ? undefined : Math.max(version, LATEST),
+      version: version === 0 ? undefined : Math.max(version, LATEST_VERSION),
     }
     const registered = (await store.write(
       {
@@ -135,7 +135,7 @@ export const subjectRoutes: Routes<Route> = {
         ...numbers,
       },
       call.rights.owner,
-    )) as Registered
+    )) as RegisteredSchema
     if (!call.query.has('format')) return registered
     // The schema is stored. Without a leader, what it refers to is almost always here already.
     await store.sync().catch(() => {})
@@ -151,7 +151,7 @@ export const subjectRoutes: Routes<Route> = {
   'GET /subjects/:subject/versions/:version/referencedby': route('DESCRIBE', (call, { store }) =>
     store.read(({ state }) => {
       const referrers = [...state.referrersOf(requireVersion(call, state, true))].sort((a, b) => a.id - b.id)
-      const isShown = ({ deletion, subject }: Version) =>
+      const isShown = ({ deletion, subject }: SubjectVersion) =>
         (!deletion || call.flag('deleted')) && call.rights.maySee(subject)
       return call.page(referrers, ({ id, versions }) => (versions.some(isShown) ? [id] : []), SCHEMAS_MAX)
     }),
@@ -173,13 +173,13 @@ export const subjectRoutes: Routes<Route> = {
   'POST /compatibility/subjects/:subject/versions/:version': route('DESCRIBE', (call, parts) =>
     testCompatibility(call, parts, (state, subject) => {
       const version = findVersion(state, subject, call.version, false)
-      if (!version && call.version !== LATEST) throw versionNotFound(call.version)
+      if (!version && call.version !== LATEST_VERSION) throw versionNotFound(call.version)
       return version ? [version] : []
     }),
   ),
 }
 
-function readVersion(call: Call, parts: Parts) {
+function readVersion(call: RegistryCall, parts: RegistryContext) {
   return parts.store.read(view => {
     const version = requireVersion(call, view.state, call.flag('deleted'))
     return reformat(call, parts, view, version.subject, describeVersion(version))
@@ -187,10 +187,10 @@ function readVersion(call: Call, parts: Parts) {
 }
 
 /** Returns the version in the path. A subject that names no context is looked for in all. */
-function requireVersion(call: Call, state: RegistryState, includesDeleted: boolean): Version {
+function requireVersion(call: RegistryCall, state: RegistryState, includesDeleted: boolean): SubjectVersion {
   const { version: number } = call
   const subject = call.subject(state)
-  for (const namesake of namesakesOf(state, subject)) {
+  for (const namesake of subjectInAllContexts(state, subject)) {
     const version = findVersion(state, namesake, number, includesDeleted)
     if (version) return version
   }
@@ -198,12 +198,12 @@ function requireVersion(call: Call, state: RegistryState, includesDeleted: boole
 }
 
 async function lookUpInContexts(
-  inspection: Inspection,
-  proposal: Proposal,
+  inspection: AnalyzerView,
+  proposal: ProposedSchema,
   includesDeleted: boolean,
-): Promise<Match | undefined> {
+): Promise<SchemaMatch | undefined> {
   const isEmpty = proposal.definition.schema.trim() === ''
-  for (const subject of isEmpty ? [] : namesakesOf(inspection.state, proposal.subject)) {
+  for (const subject of isEmpty ? [] : subjectInAllContexts(inspection.state, proposal.subject)) {
     const isOther = subject !== proposal.subject
     if (isOther && !hasSubject(inspection.state, subject, includesDeleted)) continue
     const match = await lookUp(inspection, { ...proposal, subject }, includesDeleted).catch(error => {
@@ -216,9 +216,9 @@ async function lookUpInContexts(
 }
 
 async function testCompatibility(
-  call: Call,
-  { store }: Parts,
-  versionsOf: (state: RegistryState, subject: string) => readonly Version[],
+  call: RegistryCall,
+  { store }: RegistryContext,
+  versionsOf: (state: RegistryState, subject: string) => readonly SubjectVersion[],
 ) {
   const proposal = await call.proposal()
   const isVerbose = call.flag('verbose')
@@ -227,7 +227,12 @@ async function testCompatibility(
     const versions = versionsOf(inspection.state, subject)
     try {
       const prepared = await prepare(inspection, { ...proposal, subject }, true)
-      const conflict = await findConflict(inspection, configOf(inspection, subject), prepared, versions)
+      const conflict = await findIncompatibility(
+        inspection,
+        scopeConfigOf(inspection, subject),
+        prepared,
+        versions,
+      )
       return conflict?.reasons.map(reason => `against version ${conflict.version}: ${reason}`) ?? []
     } catch (error) {
       if (isVerbose && isInvalidSchema(error)) return [error.message]
@@ -238,10 +243,10 @@ async function testCompatibility(
 }
 
 function isInvalidSchema(error: unknown): error is RegistryError {
-  return error instanceof RegistryError && error.code === Code.INVALID_SCHEMA
+  return error instanceof RegistryError && error.code === RegistryCode.INVALID_SCHEMA
 }
 
 function missingSchema(state: RegistryState, subject: string, includesDeleted: boolean): RegistryError {
   if (!hasSubject(state, subject, includesDeleted)) return subjectNotFound(subject)
-  return new RegistryError(Code.SCHEMA_NOT_FOUND, `Schema not found in subject '${subject}'.`)
+  return new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, `Schema not found in subject '${subject}'.`)
 }

@@ -2,23 +2,23 @@
 
 import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
-import type { Owner } from '../../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../../base/owner-quota.ts'
 import type { SharedLog } from '../../../state-machines/shared-log.ts'
 import type { PastTopics } from '../../service.ts'
-import { type Command, decide } from '../state/decisions.ts'
+import { decide, type RegistryCommand } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'
-import type { Analyzer, Inspection } from '../state/matching.ts'
-import type { View } from '../state/queries.ts'
-import type { RegistryState, Version } from '../state/state.ts'
-import { Follower } from './follower.ts'
-import { DECISION_MS, Writer } from './writer.ts'
+import type { AnalyzerView, SchemaAnalyzer } from '../state/matching.ts'
+import type { RegistryView } from '../state/queries.ts'
+import type { RegistryState, SubjectVersion } from '../state/state.ts'
+import { RegistryFollower } from './registry-follower.ts'
+import { DECISION_MS, RegistryWriter } from './registry-writer.ts'
 
-export interface SchemaStoreOptions extends Omit<View, 'state'> {
+export interface SchemaStoreOptions extends Omit<RegistryView, 'state'> {
   readonly log: SharedLog
   readonly clock: Clock
   readonly logger: Logger
   readonly pastTopics: PastTopics
-  analyzerUntil(deadlineMs: number, signal?: AbortSignal): Analyzer
+  analyzerUntil(deadlineMs: number, signal?: AbortSignal): SchemaAnalyzer
 }
 
 interface ReadOptions {
@@ -31,18 +31,18 @@ interface ReadOptions {
 /** Its methods reject with a `RegistryError`, or with a `KafkaError` if `_schemas` has no leader. */
 export class SchemaStore {
   readonly #options: SchemaStoreOptions
-  readonly #follower: Follower
-  readonly #writer: Writer
+  readonly #follower: RegistryFollower
+  readonly #writer: RegistryWriter
   readonly #turns: TurnBudget
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
     const { log, clock, logger, pastTopics } = options
-    const follower = new Follower({ log, clock, logger, pastTopics })
+    const follower = new RegistryFollower({ log, clock, logger, pastTopics })
     this.#options = options
     this.#follower = follower
     this.#turns = new TurnBudget(clock)
-    this.#writer = new Writer({
+    this.#writer = new RegistryWriter({
       log,
       follower,
       clock,
@@ -59,7 +59,7 @@ export class SchemaStore {
 
   /** Why no write can be taken now, with the remedy. */
   get obstacle(): string | undefined {
-    return this.#writer.findObstacle(this.state)
+    return this.#writer.validateWritable(this.state)
   }
 
   start(): Promise<void> {
@@ -70,14 +70,14 @@ export class SchemaStore {
    * Returns a version that `find` finds by its id or its GUID, without a question to the leader. An id never
    * changes its meaning, so only a miss needs `read`.
    */
-  peek(find: (state: RegistryState) => Version | undefined): Version | undefined {
+  peek(find: (state: RegistryState) => SubjectVersion | undefined): SubjectVersion | undefined {
     const copy = this.#follower.currentCopy
     const version = copy && find(copy.state)
     return version && version.offset < copy.committedEnd ? version : undefined
   }
 
   /** Returns what a version that `peek` has found belongs to. */
-  get view(): View {
+  get view(): RegistryView {
     const { limits, defaultLevel } = this.#options
     return { state: this.state, limits, defaultLevel }
   }
@@ -86,7 +86,7 @@ export class SchemaStore {
    * Lets `look` read a state with every write that has ended before, on any broker. It may be called again.
    */
   async read<T>(
-    look: (inspection: Inspection) => T | Promise<T>,
+    look: (inspection: AnalyzerView) => T | Promise<T>,
     { isFresh, signal }: ReadOptions = {},
   ): Promise<T> {
     const deadlineMs = this.#options.clock.mono() + DECISION_MS
@@ -107,7 +107,7 @@ export class SchemaStore {
     return (await this.#follower.sync()).state
   }
 
-  async write(command: Command, owner: Owner): Promise<unknown> {
+  async write(command: RegistryCommand, owner: QuotaOwner): Promise<unknown> {
     const response = await this.#writer.write(command, owner)
     // The client that has deleted an id must not find it here afterwards.
     if (command.kind.startsWith('delete-')) await this.#follower.sync().catch(() => {})
@@ -126,7 +126,7 @@ export class SchemaStore {
     this.#follower.close()
   }
 
-  #inspect(state: RegistryState, deadlineMs: number, signal?: AbortSignal): Inspection {
+  #inspect(state: RegistryState, deadlineMs: number, signal?: AbortSignal): AnalyzerView {
     const { limits, defaultLevel, analyzerUntil } = this.#options
     return {
       state,

@@ -5,14 +5,14 @@
  * Invariant: each value has one form, with sorted keys and without empty parts. So its JSON identifies it,
  * and is that of Confluent's records.
  */
-import { Code, RegistryError } from './errors.ts'
+import { RegistryCode, RegistryError } from './errors.ts'
 import {
   flag,
+  type JsonFieldReader,
   listOf,
   mapOf,
   object,
   optional,
-  type Read,
   sortedEntries,
   text,
   textSet,
@@ -20,12 +20,12 @@ import {
   word,
 } from './fields.ts'
 
-export interface Annotations {
-  readonly metadata?: Metadata | undefined
+export interface SchemaAnnotations {
+  readonly metadata?: SchemaMetadata | undefined
   readonly ruleSet?: RuleSet | undefined
 }
 
-export type Metadata = ReturnType<typeof readMetadata>
+export type SchemaMetadata = ReturnType<typeof readMetadata>
 export type RuleSet = ReturnType<typeof readRuleSet>
 type Rule = ReturnType<typeof readRule>
 
@@ -56,7 +56,7 @@ const MIGRATION_MODES = ['UPGRADE', 'DOWNGRADE', 'UPDOWN']
 
 function readRule(value: unknown, name: string) {
   const fields = object(value, name)
-  const some = <T extends string | object>(name: string, read: Read<T>) =>
+  const some = <T extends string | object>(name: string, read: JsonFieldReader<T>) =>
     unlessEmpty(optional(fields, name, read))
   return {
     name: some('name', text),
@@ -73,7 +73,7 @@ function readRule(value: unknown, name: string) {
   }
 }
 
-export function rulesOf({
+export function ruleSetRulesOf({
   migrationRules = [],
   domainRules = [],
   encodingRules = [],
@@ -84,9 +84,9 @@ export function rulesOf({
 /** Throws if a client could not run the rules. */
 export function requireRunnable(ruleSet: RuleSet | undefined): void {
   const names = new Set<string>()
-  for (const [index, { name, type, mode }] of rulesOf(ruleSet).entries()) {
+  for (const [index, { name, type, mode }] of ruleSetRulesOf(ruleSet).entries()) {
     const refuse = (remedy: string) =>
-      new RegistryError(Code.INVALID_RULES, `rule ${name ?? index}: ${remedy}`)
+      new RegistryError(RegistryCode.INVALID_RULES, `rule ${name ?? index}: ${remedy}`)
     if (!name || names.has(name)) throw refuse('give it a name that no other rule has')
     if (!type) throw refuse('give it a type')
     if (MIGRATION_MODES.includes(mode) !== index < (ruleSet!.migrationRules?.length ?? 0))
@@ -98,7 +98,7 @@ export function requireRunnable(ruleSet: RuleSet | undefined): void {
 /**
  * Returns the annotations of some layers together. A later layer wins, property by property and rule by rule.
  */
-export function mergeAnnotations(...layers: Annotations[]): Annotations {
+export function mergeAnnotations(...layers: SchemaAnnotations[]): SchemaAnnotations {
   const metadata = layers.flatMap(layer => layer.metadata ?? [])
   const ruleSets = layers.flatMap(layer => layer.ruleSet ?? [])
   const entries = (name: 'tags' | 'properties') =>
@@ -128,7 +128,10 @@ export function mergeAnnotations(...layers: Annotations[]): Annotations {
 }
 
 /** Returns metadata with another value of `VERSION_PROPERTY`, or without any. */
-export function withVersion(metadata: Metadata | undefined, version: number | undefined): Metadata {
+export function withVersion(
+  metadata: SchemaMetadata | undefined,
+  version: number | undefined,
+): SchemaMetadata {
   const { [VERSION_PROPERTY]: _, ...others } = metadata?.properties ?? {}
   return readMetadata({
     ...metadata,
@@ -136,14 +139,14 @@ export function withVersion(metadata: Metadata | undefined, version: number | un
   })
 }
 
-export function propertyOf({ metadata }: Annotations, name: string): string | undefined {
+export function propertyOf({ metadata }: SchemaAnnotations, name: string): string | undefined {
   return metadata?.properties && Object.hasOwn(metadata.properties, name)
     ? metadata.properties[name]
     : undefined
 }
 
 /** Returns what annotations add to the GUID of a schema. */
-export function guidInputOf({ metadata, ruleSet }: Annotations): string {
+export function guidInputOf({ metadata, ruleSet }: SchemaAnnotations): string {
   const ofMetadata = metadata && [
     '\x01',
     sortedEntries(metadata.tags),
@@ -175,6 +178,6 @@ export function guidInputOf({ metadata, ruleSet }: Annotations): string {
     onFailure,
     disabled ? '\x01' : '',
   ]
-  const ofRules = ruleSet && ['\x01', rulesOf(ruleSet).map(ofRule), ruleSet.enableAt]
+  const ofRules = ruleSet && ['\x01', ruleSetRulesOf(ruleSet).map(ofRule), ruleSet.enableAt]
   return [ofMetadata, ofRules].flat(5).join('')
 }

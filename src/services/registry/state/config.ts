@@ -1,9 +1,9 @@
 /** The config and the mode of a scope: a subject, a context, or the whole registry. */
-import type { Demand } from '../../../schemas/tasks.ts'
+import type { CompatibilityDirections } from '../../../schemas/tasks.ts'
 import { readMetadata, readRuleSet } from './annotations.ts'
-import { type Fields, flag, optional, text, unlessEmpty, word } from './fields.ts'
+import { flag, type JsonFields, optional, text, unlessEmpty, word } from './fields.ts'
 
-export const LEVELS = [
+export const COMPATIBILITY_LEVELS = [
   'NONE',
   'BACKWARD',
   'BACKWARD_TRANSITIVE',
@@ -12,16 +12,16 @@ export const LEVELS = [
   'FULL',
   'FULL_TRANSITIVE',
 ] as const
-export type Level = (typeof LEVELS)[number]
+export type CompatibilityLevel = (typeof COMPATIBILITY_LEVELS)[number]
 
 /** Only a record of Confluent's commercial registry has FORWARD. */
-export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT', 'FORWARD'] as const
-export type Mode = (typeof MODES)[number]
+export const REGISTRY_MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT', 'FORWARD'] as const
+export type RegistryMode = (typeof REGISTRY_MODES)[number]
 
-export type Config = Partial<ReturnType<typeof readConfig>>
+export type ScopeConfig = Partial<ReturnType<typeof readConfig>>
 
 /** Reads a config. Its fields have the names and the order of Confluent's JSON. */
-export function readConfig(fields: Fields) {
+export function readConfig(fields: JsonFields) {
   const some = (name: string) => unlessEmpty(optional(fields, name, text))
   return {
     alias: some('alias'),
@@ -30,7 +30,7 @@ export function readConfig(fields: Fields) {
     validateFields: optional(fields, 'validateFields', flag),
     validateNewSchemas: optional(fields, 'validateNewSchemas', flag),
     validateRules: optional(fields, 'validateRules', flag),
-    compatibilityLevel: optional(fields, 'compatibilityLevel', word(LEVELS)),
+    compatibilityLevel: optional(fields, 'compatibilityLevel', word(COMPATIBILITY_LEVELS)),
     compatibilityPolicy: some('compatibilityPolicy')?.toUpperCase(),
     compatibilityGroup: some('compatibilityGroup'),
     defaultMetadata: optional(fields, 'defaultMetadata', readMetadata),
@@ -41,10 +41,10 @@ export function readConfig(fields: Fields) {
 }
 
 /** Returns what a config demands of a new version, and whether of more old ones than the latest. */
-export function demandOf({
+export function compatibilityOf({
   compatibilityLevel: level = 'NONE',
   compatibilityPolicy,
-}: Config): Demand & { isTransitive: boolean } {
+}: ScopeConfig): CompatibilityDirections & { isTransitive: boolean } {
   return {
     isBackward: /^(?:BACKWARD|FULL)/.test(level),
     isForward: /^(?:FORWARD|FULL)/.test(level),
@@ -53,6 +53,6 @@ export function demandOf({
   }
 }
 
-export function isImporting(mode: Mode): boolean {
+export function isImporting(mode: RegistryMode): boolean {
   return mode === 'IMPORT' || mode === 'FORWARD'
 }

@@ -5,10 +5,10 @@
  * Invariant: any prefix of the records of a decision leaves a valid state, before and after compaction.
  */
 import { requireRunnable } from './annotations.ts'
-import { type Config, type Mode, readConfig } from './config.ts'
-import { Code, RegistryError, subjectNotFound } from './errors.ts'
-import type { Fields } from './fields.ts'
-import type { Inspection } from './matching.ts'
+import { type RegistryMode, readConfig, type ScopeConfig } from './config.ts'
+import { RegistryCode, RegistryError, subjectNotFound } from './errors.ts'
+import type { JsonFields } from './fields.ts'
+import type { AnalyzerView } from './matching.ts'
 import {
   findVersion,
   liveVersionsOf,
@@ -16,16 +16,22 @@ import {
   modeOf,
   ownConfigOf,
   ownModeOf,
-  type View,
+  type RegistryView,
 } from './queries.ts'
-import { type Key, type RegistryRecord, records } from './records.ts'
-import { type Decision, type Registration, register, requireRoom, requireWritable } from './registration.ts'
-import { type RegistryState, settingBytesOf, type Version } from './state.ts'
+import { type RegistryKey, type RegistryRecord, registryRecords } from './records.ts'
+import {
+  decideRegistration,
+  type RegistryDecision,
+  requireRoom,
+  requireWritable,
+  type SchemaRegistration,
+} from './registration.ts'
+import { type RegistryState, type SubjectVersion, settingBytesOf } from './state.ts'
 import { contextOf, GLOBAL_SCOPE, isContext, isWithin, joinSubject, requireScope } from './subjects.ts'
 
 /** A write, as plain data that can travel to the leader. */
-export type Command =
-  | ({ readonly kind: 'register' } & Registration)
+export type RegistryCommand =
+  | ({ readonly kind: 'register' } & SchemaRegistration)
   | {
       readonly kind: 'delete-version'
       readonly subject: string
@@ -34,18 +40,18 @@ export type Command =
     }
   | { readonly kind: 'delete-subject'; readonly subject: string; readonly isPermanent: boolean }
   /** A field that is null in `changes` is removed, and one that is missing stays. */
-  | { readonly kind: 'set-config'; readonly scope: string; readonly changes: Fields }
+  | { readonly kind: 'set-config'; readonly scope: string; readonly changes: JsonFields }
   | { readonly kind: 'delete-config'; readonly scope: string }
   | {
       readonly kind: 'set-mode'
       readonly scope: string
-      readonly mode: Mode | undefined
+      readonly mode: RegistryMode | undefined
       readonly isForced: boolean
     }
   | { readonly kind: 'delete-mode'; readonly scope: string; readonly isRecursive: boolean }
   | { readonly kind: 'delete-context'; readonly context: string }
 
-export async function decide(inspection: Inspection, command: Command): Promise<Decision> {
+export async function decide(inspection: AnalyzerView, command: RegistryCommand): Promise<RegistryDecision> {
   const decision = await decideCommand(inspection, command)
   return inspection.state.hasUnsavedIds
     ? { ...decision, records: withIds(inspection.state, decision.records) }
@@ -56,17 +62,20 @@ export async function decide(inspection: Inspection, command: Command): Promise<
 function* withIds(state: RegistryState, others: Iterable<RegistryRecord>): Generator<RegistryRecord> {
   let isFirst = true
   for (const record of others) {
-    if (isFirst) yield records.ids(state.highestIds)
+    if (isFirst) yield registryRecords.ids(state.highestIds)
     isFirst = false
     yield record
   }
 }
 
-function decideCommand(inspection: Inspection, command: Command): Decision | Promise<Decision> {
+function decideCommand(
+  inspection: AnalyzerView,
+  command: RegistryCommand,
+): RegistryDecision | Promise<RegistryDecision> {
   const { state } = inspection
   switch (command.kind) {
     case 'register':
-      return register(inspection, command)
+      return decideRegistration(inspection, command)
     case 'delete-version':
       return deleteVersion(state, command.subject, command.version, command.isPermanent)
     case 'delete-subject':
@@ -89,20 +98,20 @@ function deleteVersion(
   subject: string,
   number: number,
   isPermanent: boolean,
-): Decision {
+): RegistryDecision {
   const version = findVersion(state, subject, number, true)
   if (!version) throw missingVersion(state, subject, number, true)
   const name = `version ${version.version} of ${subject}`
   if (version.deletion && !isPermanent)
     throw new RegistryError(
-      Code.VERSION_SOFT_DELETED,
+      RegistryCode.VERSION_SOFT_DELETED,
       `${name} is soft-deleted already: add permanent=true to remove it for good`,
     )
   requireWritable(state, subject)
   requireUnreferenced(state, version, referrer => isPermanent || !referrer.deletion)
   if (isPermanent && !version.deletion)
     throw new RegistryError(
-      Code.VERSION_NOT_SOFT_DELETED,
+      RegistryCode.VERSION_NOT_SOFT_DELETED,
       `${name} is in use: delete it without permanent=true first`,
     )
   const { id, definition } = version.schema
@@ -110,21 +119,21 @@ function deleteVersion(
   return {
     records: isPermanent
       ? removal(state, [version], isLast ? settingsOf(state, subject) : [])
-      : [records.schema(subject, version.version, id, definition, true)],
+      : [registryRecords.schema(subject, version.version, id, definition, true)],
     response: version.version,
   }
 }
 
 async function deleteSubject(
-  { state, pause }: Inspection,
+  { state, pause }: AnalyzerView,
   subject: string,
   isPermanent: boolean,
-): Promise<Decision> {
+): Promise<RegistryDecision> {
   const [all, live] = [[...state.versionsOf(subject)], liveVersionsOf(state, subject)]
   if (all.length === 0) throw subjectNotFound(subject)
   if (live.length === 0 && !isPermanent)
     throw new RegistryError(
-      Code.SUBJECT_SOFT_DELETED,
+      RegistryCode.SUBJECT_SOFT_DELETED,
       `${subject} is soft-deleted already: add permanent=true to remove it for good`,
     )
   requireWritable(state, subject)
@@ -138,7 +147,7 @@ async function deleteSubject(
     )
     if (isPermanent && !version.deletion)
       throw new RegistryError(
-        Code.SUBJECT_NOT_SOFT_DELETED,
+        RegistryCode.SUBJECT_NOT_SOFT_DELETED,
         `${subject} is in use: delete it without permanent=true first`,
       )
   }
@@ -146,58 +155,58 @@ async function deleteSubject(
   if (isPermanent) return { records: removal(state, all.toReversed(), settingsOf(state, subject)), response }
   // Compaction keeps only the last of these records. So it must also cover what an earlier one has deleted.
   const last = all.findLast(({ deletion }) => deletion !== 'version')!
-  return { records: [records.deleteSubject(subject, last.version)], response }
+  return { records: [registryRecords.deleteSubject(subject, last.version)], response }
 }
 
 /** Throws if a version that counts refers to another one. */
 function requireUnreferenced(
   state: RegistryState,
-  target: Version,
-  counts: (referrer: Version) => boolean,
+  target: SubjectVersion,
+  counts: (referrer: SubjectVersion) => boolean,
 ): void {
   for (const { id, versions } of state.referrersOf(target)) {
     if (!versions.some(counts)) continue
     const text = `the schema with id ${id} refers to version ${target.version} of ${target.subject}: delete that schema first`
-    throw new RegistryError(Code.REFERENCE_EXISTS, text)
+    throw new RegistryError(RegistryCode.REFERENCE_EXISTS, text)
   }
 }
 
 /** Yields the records that remove some versions for good, and then some more keys. */
 function* removal(
   state: RegistryState,
-  versions: readonly Version[],
-  more: readonly Key[] = [],
+  versions: readonly SubjectVersion[],
+  more: readonly RegistryKey[] = [],
 ): Generator<RegistryRecord> {
   const { highestIds, savedIds } = state
-  const isUnsaved = ({ schema: { context, id } }: Version) => id > (savedIds.get(context) ?? 0)
-  if (versions.some(isUnsaved)) yield records.ids(highestIds)
+  const isUnsaved = ({ schema: { context, id } }: SubjectVersion) => id > (savedIds.get(context) ?? 0)
+  if (versions.some(isUnsaved)) yield registryRecords.ids(highestIds)
   for (const { subject, version } of versions)
     yield* state.tombstonesOf({ keytype: 'SCHEMA', subject, version })
   for (const key of more) yield* state.tombstonesOf(key)
 }
 
 /** Returns the keys of the mode and the config that a subject has. */
-function settingsOf({ modes, configs }: RegistryState, subject: string): Key[] {
+function settingsOf({ modes, configs }: RegistryState, subject: string): RegistryKey[] {
   return [
     ...(modes.has(subject) ? [{ keytype: 'MODE', subject } as const] : []),
     ...(configs.has(subject) ? [{ keytype: 'CONFIG', subject } as const] : []),
   ]
 }
 
-function setConfig(view: View, scope: string, changes: Fields): Decision {
+function setConfig(view: RegistryView, scope: string, changes: JsonFields): RegistryDecision {
   requireScope(scope)
   const present = view.state.configs.get(scope)
-  const config: Config = readConfig({ ...present, ...changes })
+  const config: ScopeConfig = readConfig({ ...present, ...changes })
   for (const ruleSet of [config.defaultRuleSet, config.overrideRuleSet]) requireRunnable(ruleSet)
   requireWritable(view.state, scope)
   const [before, after] = [settingBytesOf(scope, present), settingBytesOf(scope, config)]
   // The level of a subject can still be changed in a registry that is full.
   const isSmall = present !== undefined && JSON.stringify(config).length < 100
   if (after > before && !isSmall) requireRoom(view, after - before)
-  return { records: [records.config(scope, config)], response: config }
+  return { records: [registryRecords.config(scope, config)], response: config }
 }
 
-function deleteConfig(view: View, scope: string): Decision {
+function deleteConfig(view: RegistryView, scope: string): RegistryDecision {
   const config = ownConfigOf(view, scope)
   if (!config) throw subjectNotFound(scope)
   requireWritable(view.state, scope)
@@ -209,16 +218,16 @@ function deleteConfig(view: View, scope: string): Decision {
 }
 
 async function setMode(
-  view: Inspection,
+  view: AnalyzerView,
   scope: string,
-  mode: Mode | undefined,
+  mode: RegistryMode | undefined,
   isForced: boolean,
-): Promise<Decision> {
+): Promise<RegistryDecision> {
   const { state } = view
   requireScope(scope)
   if (!mode) return { records: state.tombstonesOf({ keytype: 'MODE', subject: scope }), response: {} }
   if (!state.modes.has(scope) && !isContext(scope)) requireRoom(view, settingBytesOf(scope, mode))
-  const set = records.mode(scope, mode)
+  const set = registryRecords.mode(scope, mode)
   if (mode !== 'IMPORT' || isForced || modeOf(state, scope) === 'IMPORT')
     return { records: [set], response: { mode } }
   const isAll = scope === '' || scope === GLOBAL_SCOPE
@@ -227,9 +236,9 @@ async function setMode(
     : liveVersionsOf(state, scope).length
   if (live > 0) {
     const text = `${scope || 'the registry'} has schemas, whose ids an import could contradict: delete them, or add force=true`
-    throw new RegistryError(Code.NOT_PERMITTED, text)
+    throw new RegistryError(RegistryCode.NOT_PERMITTED, text)
   }
-  const deleted: Version[] = []
+  const deleted: SubjectVersion[] = []
   for (const version of [...(isContext(scope) ? state.deleted : state.versionsOf(scope))]) {
     await view.pause()
     if (!isWithin(version.subject, scope)) continue
@@ -238,12 +247,12 @@ async function setMode(
   }
   function* clearAndSet() {
     yield* removal(state, deleted)
-    yield* [records.clearSubject(scope), set]
+    yield* [registryRecords.clearSubject(scope), set]
   }
   return { records: clearAndSet(), response: { mode } }
 }
 
-function deleteMode(state: RegistryState, scope: string, isRecursive: boolean): Decision {
+function deleteMode(state: RegistryState, scope: string, isRecursive: boolean): RegistryDecision {
   const mode = ownModeOf(state, scope)
   if (!mode && !isRecursive) throw subjectNotFound(scope)
   const isInside = (other: string) => joinSubject(contextOf(other), '') === scope
@@ -261,12 +270,12 @@ function deleteMode(state: RegistryState, scope: string, isRecursive: boolean): 
   }
 }
 
-function deleteContext(state: RegistryState, context: string): Decision {
+function deleteContext(state: RegistryState, context: string): RegistryDecision {
   const scope = joinSubject(context, '')
   const [first] = state.subjects.from(scope)
   if (first?.startsWith(scope))
     throw new RegistryError(
-      Code.CONTEXT_NOT_EMPTY,
+      RegistryCode.CONTEXT_NOT_EMPTY,
       `the context ${context} has subjects: delete them for good first`,
     )
   return {

@@ -3,7 +3,7 @@
  */
 import { limitText } from '../../api/limit-text.ts'
 
-export const Code = {
+export const RegistryCode = {
   BAD_REQUEST: 400,
   NOT_FOUND: 404,
   METHOD_NOT_ALLOWED: 405,
@@ -38,7 +38,7 @@ export const Code = {
 } as const
 
 /** The setting of each limit, by its name in the source. */
-export const LIMITS = {
+export const REGISTRY_LIMITS = {
   bytesMax: 'loggerhead.schemas.quota.bytes',
   contextsMax: 'loggerhead.schemas.contexts.max',
   depthMax: 'loggerhead.schemas.depth.max',
@@ -49,15 +49,15 @@ export const LIMITS = {
   versionsMax: 'loggerhead.schemas.versions.max',
 } as const
 
-export type Limits = Readonly<Record<keyof typeof LIMITS, number>>
+export type RegistryLimits = Readonly<Record<keyof typeof REGISTRY_LIMITS, number>>
 
 export class RegistryError extends Error {
   override name = 'RegistryError'
   readonly code: number
   /** The limit that was reached, if that is the cause. */
-  readonly limit: keyof Limits | undefined
+  readonly limit: keyof RegistryLimits | undefined
 
-  constructor(code: number, message: string, limit?: keyof Limits) {
+  constructor(code: number, message: string, limit?: keyof RegistryLimits) {
     super(message)
     this.code = code
     this.limit = limit
@@ -71,18 +71,18 @@ export class RegistryError extends Error {
 /** Returns the error for a limit. It says what is too much, and names the setting with its value. */
 export function limitError(
   code: number,
-  limits: Limits,
-  limit: keyof Limits,
+  limits: RegistryLimits,
+  limit: keyof RegistryLimits,
   problem: string,
   remedy: string,
 ): RegistryError {
-  return new RegistryError(code, limitText(problem, LIMITS[limit], limits[limit], remedy), limit)
+  return new RegistryError(code, limitText(problem, REGISTRY_LIMITS[limit], limits[limit], remedy), limit)
 }
 
 export function subjectNotFound(subject: string): RegistryError {
-  return new RegistryError(Code.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
+  return new RegistryError(RegistryCode.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
 }
 
 export function versionNotFound(version: number): RegistryError {
-  return new RegistryError(Code.VERSION_NOT_FOUND, `Version ${version} not found.`)
+  return new RegistryError(RegistryCode.VERSION_NOT_FOUND, `Version ${version} not found.`)
 }

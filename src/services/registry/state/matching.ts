@@ -1,79 +1,91 @@
 /**
  * Compares a schema that a client has sent with the versions of a subject: whether one of them is the same,
- * and whether it is compatible with them. An `Analyzer` does all work on texts.
+ * and whether it is compatible with them. An `SchemaAnalyzer` does all work on texts.
  */
-import type { Checks, Difference } from '../../../schemas/format.ts'
-import type { Demand } from '../../../schemas/tasks.ts'
+import type { SchemaDifference, SchemaStrictness } from '../../../schemas/format.ts'
+import type { CompatibilityDirections } from '../../../schemas/tasks.ts'
 import {
-  type Annotations,
   mergeAnnotations,
   propertyOf,
+  type SchemaAnnotations,
   VERSION_PROPERTY,
   withVersion,
 } from './annotations.ts'
-import { type Config, demandOf, isImporting } from './config.ts'
-import { Code, RegistryError } from './errors.ts'
-import { configOf, findVersion, modeOf, type Resolved, resolve, resolveStored, type View } from './queries.ts'
-import { type Definition, isSameJson, LATEST } from './schema-definition.ts'
-import { type StoredSchema, type Version, versionsIn } from './state.ts'
+import { compatibilityOf, isImporting, type ScopeConfig } from './config.ts'
+import { RegistryCode, RegistryError } from './errors.ts'
+import {
+  findVersion,
+  modeOf,
+  type RegistryView,
+  type ResolvedSchema,
+  resolveReferences,
+  resolveStored,
+  scopeConfigOf,
+} from './queries.ts'
+import { isSameJson, LATEST_VERSION, type SchemaDefinition } from './schema-definition.ts'
+import { type StoredSchema, type SubjectVersion, versionsIn } from './state.ts'
 import { contextOf } from './subjects.ts'
 
 /** The work on the texts of schemas. Its methods reject with a `RegistryError` if a schema is invalid. */
-export interface Analyzer {
+export interface SchemaAnalyzer {
   /** Returns the text to store, and a fingerprint that all spellings of the schema share. */
-  prepare(schema: Resolved, checks: Checks, normalizes: boolean): Promise<{ text: string; identity: string }>
+  prepare(
+    schema: ResolvedSchema,
+    checks: SchemaStrictness,
+    normalizes: boolean,
+  ): Promise<{ text: string; identity: string }>
   /** Returns the fingerprint of a stored schema, or undefined if it cannot be parsed. */
-  identify(schema: StoredSchema, resolve: () => Resolved): Promise<string | undefined>
+  identify(schema: StoredSchema, resolve: () => ResolvedSchema): Promise<string | undefined>
   /**
    * Compares a schema with old ones of its format. Returns the place of the first that does not fit, and why.
    */
   compare(
-    newer: Resolved,
-    olders: Iterable<Resolved>,
-    demand: Demand,
-  ): Promise<{ index: number; differences: Difference[] } | undefined>
+    newer: ResolvedSchema,
+    olders: Iterable<ResolvedSchema>,
+    demand: CompatibilityDirections,
+  ): Promise<{ index: number; differences: SchemaDifference[] } | undefined>
 }
 
 /** A view with what it takes to look into schemas. */
-export interface Inspection extends View {
-  readonly analyzer: Analyzer
+export interface AnalyzerView extends RegistryView {
+  readonly analyzer: SchemaAnalyzer
   /** Returns a promise when a long loop should let other work run. */
   pause(): Promise<void> | undefined
 }
 
 /** A schema that a client has sent for a subject. */
-export interface Proposal {
+export interface ProposedSchema {
   readonly subject: string
-  readonly definition: Definition
+  readonly definition: SchemaDefinition
   readonly normalizes: boolean
 }
 
 /** A proposal as the registry would store it. */
-export interface Prepared extends Resolved {
+export interface PreparedSchema extends ResolvedSchema {
   readonly identity: string
 }
 
 /** A version that is the same as a proposal. `isExact` is false if it is spelled in another way. */
-export interface Match {
-  readonly version: Version
+export interface SchemaMatch {
+  readonly version: SubjectVersion
   readonly isExact: boolean
 }
 
 /** Checks a proposal. `isNew` says whether it is meant to become a version, or only to find one. */
 export async function prepare(
-  inspection: Inspection,
-  { subject, definition, normalizes }: Proposal,
+  inspection: AnalyzerView,
+  { subject, definition, normalizes }: ProposedSchema,
   isNew: boolean,
-): Promise<Prepared> {
+): Promise<PreparedSchema> {
   if (definition.schema.trim() === '')
     throw new RegistryError(
-      Code.INVALID_SCHEMA,
+      RegistryCode.INVALID_SCHEMA,
       'the request has no schema: send {"schema":"TEXT"}, with the schema as a string',
     )
-  const config = configOf(inspection, subject)
+  const config = scopeConfigOf(inspection, subject)
   const isImport = isImporting(modeOf(inspection.state, subject))
   const checks = isImport ? 'stored' : isNew && config.validateNewSchemas !== false ? 'new' : 'lookup'
-  const resolved = resolve(inspection, contextOf(subject), definition, checks !== 'new')
+  const resolved = resolveReferences(inspection, contextOf(subject), definition, checks !== 'new')
   const { text, identity } = await inspection.analyzer.prepare(
     resolved,
     checks,
@@ -84,11 +96,11 @@ export async function prepare(
 
 /** Returns the newest of some versions of a subject that is the same as a prepared schema. */
 export async function findMatch(
-  inspection: Inspection,
+  inspection: AnalyzerView,
   subject: string,
-  { definition, identity }: Prepared,
-  isWanted: (version: Version) => boolean,
-): Promise<Match | undefined> {
+  { definition, identity }: PreparedSchema,
+  isWanted: (version: SubjectVersion) => boolean,
+): Promise<SchemaMatch | undefined> {
   const { state, analyzer } = inspection
   const same = state
     .findByDefinition(contextOf(subject), definition)
@@ -108,7 +120,10 @@ export async function findMatch(
 }
 
 /** Returns whether a version has some annotations. Only one of the two needs to name the version in them. */
-function hasAnnotations({ version, schema: { definition: stored } }: Version, wanted: Annotations): boolean {
+function hasAnnotations(
+  { version, schema: { definition: stored } }: SubjectVersion,
+  wanted: SchemaAnnotations,
+): boolean {
   if (!isSameJson(stored.ruleSet, wanted.ruleSet)) return false
   const [storedNumber, wantedNumber] = [stored, wanted].map(one => propertyOf(one, VERSION_PROPERTY))
   if ((storedNumber === undefined) === (wantedNumber === undefined))
@@ -120,9 +135,13 @@ function hasAnnotations({ version, schema: { definition: stored } }: Version, wa
 /**
  * Returns a definition with the annotations that a registration would add: inherited ones, and the config's.
  */
-export function annotate(view: View, subject: string, definition: Definition): Definition {
-  const config = configOf(view, subject)
-  const latest = findVersion(view.state, subject, LATEST, false)?.schema.definition
+export function annotate(
+  view: RegistryView,
+  subject: string,
+  definition: SchemaDefinition,
+): SchemaDefinition {
+  const config = scopeConfigOf(view, subject)
+  const latest = findVersion(view.state, subject, LATEST_VERSION, false)?.schema.definition
   const merged = mergeAnnotations(
     { metadata: config.defaultMetadata, ruleSet: config.defaultRuleSet },
     { metadata: definition.metadata ?? latest?.metadata, ruleSet: definition.ruleSet ?? latest?.ruleSet },
@@ -133,13 +152,13 @@ export function annotate(view: View, subject: string, definition: Definition): D
 
 /** Finds a proposal in its subject: as it is, or else with the annotations that it would have got. */
 export async function lookUp(
-  inspection: Inspection,
-  proposal: Proposal,
+  inspection: AnalyzerView,
+  proposal: ProposedSchema,
   includesDeleted: boolean,
-): Promise<Match | undefined> {
+): Promise<SchemaMatch | undefined> {
   const { subject } = proposal
   const prepared = await prepare(inspection, proposal, false)
-  const isWanted = ({ deletion }: Version) => includesDeleted || !deletion
+  const isWanted = ({ deletion }: SubjectVersion) => includesDeleted || !deletion
   const match = await findMatch(inspection, subject, prepared, isWanted)
   if (match) return match
   const definition = annotate(inspection, subject, prepared.definition)
@@ -148,22 +167,22 @@ export async function lookUp(
 }
 
 /** The reasons why a schema may not follow a version. Each is a sentence that says what to change. */
-export interface Conflict {
+export interface Incompatibility {
   readonly version: number
   readonly reasons: readonly string[]
 }
 
 /** Compares a schema with those of some versions that a config wants it to fit, from the newest on. */
-export async function findConflict(
-  inspection: Inspection,
-  config: Config,
-  newer: Resolved,
-  versions: readonly Version[],
-): Promise<Conflict | undefined> {
-  const { isTransitive, ...demand } = demandOf(config)
+export async function findIncompatibility(
+  inspection: AnalyzerView,
+  config: ScopeConfig,
+  newer: ResolvedSchema,
+  versions: readonly SubjectVersion[],
+): Promise<Incompatibility | undefined> {
+  const { isTransitive, ...demand } = compatibilityOf(config)
   if (!demand.isBackward && !demand.isForward) return undefined
   const { compatibilityGroup: group } = config
-  const isPeer = ({ schema }: Version) =>
+  const isPeer = ({ schema }: SubjectVersion) =>
     !group || propertyOf(schema.definition, group) === propertyOf(newer.definition, group)
   const olders = versions
     .filter(isPeer)

@@ -3,10 +3,17 @@
  * or a subject is looked for, and what a schema depends on. Pure.
  */
 
-import type { Config, Level, Mode } from './config.ts'
-import { Code, type Limits, limitError, RegistryError, subjectNotFound, versionNotFound } from './errors.ts'
-import { type Definition, LATEST, type Reference } from './schema-definition.ts'
-import { type RegistryState, type StoredSchema, type Version, versionsIn } from './state.ts'
+import type { CompatibilityLevel, RegistryMode, ScopeConfig } from './config.ts'
+import {
+  limitError,
+  RegistryCode,
+  RegistryError,
+  type RegistryLimits,
+  subjectNotFound,
+  versionNotFound,
+} from './errors.ts'
+import { LATEST_VERSION, type SchemaDefinition, type SchemaReference } from './schema-definition.ts'
+import { type RegistryState, type StoredSchema, type SubjectVersion, versionsIn } from './state.ts'
 import {
   ANY_CONTEXT,
   contextOf,
@@ -14,18 +21,18 @@ import {
   GLOBAL_SCOPE,
   isContext,
   joinSubject,
-  qualify,
+  qualifySubject,
   splitSubject,
 } from './subjects.ts'
-import type { Usage } from './usage.ts'
+import type { RegistryUsage } from './usage.ts'
 
 /** A state, with the settings of the broker that reads it. */
-export interface View {
+export interface RegistryView {
   readonly state: RegistryState
-  readonly limits: Limits
-  readonly defaultLevel: Level
+  readonly limits: RegistryLimits
+  readonly defaultLevel: CompatibilityLevel
   /** What the user of a write holds already. */
-  readonly held?: Usage | undefined
+  readonly held?: RegistryUsage | undefined
 }
 
 /** Returns the value of a scope, or else that of its context, or else the global one. They are not merged. */
@@ -39,35 +46,35 @@ function hasDefaults(scope: string): boolean {
 }
 
 /** Returns the config that applies to a scope. */
-export function configOf(view: View, scope: string): Config {
+export function scopeConfigOf(view: RegistryView, scope: string): ScopeConfig {
   return withLevel(view, inherited(view.state.configs, scope))
 }
 
-export function ownConfigOf(view: View, scope: string): Config | undefined {
+export function ownConfigOf(view: RegistryView, scope: string): ScopeConfig | undefined {
   const config = view.state.configs.get(scope)
   return config || hasDefaults(scope) ? withLevel(view, config) : undefined
 }
 
-function withLevel({ defaultLevel }: View, config: Config = {}): Config {
+function withLevel({ defaultLevel }: RegistryView, config: ScopeConfig = {}): ScopeConfig {
   return { ...config, compatibilityLevel: config.compatibilityLevel ?? defaultLevel }
 }
 
-export function modeOf(state: RegistryState, scope: string): Mode {
+export function modeOf(state: RegistryState, scope: string): RegistryMode {
   return inherited(state.modes, scope) ?? 'READWRITE'
 }
 
-export function ownModeOf(state: RegistryState, scope: string): Mode | undefined {
+export function ownModeOf(state: RegistryState, scope: string): RegistryMode | undefined {
   return state.modes.get(scope) ?? (hasDefaults(scope) ? 'READWRITE' : undefined)
 }
 
 /** Returns the subject for which another one is an alias, or else that one itself. */
 export function resolveAlias(state: RegistryState, subject: string): string {
   const alias = isContext(subject) ? undefined : state.configs.get(subject)?.alias
-  return alias ? qualify(alias, contextOf(subject)) : subject
+  return alias ? qualifySubject(alias, contextOf(subject)) : subject
 }
 
 /** Yields a subject, and then its namesakes in the other contexts, unless it names a context. */
-export function* namesakesOf(state: RegistryState, subject: string): Generator<string> {
+export function* subjectInAllContexts(state: RegistryState, subject: string): Generator<string> {
   yield subject
   if (contextOf(subject) !== DEFAULT_CONTEXT) return
   for (const context of state.contexts.from()) yield joinSubject(context, subject)
@@ -82,7 +89,7 @@ export function* subjectsWith(
   prefix: string,
   context = DEFAULT_CONTEXT,
 ): Generator<string | undefined> {
-  const start = qualify(prefix, context)
+  const start = qualifySubject(prefix, context)
   const isAny = contextOf(start) === ANY_CONTEXT
   for (const subject of state.subjects.from(isAny ? '' : start)) {
     if (!isAny && !subject.startsWith(start)) return
@@ -96,7 +103,7 @@ export function hasPrefix(subject: string, prefix: string): boolean {
   return (wanted.context === ANY_CONTEXT || wanted.context === context) && name.startsWith(wanted.name)
 }
 
-export function liveVersionsOf(state: RegistryState, subject: string): Version[] {
+export function liveVersionsOf(state: RegistryState, subject: string): SubjectVersion[] {
   return state.versionsOf(subject).filter(({ deletion }) => !deletion)
 }
 
@@ -110,8 +117,8 @@ export function findVersion(
   subject: string,
   number: number,
   includesDeleted: boolean,
-): Version | undefined {
-  if (number === LATEST) return state.versionsOf(subject).findLast(({ deletion }) => !deletion)
+): SubjectVersion | undefined {
+  if (number === LATEST_VERSION) return state.versionsOf(subject).findLast(({ deletion }) => !deletion)
   const version = state.findVersion(subject, number)
   return includesDeleted || !version?.deletion ? version : undefined
 }
@@ -127,7 +134,11 @@ export function missingVersion(
 }
 
 /** Returns a version with the id or the GUID that a record names. `subject` is that of its topic. */
-export function findByTag(state: RegistryState, id: number | string, subject: string): Version | undefined {
+export function findByTag(
+  state: RegistryState,
+  id: number | string,
+  subject: string,
+): SubjectVersion | undefined {
   return typeof id === 'string'
     ? state.findByGuid(id)[0]?.versions[0]
     : findById(state, id, resolveAlias(state, subject))
@@ -138,7 +149,7 @@ export function findInSubject(
   state: RegistryState,
   subject: string,
   id: number | string,
-): Version | undefined {
+): SubjectVersion | undefined {
   const schemas = typeof id === 'string' ? state.findByGuid(id) : [state.findById(contextOf(subject), id)]
   for (const schema of schemas) {
     const version = schema && versionsIn(schema, subject).at(-1)
@@ -151,9 +162,9 @@ export function findInSubject(
  * Returns a version that has an id. `scope` is a hint: a context, or a subject. The name of a subject alone
  * also finds ids in other contexts, and those of other subjects in the default context.
  */
-export function findById(state: RegistryState, id: number, scope: string): Version | undefined {
+export function findById(state: RegistryState, id: number, scope: string): SubjectVersion | undefined {
   if (isContext(scope)) return state.findById(contextOf(scope), id)?.versions[0]
-  for (const subject of namesakesOf(state, scope)) {
+  for (const subject of subjectInAllContexts(state, scope)) {
     const version = findInSubject(state, subject, id)
     if (version) return version
   }
@@ -161,9 +172,9 @@ export function findById(state: RegistryState, id: number, scope: string): Versi
 }
 
 /** A definition together with the versions that it needs, each after those that it needs itself. */
-export interface Resolved {
-  readonly definition: Definition
-  readonly dependencies: readonly { readonly name: string; readonly version: Version }[]
+export interface ResolvedSchema {
+  readonly definition: SchemaDefinition
+  readonly dependencies: readonly { readonly name: string; readonly version: SubjectVersion }[]
 }
 
 /** Many schemas may refer to the same ones. These links cost less than a schema, but not nothing. */
@@ -175,21 +186,21 @@ const SIZE_FACTOR = 4
  * Finds what a definition in a context refers to. In the result, a reference to the latest version has that
  * version's number. Throws if a version is missing, or if there are too many.
  */
-export function resolve(
-  { state, limits }: View,
+export function resolveReferences(
+  { state, limits }: RegistryView,
   context: string,
-  definition: Definition,
+  definition: SchemaDefinition,
   includesDeleted: boolean,
-): Resolved {
+): ResolvedSchema {
   if (!definition.references) return { definition, dependencies: [] }
-  const dependencies: { name: string; version: Version }[] = []
+  const dependencies: { name: string; version: SubjectVersion }[] = []
   const names = new Set<string>()
   let [links, bytes] = [0, definition.schema.length]
-  const require = (context: string, { subject, version }: Reference) => {
-    const found = findVersion(state, qualify(subject, context), version, includesDeleted)
+  const require = (context: string, { subject, version }: SchemaReference) => {
+    const found = findVersion(state, qualifySubject(subject, context), version, includesDeleted)
     if (found) return found
-    const text = `the schema refers to version ${version} of ${qualify(subject, context)}, which ${state.findVersion(qualify(subject, context), version) ? 'is soft-deleted' : 'does not exist'}: register that first`
-    throw new RegistryError(Code.INVALID_SCHEMA, text)
+    const text = `the schema refers to version ${version} of ${qualifySubject(subject, context)}, which ${state.findVersion(qualifySubject(subject, context), version) ? 'is soft-deleted' : 'does not exist'}: register that first`
+    throw new RegistryError(RegistryCode.INVALID_SCHEMA, text)
   }
   const visit = (from: Pick<StoredSchema, 'context' | 'definition'>) => {
     for (const reference of from.definition.references ?? []) {
@@ -199,7 +210,7 @@ export function resolve(
         ++links > LINKS_PER_REFERENCE * limits.referencesMax
       )
         throw limitError(
-          Code.INVALID_SCHEMA,
+          RegistryCode.INVALID_SCHEMA,
           limits,
           'referencesMax',
           'the schema refers to too many others',
@@ -215,7 +226,7 @@ export function resolve(
   visit({ context, definition })
   if (bytes > SIZE_FACTOR * limits.schemaBytesMax) {
     const problem = `with its references, the schema has ${bytes} bytes, more than ${SIZE_FACTOR} times the limit for one`
-    throw limitError(Code.SCHEMA_TOO_LARGE, limits, 'schemaBytesMax', problem, 'refer to less')
+    throw limitError(RegistryCode.SCHEMA_TOO_LARGE, limits, 'schemaBytesMax', problem, 'refer to less')
   }
   const references = definition.references.map(one => ({ ...one, version: require(context, one).version }))
   return { definition: { ...definition, references }, dependencies }
@@ -223,8 +234,8 @@ export function resolve(
 
 /** Finds what a stored schema refers to. */
 export function resolveStored(
-  view: View,
+  view: RegistryView,
   { context, definition }: Pick<StoredSchema, 'context' | 'definition'>,
-): Resolved {
-  return { definition, dependencies: resolve(view, context, definition, true).dependencies }
+): ResolvedSchema {
+  return { definition, dependencies: resolveReferences(view, context, definition, true).dependencies }
 }

@@ -2,15 +2,15 @@
  * Writes and reads the records of `_schemas`. They are those of Confluent's registry, byte for byte, and one
  * more that it ignores. docs/formats/schemas-topic.md lists them.
  *
- * Compaction compares keys as bytes, but other writers have spelled the same key in other ways. So a `Key`
- * has what a key means, and `keyText` is our spelling of it.
+ * Compaction compares keys as bytes, but other writers have spelled the same key in other ways. So a
+ * `RegistryKey` has what a key means, and `formatRegistryKey` is our spelling of it.
  */
-import { type Config, MODES, type Mode, readConfig } from './config.ts'
-import { type Fields, flag, int32, mapOf, object, optional, required, text, word } from './fields.ts'
-import { type Definition, readDefinition } from './schema-definition.ts'
-import { qualify } from './subjects.ts'
+import { REGISTRY_MODES, type RegistryMode, readConfig, type ScopeConfig } from './config.ts'
+import { flag, int32, type JsonFields, mapOf, object, optional, required, text, word } from './fields.ts'
+import { readDefinition, type SchemaDefinition } from './schema-definition.ts'
+import { qualifySubject } from './subjects.ts'
 
-export type Key =
+export type RegistryKey =
   | { readonly keytype: 'SCHEMA'; readonly subject: string; readonly version: number }
   | { readonly keytype: 'DELETE_SUBJECT' | 'CLEAR_SUBJECT' | 'CONFIG' | 'MODE'; readonly subject: string }
   | { readonly keytype: 'CONTEXT'; readonly context: string }
@@ -38,7 +38,7 @@ function jsonText(value: object): string {
   })
 }
 
-export function keyText(key: Key): string {
+export function formatRegistryKey(key: RegistryKey): string {
   const { keytype } = key
   if (keytype === 'NOOP') return jsonText({ keytype, magic: 0, loggerhead: 'ids' })
   if (keytype === 'CONTEXT') return jsonText({ keytype, tenant: TENANT, context: key.context, magic: 0 })
@@ -46,12 +46,12 @@ export function keyText(key: Key): string {
   return jsonText({ keytype, subject: key.subject || undefined, magic: 0 })
 }
 
-function record(key: Key, value: object): RegistryRecord {
-  return { key: keyText(key), value: jsonText(value) }
+function record(key: RegistryKey, value: object): RegistryRecord {
+  return { key: formatRegistryKey(key), value: jsonText(value) }
 }
 
-export const records = {
-  schema: (subject: string, version: number, id: number, definition: Definition, deleted: boolean) =>
+export const registryRecords = {
+  schema: (subject: string, version: number, id: number, definition: SchemaDefinition, deleted: boolean) =>
     record(
       { keytype: 'SCHEMA', subject, version },
       { subject, version, id, ...readDefinition({ ...definition }), deleted },
@@ -62,9 +62,9 @@ export const records = {
   /** Removes the soft-deleted versions of a scope. */
   clearSubject: (scope: string) =>
     record({ keytype: 'CLEAR_SUBJECT', subject: scope }, { subject: scope || undefined }),
-  config: (scope: string, config: Config) =>
+  config: (scope: string, config: ScopeConfig) =>
     record({ keytype: 'CONFIG', subject: scope }, { subject: scope || undefined, ...config }),
-  mode: (scope: string, mode: Mode) =>
+  mode: (scope: string, mode: RegistryMode) =>
     record({ keytype: 'MODE', subject: scope }, { subject: scope || undefined, mode }),
   context: (context: string) => record({ keytype: 'CONTEXT', context }, { tenant: TENANT, context }),
   ids: (highest: ReadonlyMap<string, number>) =>
@@ -74,20 +74,20 @@ export const records = {
 /**
  * Returns what a key means, or undefined if the registry has no use for its record. Throws if it is broken.
  */
-export function readKey(fields: Fields): Key | undefined {
+export function readRegistryKey(fields: JsonFields): RegistryKey | undefined {
   const { keytype } = fields
   switch (keytype) {
     case 'SCHEMA':
       return {
         keytype,
-        subject: qualify(required(fields, 'subject', text)),
+        subject: qualifySubject(required(fields, 'subject', text)),
         version: required(fields, 'version', int32),
       }
     case 'DELETE_SUBJECT':
     case 'CLEAR_SUBJECT':
     case 'CONFIG':
     case 'MODE':
-      return { keytype, subject: qualify(optional(fields, 'subject', text) ?? '') }
+      return { keytype, subject: qualifySubject(optional(fields, 'subject', text) ?? '') }
     case 'CONTEXT':
       return { keytype, context: required(fields, 'context', text) }
     default:
@@ -96,18 +96,18 @@ export function readKey(fields: Fields): Key | undefined {
 }
 
 /** Reads the value of each type of key. These throw if it is broken. */
-export const values = {
-  schema: (fields: Fields) => ({
+export const registryValues = {
+  schema: (fields: JsonFields) => ({
     id: required(fields, 'id', int32),
     definition: { ...readDefinition(fields), schema: required(fields, 'schema', text) },
     isDeleted: optional(fields, 'deleted', flag) ?? false,
   }),
-  deleteSubject: (fields: Fields) => required(fields, 'version', int32),
+  deleteSubject: (fields: JsonFields) => required(fields, 'version', int32),
   config: readConfig,
-  mode: (fields: Fields) => required(fields, 'mode', word(MODES)),
-  ids: (fields: Fields) => Object.entries(required(fields, 'ids', mapOf(int32))),
+  mode: (fields: JsonFields) => required(fields, 'mode', word(REGISTRY_MODES)),
+  ids: (fields: JsonFields) => Object.entries(required(fields, 'ids', mapOf(int32))),
 }
 
-export function parseFields(json: string): Fields {
+export function parseFields(json: string): JsonFields {
   return object(JSON.parse(json), 'it')
 }

@@ -10,24 +10,36 @@
 import { isFairShare } from '../../../base/owner-quota.ts'
 import { propertyOf, requireRunnable, VERSION_PROPERTY, withVersion } from './annotations.ts'
 import { isImporting } from './config.ts'
-import { Code, limitError, RegistryError } from './errors.ts'
+import { limitError, RegistryCode, RegistryError } from './errors.ts'
 import {
+  type AnalyzerView,
   annotate,
-  findConflict,
+  findIncompatibility,
   findMatch,
-  type Inspection,
-  type Match,
-  type Prepared,
-  type Proposal,
+  type PreparedSchema,
+  type ProposedSchema,
   prepare,
+  type SchemaMatch,
 } from './matching.ts'
-import { configOf, findVersion, liveVersionsOf, modeOf, type View } from './queries.ts'
-import { type RegistryRecord, records } from './records.ts'
-import { bytesOf, type Definition, guidOf, isSameDefinition, LATEST } from './schema-definition.ts'
-import { ENTRY_BYTES, INT32_MAX, type RegistryState, type Version, versionsIn } from './state.ts'
+import { findVersion, liveVersionsOf, modeOf, type RegistryView, scopeConfigOf } from './queries.ts'
+import { type RegistryRecord, registryRecords } from './records.ts'
+import {
+  definitionBytesOf,
+  guidOf,
+  isSameDefinition,
+  LATEST_VERSION,
+  type SchemaDefinition,
+} from './schema-definition.ts'
+import {
+  INT32_MAX,
+  REGISTRY_ENTRY_BYTES,
+  type RegistryState,
+  type SubjectVersion,
+  versionsIn,
+} from './state.ts'
 import { contextOf, DEFAULT_CONTEXT, requireSubject } from './subjects.ts'
 
-export interface Decision {
+export interface RegistryDecision {
   /** They may be made one by one, while the earlier ones are applied. */
   readonly records: Iterable<RegistryRecord>
   readonly response: unknown
@@ -35,15 +47,18 @@ export interface Decision {
   readonly reused?: { readonly subject: string; readonly id: number }
 }
 
-export interface Registration extends Proposal {
+export interface SchemaRegistration extends ProposedSchema {
   /** Only an import has one. */
   readonly id: number | undefined
-  /** The number that the new version must get, or `LATEST` for a new one unless the latest is the same. */
+  /**
+   * The number that the new version must get, or `LATEST_VERSION` for a new one unless the latest is the
+   * same.
+   */
   readonly version: number | undefined
 }
 
 /** The response to a registration, in Confluent's JSON. */
-export interface Registered extends Definition {
+export interface RegisteredSchema extends SchemaDefinition {
   readonly id: number
   readonly version: number
   readonly guid: string
@@ -52,7 +67,10 @@ export interface Registered extends Definition {
 /** Number of reasons in the message of a refusal. */
 const REASONS_MAX = 10
 
-export async function register(inspection: Inspection, registration: Registration): Promise<Decision> {
+export async function decideRegistration(
+  inspection: AnalyzerView,
+  registration: SchemaRegistration,
+): Promise<RegistryDecision> {
   const { state } = inspection
   const { subject } = registration
   requireRunnable(registration.definition.ruleSet)
@@ -66,61 +84,74 @@ export async function register(inspection: Inspection, registration: Registratio
   const prepared = await prepare(inspection, { ...registration, definition }, true)
   const id = registration.id ?? state.findByDefinition(contextOf(subject), prepared.definition).at(-1)?.id
   if (registration.version === undefined) {
-    const isWanted = ({ deletion, schema }: Version) => !deletion && (id === undefined || id === schema.id)
+    const isWanted = ({ deletion, schema }: SubjectVersion) =>
+      !deletion && (id === undefined || id === schema.id)
     const same = await findMatch(inspection, subject, prepared, isWanted)
     if (same) return { records: [], response: describeMatch({ ...same, isExact: true }) }
   }
   if (!isImport) await requireCompatible(inspection, subject, prepared)
   const version =
-    registration.version === undefined || registration.version === LATEST ? next : registration.version
+    registration.version === undefined || registration.version === LATEST_VERSION
+      ? next
+      : registration.version
   if (version !== next && !isImport)
     throw new RegistryError(
-      Code.INVALID_SCHEMA,
+      RegistryCode.INVALID_SCHEMA,
       `the next version of ${subject} is ${next}, not ${version}: name that one, or none`,
     )
   return addVersion(inspection, subject, version, id ?? state.nextId(contextOf(subject)), prepared.definition)
 }
 
 /** Returns the version that a registration only repeats. */
-async function findPresent(inspection: Inspection, registration: Registration): Promise<Match | undefined> {
+async function findPresent(
+  inspection: AnalyzerView,
+  registration: SchemaRegistration,
+): Promise<SchemaMatch | undefined> {
   const { subject, definition, id, version } = registration
-  const { defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet } = configOf(inspection, subject)
-  const latest = findVersion(inspection.state, subject, LATEST, false)
+  const { defaultMetadata, overrideMetadata, defaultRuleSet, overrideRuleSet } = scopeConfigOf(
+    inspection,
+    subject,
+  )
+  const latest = findVersion(inspection.state, subject, LATEST_VERSION, false)
   if (!latest || definition.schema.trim() === '') return undefined
   // The config may have changed since the schema was registered, and would then make a new version of it.
   if (id === undefined && (defaultMetadata ?? overrideMetadata ?? defaultRuleSet ?? overrideRuleSet))
     return undefined
-  if (id === undefined && version !== undefined && version !== LATEST) return undefined
-  const isWanted = (one: Version) =>
+  if (id === undefined && version !== undefined && version !== LATEST_VERSION) return undefined
+  const isWanted = (one: SubjectVersion) =>
     !one.deletion &&
     (id === undefined || id === one.schema.id) &&
-    (version === undefined || one.version === (version === LATEST ? latest.version : version))
+    (version === undefined || one.version === (version === LATEST_VERSION ? latest.version : version))
   const match = await findMatch(inspection, subject, await prepare(inspection, registration, false), isWanted)
-  return match && version === LATEST ? { ...match, isExact: false } : match
+  return match && version === LATEST_VERSION ? { ...match, isExact: false } : match
 }
 
 export function requireWritable(state: RegistryState, scope: string): void {
   const mode = modeOf(state, scope)
   if (mode === 'READONLY' || mode === 'READONLY_OVERRIDE')
     throw new RegistryError(
-      Code.NOT_PERMITTED,
+      RegistryCode.NOT_PERMITTED,
       `${scope || 'the registry'} has the mode ${mode}: set READWRITE to change it`,
     )
 }
 
-function requireMode(state: RegistryState, { subject, id }: Registration): void {
+function requireMode(state: RegistryState, { subject, id }: SchemaRegistration): void {
   requireWritable(state, subject)
   if (isImporting(modeOf(state, subject)) === (id !== undefined)) return
   const text =
     id === undefined
       ? `${subject} has the mode IMPORT: name the id of the schema, or set READWRITE`
       : `only an import may name an id: leave it out, or set the mode IMPORT for ${subject}`
-  throw new RegistryError(Code.NOT_PERMITTED, text)
+  throw new RegistryError(RegistryCode.NOT_PERMITTED, text)
 }
 
 /** Adds what a new version inherits. A request without a text changes only the annotations of the latest. */
-function complete(view: View, { subject, definition, version }: Registration, next: number): Definition {
-  const latest = findVersion(view.state, subject, LATEST, false)?.schema.definition
+function complete(
+  view: RegistryView,
+  { subject, definition, version }: SchemaRegistration,
+  next: number,
+): SchemaDefinition {
+  const latest = findVersion(view.state, subject, LATEST_VERSION, false)?.schema.definition
   const { metadata, ruleSet } = definition
   const own = latest && definition.schema.trim() === '' ? { ...latest, metadata, ruleSet } : definition
   const annotated = annotate(view, subject, own)
@@ -128,27 +159,36 @@ function complete(view: View, { subject, definition, version }: Registration, ne
   return namesVersion ? { ...annotated, metadata: withVersion(annotated.metadata, next) } : annotated
 }
 
-async function requireCompatible(inspection: Inspection, subject: string, prepared: Prepared): Promise<void> {
-  const config = configOf(inspection, subject)
-  const conflict = await findConflict(inspection, config, prepared, liveVersionsOf(inspection.state, subject))
+async function requireCompatible(
+  inspection: AnalyzerView,
+  subject: string,
+  prepared: PreparedSchema,
+): Promise<void> {
+  const config = scopeConfigOf(inspection, subject)
+  const conflict = await findIncompatibility(
+    inspection,
+    config,
+    prepared,
+    liveVersionsOf(inspection.state, subject),
+  )
   if (!conflict) return
   const { version, reasons } = conflict
   const more = reasons.length > REASONS_MAX ? [`and ${reasons.length - REASONS_MAX} more`] : []
   const text = `the schema is incompatible with version ${version} of ${subject} (${config.compatibilityLevel}): ${[...reasons.slice(0, REASONS_MAX), ...more].join('; ')}`
-  throw new RegistryError(Code.INCOMPATIBLE_SCHEMA, text)
+  throw new RegistryError(RegistryCode.INCOMPATIBLE_SCHEMA, text)
 }
 
 function addVersion(
-  view: View,
+  view: RegistryView,
   subject: string,
   version: number,
   id: number,
-  definition: Definition,
-): Decision {
+  definition: SchemaDefinition,
+): RegistryDecision {
   const { state } = view
   const context = contextOf(subject)
   const known = state.findById(context, id)
-  const refuse = (text: string) => new RegistryError(Code.NOT_PERMITTED, text)
+  const refuse = (text: string) => new RegistryError(RegistryCode.NOT_PERMITTED, text)
   if (id > INT32_MAX || version > INT32_MAX)
     throw refuse(`${subject} has no ids or versions left: use another context`)
   if (known && !isSameDefinition(known.definition, definition))
@@ -164,37 +204,42 @@ function addVersion(
   )
   const isNewContext = context !== DEFAULT_CONTEXT && !state.contexts.has(context)
   if (!taken && replaced.length === 0)
-    requireRoomForVersion(view, subject, isNewContext, known ? 0 : bytesOf(definition))
+    requireRoomForVersion(view, subject, isNewContext, known ? 0 : definitionBytesOf(definition))
   return {
     records: [
-      ...(isNewContext ? [records.context(context)] : []),
-      records.schema(subject, version, id, definition, false),
+      ...(isNewContext ? [registryRecords.context(context)] : []),
+      registryRecords.schema(subject, version, id, definition, false),
       // After the new version, so that the id is never without one.
       ...replaced.flatMap(one => state.tombstonesOf({ keytype: 'SCHEMA', subject, version: one.version })),
     ],
-    response: { id, version, guid: guidOf(definition), ...definition } satisfies Registered,
+    response: { id, version, guid: guidOf(definition), ...definition } satisfies RegisteredSchema,
     ...(!known && state.mayHaveHad(context, id) && { reused: { subject, id } }),
   }
 }
 
-function requireRoomForVersion(view: View, subject: string, isNewContext: boolean, bytes: number): void {
+function requireRoomForVersion(
+  view: RegistryView,
+  subject: string,
+  isNewContext: boolean,
+  bytes: number,
+): void {
   const { state, limits, held } = view
   const { length } = state.versionsOf(subject)
   const refuse = (limit: 'subjectsMax' | 'versionsMax' | 'contextsMax', problem: string) =>
-    limitError(Code.NOT_PERMITTED, limits, limit, problem, 'delete some for good')
+    limitError(RegistryCode.NOT_PERMITTED, limits, limit, problem, 'delete some for good')
   if (length >= limits.versionsMax) throw refuse('versionsMax', `${subject} has ${length} versions`)
   if (length === 0 && !isFairShare(held?.subjects ?? 0, limits.subjectsMax - state.subjects.size - 1))
     throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
   if (isNewContext && !isFairShare(held?.contexts ?? 0, limits.contextsMax - state.contexts.size - 1))
     throw refuse('contextsMax', `the registry has ${state.contexts.size} contexts`)
-  requireRoom(view, ENTRY_BYTES + subject.length + bytes)
+  requireRoom(view, REGISTRY_ENTRY_BYTES + subject.length + bytes)
 }
 
 /** Throws unless the state may grow by some bytes. */
-export function requireRoom({ state, limits, held }: View, bytes: number): void {
+export function requireRoom({ state, limits, held }: RegistryView, bytes: number): void {
   if (!isFairShare(bytes > 0 ? (held?.bytes ?? 0) : 0, limits.bytesMax - state.bytes - bytes))
     throw limitError(
-      Code.NOT_PERMITTED,
+      RegistryCode.NOT_PERMITTED,
       limits,
       'bytesMax',
       `the registry has ${state.bytes} bytes${held?.bytes ? `, ${held.bytes} of them from this user` : ''}`,
@@ -206,7 +251,7 @@ export function requireRoom({ state, limits, held }: View, bytes: number): void 
 export function describeMatch({
   version: { version, schema, timestamp, deletion },
   isExact,
-}: Match): Registered {
+}: SchemaMatch): RegisteredSchema {
   const { id, guid, definition } = schema
   return {
     id,

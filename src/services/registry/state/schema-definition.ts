@@ -1,19 +1,19 @@
 /** The definition of a schema: all that its id stands for. */
 import { formatGuid } from '../../../schemas/wire-format.ts'
 import { fingerprint } from '../../../security/hashes.ts'
-import { type Annotations, guidInputOf, readMetadata, readRuleSet } from './annotations.ts'
-import { Code, RegistryError } from './errors.ts'
-import { type Fields, int32, listOf, object, optional, text, unlessEmpty } from './fields.ts'
+import { guidInputOf, readMetadata, readRuleSet, type SchemaAnnotations } from './annotations.ts'
+import { RegistryCode, RegistryError } from './errors.ts'
+import { int32, type JsonFields, listOf, object, optional, text, unlessEmpty } from './fields.ts'
 
 /** The fields have the names and the order of Confluent's JSON. */
-export interface Definition extends Annotations {
+export interface SchemaDefinition extends SchemaAnnotations {
   /** A stored schema may have a format that this build does not know. */
   readonly schemaType: string
-  readonly references?: readonly Reference[] | undefined
+  readonly references?: readonly SchemaReference[] | undefined
   readonly schema: string
 }
 
-export interface Reference {
+export interface SchemaReference {
   /** The name by which the text of the schema refers to it. */
   readonly name: string
   /** Without a context, it is in that of the schema. */
@@ -22,10 +22,10 @@ export interface Reference {
 }
 
 /** The number that stands for the latest version. */
-export const LATEST = -1
+export const LATEST_VERSION = -1
 
 /** Reads a definition from a request or a record. Its `schema` is empty if there is none. */
-export function readDefinition(fields: Fields): Definition {
+export function readDefinition(fields: JsonFields): SchemaDefinition {
   return {
     schemaType: optional(fields, 'schemaType', text) ?? 'AVRO',
     references: unlessEmpty(optional(fields, 'references', listOf(readReference))),
@@ -35,18 +35,18 @@ export function readDefinition(fields: Fields): Definition {
   }
 }
 
-function readReference(value: unknown, place: string): Reference {
+function readReference(value: unknown, place: string): SchemaReference {
   const fields = object(value, place)
   const [name, subject] = [optional(fields, 'name', text), optional(fields, 'subject', text)]
   const version = optional(fields, 'version', int32)
   if (name !== undefined && subject !== undefined && version !== undefined) return { name, subject, version }
-  throw new RegistryError(Code.INVALID_SCHEMA, 'each reference needs a name, a subject and a version')
+  throw new RegistryError(RegistryCode.INVALID_SCHEMA, 'each reference needs a name, a subject and a version')
 }
 
 /**
  * Returns the GUID that Confluent's registry has for a schema. It is an MD5, so two schemas may share one.
  */
-export function guidOf(definition: Definition): string {
+export function guidOf(definition: SchemaDefinition): string {
   const { schema, references, metadata, ruleSet } = definition
   if (!references && !metadata && !ruleSet) return formatGuid(fingerprint('md5', schema))
   const ofReferences = (references ?? []).flatMap(({ name, subject, version }) => {
@@ -58,12 +58,12 @@ export function guidOf(definition: Definition): string {
   return formatGuid(fingerprint('md5', Buffer.concat(parts)))
 }
 
-export function isSameDefinition(a: Definition, b: Definition): boolean {
+export function isSameDefinition(a: SchemaDefinition, b: SchemaDefinition): boolean {
   return a.schema === b.schema && a.schemaType === b.schemaType && isSameJson(besideText(a), besideText(b))
 }
 
 /** Returns about the bytes of memory that a definition takes. */
-export function bytesOf(definition: Definition): number {
+export function definitionBytesOf(definition: SchemaDefinition): number {
   const beside = besideText(definition)
   // One character beyond Latin-1 makes V8 store the whole text with two bytes for each.
   const width = /[\u0100-\uffff]/.test(definition.schema) ? 2 : 1
@@ -74,6 +74,6 @@ export function isSameJson(a: unknown, b: unknown): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b)
 }
 
-function besideText({ references, metadata, ruleSet }: Definition): unknown[] {
+function besideText({ references, metadata, ruleSet }: SchemaDefinition): unknown[] {
   return [references, metadata, ruleSet]
 }

@@ -3,22 +3,22 @@ import { expect, test } from 'vitest'
 import { casesByEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
-import { type Command, decide } from './decisions.ts'
-import { LIMITS, type Limits, RegistryError } from './errors.ts'
-import type { Analyzer } from './matching.ts'
-import { type RegistryRecord, records } from './records.ts'
+import { decide, type RegistryCommand } from './decisions.ts'
+import { REGISTRY_LIMITS, RegistryError, type RegistryLimits } from './errors.ts'
+import type { SchemaAnalyzer } from './matching.ts'
+import { type RegistryRecord, registryRecords } from './records.ts'
 import { type LoggedText, RegistryState } from './state.ts'
 
 const SUBJECTS = ['a', 'b', ':.c:a']
-const limits = Object.fromEntries(Object.keys(LIMITS).map(name => [name, 1e6])) as Limits
+const limits = Object.fromEntries(Object.keys(REGISTRY_LIMITS).map(name => [name, 1e6])) as RegistryLimits
 /** Any text is a schema here, and compatible with all others. The formats have tests of their own. */
-const analyzer: Analyzer = {
+const analyzer: SchemaAnalyzer = {
   prepare: async ({ definition: { schema } }) => ({ text: schema, identity: schema }),
   identify: async ({ definition }) => definition.schema,
   compare: async () => undefined,
 }
 
-function commandOf(random: Random, state: RegistryState): Command {
+function commandOf(random: Random, state: RegistryState): RegistryCommand {
   const below = (end: number) => random.u32() % end
   const subject = SUBJECTS[below(SUBJECTS.length)]!
   const version = state.versionsOf(subject)[below(3)]?.version ?? 1
@@ -29,9 +29,15 @@ function commandOf(random: Random, state: RegistryState): Command {
   const numbers = isImport
     ? { id: state.nextId(subject.length > 1 ? '.c' : '.'), version: 1 + below(5) }
     : { id: undefined, version: undefined }
-  const commands: Command[] = [
-    ...Array<Command>(4).fill({ kind: 'register', subject, definition, normalizes: false, ...numbers }),
-    ...[true, false].flatMap((isPermanent): Command[] => [
+  const commands: RegistryCommand[] = [
+    ...Array<RegistryCommand>(4).fill({
+      kind: 'register',
+      subject,
+      definition,
+      normalizes: false,
+      ...numbers,
+    }),
+    ...[true, false].flatMap((isPermanent): RegistryCommand[] => [
       { kind: 'delete-version', subject, version, isPermanent },
       { kind: 'delete-subject', subject, isPermanent },
     ]),
@@ -120,7 +126,7 @@ test('the state is the same after any compaction, and no id gets a second schema
 
 test('ids jump past those that a restore has lost, and further after a later restore of the same backup', () => {
   const kept = {
-    ...records.schema('a', 1, 5, { schemaType: 'AVRO', schema: 's' }, false),
+    ...registryRecords.schema('a', 1, 5, { schemaType: 'AVRO', schema: 's' }, false),
     offset: 0,
     timestamp: 0,
   }

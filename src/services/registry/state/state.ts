@@ -16,22 +16,29 @@
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { partitionPoint, SortedSet } from '../../../base/collections/sorted-set.ts'
 import { jumpFrom } from '../../../base/counter-jump.ts'
-import type { Config, Mode } from './config.ts'
-import type { Fields } from './fields.ts'
-import { type Key, keyText, parseFields, type RegistryRecord, readKey, values } from './records.ts'
-import { bytesOf, type Definition, guidOf, isSameDefinition } from './schema-definition.ts'
-import { ANY_CONTEXT, contextOf, isWithin, qualify } from './subjects.ts'
+import type { RegistryMode, ScopeConfig } from './config.ts'
+import type { JsonFields } from './fields.ts'
+import {
+  formatRegistryKey,
+  parseFields,
+  type RegistryKey,
+  type RegistryRecord,
+  readRegistryKey,
+  registryValues,
+} from './records.ts'
+import { definitionBytesOf, guidOf, isSameDefinition, type SchemaDefinition } from './schema-definition.ts'
+import { ANY_CONTEXT, contextOf, isWithin, qualifySubject } from './subjects.ts'
 
 export interface StoredSchema {
   readonly context: string
   readonly id: number
   readonly guid: string
-  readonly definition: Definition
+  readonly definition: SchemaDefinition
   /** In the order of their subjects and numbers. Never empty. */
-  readonly versions: readonly Version[]
+  readonly versions: readonly SubjectVersion[]
 }
 
-export interface Version {
+export interface SubjectVersion {
   readonly subject: string
   readonly version: number
   readonly schema: StoredSchema
@@ -55,7 +62,7 @@ export interface LoggedText {
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 
 /** Memory for a version or a setting in the maps, beside its texts. */
-export const ENTRY_BYTES = 500
+export const REGISTRY_ENTRY_BYTES = 500
 /** After a restore or a forced recovery, offsets jump by more than this. Compaction leaves no such gap. */
 const LOSS_OFFSETS = 500_000_000
 /** No registry has deleted more schemas between two records of ids. */
@@ -72,8 +79,8 @@ export class RegistryState {
   readonly subjects = new SortedSet()
   /** The contexts that records have declared. */
   readonly contexts = new SortedSet()
-  readonly configs = new LongKeyMap<Config>()
-  readonly modes = new LongKeyMap<Mode>()
+  readonly configs = new LongKeyMap<ScopeConfig>()
+  readonly modes = new LongKeyMap<RegistryMode>()
   /** The highest id that each context has had. The entry for `ANY_CONTEXT` counts for all of them. */
   readonly highestIds: Map<string, number>
   /** The same, as far as a record of its own has it. */
@@ -85,8 +92,8 @@ export class RegistryState {
   /** The offsets of the first records that have had no effect, by their keys, until these get a new one. */
   readonly skipped = new LongKeyMap<number>()
   /** The versions that are soft-deleted. */
-  readonly deleted = new Set<Version>()
-  readonly #versions = new LongKeyMap<Version[]>()
+  readonly deleted = new Set<SubjectVersion>()
+  readonly #versions = new LongKeyMap<SubjectVersion[]>()
   readonly #byId = new Map<string, Map<number, StoredSchema>>()
   readonly #byGuid = new Map<string, StoredSchema[]>()
   readonly #referrers = new LongKeyMap<Set<StoredSchema>>()
@@ -103,11 +110,11 @@ export class RegistryState {
   }
 
   /** Returns the versions of a subject in their order, with the soft-deleted ones. */
-  versionsOf(subject: string): readonly Version[] {
+  versionsOf(subject: string): readonly SubjectVersion[] {
     return this.#versions.get(subject) ?? NONE
   }
 
-  findVersion(subject: string, version: number): Version | undefined {
+  findVersion(subject: string, version: number): SubjectVersion | undefined {
     const versions = this.versionsOf(subject)
     const found = versions[placeOf(versions, { subject, version })]
     return found?.version === version ? found : undefined
@@ -123,14 +130,14 @@ export class RegistryState {
   }
 
   /** Returns the schemas of a context that have a definition. Only an import makes that more than one. */
-  findByDefinition(context: string, definition: Definition): StoredSchema[] {
+  findByDefinition(context: string, definition: SchemaDefinition): StoredSchema[] {
     return this.findByGuid(guidOf(definition)).filter(
       one => one.context === context && isSameDefinition(one.definition, definition),
     )
   }
 
   /** Returns the schemas that refer to a version. */
-  referrersOf({ subject, version }: Version): Iterable<StoredSchema> {
+  referrersOf({ subject, version }: SubjectVersion): Iterable<StoredSchema> {
     return this.#referrers.get(`${version} ${subject}`) ?? NONE
   }
 
@@ -165,13 +172,13 @@ export class RegistryState {
     if (count === 0) return
     this.hasUnsavedIds = true
     this.#knownOffsets = this.end
-    this.#noteId(ANY_CONTEXT, 0)
-    for (const [context, id] of this.highestIds) this.#noteId(context, Math.min(id + count, INT32_MAX))
+    this.#trackId(ANY_CONTEXT, 0)
+    for (const [context, id] of this.highestIds) this.#trackId(context, Math.min(id + count, INT32_MAX))
   }
 
   /** Returns the tombstones that remove a key for good: one for each of its spellings. */
-  tombstonesOf(key: Key): RegistryRecord[] {
-    const ours = keyText(key)
+  tombstonesOf(key: RegistryKey): RegistryRecord[] {
+    const ours = formatRegistryKey(key)
     return [ours, ...(this.#spellings.get(ours) ?? NONE)].map(key => ({ key, value: null }))
   }
 
@@ -192,12 +199,12 @@ export class RegistryState {
     this.end = record.offset + 1
     if (record.key === null) return undefined
     this.broken.delete(record.key)
-    let fields: Fields | undefined
+    let fields: JsonFields | undefined
     try {
       fields = parseFields(record.key)
-      const key = readKey(fields)
+      const key = readRegistryKey(fields)
       if (!key) return undefined
-      this.#noteSpelling(keyText(key), record.key, record.value !== null)
+      this.#trackSpelling(formatRegistryKey(key), record.key, record.value !== null)
       return this.#change(key, record.value === null ? undefined : parseFields(record.value), record)
     } catch (error) {
       if (record.value === null) return undefined
@@ -207,29 +214,31 @@ export class RegistryState {
   }
 
   /** Throws before it has changed anything, if the value is broken. */
-  #change(key: Key, value: Fields | undefined, record: LoggedText): string | undefined {
+  #change(key: RegistryKey, value: JsonFields | undefined, record: LoggedText): string | undefined {
     switch (key.keytype) {
       case 'SCHEMA':
-        if (value) return this.#put(key, values.schema(value), record)
+        if (value) return this.#put(key, registryValues.schema(value), record)
         return void this.#remove(this.findVersion(key.subject, key.version))
       case 'DELETE_SUBJECT':
-        return void (value && this.#deleteSubject(key.subject, values.deleteSubject(value), record.offset))
+        return void (
+          value && this.#deleteSubject(key.subject, registryValues.deleteSubject(value), record.offset)
+        )
       case 'CLEAR_SUBJECT':
         for (const version of value ? this.deleted : NONE)
           if (isWithin(version.subject, key.subject)) this.#remove(version)
         return undefined
       case 'CONFIG':
-        return void this.#set(this.configs, key.subject, value && values.config(value))
+        return void this.#set(this.configs, key.subject, value && registryValues.config(value))
       case 'MODE':
-        return void this.#set(this.modes, key.subject, value && values.mode(value))
+        return void this.#set(this.modes, key.subject, value && registryValues.mode(value))
       case 'CONTEXT':
         return void (value ? this.contexts.add(key.context) : this.contexts.delete(key.context))
       case 'NOOP':
         this.savedIds.clear()
         if (value) this.#knownOffsets = this.end
-        for (const [context, id] of value ? values.ids(value) : NONE) {
+        for (const [context, id] of value ? registryValues.ids(value) : NONE) {
           this.savedIds.set(context, id)
-          this.#noteId(context, id)
+          this.#trackId(context, id)
         }
         this.hasUnsavedIds &&= [...this.highestIds].some(
           ([context, id]) => id > (this.savedIds.get(context) ?? 0),
@@ -239,8 +248,8 @@ export class RegistryState {
   }
 
   #put(
-    { subject, version: number }: Key & { keytype: 'SCHEMA' },
-    { id, definition, isDeleted }: ReturnType<typeof values.schema>,
+    { subject, version: number }: RegistryKey & { keytype: 'SCHEMA' },
+    { id, definition, isDeleted }: ReturnType<typeof registryValues.schema>,
     { offset, timestamp }: LoggedText,
   ): string | undefined {
     const context = contextOf(subject)
@@ -250,7 +259,7 @@ export class RegistryState {
       return `the id ${id} already has another schema`
     this.#remove(this.findVersion(subject, number))
     const schema = this.findById(context, id) ?? this.#addSchema(context, id, definition)
-    const version: Version = {
+    const version: SubjectVersion = {
       subject,
       version: number,
       schema,
@@ -265,17 +274,17 @@ export class RegistryState {
       this.subjects.add(subject)
     }
     // An array that has grown has room for seventeen, and most schemas have one version.
-    if (schema.versions.length > 0) insert(schema.versions as Version[], version)
+    if (schema.versions.length > 0) insert(schema.versions as SubjectVersion[], version)
     else Object.assign(schema, { versions: [version] })
     this.#count(version, 1)
     return undefined
   }
 
-  #remove(version: Version | undefined): void {
+  #remove(version: SubjectVersion | undefined): void {
     if (!version) return
     const { subject, schema } = version
     const versions = this.#versions.get(subject)!
-    for (const list of [versions, schema.versions as Version[]]) list.splice(placeOf(list, version), 1)
+    for (const list of [versions, schema.versions as SubjectVersion[]]) list.splice(placeOf(list, version), 1)
     this.#count(version, -1)
     if (schema.versions.length === 0) this.#removeSchema(schema)
     if (versions.length > 0) return
@@ -284,7 +293,7 @@ export class RegistryState {
   }
 
   #deleteSubject(subject: string, lastVersion: number, offset: number): void {
-    for (const version of this.versionsOf(subject) as Mutable<Version>[]) {
+    for (const version of this.versionsOf(subject) as Mutable<SubjectVersion>[]) {
       if (version.deletion || version.version > lastVersion) continue
       this.#count(version, -1)
       Object.assign(version, { deletion: 'subject', offset })
@@ -293,16 +302,16 @@ export class RegistryState {
   }
 
   /** Adds a version to the totals, or takes it out. */
-  #count(version: Version, sign: 1 | -1): void {
+  #count(version: SubjectVersion, sign: 1 | -1): void {
     const { context } = version.schema
-    this.bytes += sign * (ENTRY_BYTES + version.subject.length)
+    this.bytes += sign * (REGISTRY_ENTRY_BYTES + version.subject.length)
     if (version.deletion) return void (sign > 0 ? this.deleted.add(version) : this.deleted.delete(version))
     const live = this.countLive(context) + sign
     if (live > 0) this.#liveVersions.set(context, live)
     else this.#liveVersions.delete(context)
   }
 
-  #addSchema(context: string, id: number, wanted: Definition): StoredSchema {
+  #addSchema(context: string, id: number, wanted: SchemaDefinition): StoredSchema {
     const guid = guidOf(wanted)
     const namesakes = this.findByGuid(guid)
     const equal = namesakes.find(one => isSameDefinition(one.definition, wanted))
@@ -312,8 +321,8 @@ export class RegistryState {
     this.#byId.set(context, (this.#byId.get(context) ?? new Map()).set(id, schema))
     for (const target of targetsOf(schema))
       this.#referrers.set(target, (this.#referrers.get(target) ?? new Set()).add(schema))
-    this.#noteId(context, id)
-    this.bytes += bytesOf(wanted)
+    this.#trackId(context, id)
+    this.bytes += definitionBytesOf(wanted)
     return schema
   }
 
@@ -324,10 +333,10 @@ export class RegistryState {
     else this.#byGuid.delete(guid)
     deleteFrom(this.#byId, context, id)
     for (const target of targetsOf(schema)) deleteFrom(this.#referrers, target, schema)
-    this.bytes -= bytesOf(schema.definition)
+    this.bytes -= definitionBytesOf(schema.definition)
   }
 
-  #noteId(context: string, id: number): void {
+  #trackId(context: string, id: number): void {
     this.highestIds.set(context, Math.max(id, this.highestIds.get(context) ?? 0))
   }
 
@@ -337,7 +346,7 @@ export class RegistryState {
     else map.delete(scope)
   }
 
-  #noteSpelling(ours: string, spelling: string, hasValue: boolean): void {
+  #trackSpelling(ours: string, spelling: string, hasValue: boolean): void {
     if (spelling === ours) return
     if (hasValue) this.#spellings.set(ours, (this.#spellings.get(ours) ?? new Set()).add(spelling))
     else deleteFrom(this.#spellings, ours, spelling)
@@ -346,11 +355,11 @@ export class RegistryState {
 
 /** Returns about the memory that the config or the mode of a scope takes. */
 export function settingBytesOf(scope: string, value: unknown): number {
-  return value ? ENTRY_BYTES + scope.length + 4 * JSON.stringify(value).length : 0
+  return value ? REGISTRY_ENTRY_BYTES + scope.length + 4 * JSON.stringify(value).length : 0
 }
 
 /** Returns the versions of a schema that a subject has. */
-export function versionsIn({ versions }: StoredSchema, subject: string): readonly Version[] {
+export function versionsIn({ versions }: StoredSchema, subject: string): readonly SubjectVersion[] {
   return versions.slice(
     placeOf(versions, { subject, version: -Infinity }),
     placeOf(versions, { subject, version: Infinity }),
@@ -358,13 +367,13 @@ export function versionsIn({ versions }: StoredSchema, subject: string): readonl
 }
 
 function placeOf(
-  versions: readonly Version[],
-  { subject, version }: Pick<Version, 'subject' | 'version'>,
+  versions: readonly SubjectVersion[],
+  { subject, version }: Pick<SubjectVersion, 'subject' | 'version'>,
 ): number {
   return partitionPoint(versions, one => (compare(one.subject, subject) || one.version - version) < 0)
 }
 
-function insert(versions: Version[], version: Version): void {
+function insert(versions: SubjectVersion[], version: SubjectVersion): void {
   versions.splice(placeOf(versions, version), 0, version)
 }
 
@@ -374,7 +383,7 @@ function compare(a: string, b: string): number {
 
 function targetsOf({ context, definition }: StoredSchema): string[] {
   return (definition.references ?? NONE).map(
-    ({ subject, version }) => `${version} ${qualify(subject, context)}`,
+    ({ subject, version }) => `${version} ${qualifySubject(subject, context)}`,
   )
 }
 

@@ -7,7 +7,7 @@
  * A *scope* is what can have a config or a mode: a subject, a context such as `:.staging:`, the default
  * context as the empty text, or `:.__GLOBAL:` for all contexts.
  */
-import { Code, RegistryError } from './errors.ts'
+import { RegistryCode, RegistryError } from './errors.ts'
 
 export const DEFAULT_CONTEXT = '.'
 /** Stands for any context in the prefix of a list: `:*:orders`. */
@@ -36,7 +36,7 @@ export function contextOf(subject: string): string {
 }
 
 /** Returns the one spelling of a subject or a scope. One that names no context is in `context`. */
-export function qualify(subject: string, context = DEFAULT_CONTEXT): string {
+export function qualifySubject(subject: string, context = DEFAULT_CONTEXT): string {
   const { context: own, name } = splitSubject(subject)
   return joinSubject(name === subject ? context : own, name)
 }
@@ -52,7 +52,7 @@ export function isWithin(subject: string, scope: string): boolean {
 }
 
 /** Returns the topic whose rights a subject has. */
-export function topicOf(subject: string): string {
+export function topicOfSubject(subject: string): string {
   return splitSubject(subject).name.replace(/-(?:key|value)$/, '')
 }
 
@@ -75,7 +75,7 @@ export function requireSubject(subject: string): void {
 
 function refuse(subject: string, reason: string): never {
   throw new RegistryError(
-    Code.INVALID_SUBJECT,
+    RegistryCode.INVALID_SUBJECT,
     `${JSON.stringify(subject.slice(0, 300))} cannot be a subject: ${reason}`,
   )
 }

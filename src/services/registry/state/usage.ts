@@ -4,14 +4,14 @@
  * Confluent's records name no user. So the leader counts the writes that it has decided itself, and after a
  * failover it must presume who holds the rest.
  */
-import { type Owner, OwnerQuota } from '../../../base/owner-quota.ts'
+import { OwnerQuota, type QuotaOwner } from '../../../base/owner-quota.ts'
 import type { RegistryState } from './state.ts'
 
 const KINDS = ['bytes', 'subjects', 'contexts'] as const
 
-export type Usage = Record<(typeof KINDS)[number], number>
+export type RegistryUsage = Record<(typeof KINDS)[number], number>
 
-export function usageOf({ bytes, subjects, contexts }: RegistryState): Usage {
+export function usageOf({ bytes, subjects, contexts }: RegistryState): RegistryUsage {
   return { bytes, subjects: subjects.size, contexts: contexts.size }
 }
 
@@ -19,7 +19,7 @@ export class UsageByOwner {
   readonly #added = { bytes: new OwnerQuota(), subjects: new OwnerQuota(), contexts: new OwnerQuota() }
 
   /** Others may have deleted what a user has added, but nobody holds more than the registry has. */
-  of(owner: Owner, total: Usage): Usage {
+  of(owner: QuotaOwner, total: RegistryUsage): RegistryUsage {
     const held = { ...total }
     for (const kind of KINDS)
       held[kind] = Math.min(total[kind], this.#added[kind].presumedHeldBy(owner, total[kind]))
@@ -27,7 +27,7 @@ export class UsageByOwner {
   }
 
   /** Attributes a change of the registry's size to a user. */
-  note(owner: Owner, before: Usage, after: Usage): void {
+  record(owner: QuotaOwner, before: RegistryUsage, after: RegistryUsage): void {
     for (const kind of KINDS) {
       const added = this.#added[kind]
       const held = Math.min(before[kind], added.heldBy(owner))

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { loggedLines } from '../../../../test/support/fakes/logged-lines.ts'
 import { volumeOn } from '../../../../test/support/fixtures/export-fixture.ts'
-import { type NbdScene, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
+import { type NbdFixture, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
 import { interceptCalls } from '../../../../test/support/harness/intercept-calls.ts'
 import { PeerMethod } from '../../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -10,7 +10,7 @@ import { KafkaError } from '../../../protocol/errors.ts'
 const [A, B] = [Buffer.from('a'), Buffer.from('b')]
 
 /** Returns the ids of the volume's leader and of a follower. */
-async function rolesOf({ cluster }: NbdScene): Promise<[number, number]> {
+async function rolesOf({ cluster }: NbdFixture): Promise<[number, number]> {
   await cluster.pause(500)
   const leader = cluster.leadersOf('__volume.db', 1)[0]!
   return [leader, (leader % 3) + 1]
@@ -76,11 +76,11 @@ test('a holder that connects again keeps its lease, even if it only reads', () =
 
 test('a write that has stalled on its way to the leader cannot land on newer data', () =>
   playNbd(
-    async scene => {
-      const [, nodeId] = await rolesOf(scene)
-      const disk = await scene.open('db/a', { nodeId })
+    async fixture => {
+      const [, nodeId] = await rolesOf(fixture)
+      const disk = await fixture.open('db/a', { nodeId })
       await disk.write(0, B)
-      const { peers } = scene.cluster.brokers.get(nodeId)!.context.cluster
+      const { peers } = fixture.cluster.brokers.get(nodeId)!.context.cluster
       let deliver: (() => Promise<Buffer>) | undefined
       const restore = interceptCalls(peers, PeerMethod.CALL_BLOB_LOG, send => {
         restore()
@@ -97,9 +97,9 @@ test('a write that has stalled on its way to the leader cannot land on newer dat
 
 test('the loss of the leader and of the majority is a pause, for requests and for a handshake', () =>
   playNbd(
-    async scene => {
-      const { cluster, open } = scene
-      const [leader, nodeId] = await rolesOf(scene)
+    async fixture => {
+      const { cluster, open } = fixture
+      const [leader, nodeId] = await rolesOf(fixture)
       const disk = await open('db/a', { nodeId })
       await disk.write(0, A)
       const data = Buffer.alloc(200_000, 'pause')
@@ -131,17 +131,17 @@ test.each([
   'with %i of 3 copies damaged, first that of the leader, a write of a part of the block ends with %s',
   (copies, outcome) =>
     playNbd(
-      async scene => {
-        const { cluster } = scene
-        await (await scene.open('db/a')).write(0, Buffer.alloc(65_536, 'a'))
+      async fixture => {
+        const { cluster } = fixture
+        await (await fixture.open('db/a')).write(0, Buffer.alloc(65_536, 'a'))
         // Only a broker that has started again reads the block from its disk.
         for (const nodeId of [1, 2, 3]) {
           await cluster.brokers.get(nodeId)!.close()
           await cluster.start(nodeId)
         }
         await cluster.pause(5_000)
-        const [leader, nodeId] = await rolesOf(scene)
-        const disk = await scene.open('db/a', { nodeId })
+        const [leader, nodeId] = await rolesOf(fixture)
+        const disk = await fixture.open('db/a', { nodeId })
         for (const id of [leader, nodeId, 6 - leader - nodeId].slice(0, copies)) {
           const [partition] = cluster.brokers.get(id)!.context.cluster.partitions.ofTopic('__volume.db')
           cluster.hosts.get(id)!.disk.flip(partition!.log.segments[0]!.path, 30_000)

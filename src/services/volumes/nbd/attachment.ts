@@ -9,27 +9,27 @@
 import type { Timer } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { LogFields } from '../../../base/logger.ts'
-import { Refusal } from '../../../blob-log/blob-log.ts'
+import { CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { hold } from '../../exports/wait-for-leader.ts'
-import type { Claim } from '../state/attachment.ts'
+import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
+import type { VolumeClaim } from '../state/attachment.ts'
 import type { Volume } from '../state/machine.ts'
-import type { Session } from './session.ts'
+import type { NbdSession } from './session.ts'
 
 const RENEWAL_MS = 2_000
 /** The time for which a broker tries to detach a client that has said goodbye. */
 const DETACH_MS = 30_000
 
-export class Attachment {
-  readonly #session: Session
+export class NbdAttachment {
+  readonly #session: NbdSession
   readonly #volume: Volume
-  readonly #claim: Claim
+  readonly #claim: VolumeClaim
   /** Undefined if the next command must attach first. */
   #epoch: Promise<number> | undefined
   #renewal: Timer | undefined
   #isAttached = false
 
-  constructor(session: Session, volume: Volume, claim: Claim) {
+  constructor(session: NbdSession, volume: Volume, claim: VolumeClaim) {
     this.#session = session
     this.#volume = volume
     this.#claim = claim
@@ -47,7 +47,7 @@ export class Attachment {
         try {
           return await command(epoch)
         } catch (error) {
-          const isStale = error instanceof Refusal && error.code === 'StaleEpoch'
+          const isStale = error instanceof CommandError && error.code === 'StaleEpoch'
           if (this.#epoch === used && (isStale || error instanceof KafkaError)) this.#epoch = undefined
           if (!isStale) throw error
         }
@@ -66,7 +66,7 @@ export class Attachment {
       await this.#volume.write('detach', this.#claim)
       if (this.#isAttached) this.#log({ event: 'volume-detached' }, 'detached')
     }
-    await hold(host.clock, stopping, attempt).catch(() => {})
+    await retryUntilLeader(host.clock, stopping, attempt).catch(() => {})
   }
 
   async #attach(): Promise<number> {

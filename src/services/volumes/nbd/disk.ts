@@ -9,12 +9,12 @@
  */
 import { nextTurn } from '../../../base/clock.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
-import { type BlobReader, isDamage } from '../../../blob-log/blob-log.ts'
-import { READ_BYTES_MAX, WRITE_BYTES_MAX } from '../state/blocks.ts'
-import { BLOCK_BYTES } from '../state/header.ts'
+import { type BlobReader, isBlobCorruption } from '../../../blob-log/blob-log.ts'
+import { VOLUME_READ_BYTES_MAX, VOLUME_WRITE_BYTES_MAX } from '../state/blocks.ts'
+import { VOLUME_BLOCK_BYTES } from '../state/header.ts'
 import type { Volume, VolumeMachine } from '../state/machine.ts'
-import type { Attachment } from './attachment.ts'
-import type { Session } from './session.ts'
+import type { NbdAttachment } from './attachment.ts'
+import type { NbdSession } from './session.ts'
 
 /**
  * The bytes that a connection writes at a time, and those that it reads. The writes share a sync, for which
@@ -23,32 +23,32 @@ import type { Session } from './session.ts'
 const WINDOW_BYTES = 1 << 20
 
 /** The thing that an export's name means. */
-export interface Export {
+export interface NbdExport {
   readonly volume: Volume
   readonly size: number
   /** The generation of a snapshot. */
   readonly snapshot?: number | undefined
   /** Undefined if the export is read-only. */
-  readonly attachment?: Attachment | undefined
+  readonly attachment?: NbdAttachment | undefined
 }
 
 type Reader = BlobReader<VolumeMachine>
 
 export class VolumeDisk {
-  readonly #session: Session
-  readonly #export: Export
+  readonly #session: NbdSession
+  readonly #export: NbdExport
   readonly #reads = new Semaphore(WINDOW_BYTES)
   readonly #writes = new Semaphore(WINDOW_BYTES)
   /** The view for the queries of this turn of the event loop. It is opened in the next one. */
   #nextView: { readonly opened: Promise<Reader>; users: number } | undefined
 
-  constructor(session: Session, exported: Export) {
+  constructor(session: NbdSession, exported: NbdExport) {
     this.#session = session
     this.#export = exported
   }
 
   read(offset: number, target: Buffer): Promise<void> {
-    return inPieces(offset, target, READ_BYTES_MAX, this.#reads, async (at, piece) => {
+    return inPieces(offset, target, VOLUME_READ_BYTES_MAX, this.#reads, async (at, piece) => {
       const range = { ...this.#range(at, piece.length), into: piece }
       const { data } = await this.#query(view => view.read('read', range))
       if (data !== piece) piece.set(data)
@@ -63,7 +63,7 @@ export class VolumeDisk {
   write(offset: number, bytes: Buffer): Promise<void> {
     const { volume, attachment } = this.#export
     const { address } = this.#session
-    return inPieces(offset, bytes, WRITE_BYTES_MAX, this.#writes, (at, data) =>
+    return inPieces(offset, bytes, VOLUME_WRITE_BYTES_MAX, this.#writes, (at, data) =>
       attachment!.run(epoch => volume.write('write', { address, epoch, offset: at, data })),
     )
   }
@@ -72,17 +72,17 @@ export class VolumeDisk {
   async trim(offset: number, length: number): Promise<void> {
     const { volume, attachment } = this.#export
     const { address } = this.#session
-    const end = Math.floor((offset + length) / BLOCK_BYTES)
-    for (let first = Math.ceil(offset / BLOCK_BYTES); first < end; ) {
+    const end = Math.floor((offset + length) / VOLUME_BLOCK_BYTES)
+    for (let first = Math.ceil(offset / VOLUME_BLOCK_BYTES); first < end; ) {
       const step = () => attachment!.run(epoch => volume.write('trim', { address, epoch, first, end }))
       // A step deletes hundreds of records, so it counts as a large write.
-      first = (await this.#writes.run(step, WRITE_BYTES_MAX)).next
+      first = (await this.#writes.run(step, VOLUME_WRITE_BYTES_MAX)).next
     }
   }
 
   async writeZeros(offset: number, length: number): Promise<void> {
-    const head = Math.min(length, (BLOCK_BYTES - (offset % BLOCK_BYTES)) % BLOCK_BYTES)
-    const tail = (length - head) % BLOCK_BYTES
+    const head = Math.min(length, (VOLUME_BLOCK_BYTES - (offset % VOLUME_BLOCK_BYTES)) % VOLUME_BLOCK_BYTES)
+    const tail = (length - head) % VOLUME_BLOCK_BYTES
     await this.trim(offset, length)
     await this.write(offset, Buffer.alloc(head))
     await this.write(offset + length - tail, Buffer.alloc(tail))
@@ -105,7 +105,7 @@ export class VolumeDisk {
       try {
         return await query(view)
       } catch (error) {
-        if (!isDamage(error)) throw error
+        if (!isBlobCorruption(error)) throw error
         return await query(this.#export.volume) // which asks the other replicas
       } finally {
         if (--shared.users === 0) view.close()
@@ -125,7 +125,7 @@ function inPieces(
   const pieces: (() => Promise<void>)[] = []
   for (let done = 0; done < bytes.length; ) {
     const at = offset + done
-    const piece = bytes.subarray(done, done + bytesMax - (at % BLOCK_BYTES))
+    const piece = bytes.subarray(done, done + bytesMax - (at % VOLUME_BLOCK_BYTES))
     pieces.push(() => window.run(() => run(at, piece), piece.length))
     done += piece.length
   }

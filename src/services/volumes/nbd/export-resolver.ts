@@ -7,14 +7,14 @@
  *
  * Invariant: a holder is opened only after the goodbyes that this broker has heard for its volume.
  */
-import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
+import { type BlobLogs, CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { HOLDER_LENGTH_MAX, isName } from '../../exports/names.ts'
-import { refuse } from '../state/header.ts'
+import { HOLDER_LENGTH_MAX, isExportName } from '../../exports/names.ts'
+import { failVolume } from '../state/header.ts'
 import type { VolumeMachine } from '../state/machine.ts'
-import { Attachment } from './attachment.ts'
-import type { Export } from './disk.ts'
-import type { Session } from './session.ts'
+import { NbdAttachment } from './attachment.ts'
+import type { NbdExport } from './disk.ts'
+import type { NbdSession } from './session.ts'
 
 export class ExportResolver {
   readonly #volumes: BlobLogs<VolumeMachine>
@@ -26,26 +26,26 @@ export class ExportResolver {
   }
 
   /** Opens an export. With `probe`, the volume does not change, and the result is only for describing it. */
-  async open(session: Session, exportName: string, command: 'open' | 'probe'): Promise<Export> {
+  async open(session: NbdSession, exportName: string, command: 'open' | 'probe'): Promise<NbdExport> {
     const { address } = session
     const [, name = '', holder, snapshot] = /^([^/@]*)(?:\/(.*)|@(.*))?$/.exec(exportName) ?? []
-    if (!isName(name) || !isName(holder ?? snapshot ?? name, HOLDER_LENGTH_MAX))
-      refuse('NoSuchVolume', 'the name of an export is VOLUME, VOLUME/HOLDER or VOLUME@SNAPSHOT')
+    if (!isExportName(name) || !isExportName(holder ?? snapshot ?? name, HOLDER_LENGTH_MAX))
+      failVolume('NoSuchVolume', 'the name of an export is VOLUME, VOLUME/HOLDER or VOLUME@SNAPSHOT')
     session.require('READ', name)
     const volume = await session.hold(() => this.#volumes.find(name))
-    if (!volume) refuse('NoSuchVolume', `there is no volume ${name}: run \`loggerhead volume create\``)
+    if (!volume) failVolume('NoSuchVolume', `there is no volume ${name}: run \`loggerhead volume create\``)
     if (!holder || !session.allows('WRITE', name, command === 'probe'))
       return { volume, ...(await session.hold(() => volume.read('inspect', { address, snapshot }))) }
     for (const [left, id] of [...this.#leaving]) if (id === volume.id) await left
     const { size, connection } = await session.hold(() => volume.write(command, { holder, address }))
     if (connection === undefined) return { volume, size }
-    const attachment = new Attachment(session, volume, { holder, connection, address })
+    const attachment = new NbdAttachment(session, volume, { holder, connection, address })
     if (command === 'open') attachment.renewSoon()
     return { volume, size, attachment }
   }
 
   /** Yields the names of the volumes and snapshots that a client may read. */
-  async *list(session: Session): AsyncGenerator<string> {
+  async *list(session: NbdSession): AsyncGenerator<string> {
     for (const volume of await session.hold(() => this.#volumes.list())) {
       if (!session.allows('READ', volume.name)) continue
       try {
@@ -53,13 +53,13 @@ export class ExportResolver {
         const { snapshots } = await session.hold(() => volume.write('describe', {}))
         yield* [volume.name, ...snapshots.map(({ name }) => `${volume.name}@${name}`)]
       } catch (error) {
-        if (!(error instanceof Refusal || error instanceof KafkaError)) throw error
+        if (!(error instanceof CommandError || error instanceof KafkaError)) throw error
       }
     }
   }
 
   /** Detaches after `drained`. QEMU does not wait for that before its next process connects. */
-  async leave({ volume, attachment }: Export, drained: Promise<void>): Promise<void> {
+  async leave({ volume, attachment }: NbdExport, drained: Promise<void>): Promise<void> {
     if (!attachment) return drained
     const left = drained.then(() => attachment.detach())
     this.#leaving.set(left, volume.id)

@@ -85,19 +85,19 @@ test('closes a handshake that is malformed, too long or too slow', () =>
 
 test('a client without a certificate has the rights of ANONYMOUS, also after it has connected', () =>
   playNbd(
-    async ({ cluster, scene, open, connect }) => {
+    async ({ cluster, fixture, open, connect }) => {
       const early = await open('db/a')
       await early.write(0, Buffer.of(1))
       // The first rule for the topic ends the right of everybody.
-      await scene.grant({ bob: ['READ TOPIC __volume.db'] })
+      await fixture.grant({ bob: ['READ TOPIC __volume.db'] })
       await cluster.until(() => early.isClosed, 2_500)
       expect(await outcomeOf(open('db'))).toBe(
         'ERR_POLICY the user ANONYMOUS needs the right READ on the topic __volume.db',
       )
       expect(await (await connect()).list()).toEqual([])
-      await scene.grant({ ANONYMOUS: ['READ TOPIC __volume.db'] })
+      await fixture.grant({ ANONYMOUS: ['READ TOPIC __volume.db'] })
       expect((await open('db/a')).isReadOnly).toBe(true)
-      await scene.grant({ ANONYMOUS: ['WRITE TOPIC __volume.db'] })
+      await fixture.grant({ ANONYMOUS: ['WRITE TOPIC __volume.db'] })
       await (await open('db/a')).write(0, Buffer.of(2))
     },
     { settings: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': true } },

@@ -1,12 +1,12 @@
 /** The metrics of NBD. Only the tables of commands and errors make labels, so a client cannot add series. */
-import type { Metrics, Sample } from '../../../base/metrics.ts'
-import { Command } from './protocol.ts'
+import type { MetricSample, Metrics } from '../../../base/metrics.ts'
+import { NbdCommand } from './protocol.ts'
 
-const NAMES = new Map<number, string>(Object.entries(Command).map(([name, code]) => [code, name]))
+const NAMES = new Map<number, string>(Object.entries(NbdCommand).map(([name, code]) => [code, name]))
 
 export class NbdMetrics {
   connections = 0
-  readonly #requests = new Map<string, Sample>()
+  readonly #requests = new Map<string, MetricSample>()
   #readBytes = 0
   #writtenBytes = 0
 
@@ -22,12 +22,12 @@ export class NbdMetrics {
     metrics.counter('loggerhead_volumes_received_bytes_total', written, () => this.#writtenBytes)
   }
 
-  note(code: number, status: string, bytes: number): void {
+  record(code: number, status: string, bytes: number): void {
     const operation = NAMES.get(code) ?? 'unknown'
     const key = operation + status
     if (!this.#requests.has(key)) this.#requests.set(key, { labels: { operation, status }, value: 0 })
     this.#requests.get(key)!.value++
-    if (code === Command.READ) this.#readBytes += bytes
+    if (code === NbdCommand.READ) this.#readBytes += bytes
     else this.#writtenBytes += bytes
   }
 }

@@ -7,7 +7,7 @@
 export const GREETING = Buffer.from('NBDMAGICIHAVEOPT\0\x03')
 export const ClientFlag = { FIXED_NEWSTYLE: 1, NO_ZEROES: 2 } as const
 
-export const Magic = {
+export const NbdMagic = {
   OPTION: 0x49484156_454f5054n,
   OPTION_REPLY: 0x0003e889_045565a9n,
   REQUEST: 0x25609513,
@@ -15,7 +15,7 @@ export const Magic = {
   STRUCTURED_REPLY: 0x668e33ef,
 } as const
 
-export const Option = {
+export const NbdOption = {
   EXPORT_NAME: 1,
   ABORT: 2,
   LIST: 3,
@@ -27,7 +27,7 @@ export const Option = {
   SET_META_CONTEXT: 10,
 } as const
 
-export const Reply = {
+export const NbdReply = {
   ACK: 1,
   SERVER: 2,
   INFO: 3,
@@ -39,7 +39,7 @@ export const Reply = {
   ERR_UNKNOWN: 0x80000006,
 } as const
 
-export const Info = { EXPORT: 0, BLOCK_SIZE: 3 } as const
+export const NbdInfoType = { EXPORT: 0, BLOCK_SIZE: 3 } as const
 
 export const ExportFlag = {
   HAS_FLAGS: 1,
@@ -51,7 +51,7 @@ export const ExportFlag = {
   CAN_MULTI_CONN: 256,
 } as const
 
-export const Command = {
+export const NbdCommand = {
   READ: 0,
   WRITE: 1,
   DISC: 2,
@@ -61,7 +61,7 @@ export const Command = {
   BLOCK_STATUS: 7,
 } as const
 export const CommandFlag = { FUA: 1, NO_HOLE: 2, REQ_ONE: 8 } as const
-export const Chunk = { NONE: 0, OFFSET_DATA: 1, BLOCK_STATUS: 5, ERROR: 0x8001 } as const
+export const NbdChunkType = { NONE: 0, OFFSET_DATA: 1, BLOCK_STATUS: 5, ERROR: 0x8001 } as const
 export const Errno = { EPERM: 1, EIO: 5, EINVAL: 22, ENOSPC: 28 } as const
 
 /** The one metadata context. The server chooses its id. */

@@ -8,10 +8,10 @@ import type { Service, ServiceHost } from '../../service.ts'
 import type { TcpClient } from '../../tcp-client.ts'
 import type { VolumeMachine } from '../state/machine.ts'
 import { ExportResolver } from './export-resolver.ts'
-import { Handshake } from './handshake.ts'
+import { NbdHandshake } from './handshake.ts'
 import { NbdMetrics } from './metrics.ts'
-import { Session } from './session.ts'
-import { Transmission } from './transmission.ts'
+import { NbdSession } from './session.ts'
+import { NbdTransmission } from './transmission.ts'
 
 /** The time for the requests that are running when DISC arrives. */
 const DRAIN_MS = 10_000
@@ -25,10 +25,10 @@ export function serveNbd(
   const load = { requests: 0 }
   const stopping = new AbortController()
   const serve = async (client: TcpClient) => {
-    const session = new Session(host, client, stopping.signal)
-    const agreement = await new Handshake(session, resolver).run()
+    const session = new NbdSession(host, client, stopping.signal)
+    const agreement = await new NbdHandshake(session, resolver).run()
     if (!agreement) return
-    const transmission = new Transmission(session, agreement, metrics, load)
+    const transmission = new NbdTransmission(session, agreement, metrics, load)
     await transmission.run()
     const timer = host.clock.after(DRAIN_MS, () => client.close(), 'nbd-drain')
     await resolver.leave(

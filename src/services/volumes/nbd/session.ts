@@ -2,17 +2,17 @@
  * One client: who it is, and what the access rules allow it. A client without a certificate is the user
  * ANONYMOUS. The state machine checks the address list, in every command and every query.
  */
-import { Operation } from '../../../security/acl.ts'
+import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { ruleAddressOf } from '../../exports/rules.ts'
-import { hold } from '../../exports/wait-for-leader.ts'
+import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { TcpClient } from '../../tcp-client.ts'
-import { refuse } from '../state/header.ts'
+import { failVolume } from '../state/header.ts'
 
 type Right = 'READ' | 'WRITE'
 
-export class Session {
+export class NbdSession {
   readonly host: ServiceHost
   readonly client: TcpClient
   /** Aborted when the broker stops. */
@@ -30,12 +30,12 @@ export class Session {
   }
 
   allows(right: Right, volume: string, isQuiet = true): boolean {
-    return this.host.authorizeBlobLog(this.principal, Operation[right], `__volume.${volume}`, isQuiet)
+    return this.host.authorizeBlobLog(this.principal, AclOperation[right], `__volume.${volume}`, isQuiet)
   }
 
   require(right: Right, volume: string): void {
     if (!this.allows(right, volume, false))
-      refuse(
+      failVolume(
         'AccessDenied',
         `the user ${this.principal.user} needs the right ${right} on the topic __volume.${volume}`,
       )
@@ -43,7 +43,7 @@ export class Session {
 
   /** Waits for a leader, for as long as the client does. */
   hold<Output>(attempt: () => Promise<Output>): Promise<Output> {
-    return hold(this.host.clock, this.client.signal, attempt)
+    return retryUntilLeader(this.host.clock, this.client.signal, attempt)
   }
 
   /** Closes the connection, because it has lost its volume or its rights. */

@@ -6,7 +6,7 @@ const { READ, WRITE, TRIM, WRITE_ZEROES, BLOCK_STATUS } = NbdCommand
 const bytesOf = (length: number) => Buffer.alloc(length, 'a text of 19 bytes.')
 
 test('writes, trims and zeroes at any offset, and reports the holes', () =>
-  playNbd(async ({ open, scene }) => {
+  playNbd(async ({ open, fixture }) => {
     const [disk, reader] = [await open('db/a', { isStructured: true }), await open('db')]
     const model = Buffer.alloc(400_000)
     bytesOf(300_000).copy(model, 100)
@@ -39,7 +39,7 @@ test('writes, trims and zeroes at any offset, and reports the holes', () =>
       { length: 512, hasData: true },
     ])
     expect(await disk.read(DB_BYTES - 2, 2)).toEqual(Buffer.of(0, 2))
-    const metrics = String((await scene.cluster.portOf(1, 9644).fetch('GET /metrics')).body)
+    const metrics = String((await fixture.cluster.portOf(1, 9644).fetch('GET /metrics')).body)
     expect(metrics).toContain('loggerhead_volumes_connections 2\n')
     expect(metrics).toContain('loggerhead_volumes_received_bytes_total 300002\n')
     expect(metrics).toContain('loggerhead_volumes_requests_total{operation="TRIM",status="OK"} 1\n')

@@ -5,23 +5,32 @@
  * - A write is answered when it is committed. So FLUSH and FUA have nothing left to do.
  * - A request takes all its memory at once, and frees it without waiting for a later request.
  */
-import { Refusal } from '../../../blob-log/blob-log.ts'
+import { CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation } from '../../tcp-client.ts'
-import { refuse } from '../state/header.ts'
+import { failVolume } from '../state/header.ts'
 import { VolumeDisk } from './disk.ts'
-import type { Agreement } from './handshake.ts'
+import type { NegotiatedExport } from './handshake.ts'
 import type { NbdMetrics } from './metrics.ts'
-import { ALLOCATION, Chunk, Command, CommandFlag, Errno, Magic, PAYLOAD_BYTES_MAX, uint } from './protocol.ts'
-import type { Session } from './session.ts'
+import {
+  ALLOCATION,
+  CommandFlag,
+  Errno,
+  NbdChunkType,
+  NbdCommand,
+  NbdMagic,
+  PAYLOAD_BYTES_MAX,
+  uint,
+} from './protocol.ts'
+import type { NbdSession } from './session.ts'
 
 /** Further requests wait in the socket. Linux sends at most 128. */
 const REQUESTS_MAX = 256
 const NO_PAYLOAD = { buffer: Buffer.alloc(0), release() {} }
 const LAST_CHUNK = 1
 
-const { READ, WRITE, DISC, FLUSH, TRIM, WRITE_ZEROES, BLOCK_STATUS } = Command
+const { READ, WRITE, DISC, FLUSH, TRIM, WRITE_ZEROES, BLOCK_STATUS } = NbdCommand
 /** The right that each command needs on the volume. No other command is served. */
 const COMMAND_RIGHTS: Readonly<Record<number, 'READ' | 'WRITE'>> = {
   [READ]: 'READ',
@@ -49,14 +58,14 @@ interface Request extends Record<'flags' | 'command' | 'offset' | 'length', numb
   readonly cookie: bigint
 }
 
-export class Transmission {
-  readonly #session: Session
-  readonly #agreement: Agreement
+export class NbdTransmission {
+  readonly #session: NbdSession
+  readonly #agreement: NegotiatedExport
   readonly #metrics: NbdMetrics
   readonly #disk: VolumeDisk
   readonly #window: RequestWindow
 
-  constructor(session: Session, agreement: Agreement, metrics: NbdMetrics, load: PortLoad) {
+  constructor(session: NbdSession, agreement: NegotiatedExport, metrics: NbdMetrics, load: PortLoad) {
     this.#window = new RequestWindow(load, REQUESTS_MAX)
     this.#session = session
     this.#agreement = agreement
@@ -103,11 +112,11 @@ export class Transmission {
     const volume = this.#agreement.volume.name
     try {
       const reply = await this.#execute(request, payload)
-      this.#metrics.note(request.command, 'OK', payload.length)
+      this.#metrics.record(request.command, 'OK', payload.length)
       await client.send(reply)
     } catch (error) {
       if (client.signal.aborted) return
-      const code = error instanceof Refusal ? error.code : ''
+      const code = error instanceof CommandError ? error.code : ''
       const errno = ERRORS[code] ?? 'EIO'
       const { message } = error as Error
       const fields = { event: 'volume-request-failed', volume, client: client.host }
@@ -115,7 +124,7 @@ export class Transmission {
         host.logger.limited(`nbd ${volume}`, fields, `a request for ${volume} has failed: ${message}`)
       // After an error that nobody has foreseen, a write could still be stored. It must get no answer.
       if (!code && !(error instanceof KafkaError)) return client.close()
-      this.#metrics.note(request.command, errno, 0)
+      this.#metrics.record(request.command, errno, 0)
       await client.send(this.#error(request, Errno[errno], Buffer.from(message))).catch(() => {})
       if (code === 'Fenced' || code === 'AccessDenied') this.#session.expel(volume, error as Error)
     }
@@ -128,7 +137,9 @@ export class Transmission {
     if (command === READ) {
       await this.#disk.read(offset, payload)
       if (!this.#agreement.isStructured) return [simpleReply(request, 0), payload]
-      return length ? chunk(request, Chunk.OFFSET_DATA, uint(8, offset), payload) : chunk(request, Chunk.NONE)
+      return length
+        ? chunk(request, NbdChunkType.OFFSET_DATA, uint(8, offset), payload)
+        : chunk(request, NbdChunkType.NONE)
     }
     if (command === BLOCK_STATUS) return this.#blockStatus(request)
     if (command === WRITE) await this.#disk.write(offset, payload)
@@ -140,33 +151,37 @@ export class Transmission {
   #check({ command, flags, offset, length }: Request): void {
     const { volume, size, attachment } = this.#agreement
     const isWrite = command === WRITE || command === WRITE_ZEROES
-    const right = COMMAND_RIGHTS[command] ?? refuse('Invalid', `the command ${command} is not supported`)
+    const right = COMMAND_RIGHTS[command] ?? failVolume('Invalid', `the command ${command} is not supported`)
     if (right === 'WRITE' && !attachment)
-      throw new Refusal('ReadOnly', `the export is read-only: only the one holder of ${volume.name} writes`)
+      throw new CommandError(
+        'ReadOnly',
+        `the export is read-only: only the one holder of ${volume.name} writes`,
+      )
     this.#session.require(right, volume.name)
     if (flags & ~(CommandFlag.FUA | (FLAGS[command] ?? 0)))
-      refuse('Invalid', 'a flag does not fit the command')
-    if (offset + length > size) refuse(isWrite ? 'NoSpace' : 'Invalid', `the export has only ${size} bytes`)
+      failVolume('Invalid', 'a flag does not fit the command')
+    if (offset + length > size)
+      failVolume(isWrite ? 'NoSpace' : 'Invalid', `the export has only ${size} bytes`)
   }
 
   async #blockStatus(request: Request): Promise<Buffer[]> {
     if (!this.#agreement.hasAllocation || request.length === 0)
-      refuse('Invalid', `BLOCK_STATUS needs a length, and the context ${ALLOCATION.name}`)
+      failVolume('Invalid', `BLOCK_STATUS needs a length, and the context ${ALLOCATION.name}`)
     const extents = await this.#disk.extents(request.offset, request.length)
     const descriptors = extents
       .slice(0, request.flags & CommandFlag.REQ_ONE ? 1 : undefined)
       .flatMap(({ length, hasData }) => [uint(4, length), uint(4, hasData ? 0 : ALLOCATION.HOLE_OF_ZEROS)])
-    return chunk(request, Chunk.BLOCK_STATUS, uint(4, ALLOCATION.id), Buffer.concat(descriptors))
+    return chunk(request, NbdChunkType.BLOCK_STATUS, uint(4, ALLOCATION.id), Buffer.concat(descriptors))
   }
 
   #error(request: Request, errno: number, message: Buffer): Buffer[] {
     if (!this.#agreement.isStructured) return [simpleReply(request, errno)]
-    return chunk(request, Chunk.ERROR, uint(4, errno), uint(2, message.length), message)
+    return chunk(request, NbdChunkType.ERROR, uint(4, errno), uint(2, message.length), message)
   }
 }
 
 function decode(head: Buffer): Request {
-  if (head.readUInt32BE() !== Magic.REQUEST) throw new ProtocolViolation('a request has a wrong magic')
+  if (head.readUInt32BE() !== NbdMagic.REQUEST) throw new ProtocolViolation('a request has a wrong magic')
   return {
     flags: head.readUInt16BE(4),
     command: head.readUInt16BE(6),
@@ -179,7 +194,7 @@ function decode(head: Buffer): Request {
 
 function simpleReply({ cookie }: Request, errno: number): Buffer {
   const head = Buffer.allocUnsafe(16)
-  head.writeUInt32BE(Magic.SIMPLE_REPLY)
+  head.writeUInt32BE(NbdMagic.SIMPLE_REPLY)
   head.writeUInt32BE(errno, 4)
   head.writeBigUInt64BE(cookie, 8)
   return head
@@ -189,7 +204,7 @@ function simpleReply({ cookie }: Request, errno: number): Buffer {
 function chunk({ cookie }: Request, type: number, ...parts: Buffer[]): Buffer[] {
   const head = Buffer.allocUnsafe(20)
   const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-  head.writeUInt32BE(Magic.STRUCTURED_REPLY)
+  head.writeUInt32BE(NbdMagic.STRUCTURED_REPLY)
   head.writeUInt16BE(LAST_CHUNK, 4)
   head.writeUInt16BE(type, 6)
   head.writeBigUInt64BE(cookie, 8)

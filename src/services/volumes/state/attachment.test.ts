@@ -4,8 +4,8 @@ import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { pick, SeededRandom } from '../../../base/random.ts'
-import { Refusal } from '../../../blob-log/blob-log.ts'
-import { type Claim, LEASE_MS } from './attachment.ts'
+import { CommandError } from '../../../blob-log/blob-log.ts'
+import { LEASE_MS, type VolumeClaim } from './attachment.ts'
 import { volumeMachine } from './machine.ts'
 
 const address = ipPrefixOf('::1')!
@@ -15,11 +15,11 @@ async function createScript() {
   const log = new MemoryBlobLog(volumeMachine)
   await log.write('initialize', { size: 512, rules: [{ range: '::/0' }] })
   await log.write('snapshot', { name: 's' })
-  const connections = new Map<string, Claim & { epoch: number }>()
-  const steps: Record<string, (name: string, claim: Claim & { epoch: number }) => unknown> = {
+  const connections = new Map<string, VolumeClaim & { epoch: number }>()
+  const steps: Record<string, (name: string, claim: VolumeClaim & { epoch: number }) => unknown> = {
     async open(name) {
       const { connection } = await log.write('open', { address, holder: name[0]! })
-      if (connection === undefined) throw new Refusal('ReadOnly', '')
+      if (connection === undefined) throw new CommandError('ReadOnly', '')
       connections.set(name, { address, holder: name[0]!, connection, epoch: -1 })
     },
     attach: async (_, claim) => Object.assign(claim, await log.write('attach', claim)),
@@ -38,7 +38,7 @@ async function createScript() {
     try {
       await steps[verb]!(name, connections.get(name)!)
     } catch (error) {
-      if (error instanceof Refusal) return error.code
+      if (error instanceof CommandError) return error.code
       throw error
     }
     return undefined

@@ -11,9 +11,16 @@
  * - Of two connections of one holder, the one that was opened later wins.
  * - A holder that has lost the volume without `detach` stays out until an operator releases it.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
 import { putJson, readJson } from '../../../blob-log/records.ts'
-import { type Attachment, type Header, putHeader, refuse, requireHeader, requireRule } from './header.ts'
+import {
+  failVolume,
+  putHeader,
+  requireHeader,
+  requireRule,
+  type VolumeAttachment,
+  type VolumeHeader,
+} from './header.ts'
 
 export const LEASE_MS = 10_000
 const FENCED = Buffer.from('f')
@@ -24,14 +31,14 @@ const IDLE = Buffer.from('o')
 const IDLE_MAX = 100
 
 /** A connection that may write. */
-export interface Claim extends Pick<Attachment, 'holder' | 'connection'> {
+export interface VolumeClaim extends Pick<VolumeAttachment, 'holder' | 'connection'> {
   readonly address: string
 }
 
 /** Opens a volume for a holder. `connection` is missing if it may only read, as while another one has it. */
 export async function open(
-  transaction: Transaction,
-  { holder, address }: Omit<Claim, 'connection'>,
+  transaction: BlobTransaction,
+  { holder, address }: Omit<VolumeClaim, 'connection'>,
 ): Promise<{ size: number; connection?: number }> {
   const header = await requireHeader(transaction)
   const { size, attachment } = header
@@ -47,7 +54,10 @@ export async function open(
 }
 
 /** Returns what `open` would, and changes nothing. */
-export function probe(transaction: Transaction, claim: Omit<Claim, 'connection'>): ReturnType<typeof open> {
+export function probe(
+  transaction: BlobTransaction,
+  claim: Omit<VolumeClaim, 'connection'>,
+): ReturnType<typeof open> {
   return open(transaction, claim).finally(() => transaction.discard())
 }
 
@@ -57,8 +67,8 @@ export function probe(transaction: Transaction, claim: Omit<Claim, 'connection'>
  * written nor said goodbye. That is no reason to refuse: a standby host that has restarted looks the same.
  */
 export async function attach(
-  transaction: Transaction,
-  claim: Claim,
+  transaction: BlobTransaction,
+  claim: VolumeClaim,
 ): Promise<{ epoch: number; mayBeStale: boolean }> {
   const { holder, connection } = claim
   const header = await requireHeader(transaction)
@@ -66,11 +76,12 @@ export async function attach(
   requireRule(header, claim.address, true)
   await requireUnfenced(transaction, holder)
   if (last.holder === holder) {
-    if (connection < last.connection) refuse('Fenced', `a newer connection of ${holder} has taken over`)
-    if (connection === last.connection && !last.renewed) refuse('Fenced', 'the attachment has ended')
+    if (connection < last.connection) failVolume('Fenced', `a newer connection of ${holder} has taken over`)
+    if (connection === last.connection && !last.renewed) failVolume('Fenced', 'the attachment has ended')
   } else {
-    if (connection < last.epoch) refuse('Fenced', 'the volume has changed since the connection was opened')
-    if (hasLease(transaction, last)) refuse('Fenced', `${last.holder} holds the volume`)
+    if (connection < last.epoch)
+      failVolume('Fenced', 'the volume has changed since the connection was opened')
+    if (hasLease(transaction, last)) failVolume('Fenced', `${last.holder} holds the volume`)
     await fence(transaction, last)
   }
   const epoch = transaction.offset
@@ -81,17 +92,17 @@ export async function attach(
 }
 
 /** Extends the lease. A newer connection of the holder may too, because it attaches only when it writes. */
-export async function renew(transaction: Transaction, claim: Claim): Promise<void> {
+export async function renew(transaction: BlobTransaction, claim: VolumeClaim): Promise<void> {
   const header = await requireHeader(transaction)
   requireRule(header, claim.address, true)
   const { holder, connection, renewed } = header.attachment
   if (!renewed || holder !== claim.holder || connection > claim.connection)
-    refuse('Fenced', 'the connection has lost the volume')
+    failVolume('Fenced', 'the connection has lost the volume')
   putHeader(transaction, { ...header, attachment: { ...header.attachment, renewed: transaction.tenure } })
 }
 
 /** Ends the attachment of a connection, if it has one. */
-export async function detach(transaction: Transaction, claim: Claim): Promise<void> {
+export async function detach(transaction: BlobTransaction, claim: VolumeClaim): Promise<void> {
   const header = await requireHeader(transaction)
   const { connection, renewed } = header.attachment
   if (renewed && connection === claim.connection) putHeader(transaction, ended(transaction, header))
@@ -99,34 +110,37 @@ export async function detach(transaction: Transaction, claim: Claim): Promise<vo
 }
 
 /** Lets the fenced holders in again. With `isForced`, the present holder is fenced in their place. */
-export async function release(transaction: Transaction, { isForced }: { isForced?: boolean }): Promise<void> {
+export async function release(
+  transaction: BlobTransaction,
+  { isForced }: { isForced?: boolean },
+): Promise<void> {
   const header = await requireHeader(transaction)
   transaction.delete(FENCED)
   if (isForced) putHeader(transaction, await evict(transaction, header))
 }
 
 /** Fences the holder, if there is one. Returns a header with which no open connection can attach. */
-export async function evict(transaction: Transaction, header: Header): Promise<Header> {
+export async function evict(transaction: BlobTransaction, header: VolumeHeader): Promise<VolumeHeader> {
   const epoch = transaction.offset
   await fence(transaction, header.attachment)
   return { ...header, epoch, attachment: { holder: '', connection: epoch, epoch } }
 }
 
 /** A new leader does not know when the holder was last heard, and grants it a whole lease. */
-export function hasLease({ tenure }: Transaction, { renewed }: Attachment): boolean {
+export function hasLease({ tenure }: BlobTransaction, { renewed }: VolumeAttachment): boolean {
   return renewed !== undefined && tenure.ms - (renewed.term === tenure.term ? renewed.ms : 0) < LEASE_MS
 }
 
-export async function readFenced(view: View): Promise<string[]> {
+export async function readFenced(view: BlobView): Promise<string[]> {
   return (await readJson<string[]>(view, FENCED)) ?? []
 }
 
 /** Returns the holders that have opened the volume and not written since, with their first connections. */
-async function readIdle(view: View): Promise<Map<string, number>> {
+async function readIdle(view: BlobView): Promise<Map<string, number>> {
   return new Map(await readJson<[string, number][]>(view, IDLE))
 }
 
-async function endIdle(transaction: Transaction, holder: string): Promise<number | undefined> {
+async function endIdle(transaction: BlobTransaction, holder: string): Promise<number | undefined> {
   const idle = await readIdle(transaction)
   const connection = idle.get(holder)
   if (!idle.delete(holder)) return undefined
@@ -135,17 +149,17 @@ async function endIdle(transaction: Transaction, holder: string): Promise<number
   return connection
 }
 
-function ended({ offset }: Transaction, header: Header): Header {
+function ended({ offset }: BlobTransaction, header: VolumeHeader): VolumeHeader {
   return { ...header, epoch: offset, attachment: { ...header.attachment, renewed: undefined } }
 }
 
-async function fence(transaction: Transaction, { holder, renewed }: Attachment): Promise<void> {
+async function fence(transaction: BlobTransaction, { holder, renewed }: VolumeAttachment): Promise<void> {
   if (renewed) putJson(transaction, FENCED, [...(await readFenced(transaction)), holder].slice(-FENCED_MAX))
 }
 
-async function requireUnfenced(view: View, holder: string): Promise<void> {
+async function requireUnfenced(view: BlobView, holder: string): Promise<void> {
   if ((await readFenced(view)).includes(holder))
-    refuse(
+    failVolume(
       'Fenced',
       `${holder} has lost the volume: unmount it there, then run \`loggerhead volume release\``,
     )

@@ -5,21 +5,28 @@
  * - A block changes as a whole, and only with the present epoch.
  * - A write removes the versions of its blocks that nobody sees any more. A block of zeros has no data.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
 import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
-import { BLOCK_BYTES, type Header, refuse, requireHeader, requireRule } from './header.ts'
-import { blockKey, findVisible, neededOf, readPage, readVersions, type Version } from './versions.ts'
+import { failVolume, requireHeader, requireRule, VOLUME_BLOCK_BYTES, type VolumeHeader } from './header.ts'
+import {
+  type BlockVersion,
+  blockKey,
+  findVisible,
+  neededOf,
+  readBlockPage,
+  readVersions,
+} from './versions.ts'
 
 /** The most that one command writes, because a read checks the whole batch of its block. */
-export const WRITE_BYTES_MAX = 64 << 10
+export const VOLUME_WRITE_BYTES_MAX = 64 << 10
 /** The most that one query reads. */
-export const READ_BYTES_MAX = 256 << 10
+export const VOLUME_READ_BYTES_MAX = 256 << 10
 
-const ZEROS = Buffer.alloc(BLOCK_BYTES)
+const ZEROS = Buffer.alloc(VOLUME_BLOCK_BYTES)
 const NO_DATA = Buffer.alloc(0)
 
 /** Bytes of the volume, or of the snapshot with a generation, for the client with an address. */
-export interface Range extends Record<'offset' | 'length', number> {
+export interface VolumeRange extends Record<'offset' | 'length', number> {
   readonly address: string
   readonly snapshot?: number | undefined
 }
@@ -31,12 +38,12 @@ interface Writer {
 
 /** Writes at any offset. Parts of blocks are merged with the bytes that are there. */
 export async function write(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { offset, data, ...writer }: Writer & { offset: number; data: Buffer },
 ): Promise<void> {
   const header = await requireWriter(transaction, writer, offset + data.length)
   const { generation } = header
-  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
+  const [first, end] = blocksOf(offset, data.length, VOLUME_BLOCK_BYTES)
   // Before the first snapshot, a block has one possible key. So a write needs no scan.
   const known = generation > 0 ? await readVersions(transaction, first, end) : undefined
   let hasData = false
@@ -44,9 +51,9 @@ export async function write(
     const versions = known
       ? (known.get(block) ?? [])
       : [{ key: blockKey(block, 0), generation, isZero: false }]
-    const at = block * BLOCK_BYTES - offset
-    let bytes = data.subarray(Math.max(0, at), at + BLOCK_BYTES)
-    if (bytes.length < BLOCK_BYTES) {
+    const at = block * VOLUME_BLOCK_BYTES - offset
+    let bytes = data.subarray(Math.max(0, at), at + VOLUME_BLOCK_BYTES)
+    if (bytes.length < VOLUME_BLOCK_BYTES) {
       const key = findVisible(versions, header, generation)
       const merged = Buffer.from((key && (await transaction.get(key))) ?? ZEROS)
       merged.set(bytes, Math.max(0, -at))
@@ -59,32 +66,35 @@ export async function write(
       hasData = true
     }
   }
-  if (hasData && !transaction.hasRoom) refuse('NoSpace', 'the disk of the broker is full')
+  if (hasData && !transaction.hasRoom) failVolume('NoSpace', 'the disk of the broker is full')
 }
 
 /** Turns whole blocks into zeros, in one bounded step. Returns the block at which the next step begins. */
 export async function trim(
-  transaction: Transaction,
+  transaction: BlobTransaction,
   { first, end, ...writer }: Writer & { first: number; end: number },
 ): Promise<{ next: number }> {
-  const header = await requireWriter(transaction, writer, end * BLOCK_BYTES)
-  const page = await readPage(transaction, first, end)
+  const header = await requireWriter(transaction, writer, end * VOLUME_BLOCK_BYTES)
+  const page = await readBlockPage(transaction, first, end)
   for (const [block, versions] of page.blocks) replace(transaction, header, block, versions)
   return { next: page.end }
 }
 
-export async function read(view: View, range: Range & { into?: Buffer }): Promise<{ data: Buffer }> {
+export async function read(
+  view: BlobView,
+  range: VolumeRange & { into?: Buffer },
+): Promise<{ data: Buffer }> {
   const { offset, length } = range
   const { header, viewer } = await requireReader(view, range)
-  const [first, end] = blocksOf(offset, length, BLOCK_BYTES)
+  const [first, end] = blocksOf(offset, length, VOLUME_BLOCK_BYTES)
   const found: StoredBlock[] = []
   if (header.generation === 0)
     for (let block = first; block < end; block++)
-      found.push({ key: blockKey(block, 0), offset: block * BLOCK_BYTES })
+      found.push({ key: blockKey(block, 0), offset: block * VOLUME_BLOCK_BYTES })
   else
     for (const [block, versions] of await readVersions(view, first, end)) {
       const key = findVisible(versions, header, viewer)
-      if (key) found.push({ key, offset: block * BLOCK_BYTES })
+      if (key) found.push({ key, offset: block * VOLUME_BLOCK_BYTES })
     }
   const data = range.into ?? Buffer.allocUnsafe(length)
   await readBlocks(view, found, offset, data)
@@ -92,13 +102,16 @@ export async function read(view: View, range: Range & { into?: Buffer }): Promis
 }
 
 /** Returns where a range has data, as lengths in bytes. They begin at its offset, and may end before it. */
-export async function extents(view: View, range: Range): Promise<{ length: number; hasData: boolean }[]> {
+export async function extents(
+  view: BlobView,
+  range: VolumeRange,
+): Promise<{ length: number; hasData: boolean }[]> {
   const { header, viewer } = await requireReader(view, range)
-  const page = await readPage(view, ...blocksOf(range.offset, range.length, BLOCK_BYTES))
+  const page = await readBlockPage(view, ...blocksOf(range.offset, range.length, VOLUME_BLOCK_BYTES))
   const found: { length: number; hasData: boolean }[] = []
   let at = range.offset
   const extendTo = (block: number, hasData: boolean) => {
-    const length = Math.min(block * BLOCK_BYTES, range.offset + range.length) - at
+    const length = Math.min(block * VOLUME_BLOCK_BYTES, range.offset + range.length) - at
     if (length <= 0) return
     if (found.at(-1)?.hasData === hasData) found.at(-1)!.length += length
     else found.push({ length, hasData })
@@ -114,10 +127,10 @@ export async function extents(view: View, range: Range): Promise<{ length: numbe
 
 /** Sets a block to `data` or to zeros, and removes the versions that this makes needless. */
 function replace(
-  transaction: Transaction,
-  header: Header,
+  transaction: BlobTransaction,
+  header: VolumeHeader,
   block: number,
-  versions: readonly Version[],
+  versions: readonly BlockVersion[],
   data?: Buffer,
 ): void {
   const { generation } = header
@@ -130,18 +143,22 @@ function replace(
   if (isStored) transaction.put(newest.key, data ?? NO_DATA)
 }
 
-async function requireWriter(view: View, { address, epoch }: Writer, endBytes: number): Promise<Header> {
+async function requireWriter(
+  view: BlobView,
+  { address, epoch }: Writer,
+  endBytes: number,
+): Promise<VolumeHeader> {
   const header = await requireHeader(view)
   requireRule(header, address, true)
-  if (epoch !== header.epoch) refuse('StaleEpoch', 'the volume was opened or attached again')
-  if (endBytes > header.size) refuse('NoSpace', 'the write ends after the end of the volume')
+  if (epoch !== header.epoch) failVolume('StaleEpoch', 'the volume was opened or attached again')
+  if (endBytes > header.size) failVolume('NoSpace', 'the write ends after the end of the volume')
   return header
 }
 
-async function requireReader(view: View, { address, snapshot }: Range) {
+async function requireReader(view: BlobView, { address, snapshot }: VolumeRange) {
   const header = await requireHeader(view)
   requireRule(header, address)
   if (snapshot !== undefined && !header.snapshots.includes(snapshot))
-    refuse('NoSuchSnapshot', 'the snapshot is deleted')
+    failVolume('NoSuchSnapshot', 'the snapshot is deleted')
   return { header, viewer: snapshot ?? header.generation }
 }

@@ -10,17 +10,17 @@
  *
  * Epochs are offsets in the log. So none is used twice, not even after a restore.
  */
-import { Refusal, type Transaction, type View } from '../../../blob-log/blob-log.ts'
+import { type BlobTransaction, type BlobView, CommandError } from '../../../blob-log/blob-log.ts'
 import { putJson, readJson } from '../../../blob-log/records.ts'
 import { findRule, type StoredRule } from '../../exports/rules.ts'
 
-export const BLOCK_BYTES = 4_096
+export const VOLUME_BLOCK_BYTES = 4_096
 /** A block's number has five bytes. */
 export const VOLUME_BYTES_MAX = 2 ** 50
 
-export const HEADER = Buffer.from('h')
+export const VOLUME_HEADER = Buffer.from('h')
 
-export interface Header {
+export interface VolumeHeader {
   /** In bytes, a multiple of 512. */
   readonly size: number
   readonly rules: readonly StoredRule[]
@@ -33,10 +33,10 @@ export interface Header {
   /** Only a write with this epoch is stored. */
   readonly epoch: number
   /** The last attachment. It stays when it has ended. */
-  readonly attachment: Attachment
+  readonly attachment: VolumeAttachment
 }
 
-export interface Attachment {
+export interface VolumeAttachment {
   /** Empty if nobody has attached since the volume was created or rolled back. */
   readonly holder: string
   /** The epoch at which the holder's connection was opened. */
@@ -44,10 +44,10 @@ export interface Attachment {
   /** The epoch at which it has attached for the last time. */
   readonly epoch: number
   /** The last sign of life. Missing if the attachment has ended. */
-  readonly renewed?: Transaction['tenure'] | undefined
+  readonly renewed?: BlobTransaction['tenure'] | undefined
 }
 
-export type ErrorCode =
+export type VolumeErrorCode =
   | 'NoSuchVolume'
   | 'NoSuchSnapshot'
   | 'AlreadyExists'
@@ -61,27 +61,27 @@ export type ErrorCode =
   | 'NoSpace'
   | 'Invalid'
 
-export function refuse(code: ErrorCode, message: string): never {
-  throw new Refusal(code, message)
+export function failVolume(code: VolumeErrorCode, message: string): never {
+  throw new CommandError(code, message)
 }
 
-export function findHeader(view: View): Promise<Header | undefined> {
-  return readJson<Header>(view, HEADER)
+export function findHeader(view: BlobView): Promise<VolumeHeader | undefined> {
+  return readJson<VolumeHeader>(view, VOLUME_HEADER)
 }
 
-export async function requireHeader(view: View): Promise<Header> {
-  return (await findHeader(view)) ?? refuse('NoSuchVolume', 'the creation of the volume has not finished')
+export async function requireHeader(view: BlobView): Promise<VolumeHeader> {
+  return (await findHeader(view)) ?? failVolume('NoSuchVolume', 'the creation of the volume has not finished')
 }
 
-export function putHeader(transaction: Transaction, header: Header): void {
-  putJson(transaction, HEADER, header)
+export function putHeader(transaction: BlobTransaction, header: VolumeHeader): void {
+  putJson(transaction, VOLUME_HEADER, header)
 }
 
 /** Returns the rule for a client's address, which is a result of `ruleAddressOf`. */
-export function requireRule({ rules }: Header, address: string, isWrite = false): StoredRule {
+export function requireRule({ rules }: VolumeHeader, address: string, isWrite = false): StoredRule {
   const rule = findRule(rules, address)
   if (!rule)
-    refuse('AccessDenied', "the volume's list lacks the client's address: see `loggerhead volume allow`")
-  if (isWrite && rule.isReadOnly) refuse('AccessDenied', 'the address of the client may only read')
+    failVolume('AccessDenied', "the volume's list lacks the client's address: see `loggerhead volume allow`")
+  if (isWrite && rule.isReadOnly) failVolume('AccessDenied', 'the address of the client may only read')
   return rule
 }

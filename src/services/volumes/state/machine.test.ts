@@ -5,8 +5,8 @@ import { byEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
-import { WRITE_BYTES_MAX } from './blocks.ts'
-import { BLOCK_BYTES as BLOCK } from './header.ts'
+import { VOLUME_WRITE_BYTES_MAX } from './blocks.ts'
+import { VOLUME_BLOCK_BYTES as BLOCK } from './header.ts'
 import { volumeMachine } from './machine.ts'
 
 const address = ipPrefixOf('::1')!
@@ -36,8 +36,8 @@ class Pair {
   async fill(offset: number, length: number, pattern: Buffer | number): Promise<void> {
     const end = Math.min(this.bytes.length, offset + length)
     this.bytes.fill(pattern, offset, end)
-    for (let at = offset; at < end; at += WRITE_BYTES_MAX) {
-      const data = this.bytes.subarray(at, Math.min(end, at + WRITE_BYTES_MAX))
+    for (let at = offset; at < end; at += VOLUME_WRITE_BYTES_MAX) {
+      const data = this.bytes.subarray(at, Math.min(end, at + VOLUME_WRITE_BYTES_MAX))
       await this.log.write('write', { address, epoch: this.#epoch, offset: at, data })
     }
   }

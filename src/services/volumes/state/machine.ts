@@ -1,10 +1,10 @@
 /** The state machine of a volume: the one list of its commands and queries. All of them are pure. */
-import type { BlobLog, BlobMachine, Transaction, View } from '../../../blob-log/blob-log.ts'
+import type { BlobLog, BlobMachine, BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
-import { type ExportRule, toStored } from '../../exports/rules.ts'
+import { type ExportRule, toStoredRules } from '../../exports/rules.ts'
 import { attach, detach, hasLease, open, probe, readFenced, release, renew } from './attachment.ts'
 import { extents, read, trim, write } from './blocks.ts'
-import { findHeader, putHeader, refuse, requireHeader, requireRule, VOLUME_BYTES_MAX } from './header.ts'
+import { failVolume, findHeader, putHeader, requireHeader, requireRule, VOLUME_BYTES_MAX } from './header.ts'
 import {
   deleteSnapshot,
   isSweeping,
@@ -50,26 +50,27 @@ interface Configuration {
   readonly rules: readonly ExportRule[]
 }
 
-async function initialize(transaction: Transaction, { size, rules }: Configuration): Promise<void> {
-  if (await findHeader(transaction)) refuse('AlreadyExists', 'the volume exists')
+async function initialize(transaction: BlobTransaction, { size, rules }: Configuration): Promise<void> {
+  if (await findHeader(transaction)) failVolume('AlreadyExists', 'the volume exists')
   requireSize(size)
   const epoch = transaction.offset
   const attachment = { holder: '', connection: epoch, epoch }
   const empty = { generation: 0, snapshots: [], hidden: [], epoch, attachment }
-  putHeader(transaction, { size, rules: toStored(rules), ...empty })
+  putHeader(transaction, { size, rules: toStoredRules(rules), ...empty })
 }
 
 /** Lets a volume grow, or replaces its address list. */
-async function configure(transaction: Transaction, change: Partial<Configuration>): Promise<void> {
+async function configure(transaction: BlobTransaction, change: Partial<Configuration>): Promise<void> {
   const header = await requireHeader(transaction)
   const { size = header.size, rules = header.rules } = change
   requireSize(size)
-  if (size < header.size) refuse('Invalid', `a volume cannot shrink, and this one has ${header.size} bytes`)
-  putHeader(transaction, { ...header, size, rules: toStored(rules) })
+  if (size < header.size)
+    failVolume('Invalid', `a volume cannot shrink, and this one has ${header.size} bytes`)
+  putHeader(transaction, { ...header, size, rules: toStoredRules(rules) })
 }
 
 /** Returns what an operator sees. It changes nothing, but only the leader knows of the lease. */
-async function describe(transaction: Transaction, _: object) {
+async function describe(transaction: BlobTransaction, _: object) {
   const { size, rules, attachment } = await requireHeader(transaction)
   return {
     size,
@@ -82,7 +83,7 @@ async function describe(transaction: Transaction, _: object) {
 }
 
 /** Opens a volume or one of its snapshots for reading. */
-async function inspect(view: View, input: { address: string; snapshot?: string | undefined }) {
+async function inspect(view: BlobView, input: { address: string; snapshot?: string | undefined }) {
   const header = await requireHeader(view)
   requireRule(header, input.address)
   const found = input.snapshot === undefined ? undefined : await requireSnapshot(view, input.snapshot)
@@ -91,5 +92,5 @@ async function inspect(view: View, input: { address: string; snapshot?: string |
 
 function requireSize(size: number): void {
   if (!(size > 0 && size <= VOLUME_BYTES_MAX && size % 512 === 0))
-    refuse('Invalid', `the size is ${size}, but it must be a multiple of 512 bytes, and at most 1 PiB`)
+    failVolume('Invalid', `the size is ${size}, but it must be a multiple of 512 bytes, and at most 1 PiB`)
 }

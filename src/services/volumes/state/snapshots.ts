@@ -4,17 +4,17 @@
  *
  * Invariant: a generation stays hidden until a whole pass of the sweep has run after its rollback.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { letterRange, parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
 import { evict, hasLease } from './attachment.ts'
-import { BLOCK_BYTES, type Header, putHeader, refuse, requireHeader } from './header.ts'
-import { neededOf, readPage } from './versions.ts'
+import { failVolume, putHeader, requireHeader, VOLUME_BLOCK_BYTES, type VolumeHeader } from './header.ts'
+import { neededOf, readBlockPage } from './versions.ts'
 
 /** A read finds up to this many versions of each block. */
 const SNAPSHOTS_MAX = 100
 const SWEEP = Buffer.from('g')
 
-export interface Snapshot extends Record<'generation' | 'size' | 'createdMs', number> {
+export interface VolumeSnapshot extends Record<'generation' | 'size' | 'createdMs', number> {
   readonly name: string
 }
 
@@ -27,23 +27,23 @@ interface Pass {
   readonly isOutdated?: boolean
 }
 
-type Named = Pick<Snapshot, 'name'>
+type Named = Pick<VolumeSnapshot, 'name'>
 
 const snapshotKey = (name: string) => Buffer.from(`s${name}`)
 
-export async function snapshot(transaction: Transaction, { name }: Named): Promise<Snapshot> {
+export async function snapshot(transaction: BlobTransaction, { name }: Named): Promise<VolumeSnapshot> {
   const header = await requireHeader(transaction)
   const { generation, size, snapshots } = header
-  if (await transaction.has(snapshotKey(name))) refuse('AlreadyExists', `the snapshot ${name} exists`)
+  if (await transaction.has(snapshotKey(name))) failVolume('AlreadyExists', `the snapshot ${name} exists`)
   if (snapshots.length >= SNAPSHOTS_MAX)
-    refuse('Invalid', `a volume has at most ${SNAPSHOTS_MAX} snapshots: delete one first`)
+    failVolume('Invalid', `a volume has at most ${SNAPSHOTS_MAX} snapshots: delete one first`)
   const taken = { name, generation, size, createdMs: transaction.nowMs }
   putJson(transaction, snapshotKey(name), taken)
   putHeader(transaction, { ...header, generation: generation + 1, snapshots: [...snapshots, generation] })
   return taken
 }
 
-export async function deleteSnapshot(transaction: Transaction, { name }: Named): Promise<void> {
+export async function deleteSnapshot(transaction: BlobTransaction, { name }: Named): Promise<void> {
   const header = await requireHeader(transaction)
   const { generation } = await requireSnapshot(transaction, name)
   transaction.delete(snapshotKey(name))
@@ -51,11 +51,14 @@ export async function deleteSnapshot(transaction: Transaction, { name }: Named):
 }
 
 /** Returns the names of the later snapshots, which it deletes. The volume keeps its size. */
-export async function rollback(transaction: Transaction, { name }: Named): Promise<{ deleted: string[] }> {
+export async function rollback(
+  transaction: BlobTransaction,
+  { name }: Named,
+): Promise<{ deleted: string[] }> {
   const header = await requireHeader(transaction)
   const { generation } = await requireSnapshot(transaction, name)
   if (hasLease(transaction, header.attachment))
-    refuse(
+    failVolume(
       'InUse',
       `${header.attachment.holder} holds the volume: disconnect it, or wait until its lease has ended`,
     )
@@ -71,12 +74,12 @@ export async function rollback(transaction: Transaction, { name }: Named): Promi
 }
 
 /** Takes one bounded step of the sweep. */
-export async function sweep(transaction: Transaction, _: object): Promise<{ isDone: boolean }> {
+export async function sweep(transaction: BlobTransaction, _: object): Promise<{ isDone: boolean }> {
   const pass = await readJson<Pass>(transaction, SWEEP)
   if (!pass) return { isDone: true }
   const header = await requireHeader(transaction)
-  const end = Math.ceil(header.size / BLOCK_BYTES)
-  const page = await readPage(transaction, pass.next, end)
+  const end = Math.ceil(header.size / VOLUME_BLOCK_BYTES)
+  const page = await readBlockPage(transaction, pass.next, end)
   for (const versions of page.blocks.values()) {
     const needed = neededOf(versions, header)
     for (const version of versions) if (!needed.includes(version)) transaction.delete(version.key)
@@ -91,23 +94,25 @@ export async function sweep(transaction: Transaction, _: object): Promise<{ isDo
   return { isDone: !pass.isOutdated }
 }
 
-export function isSweeping(view: View): Promise<boolean> {
+export function isSweeping(view: BlobView): Promise<boolean> {
   return view.has(SWEEP)
 }
 
 /** Returns the snapshots, the oldest first. */
-export async function listSnapshots(view: View): Promise<Snapshot[]> {
-  const entries = await view.scan(rangeOf('s'), SNAPSHOTS_MAX)
-  return entries.map(({ value }) => parseJson<Snapshot>(value)).sort((a, b) => a.generation - b.generation)
+export async function listSnapshots(view: BlobView): Promise<VolumeSnapshot[]> {
+  const entries = await view.scan(letterRange('s'), SNAPSHOTS_MAX)
+  return entries
+    .map(({ value }) => parseJsonValue<VolumeSnapshot>(value))
+    .sort((a, b) => a.generation - b.generation)
 }
 
-export async function requireSnapshot(view: View, name: string): Promise<Snapshot> {
-  const found = await readJson<Snapshot>(view, snapshotKey(name))
-  return found ?? refuse('NoSuchSnapshot', `there is no snapshot ${name}`)
+export async function requireSnapshot(view: BlobView, name: string): Promise<VolumeSnapshot> {
+  const found = await readJson<VolumeSnapshot>(view, snapshotKey(name))
+  return found ?? failVolume('NoSuchSnapshot', `there is no snapshot ${name}`)
 }
 
 /** Stores a header with which some versions are needless, and asks for a sweep. */
-async function change(transaction: Transaction, header: Header): Promise<void> {
+async function change(transaction: BlobTransaction, header: VolumeHeader): Promise<void> {
   const pass = await readJson<Pass>(transaction, SWEEP)
   putHeader(transaction, header)
   putJson(

@@ -2,24 +2,24 @@
  * Finds the versions of blocks. A block has at most one record for each generation. A reader sees the newest
  * one that is not above its own generation, and was not rolled back. A block without any has only zeros.
  */
-import type { View } from '../../../blob-log/blob-log.ts'
+import type { BlobView } from '../../../blob-log/blob-log.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
-import type { Header } from './header.ts'
+import type { VolumeHeader } from './header.ts'
 
 const LETTER = 'd'.charCodeAt(0)
 const GENERATION_MAX = 2 ** 32 - 1
 /** The records in a page of the index. It bounds the work of a step in a trim or a sweep. */
 const PAGE_RECORDS = 512
 
-export interface Version {
+export interface BlockVersion {
   readonly key: Buffer
   readonly generation: number
   readonly isZero: boolean
 }
 
 /** The blocks with records, from some block up to `end`. The newest version of each is the first. */
-export interface Page {
-  readonly blocks: ReadonlyMap<number, readonly Version[]>
+export interface BlockPage {
+  readonly blocks: ReadonlyMap<number, readonly BlockVersion[]>
   readonly end: number
 }
 
@@ -32,8 +32,8 @@ export function blockKey(block: number, generation = GENERATION_MAX): Buffer {
 }
 
 /** Returns the first blocks of a range, each with all its versions. */
-export async function readPage(view: View, first: number, end: number): Promise<Page> {
-  const blocks = new Map<number, Version[]>()
+export async function readBlockPage(view: BlobView, first: number, end: number): Promise<BlockPage> {
+  const blocks = new Map<number, BlockVersion[]>()
   for (let from = blockKey(first), last = first; ; ) {
     const entries = await view.scan({ from, to: blockKey(end) }, PAGE_RECORDS)
     for (const { key, valueBytes } of entries) {
@@ -49,8 +49,8 @@ export async function readPage(view: View, first: number, end: number): Promise<
 }
 
 /** Returns the blocks of a short range that have records. */
-export async function readVersions(view: View, first: number, end: number): Promise<Page['blocks']> {
-  const page = await readPage(view, first, end)
+export async function readVersions(view: BlobView, first: number, end: number): Promise<BlockPage['blocks']> {
+  const page = await readBlockPage(view, first, end)
   return page.end === end
     ? page.blocks
     : new Map([...page.blocks, ...(await readVersions(view, page.end, end))])
@@ -58,8 +58,8 @@ export async function readVersions(view: View, first: number, end: number): Prom
 
 /** Returns the key of the data that a generation sees, unless it sees zeros. */
 export function findVisible(
-  versions: readonly Version[],
-  header: Header,
+  versions: readonly BlockVersion[],
+  header: VolumeHeader,
   viewer: number,
 ): Buffer | undefined {
   const version = versions.find(({ generation }) => generation <= viewer && !isHidden(header, generation))
@@ -67,8 +67,8 @@ export function findVisible(
 }
 
 /** Returns the versions that the volume or a snapshot needs. The others can go. */
-export function neededOf(versions: readonly Version[], header: Header): Version[] {
-  const needed: Version[] = []
+export function neededOf(versions: readonly BlockVersion[], header: VolumeHeader): BlockVersion[] {
+  const needed: BlockVersion[] = []
   let newer = Infinity
   for (const version of versions) {
     const { generation } = version
@@ -81,6 +81,6 @@ export function neededOf(versions: readonly Version[], header: Header): Version[
   return needed
 }
 
-function isHidden({ hidden }: Header, generation: number): boolean {
+function isHidden({ hidden }: VolumeHeader, generation: number): boolean {
   return hidden.some(([first, last]) => generation >= first && generation <= last)
 }

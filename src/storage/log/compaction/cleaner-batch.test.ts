@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { countWalkedItems } from '../../../../test/support/fixtures/dense-batches.ts'
 import type { CompressionName } from '../../../protocol/compression.ts'
-import { Inflater } from '../../../protocol/inflater.ts'
+import { Decompressor } from '../../../protocol/decompressor.ts'
 import { type BatchOptions, buildBatch, readRecords } from '../../../protocol/record.ts'
 import {
   BASE_TIMESTAMP_AT,
@@ -19,7 +19,7 @@ import {
   recordCountOf,
   timestampTypeOf,
 } from '../../../protocol/record-batch.ts'
-import { findDamage } from '../../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../../protocol/record-batch-check.ts'
 import {
   buildControlBatch,
   buildEndTransactionMarker,
@@ -29,8 +29,8 @@ import { RecordCursor } from '../../../protocol/record-cursor.ts'
 import type { RecordInput } from '../../../protocol/record-writer.ts'
 import { findEndMarker } from '../producers/end-marker.ts'
 import { type CleaningRules, cleanBatch } from './cleaner-batch.ts'
-import { CleanerKeys } from './cleaner-keys.ts'
 import { CleanerTransactions } from './cleaner-transactions.ts'
+import { OffsetMap } from './offset-map.ts'
 
 const NOW = 1_700_000_000_000
 const DAY = 86_400_000
@@ -44,14 +44,14 @@ function rulesOf(
   more: Partial<CleaningRules> = {},
   latest = 1_000,
 ): CleaningRules {
-  const keys = new CleanerKeys(1 << 16)
+  const keys = new OffsetMap(1 << 16)
   for (const [key, offset] of Object.entries(offsets).sort((a, b) => a[1] - b[1]))
     keys.put(Buffer.from(key), offset)
   keys.latestOffset = latest
   const { nowMs = NOW } = more
   return {
     keys,
-    inflater: new Inflater(new ManualClock()),
+    decompressor: new Decompressor(new ManualClock()),
     nowMs,
     ageOf: timestampMs => nowMs - timestampMs,
     deleteRetentionMs: DAY,
@@ -84,7 +84,7 @@ async function clean(
     0,
     rules,
   )
-  if (cleaned) expect(findDamage(cleaned, 0, cleaned.length)).toBeUndefined()
+  if (cleaned) expect(findCorruption(cleaned, 0, cleaned.length)).toBeUndefined()
   return cleaned
 }
 
@@ -256,7 +256,7 @@ describe('transactions', () => {
 
   test('removes a marker at its delete horizon, if no batch of its transaction is left', async () => {
     const first = (await cleanBatch(marker(13), 0, aborted()))!
-    expect(findDamage(first, 0, first.length)).toBeUndefined()
+    expect(findCorruption(first, 0, first.length)).toBeUndefined()
     expect(hasDeleteHorizon(first, 0)).toBe(true)
     expect(findEndMarker(first, 0)).toEqual(findEndMarker(marker(13), 0))
     expect(await cleanBatch(first, 0, aborted({ nowMs: NOW + DAY - 1 }))).toEqual(first)
@@ -278,8 +278,8 @@ test('refuses a batch that decompresses to an extreme size', async () => {
 test('reads a stored batch although the limits for new ones would refuse it', async () => {
   const records = [{ key: 'a', value: Buffer.alloc(1_300_000), timestamp: NOW }]
   const batch = buildBatch(records, { baseOffset: 10, leaderEpoch: 3, compression: 'zstd' })
-  const inflater = new Inflater(new ManualClock(), { outputBytesMax: 1 << 20, ratioMax: 1_000 })
-  expect(await cleanBatch(batch, 0, rulesOf({ a: 10 }, { inflater }))).toEqual(batch)
+  const decompressor = new Decompressor(new ManualClock(), { outputBytesMax: 1 << 20, ratioMax: 1_000 })
+  expect(await cleanBatch(batch, 0, rulesOf({ a: 10 }, { decompressor }))).toEqual(batch)
 })
 
 test.each([5_000, 20_000])('rebuilds a batch of %i records in steps of the same size', async count => {

@@ -18,9 +18,9 @@
  * - A changed batch is compressed again with the same codec.
  */
 import type { AgeOf } from '../../../base/retention-clock.ts'
-import { compress, compressAside } from '../../../protocol/compression.ts'
+import { compress, compressAsync } from '../../../protocol/compression.ts'
+import { COSTLY_STEP_RECORDS, type Decompressor } from '../../../protocol/decompressor.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { COSTLY_STEP_RECORDS, type Inflater } from '../../../protocol/inflater.ts'
 import {
   type BatchRecord,
   buildBatch,
@@ -53,15 +53,15 @@ import {
 } from '../../../protocol/record-batch.ts'
 import type { RecordInput } from '../../../protocol/record-writer.ts'
 import type { ProducerEntry } from '../producers/producer-snapshot.ts'
-import type { CleanerKeys } from './cleaner-keys.ts'
 import type { CleanerTransactions } from './cleaner-transactions.ts'
+import type { OffsetMap } from './offset-map.ts'
 
 /** Compressing this much takes a few milliseconds. A simulation repeats only if it never needs a thread. */
 const INLINE_BYTES_MAX = 256 << 10
 
 export interface CleaningRules {
-  keys: CleanerKeys
-  inflater: Inflater
+  keys: OffsetMap
+  decompressor: Decompressor
   /**
    * Current time in milliseconds. A tombstone may be removed after its delete horizon. A tombstone without a
    * horizon gets one that is `delete.retention.ms` after the current time.
@@ -98,7 +98,7 @@ export async function cleanBatch(
   if (isControl(buffer, at)) return cleanMarker(whole, rules)
   if (rules.transactions.readBatch(buffer, at))
     return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
-  return rules.inflater.open(buffer, at, async batch => {
+  return rules.decompressor.open(buffer, at, async batch => {
     const kept = new KeptRecords(batch, rules)
     await kept.choose(horizonOf(buffer, at))
     if (kept.count === 0) return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
@@ -117,7 +117,7 @@ function cleanMarker(marker: Buffer, rules: CleaningRules): Buffer | undefined {
   if (!isTransactional(marker, 0) || hasBatches || hasEpoch || offset >= Math.min(markersTo, floor))
     return marker
   if (hasDeleteHorizon(marker, 0))
-    return isPast(readInt64(marker, BASE_TIMESTAMP_AT), rules) ? undefined : marker
+    return isPastDeleteHorizon(readInt64(marker, BASE_TIMESTAMP_AT), rules) ? undefined : marker
   const deleteHorizonMs = nowMs + deleteRetentionMs
   if (!Number.isSafeInteger(deleteHorizonMs)) return marker
   return buildBatch(readRecords(marker), { ...identityOf(marker, 0), isControl: true, deleteHorizonMs })
@@ -150,7 +150,8 @@ class KeptRecords {
       const offset = baseOffset + cursor.offsetDelta
       const isTombstone = cursor.valueBytes < 0
       const isKnown = offset <= keys.latestOffset
-      const isExpired = isTombstone && horizon !== undefined && isPast(horizon, rules) && offset < floor
+      const isExpired =
+        isTombstone && horizon !== undefined && isPastDeleteHorizon(horizon, rules) && offset < floor
       const isKept = !isKnown || (cursor.keyBytes >= 0 && keys.find(cursor.key!) <= offset && !isExpired)
       if (!isKept) return
       this.#isKept[index] = 1
@@ -187,7 +188,7 @@ class KeptRecords {
       visit(cursor.recordsRead - 1)
       return true
     }
-    return this.#rules.inflater.walk(this.#batch, visitCurrent, COSTLY_STEP_RECORDS)
+    return this.#rules.decompressor.walk(this.#batch, visitCurrent, COSTLY_STEP_RECORDS)
   }
 }
 
@@ -200,7 +201,7 @@ function horizonOf(buffer: Buffer, at: number): number | undefined {
  * horizon is too early if it was computed while the clock was wrong. Therefore, `delete.retention.ms` must
  * also have passed since the horizon was set.
  */
-export function isPast(
+export function isPastDeleteHorizon(
   horizonMs: number,
   { ageOf, deleteRetentionMs }: Pick<CleaningRules, 'ageOf' | 'deleteRetentionMs'>,
 ): boolean {
@@ -241,16 +242,16 @@ async function rebuild(
   header.writeInt32BE(kept.count, RECORD_COUNT_AT)
   const codec = codecOf(buffer, at)
   const isSmall = records.length <= INLINE_BYTES_MAX
-  return withRecords(header, codec, isSmall ? compress(codec, records) : await compressAside(codec, records))
+  return withRecords(header, codec, isSmall ? compress(codec, records) : await compressAsync(codec, records))
 }
 
 /** Returns the batch without its records. */
 export function emptyBatch(buffer: Buffer, at: number): Buffer {
-  return withOnly(buffer, at, [])
+  return retainRecords(buffer, at, [])
 }
 
 /** Returns a batch that is not compressed with only some of its records. */
-export function withOnly(buffer: Buffer, at: number, records: readonly BatchRecord[]): Buffer {
+export function retainRecords(buffer: Buffer, at: number, records: readonly BatchRecord[]): Buffer {
   return buildBatch(records, { ...identityOf(buffer, at), maxTimestamp: maxTimestampOf(buffer, at) })
 }
 

@@ -16,18 +16,18 @@
 import type { AgeOf } from '../../../base/retention-clock.ts'
 import { findAborted } from '../aborted-index.ts'
 import type { LogEnvironment } from '../log-environment.ts'
+import type { LogSegment } from '../log-segment.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { AbortedTransaction } from '../producers/aborted-transactions.ts'
-import type { Segment } from '../segment.ts'
 import { type CleaningRules, cleanBatch } from './cleaner-batch.ts'
-import { type CleanerKeys, readKeys } from './cleaner-keys.ts'
 import { CleanerTransactions } from './cleaner-transactions.ts'
 import { type CleaningPlan, groupSegments } from './compaction.ts'
+import { addToOffsetMap, type OffsetMap } from './offset-map.ts'
 import { type RewriteOptions, SegmentRewriter } from './segment-rewriter.ts'
 
 export interface CleaningOptions extends RewriteOptions {
   plan: CleaningPlan
-  keys: CleanerKeys
+  keys: OffsetMap
   /**
    * Current time in milliseconds. Tombstones that no earlier round has found are kept until
    * `delete.retention.ms` after this time.
@@ -42,7 +42,7 @@ export interface CleaningOptions extends RewriteOptions {
 }
 
 /** The result of a round of compaction. */
-export interface Cleaned {
+export interface CleaningResult {
   /** End offset of the compacted part. */
   cleanedTo: number
   bytesBefore: number
@@ -56,7 +56,7 @@ export async function cleanLog(
   log: PartitionLog,
   environment: LogEnvironment,
   options: CleaningOptions,
-): Promise<Cleaned> {
+): Promise<CleaningResult> {
   return new CleaningRound(log, environment, options).run()
 }
 
@@ -75,7 +75,7 @@ class CleaningRound {
     this.#rewriter = new SegmentRewriter(log, environment, options)
   }
 
-  async run(): Promise<Cleaned> {
+  async run(): Promise<CleaningResult> {
     const { plan, keys } = this.#options
     const { damagedSegments } = this.#log
     const segments = this.#log.segments.filter(({ baseOffset }) => baseOffset < plan.dirtyTo)
@@ -86,7 +86,7 @@ class CleaningRound {
     const isComplete = await this.#readKeys(whole)
     const cleanedTo = isComplete ? plan.dirtyTo : keys.latestOffset + 1
     const touched = whole.filter(({ baseOffset }) => baseOffset < cleanedTo)
-    const result: Cleaned = { cleanedTo, bytesBefore: 0, bytesAfter: 0 }
+    const result: CleaningResult = { cleanedTo, bytesBefore: 0, bytesAfter: 0 }
     const transactions = new CleanerTransactions(this.#aborted)
     let end = first
     for await (const group of this.#groupsOf(touched)) {
@@ -105,7 +105,7 @@ class CleaningRound {
   }
 
   /** Returns the offset below which neither this round nor an earlier one passes over a segment. */
-  #settledEnd(segments: readonly Segment[]): number {
+  #settledEnd(segments: readonly LogSegment[]): number {
     const { cleanedTo, startOffset, damagedSegments } = this.#log
     const hasSkipped = this.#options.plan.dirtyFrom > Math.max(cleanedTo, startOffset)
     const damaged = segments.find(segment => damagedSegments.has(segment))
@@ -113,7 +113,7 @@ class CleaningRound {
   }
 
   /** Yields groups for whose rewrite the disk has room. */
-  async *#groupsOf(segments: readonly Segment[]): AsyncGenerator<Segment[]> {
+  async *#groupsOf(segments: readonly LogSegment[]): AsyncGenerator<LogSegment[]> {
     const { settings } = this.#log
     const segmentBytes = Math.min(settings.segmentBytes, await this.#rewriter.room())
     for (const group of groupSegments(segments, { ...settings, segmentBytes })) {
@@ -126,15 +126,15 @@ class CleaningRound {
    * Collects the last offset of each key in the dirty part. Returns false if the table has no room for all
    * keys.
    */
-  async #readKeys(segments: readonly Segment[]): Promise<boolean> {
+  async #readKeys(segments: readonly LogSegment[]): Promise<boolean> {
     const { plan, keys } = this.#options
-    const { inflater } = this.#environment
-    const reading = { keys, inflater, transactions: new CleanerTransactions(this.#aborted) }
+    const { decompressor } = this.#environment
+    const reading = { keys, decompressor, transactions: new CleanerTransactions(this.#aborted) }
     keys.latestOffset = plan.dirtyFrom - 1
     for (const segment of segments) {
       if ((segment.endOffset ?? 0) <= plan.dirtyFrom) continue
       for await (const { buffer, at } of this.#rewriter.batchesOf(segment))
-        if (!(await readKeys(buffer, at, reading))) return false
+        if (!(await addToOffsetMap(buffer, at, reading))) return false
     }
     return true
   }
@@ -144,8 +144,8 @@ class CleaningRound {
     const { committedEnd, settings, cleanedTo: markersTo } = this.#log
     const entries = this.#log.producers.entriesAt(committedEnd)
     const producers = new Map(entries.map(entry => [entry.producerId, entry]))
-    const { inflater } = this.#environment
-    const limits = { inflater, floor, markersTo, deleteRetentionMs: settings.deleteRetentionMs }
+    const { decompressor } = this.#environment
+    const limits = { decompressor, floor, markersTo, deleteRetentionMs: settings.deleteRetentionMs }
     return { keys, nowMs, ageOf, producers, transactions, ...limits }
   }
 }

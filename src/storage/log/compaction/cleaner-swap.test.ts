@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { FOLDER, ROOT, segmentFiles } from '../../../../test/support/fixtures/one-log.ts'
-import { type Change, MemoryDisk } from '../../../base/memory/memory-disk.ts'
+import { type DiskChange, MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { commitSwap, finishSwap, recoverSwaps } from './cleaner-swap.ts'
 
@@ -34,7 +34,7 @@ test('renames the log only when the names of its indexes are durable', async () 
     '0.index.cleaned': none,
   })
   const steps: string[] = []
-  disk.beforeChange = ({ kind, path }: Change) => {
+  disk.beforeChange = ({ kind, path }: DiskChange) => {
     steps.push(`${kind} ${path.replace(/^.*\/0*(?=\d)/, '').replace(FOLDER, '')}`.trim())
   }
   await commitSwap(disk, FOLDER, 0)

@@ -29,7 +29,7 @@ import {
   lastOffsetOf,
   magicOf,
 } from '../../../protocol/record-batch.ts'
-import { Guard } from '../guard.ts'
+import { SegmentGuard } from '../guard.ts'
 import { parseSegmentName, type SegmentName, segmentName } from '../segment-names.ts'
 
 /** Renames the new files to `.swap`. This is step 2 of the replacement. */
@@ -75,7 +75,7 @@ export async function finishSwap(
 /** Removes the batches that a split has copied to the segment at `endOffset`. */
 async function cutPredecessor(disk: Disk, folder: string, baseOffset: number, endOffset: number) {
   const guardPath = `${folder}/${segmentName(baseOffset, '.guard', '.swap')}`
-  const { segmentBytes } = Guard.parse(await readWhole(disk, guardPath), guardPath)
+  const { segmentBytes } = SegmentGuard.parse(await readWhole(disk, guardPath), guardPath)
   const file = await disk.open(`${folder}/${segmentName(baseOffset, '.log')}`, { mode: 'write' })
   try {
     const header = Buffer.alloc(BATCH_HEADER_BYTES)

@@ -1,6 +1,6 @@
 /**
  * Rewrites segments without some of their records, and swaps the result in. The caller decides what stays:
- * `cleaner-run` by Kafka's rules, and `garbage-collector` by an index.
+ * `cleaner-run` by Kafka's rules, and `blob-garbage-collector` by an index.
  *
  * A rewrite needs room for its result before it frees anything. On a full disk, the caller therefore splits a
  * large segment first. A split needs room for one piece only, because it cuts each piece off the file's end.
@@ -11,17 +11,17 @@
  */
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../../protocol/record-batch.ts'
-import { findDamage } from '../../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../../protocol/record-batch-check.ts'
 import type { SegmentTimes } from '../../journal/flight.ts'
 import { findAborted } from '../aborted-index.ts'
 import { GuardBuilder } from '../guard.ts'
 import type { LogEnvironment } from '../log-environment.ts'
+import { LogSegment } from '../log-segment.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { type AbortedTransaction, AbortedTransactions } from '../producers/aborted-transactions.ts'
-import { Segment } from '../segment.ts'
 import { SEGMENT_SUFFIXES, segmentName } from '../segment-names.ts'
-import type { Boundary } from '../segment-verification.ts'
-import { findWrongEpoch, type WalkedBatch } from '../segment-walk.ts'
+import type { BatchBoundary } from '../segment-verification.ts'
+import { validateBatchEpoch, type WalkedBatch } from '../segment-walk.ts'
 import { commitSwap, finishSwap } from './cleaner-swap.ts'
 
 export interface RewriteOptions {
@@ -49,7 +49,7 @@ export class NoRoomError extends Error {
 
 type Batches = AsyncIterable<Pick<WalkedBatch, 'buffer' | 'at'>>
 
-export interface Rewrite {
+export interface SegmentRewrite {
   readonly keep: KeepBatch
   /** Returns the aborted transactions of the batches that were kept. */
   readonly takeAborted?: () => readonly AbortedTransaction[]
@@ -59,7 +59,7 @@ export interface Rewrite {
 }
 
 /** A place at which a segment is split, with the guard and the timestamps of the batches before it. */
-interface Cut extends Boundary {
+interface Cut extends BatchBoundary {
   readonly guard: Buffer
   readonly times: SegmentTimes
 }
@@ -88,11 +88,11 @@ export class SegmentRewriter {
   }
 
   /** Replaces adjacent segments with one, and returns it. */
-  async rewrite(group: readonly Segment[], rewrite: Rewrite): Promise<Segment> {
+  async rewrite(group: readonly LogSegment[], rewrite: SegmentRewrite): Promise<LogSegment> {
     const { disk } = this.#environment
     const { path } = this.#log
     const first = group[0]!
-    const cleaned = Segment.create(this.#environment, path, first.baseOffset)
+    const cleaned = LogSegment.create(this.#environment, path, first.baseOffset)
     try {
       const endOffset = await this.#writeCleaned(group, cleaned, rewrite)
       const aborted = rewrite.takeAborted?.() ?? []
@@ -110,19 +110,19 @@ export class SegmentRewriter {
    * Splits a segment into pieces for whose rewrite there is room, and returns them. Returns the segment
    * itself if it is small enough, or if there is no room even for a piece.
    */
-  async split(segment: Segment): Promise<Segment[]> {
+  async split(segment: LogSegment): Promise<LogSegment[]> {
     const room = await this.room()
     const pieceBytes = Math.max(room / 2, PIECE_BYTES_MIN, segment.sizeBytes / PIECES_MAX)
     if (segment.sizeBytes <= room || pieceBytes > room) return [segment]
     const guard = new GuardBuilder(segment.baseOffset)
-    const indexes = Segment.create(this.#environment, this.#log.path, segment.baseOffset)
+    const indexes = LogSegment.create(this.#environment, this.#log.path, segment.baseOffset)
     const cuts: Cut[] = []
     for await (const { buffer, at, position } of this.batchesOf(segment)) {
       const [offset, bytes] = [baseOffsetOf(buffer, at), batchBytesOf(buffer, at)]
       if (position > 0 && position + bytes - (cuts.at(-1)?.position ?? 0) > pieceBytes)
         cuts.push({ position, offset, guard: guard.format(offset), times: indexes.times })
       guard.add(buffer.subarray(at, at + bytes))
-      indexes.note(buffer, at, position, this.#log.settings.indexIntervalBytes)
+      indexes.indexBatch(buffer, at, position, this.#log.settings.indexIntervalBytes)
     }
     const pieces = [segment]
     for (const cut of cuts.reverse()) pieces.splice(0, 1, ...(await this.#cutOff(pieces[0]!, cut, indexes)))
@@ -130,12 +130,12 @@ export class SegmentRewriter {
   }
 
   /** Moves the batches after a cut to a new segment. Returns both parts. */
-  async #cutOff(segment: Segment, cut: Cut, indexes: Segment): Promise<Segment[]> {
+  async #cutOff(segment: LogSegment, cut: Cut, indexes: LogSegment): Promise<LogSegment[]> {
     const { path } = this.#log
-    const head = new Segment(this.#environment, path, segment.baseOffset)
+    const head = new LogSegment(this.#environment, path, segment.baseOffset)
     head.sizeBytes = cut.position
     head.endOffset = cut.offset
-    const tail = Segment.create(this.#environment, path, cut.offset)
+    const tail = LogSegment.create(this.#environment, path, cut.offset)
     const aborted = await findAborted(this.#log, segment.baseOffset, segment.endOffset!)
     try {
       const endOffset = await this.#writeCleaned([segment], tail, {
@@ -159,7 +159,11 @@ export class SegmentRewriter {
    * Writes and syncs the files of the compacted segment, whose names end with `.cleaned`. Returns the first
    * offset after the last batch that was written.
    */
-  async #writeCleaned(group: readonly Segment[], cleaned: Segment, rewrite: Rewrite): Promise<number> {
+  async #writeCleaned(
+    group: readonly LogSegment[],
+    cleaned: LogSegment,
+    rewrite: SegmentRewrite,
+  ): Promise<number> {
     const { keep, batches, bytesMax = Infinity } = rewrite
     const { disk } = this.#environment
     const guard = new GuardBuilder(cleaned.baseOffset)
@@ -172,7 +176,7 @@ export class SegmentRewriter {
           const kept = await keep(buffer, at)
           if (!kept) continue
           if (writer.end + kept.length > bytesMax) throw new NoRoomError(cleaned.path)
-          cleaned.note(kept, 0, writer.end, this.#log.settings.indexIntervalBytes)
+          cleaned.indexBatch(kept, 0, writer.end, this.#log.settings.indexIntervalBytes)
           endOffset = lastOffsetOf(kept, 0) + 1
           await writer.add(kept)
         }
@@ -194,8 +198,8 @@ export class SegmentRewriter {
    * because it replaces that of the old segment.
    */
   async #writeAborted(
-    group: readonly Segment[],
-    cleaned: Segment,
+    group: readonly LogSegment[],
+    cleaned: LogSegment,
     transactions: readonly AbortedTransaction[],
   ): Promise<void> {
     if (!this.#log.aborted.hasAny(group)) return
@@ -206,8 +210,8 @@ export class SegmentRewriter {
 
   /** Replaces the old segments with the new ones, in memory and on the disk. */
   async #replace(
-    group: readonly Segment[],
-    next: readonly Segment[],
+    group: readonly LogSegment[],
+    next: readonly LogSegment[],
     endOffset: number,
     aborted: readonly AbortedTransaction[],
   ): Promise<void> {
@@ -229,7 +233,7 @@ export class SegmentRewriter {
     })
   }
 
-  async #removeCleaned({ baseOffset }: Segment): Promise<void> {
+  async #removeCleaned({ baseOffset }: LogSegment): Promise<void> {
     const { disk, logger } = this.#environment
     const { path } = this.#log
     for (const suffix of SEGMENT_SUFFIXES) {
@@ -261,14 +265,14 @@ export class SegmentRewriter {
    * Yields the batches of a segment, and throws if one is damaged. Without this check, compaction would write
    * wrong records, offsets or epochs to a new segment with valid checksums.
    */
-  async *batchesOf(segment: Segment, from?: Boundary): AsyncGenerator<WalkedBatch> {
+  async *batchesOf(segment: LogSegment, from?: BatchBoundary): AsyncGenerator<WalkedBatch> {
     const hasGuard = await segment.mayHaveGaps()
     let next = from?.offset ?? segment.baseOffset
     for await (const batch of segment.batches(from?.position)) {
       this.#requireRunning()
       const { buffer, at, position } = batch
       const reason =
-        findDamage(buffer, at, buffer.length) ?? (hasGuard ? undefined : this.#findBreak(batch, next))
+        findCorruption(buffer, at, buffer.length) ?? (hasGuard ? undefined : this.#findBreak(batch, next))
       if (reason) throw new CorruptionError(segment.path, position, reason)
       next = lastOffsetOf(buffer, at) + 1
       yield batch
@@ -308,12 +312,12 @@ export class SegmentRewriter {
   #findBreak(batch: WalkedBatch, next: number): string | undefined {
     const baseOffset = baseOffsetOf(batch.buffer, batch.at)
     if (baseOffset !== next) return `offset ${baseOffset} instead of ${next}`
-    return findWrongEpoch(batch, offset => this.#log.epochs.epochAt(offset))
+    return validateBatchEpoch(batch, offset => this.#log.epochs.epochAt(offset))
   }
 }
 
 /** Returns the transactions whose markers are in a segment. */
-function endingIn({ baseOffset, endOffset }: Segment, transactions: readonly AbortedTransaction[]) {
+function endingIn({ baseOffset, endOffset }: LogSegment, transactions: readonly AbortedTransaction[]) {
   return transactions.filter(({ lastOffset }) => lastOffset >= baseOffset && lastOffset < endOffset!)
 }
 

@@ -6,13 +6,13 @@
  */
 import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { DiskTask } from '../../../base/disk.ts'
-import type { InflateLimits } from '../../../protocol/compression.ts'
+import type { DecompressionLimits } from '../../../protocol/compression.ts'
 import { openRecords } from '../../../protocol/record.ts'
 import { isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { SegmentBytes, type WalkedBatch, walkSegment } from '../segment-walk.ts'
 
 /** The part of a segment to count, as plain data that can be sent to a thread. */
-export interface KeyCount {
+export interface KeyCountInput {
   path: string
   baseOffset: number
   /** Positions of the first batch, and of the end of the last one. */
@@ -22,7 +22,7 @@ export interface KeyCount {
   from: number
   /** Number of bytes, stored or decompressed, after which the task ends, even if there are more. */
   bytesMax: number
-  inflateLimits: InflateLimits
+  decompressionLimits: DecompressionLimits
 }
 
 export interface CountedKeys {
@@ -35,10 +35,10 @@ export interface CountedKeys {
   damage?: string | undefined
 }
 
-export const countKeys: DiskTask<KeyCount, CountedKeys> = {
+export const countKeys: DiskTask<KeyCountInput, CountedKeys> = {
   name: 'count keys',
 
-  async run({ disk }, { path, end, bytesMax, from, inflateLimits, ...place }, signal) {
+  async run({ disk }, { path, end, bytesMax, from, decompressionLimits, ...place }, signal) {
     const sketch = new HyperLogLog()
     let isEnough = false
     let walkedBytes = 0
@@ -52,7 +52,7 @@ export const countKeys: DiskTask<KeyCount, CountedKeys> = {
         visit(batch) {
           isEnough = signal.aborted || Math.max(batch.position - place.position, walkedBytes) >= bytesMax
           if (isEnough) return 'the rest is counted later'
-          walkedBytes += addKeys(sketch, batch, from, inflateLimits)
+          walkedBytes += addKeys(sketch, batch, from, decompressionLimits)
           return undefined
         },
       })
@@ -68,7 +68,7 @@ function addKeys(
   sketch: HyperLogLog,
   { buffer, at }: WalkedBatch,
   from: number,
-  limits: InflateLimits,
+  limits: DecompressionLimits,
 ): number {
   if (isControl(buffer, at) || lastOffsetOf(buffer, at) < from) return 0
   const { cursor, count, baseOffset } = openRecords(buffer, at, limits)

@@ -9,7 +9,7 @@
  */
 import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError } from '../../../base/disk.ts'
-import { readInt64, writeInt64 } from '../../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../int64.ts'
 import { openSealedFile, sealFile } from '../../sealed-file.ts'
 
 const MAGIC = 'LHKY'
@@ -27,7 +27,7 @@ export interface SegmentKeys {
 export function formatKeyFile({ baseOffset, endOffset, segmentBytes, sketch }: SegmentKeys): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
   for (const [index, value] of [baseOffset, endOffset, segmentBytes].entries())
-    writeInt64(header, index * 8, value)
+    writeStoredInt64(header, index * 8, value)
   return sealFile(MAGIC, VERSION, Buffer.concat([header, sketch]))
 }
 
@@ -35,9 +35,9 @@ export function parseKeyFile(bytes: Buffer, file: string): SegmentKeys {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
   if (body.length < HEADER_BYTES) throw new CorruptionError(file, bytes.length, 'it is cut off')
   return {
-    baseOffset: readInt64(body, 0, file),
-    endOffset: readInt64(body, 8, file),
-    segmentBytes: readInt64(body, 16, file),
+    baseOffset: readStoredInt64(body, 0, file),
+    endOffset: readStoredInt64(body, 8, file),
+    segmentBytes: readStoredInt64(body, 16, file),
     sketch: Buffer.from(body.subarray(HEADER_BYTES)),
   }
 }

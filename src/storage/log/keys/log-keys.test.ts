@@ -12,7 +12,7 @@ import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { Disk } from '../../../base/disk.ts'
 import { readWhole, replaceFile } from '../../../base/disk.ts'
 import { buildControlBatch, ControlType } from '../../../protocol/record-control.ts'
-import { segmentsBelowStart, setSegmentsAside } from '../log-start.ts'
+import { markSegmentsDeleted, segmentsBelowStart } from '../log-start.ts'
 import { segmentName } from '../segment-names.ts'
 import { describeKeyFile } from './key-file.ts'
 import { LogKeys } from './log-keys.ts'
@@ -97,7 +97,7 @@ test('forgets the keys of records that were deleted', async () => {
   await log.moveStart(4)
   log.markDirty()
   await directory.checkpoint()
-  for (const path of await setSegmentsAside(log, directory.environment, segmentsBelowStart(log)))
+  for (const path of await markSegmentsDeleted(log, directory.environment, segmentsBelowStart(log)))
     await disk.remove(path)
   expect(await segmentFiles(disk)).not.toContain('0.keys')
   expect(await count(keys)).toBe(4)

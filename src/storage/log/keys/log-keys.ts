@@ -14,11 +14,11 @@
 import type { Clock } from '../../../base/clock.ts'
 import { EMPTY_SKETCH, HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../../base/disk.ts'
-import { storedLimits } from '../../../protocol/compression.ts'
+import { storedBatchLimits } from '../../../protocol/compression.ts'
 import { waitForReplacement } from '../log-reader.ts'
+import type { LogSegment } from '../log-segment.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import type { Segment } from '../segment.ts'
-import { type CountedKeys, countKeys, type KeyCount } from './count-keys.ts'
+import { type CountedKeys, countKeys, type KeyCountInput } from './count-keys.ts'
 import { formatKeyFile, parseKeyFile } from './key-file.ts'
 
 /** Number of bytes from which a thread counts. It takes longer to start the thread than to count fewer. */
@@ -42,9 +42,9 @@ export class LogKeys {
   readonly #log: PartitionLog
   readonly #world: { disk: Disk; clock: Clock }
   /** The sketches that are in no file. */
-  readonly #counts = new WeakMap<Segment, Count>()
+  readonly #counts = new WeakMap<LogSegment, Count>()
   /** The first segments of the log, if they are finished and `#union` has their keys. */
-  #joined: Segment[] = []
+  #joined: LogSegment[] = []
   #union = EMPTY_SKETCH
   /** Start offset of the log for which `#union` was made. */
   #startOffset = -1
@@ -81,7 +81,7 @@ export class LogKeys {
     return this.#step
   }
 
-  get #next(): Segment | undefined {
+  get #next(): LogSegment | undefined {
     return this.#log.segments[this.#joined.length]
   }
 
@@ -91,7 +91,7 @@ export class LogKeys {
     return count?.from === this.#firstOffsetOf(segment) ? count : undefined
   }
 
-  #firstOffsetOf(segment: Segment | undefined): number {
+  #firstOffsetOf(segment: LogSegment | undefined): number {
     return Math.max(segment?.baseOffset ?? 0, this.#log.startOffset)
   }
 
@@ -124,11 +124,11 @@ export class LogKeys {
     }
   }
 
-  #isFinished({ endOffset }: Segment): boolean {
+  #isFinished({ endOffset }: LogSegment): boolean {
     return endOffset !== undefined && endOffset <= this.#log.committedEnd
   }
 
-  async #begin(segment: Segment): Promise<Count> {
+  async #begin(segment: LogSegment): Promise<Count> {
     const from = this.#firstOffsetOf(segment)
     const { baseOffset, endOffset, sizeBytes } = segment
     const none = { from, sketch: EMPTY_SKETCH, isStored: false }
@@ -141,16 +141,16 @@ export class LogKeys {
     return stored ?? { ...none, position: 0, endOffset: baseOffset }
   }
 
-  async #countPart(segment: Segment, count: Count, signal: AbortSignal): Promise<Count> {
+  async #countPart(segment: LogSegment, count: Count, signal: AbortSignal): Promise<Count> {
     const place = this.#log.committedPlace
     const isBefore = segment.baseOffset < place.segment
     const end = isBefore ? segment.sizeBytes : place.position
     if (count.position >= end) return count
     await this.#log.writeOut()
     const { path, baseOffset } = segment
-    const inflateLimits = storedLimits(this.#log.inflater.limits)
+    const decompressionLimits = storedBatchLimits(this.#log.decompressor.limits)
     const { from, position } = count
-    const part = { path, baseOffset, position, end, from, bytesMax: STEP_BYTES, inflateLimits }
+    const part = { path, baseOffset, position, end, from, bytesMax: STEP_BYTES, decompressionLimits }
     const counted = await this.#run(part, signal)
     if (counted.damage) throw new CorruptionError(path, counted.position, counted.damage)
     const union = new HyperLogLog()
@@ -161,7 +161,7 @@ export class LogKeys {
     return { ...count, position: counted.position, endOffset, sketch: union.toBytes() }
   }
 
-  #run(part: KeyCount, signal: AbortSignal): Promise<CountedKeys> {
+  #run(part: KeyCountInput, signal: AbortSignal): Promise<CountedKeys> {
     const { disk } = this.#world
     const isLong = part.end - part.position >= THREAD_BYTES_MIN
     return isLong && disk.offload
@@ -170,7 +170,7 @@ export class LogKeys {
   }
 
   /** Adds a finished segment to the union. */
-  async #join(segment: Segment, count: Count): Promise<void> {
+  async #join(segment: LogSegment, count: Count): Promise<void> {
     const isStored = count.isStored || (await this.#writeFile(segment, count))
     this.#forgetRemoved()
     if (this.#next !== segment || count.from !== this.#firstOffsetOf(segment)) return
@@ -182,7 +182,7 @@ export class LogKeys {
     if (isStored) this.#counts.delete(segment)
   }
 
-  async #readFile(segment: Segment): Promise<Count | undefined> {
+  async #readFile(segment: LogSegment): Promise<Count | undefined> {
     const { baseOffset, endOffset, sizeBytes } = segment
     const path = segment.file('.keys')
     try {
@@ -201,7 +201,7 @@ export class LogKeys {
    * Writes the file of a segment. Returns false if that is impossible, as on a full disk. The file is not
    * synced, because a checksum shows whether it is whole.
    */
-  async #writeFile(segment: Segment, { from, sketch }: Count): Promise<boolean> {
+  async #writeFile(segment: LogSegment, { from, sketch }: Count): Promise<boolean> {
     const { baseOffset, endOffset, sizeBytes: segmentBytes } = segment
     if (from > baseOffset) return false
     const { disk } = this.#world

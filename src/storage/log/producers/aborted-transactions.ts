@@ -12,7 +12,7 @@
 import { invariant } from '../../../base/assert.ts'
 import { partitionPoint } from '../../../base/collections/sorted-set.ts'
 import { CorruptionError } from '../../../base/disk.ts'
-import { readInt64, writeInt64 } from '../../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../int64.ts'
 import { UnknownVersionError } from '../../sealed-file.ts'
 
 const VERSION = 0
@@ -63,10 +63,10 @@ export class AbortedTransactions {
     for (const [i, entry] of this.#entries.entries()) {
       const at = i * ABORTED_ENTRY_BYTES
       bytes.writeInt16BE(VERSION, at)
-      writeInt64(bytes, at + 2, entry.producerId)
-      writeInt64(bytes, at + 10, entry.firstOffset)
-      writeInt64(bytes, at + 18, entry.lastOffset)
-      writeInt64(bytes, at + 26, entry.lastStableOffset)
+      writeStoredInt64(bytes, at + 2, entry.producerId)
+      writeStoredInt64(bytes, at + 10, entry.firstOffset)
+      writeStoredInt64(bytes, at + 18, entry.lastOffset)
+      writeStoredInt64(bytes, at + 26, entry.lastStableOffset)
     }
     return bytes
   }
@@ -116,9 +116,9 @@ function readEntry(bytes: Buffer, at: number, file: string): AbortedTransaction 
   const version = bytes.readInt16BE(at)
   if (version !== VERSION) throw new UnknownVersionError(file, version, VERSION)
   return {
-    producerId: readInt64(bytes, at + 2, file),
-    firstOffset: readInt64(bytes, at + 10, file),
-    lastOffset: readInt64(bytes, at + 18, file),
-    lastStableOffset: readInt64(bytes, at + 26, file),
+    producerId: readStoredInt64(bytes, at + 2, file),
+    firstOffset: readStoredInt64(bytes, at + 10, file),
+    lastOffset: readStoredInt64(bytes, at + 18, file),
+    lastStableOffset: readStoredInt64(bytes, at + 26, file),
   }
 }

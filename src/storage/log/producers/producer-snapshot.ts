@@ -7,7 +7,7 @@
  */
 import { crc32c } from '../../../base/crc32c.ts'
 import { CorruptionError } from '../../../base/disk.ts'
-import { readInt64, writeInt64 } from '../../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../int64.ts'
 import { UnknownVersionError } from '../../sealed-file.ts'
 import { parseSegmentName } from '../segment-names.ts'
 
@@ -45,14 +45,14 @@ export function formatProducerSnapshot(entries: readonly ProducerEntry[]): Buffe
   bytes.writeInt32BE(entries.length, COUNT_AT)
   let at = HEADER_BYTES
   for (const entry of entries) {
-    writeInt64(bytes, at, entry.producerId)
+    writeStoredInt64(bytes, at, entry.producerId)
     bytes.writeInt16BE(entry.producerEpoch, at + 8)
     bytes.writeInt32BE(entry.lastSequence, at + 10)
-    writeInt64(bytes, at + 14, entry.lastOffset)
+    writeStoredInt64(bytes, at + 14, entry.lastOffset)
     bytes.writeInt32BE(entry.offsetDelta, at + 22)
-    writeInt64(bytes, at + 26, entry.lastTimestamp)
+    writeStoredInt64(bytes, at + 26, entry.lastTimestamp)
     bytes.writeInt32BE(entry.coordinatorEpoch, at + 34)
-    writeInt64(bytes, at + 38, entry.currentTxnFirstOffset)
+    writeStoredInt64(bytes, at + 38, entry.currentTxnFirstOffset)
     at += ENTRY_BYTES
   }
   bytes.writeUInt32BE(crc32c(bytes, COUNT_AT, bytes.length), CRC_AT)
@@ -131,13 +131,13 @@ export function firstSequenceOf({ lastSequence, offsetDelta }: ProducerEntry): n
 
 function readEntry(bytes: Buffer, at: number, file: string): ProducerEntry {
   return {
-    producerId: readInt64(bytes, at, file),
+    producerId: readStoredInt64(bytes, at, file),
     producerEpoch: bytes.readInt16BE(at + 8),
     lastSequence: bytes.readInt32BE(at + 10),
-    lastOffset: readInt64(bytes, at + 14, file),
+    lastOffset: readStoredInt64(bytes, at + 14, file),
     offsetDelta: bytes.readInt32BE(at + 22),
-    lastTimestamp: readInt64(bytes, at + 26, file),
+    lastTimestamp: readStoredInt64(bytes, at + 26, file),
     coordinatorEpoch: bytes.readInt32BE(at + 34),
-    currentTxnFirstOffset: readInt64(bytes, at + 38, file),
+    currentTxnFirstOffset: readStoredInt64(bytes, at + 38, file),
   }
 }

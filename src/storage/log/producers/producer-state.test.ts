@@ -8,7 +8,7 @@ import { KafkaError } from '../../../protocol/errors.ts'
 import { lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { parseProducerSnapshot } from './producer-snapshot.ts'
-import { type CompletedTransaction, ProducerState, type Verdict } from './producer-state.ts'
+import { type CompletedTransaction, ProducerState, type SequenceCheck } from './producer-state.ts'
 
 const DAY = 86_400_000
 const APPEND = { kind: 'append' }
@@ -24,11 +24,11 @@ class Log {
     this.producers = new ProducerState({ expirationMs: DAY, limit })
   }
 
-  check(fields: BatchFields): Verdict {
+  check(fields: BatchFields): SequenceCheck {
     return this.producers.check(batchHeader(fields), 0)
   }
 
-  produce(fields: BatchFields): Verdict {
+  produce(fields: BatchFields): SequenceCheck {
     const verdict = this.check(fields)
     if (verdict.kind === 'append') this.append(batchHeader(fields, this.end))
     return verdict

@@ -25,7 +25,7 @@ import {
   lastOffsetOf,
   lastSequenceOf,
   maxTimestampOf,
-  type Producer,
+  type ProducerIdAndEpoch,
   producerEpochOf,
   producerIdOf,
 } from '../../../protocol/record-batch.ts'
@@ -41,10 +41,10 @@ import { firstSequenceOf, formatProducerSnapshot, type ProducerEntry } from './p
 const BATCHES_KEPT = 5
 const SEQUENCE_MAX = 0x7fff_ffff
 
-export type Verdict = { kind: 'append' } | Duplicate
+export type SequenceCheck = { kind: 'append' } | DuplicateBatch
 
 /** The first copy of a batch that a producer has sent again. */
-export interface Duplicate {
+export interface DuplicateBatch {
   kind: 'duplicate'
   baseOffset: number
   lastOffset: number
@@ -79,7 +79,7 @@ interface Revision extends Readonly<ProducerEntry> {
   previous: Revision | undefined
 }
 
-const APPEND: Verdict = { kind: 'append' }
+const APPEND: SequenceCheck = { kind: 'append' }
 const NONE: readonly CompletedTransaction[] = []
 
 /** The producers of one partition. */
@@ -149,7 +149,7 @@ export class ProducerState implements ProducerHolder {
    * otherwise `{ kind: 'append' }`. If the batch is invalid, throws the error that the producer gets. Batches
    * from a coordinator have no sequence, so their sequence is not checked.
    */
-  check(batch: Buffer, at: number, origin: 'client' | 'coordinator' = 'client'): Verdict {
+  check(batch: Buffer, at: number, origin: 'client' | 'coordinator' = 'client'): SequenceCheck {
     const latest = this.#latest.get(producerIdOf(batch, at))
     if (!latest) return APPEND
     const epoch = producerEpochOf(batch, at)
@@ -174,7 +174,7 @@ export class ProducerState implements ProducerHolder {
   }
 
   /** Returns whether a producer has begun a transaction in its present epoch. */
-  isInTransaction({ producerId, producerEpoch }: Producer): boolean {
+  isInTransaction({ producerId, producerEpoch }: ProducerIdAndEpoch): boolean {
     const latest = this.#latest.get(producerId)
     return latest?.producerEpoch === producerEpoch && latest.currentTxnFirstOffset >= 0
   }
@@ -198,7 +198,7 @@ export class ProducerState implements ProducerHolder {
   }
 
   /** Throws if a producer with this id and a higher epoch has written. */
-  requireCurrent({ producerId, producerEpoch }: Producer): void {
+  requireCurrent({ producerId, producerEpoch }: ProducerIdAndEpoch): void {
     const latest = this.#latest.get(producerId)
     if (latest) requireEpoch(latest, producerEpoch)
   }
@@ -386,7 +386,7 @@ export class ProducerState implements ProducerHolder {
     }
   }
 
-  #duplicateOf(batch: Revision): Duplicate {
+  #duplicateOf(batch: Revision): DuplicateBatch {
     return {
       kind: 'duplicate',
       baseOffset: batch.lastOffset - batch.offsetDelta,

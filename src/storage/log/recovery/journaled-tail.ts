@@ -2,7 +2,7 @@
  * Copies the journaled batches of one log to the log's segments when the broker starts. After a crash, the
  * segments may not have these batches.
  */
-import { EntryKind, type JournalEntry } from '../../journal/journal-entry.ts'
+import { type JournalEntry, JournalEntryKind } from '../../journal/journal-entry.ts'
 import type { LogEnvironment } from '../log-environment.ts'
 import { makePartitionFolder } from '../partition-metadata.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
@@ -24,7 +24,9 @@ export class JournaledTail {
     this.#environment = environment
     this.#path = path
     this.#checkpoint = checkpoint
-    this.#entries = entries.filter(({ kind }) => kind === EntryKind.BATCHES || kind === EntryKind.MARK)
+    this.#entries = entries.filter(
+      ({ kind }) => kind === JournalEntryKind.BATCHES || kind === JournalEntryKind.MARK,
+    )
   }
 
   get isEmpty(): boolean {
@@ -35,7 +37,7 @@ export class JournaledTail {
   async writeAgain(): Promise<void> {
     for (const { kind, segment, position, offset, bytes } of this.#entries) {
       // Batches up to the checkpoint's end offset are already durable in the segments.
-      if (kind !== EntryKind.BATCHES || offset <= this.#checkpoint.endOffset) continue
+      if (kind !== JournalEntryKind.BATCHES || offset <= this.#checkpoint.endOffset) continue
       await this.#environment.handles.use(this.#pathOf(segment), 'create', file =>
         file.write(position, [bytes]),
       )
@@ -47,7 +49,7 @@ export class JournaledTail {
    * checkpoint frees the journal, so the batches would otherwise be lost.
    */
   async keep(): Promise<void> {
-    if (!this.#entries.some(entry => entry.kind === EntryKind.BATCHES)) return
+    if (!this.#entries.some(entry => entry.kind === JournalEntryKind.BATCHES)) return
     const { disk, handles } = this.#environment
     await makePartitionFolder(disk, this.#path, this.#checkpoint.topicId)
     await this.writeAgain()

@@ -12,9 +12,9 @@ import {
   hasPlausibleOffset,
   MAGIC_AT,
 } from '../../../protocol/record-batch.ts'
-import { findDamage } from '../../../protocol/record-batch-check.ts'
-import type { Segment } from '../segment.ts'
-import { findOtherFormat, otherFormatError } from './other-format.ts'
+import { findCorruption } from '../../../protocol/record-batch-check.ts'
+import type { LogSegment } from '../log-segment.ts'
+import { findUnsupportedFormat, unsupportedFormatError } from './unsupported-format.ts'
 
 const CHUNK_BYTES = 1 << 20
 
@@ -23,8 +23,8 @@ const CHUNK_BYTES = 1 << 20
  * segment, checks the message at `position` instead. Such messages are neither damage nor a torn write, and
  * must not be truncated.
  */
-export async function refuseOtherFormats(
-  segments: readonly Segment[],
+export async function requireSupportedFormat(
+  segments: readonly LogSegment[],
   position: number,
   endOffset: number,
 ): Promise<void> {
@@ -33,8 +33,8 @@ export async function refuseOtherFormats(
     let bytes = await segment.read(at, BATCH_HEADER_BYTES)
     const isWhole = bytes.length > MAGIC_AT && at + batchBytesOf(bytes, 0) <= segment.sizeBytes
     if (isWhole) bytes = await segment.read(at, Math.max(bytes.length, batchBytesOf(bytes, 0)))
-    const format = findOtherFormat(bytes, 0, bytes.length, Math.max(endOffset, segment.baseOffset))
-    if (format) throw otherFormatError(segment.path, at, format)
+    const format = findUnsupportedFormat(bytes, 0, bytes.length, Math.max(endOffset, segment.baseOffset))
+    if (format) throw unsupportedFormatError(segment.path, at, format)
   }
 }
 
@@ -43,7 +43,7 @@ export async function refuseOtherFormats(
  * a whole message of an old format. The invalid bytes are then damage. Otherwise, they may be the end of a
  * torn write.
  */
-export async function hasLaterBatch(segment: Segment, from: number, endOffset: number): Promise<boolean> {
+export async function hasLaterBatch(segment: LogSegment, from: number, endOffset: number): Promise<boolean> {
   const bytes = await segment.read(from, segment.sizeBytes - from)
   return findLaterBatch(bytes, endOffset) !== undefined
 }
@@ -58,7 +58,7 @@ export function findLaterBatch(bytes: Buffer, endOffset: number): number | undef
     if (magic < BATCH_MAGIC && findOtherMagic(bytes, at, bytes.length, endOffset) !== undefined) return at
     if (magic !== BATCH_MAGIC || at + BATCH_HEADER_BYTES > bytes.length) continue
     if (!hasPlausibleOffset(bytes, at) || baseOffsetOf(bytes, at) < endOffset) continue
-    if (!findDamage(bytes, at, bytes.length)) return at
+    if (!findCorruption(bytes, at, bytes.length)) return at
   }
   return undefined
 }
@@ -68,7 +68,7 @@ export function findLaterBatch(bytes: Buffer, endOffset: number): number | undef
  * treat a page as clean although it is not on the disk. The next sync stores the page only if it was written
  * again.
  */
-export async function rewrite(file: File, from: number, to: number): Promise<void> {
+export async function rewriteFileRange(file: File, from: number, to: number): Promise<void> {
   for (let position = from; position < to; position += CHUNK_BYTES) {
     const bytes = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, to - position))
     const length = await file.read(position, bytes)

@@ -31,24 +31,23 @@ import {
   lastOffsetOf,
   leaderEpochOf,
 } from '../../../protocol/record-batch.ts'
-import { findDamage } from '../../../protocol/record-batch-check.ts'
-import { EntryKind, type JournalEntry } from '../../journal/journal-entry.ts'
+import { findCorruption } from '../../../protocol/record-batch-check.ts'
+import { type JournalEntry, JournalEntryKind } from '../../journal/journal-entry.ts'
 import { UnknownVersionError } from '../../sealed-file.ts'
 import { AbortedIndex } from '../aborted-index.ts'
 import { recoverSwaps } from '../compaction/cleaner-swap.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import type { LogEnvironment } from '../log-environment.ts'
+import { LogSegment } from '../log-segment.ts'
 import type { LogSettings } from '../log-settings.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { completeRestart } from '../restart.ts'
-import { Segment } from '../segment.ts'
 import { parseSegmentName, segmentName } from '../segment-names.ts'
-import { applyCuts } from './cut-entries.ts'
 import { JournaledTail } from './journaled-tail.ts'
-import { knownPlaceOf, type Place } from './known-place.ts'
+import { knownPositionOf, type LogPosition } from './known-position.ts'
 import { LogRefusedError, SHARED_FOLDER } from './log-refused-error.ts'
-import { hasLaterBatch, refuseOtherFormats, rewrite } from './recovery-bytes.ts'
+import { hasLaterBatch, requireSupportedFormat, rewriteFileRange } from './recovery-bytes.ts'
 import {
   type DurableLog,
   readEpochs,
@@ -56,6 +55,7 @@ import {
   restoreGuards,
   restoreTopicId,
 } from './restored-files.ts'
+import { applyTruncations } from './truncation-entries.ts'
 
 export interface RecoveryInput {
   folder: string
@@ -83,12 +83,12 @@ export interface LogState {
   startOffset: number
   endOffset: number
   /** The place up to which everything is known to be committed. */
-  committed: Place
+  committed: LogPosition
   /** Highest leader epoch of any batch; −1 if there is none. */
   newestEpoch: number
   /** End offset of the part that compaction has processed. */
   cleanedTo: number
-  segments: Segment[]
+  segments: LogSegment[]
   epochs: LeaderEpochs
   producers: ProducerState
   /** The aborted transactions below `committed`. */
@@ -96,15 +96,15 @@ export interface LogState {
   /** True if the partition's folder exists. */
   hasFolder: boolean
   /** A segment with damage that does not keep the log from being served. */
-  damagedSegment: Segment | undefined
+  damagedSegment: LogSegment | undefined
 }
 
-export interface Recovered {
+export interface LogRecoveryResult {
   state: LogState
   /** The reason why the log must not be served. Undefined if the log is healthy. */
   damage?: CorruptionError
   /** The furthest place that the log has reached, according to the checkpoint and the journal. */
-  known: Place
+  known: LogPosition
 }
 
 const SCAN_BYTES = 1 << 20
@@ -113,7 +113,10 @@ const SCAN_BYTES = 1 << 20
  * Opens a log. If the log is damaged, returns the damage instead of throwing it, so that other logs are still
  * served.
  */
-export async function recoverLog(environment: LogEnvironment, input: RecoveryInput): Promise<Recovered> {
+export async function recoverLog(
+  environment: LogEnvironment,
+  input: RecoveryInput,
+): Promise<LogRecoveryResult> {
   const recovery = new Recovery(environment, input)
   if (input.isTaken) {
     const damage = new LogRefusedError(recovery.path, 0, SHARED_FOLDER)
@@ -138,9 +141,9 @@ class Recovery {
   readonly #input: RecoveryInput
   readonly path: string
   readonly tail: JournaledTail
-  known: Place
-  #damagedSegment: Segment | undefined
-  readonly #segments: Segment[] = []
+  known: LogPosition
+  #damagedSegment: LogSegment | undefined
+  readonly #segments: LogSegment[] = []
   readonly #producers: ProducerState
   #epochs = new LeaderEpochs()
   #aborted: AbortedIndex
@@ -148,7 +151,7 @@ class Recovery {
   #startOffset: number
   #endOffset: number
   /** End of what is known to be committed. */
-  #committed: Place
+  #committed: LogPosition
   #hasFolder: boolean
   /**
    * Highest leader epoch in the log. In a log that Kafka wrote, this is not always the epoch of the last
@@ -159,7 +162,7 @@ class Recovery {
    * Segments that need a guard (a file with checksums), because their epochs decrease, or because offsets are
    * missing in them or directly after them. Always empty if a checkpoint covers the log.
    */
-  readonly #withGaps = new Set<Segment>()
+  readonly #withGaps = new Set<LogSegment>()
 
   constructor(environment: LogEnvironment, input: RecoveryInput) {
     this.#environment = environment
@@ -171,16 +174,17 @@ class Recovery {
     this.#endOffset = input.checkpoint.endOffset
     this.#hasFolder = input.checkpoint.hasFolder
     this.#term = input.checkpoint.term
-    const entries = applyCuts(input.entries)
+    const entries = applyTruncations(input.entries)
     this.tail = new JournaledTail(environment, this.path, input.checkpoint, entries)
-    this.known = knownPlaceOf(input.checkpoint, entries)
+    this.known = knownPositionOf(input.checkpoint, entries)
     const { segment, position, endOffset } = input.checkpoint
     this.#committed = { segment, position, endOffset }
   }
 
   async run(): Promise<LogState> {
     for (const entry of this.#input.entries) {
-      if (entry.kind === EntryKind.LOG_START) this.#startOffset = Math.max(this.#startOffset, entry.offset)
+      if (entry.kind === JournalEntryKind.LOG_START)
+        this.#startOffset = Math.max(this.#startOffset, entry.offset)
     }
     const { restart } = this.#input.checkpoint
     if (
@@ -229,7 +233,7 @@ class Recovery {
    * A replica without others has committed everything that it has. In any replica, what was deleted below the
    * log start was committed.
    */
-  #committedPlace(): Place {
+  #committedPlace(): LogPosition {
     const active = this.#segments.at(-1)
     const end = {
       segment: active?.baseOffset ?? this.#endOffset,
@@ -289,7 +293,7 @@ class Recovery {
       throw new CorruptionError(path, 0, reason)
     }
     for (const baseOffset of [...bases].sort((a, b) => a - b)) {
-      const segment = new Segment(this.#environment, this.path, baseOffset)
+      const segment = new LogSegment(this.#environment, this.path, baseOffset)
       segment.sizeBytes = await this.#environment.handles.use(segment.path, 'create', file => file.size())
       const previous = this.#segments.at(-1)
       if (previous) previous.endOffset = baseOffset
@@ -336,7 +340,7 @@ class Recovery {
    * end of the covered part. The batches in that part were checked when they were written, and are checked
    * again when a client reads them.
    */
-  async #findScanStart(): Promise<Place> {
+  async #findScanStart(): Promise<LogPosition> {
     const { checkpoint, isCatalogued } = this.#input
     const first = this.#segments[0]
     if (!first) return { segment: 0, position: 0, endOffset: this.#endOffset }
@@ -355,7 +359,7 @@ class Recovery {
   }
 
   /** Loads the producers at the checkpoint from their snapshot. */
-  async #loadProducers(from: Place): Promise<void> {
+  async #loadProducers(from: LogPosition): Promise<void> {
     const { checkpoint, isCatalogued } = this.#input
     const { snapshotOffset } = checkpoint
     if (!isCatalogued || snapshotOffset < 0) return this.#producers.load([], from.endOffset)
@@ -372,7 +376,7 @@ class Recovery {
   }
 
   /** Opens the indexes of aborted transactions. The batches from `from` on will be added to them. */
-  async #openAborted(from: Place): Promise<void> {
+  async #openAborted(from: LogPosition): Promise<void> {
     const { checkpoint, isCatalogued } = this.#input
     const log = { ...this.#durable, end: from }
     const summaries = (isCatalogued && checkpoint.aborted) || []
@@ -383,7 +387,7 @@ class Recovery {
    * Reads all batches that begin at `from` or later, and adds them to the log. Ends the log at the first
    * batch that is not valid.
    */
-  async #scan(from: Place): Promise<void> {
+  async #scan(from: LogPosition): Promise<void> {
     let next = from.endOffset
     this.#endOffset = next
     const indexOfFirst = this.#segments.findIndex(segment => segment.baseOffset === from.segment)
@@ -398,7 +402,7 @@ class Recovery {
         await this.#endAt(i - 1, before.sizeBytes, reason, indexOfFirst)
         return
       }
-      if (segment.baseOffset > next && i > indexOfFirst) this.#noteGap(this.#segments[i - 1]!)
+      if (segment.baseOffset > next && i > indexOfFirst) this.#recordGap(this.#segments[i - 1]!)
       next = Math.max(next, segment.baseOffset)
       const position = segment.baseOffset === from.segment ? from.position : 0
       if (position === 0) segment.startIndexes()
@@ -416,7 +420,7 @@ class Recovery {
 
   /** Reads one segment, up to the first place where no batch continues the log. */
   async #scanSegment(
-    segment: Segment,
+    segment: LogSegment,
     from: number,
     firstOffset: number,
   ): Promise<{ position: number; offset: number; reason?: string }> {
@@ -431,13 +435,13 @@ class Recovery {
       while (at < chunk.length) {
         const isCut = at + BATCH_HEADER_BYTES > chunk.length || at + batchBytesOf(chunk, at) > chunk.length
         if (isCut && at > 0 && position + chunk.length < size) break // the next chunk has the whole batch
-        const reason = findDamage(chunk, at, chunk.length) ?? this.#findBreak(chunk, at, offset, segment)
+        const reason = findCorruption(chunk, at, chunk.length) ?? this.#findBreak(chunk, at, offset, segment)
         if (reason) {
           segment.sizeBytes = size
           return { position: position + at, offset, reason }
         }
         if (baseOffsetOf(chunk, at) > offset || leaderEpochOf(chunk, at) < this.#epochs.latestEpoch)
-          this.#noteGap(segment)
+          this.#recordGap(segment)
         this.#countIn(segment, chunk, at, position + at)
         offset = lastOffsetOf(chunk, at) + 1
         at += batchBytesOf(chunk, at)
@@ -448,7 +452,7 @@ class Recovery {
     return { position, offset }
   }
 
-  #noteGap(segment: Segment): void {
+  #recordGap(segment: LogSegment): void {
     if (!this.#input.isCatalogued) this.#withGaps.add(segment)
   }
 
@@ -486,7 +490,7 @@ class Recovery {
     const last = this.#segments.at(-1)!
     last.endOffset = this.#endOffset
     await last.writeIndexes({ final: true })
-    this.#segments.push(Segment.create(this.#environment, this.path, this.#endOffset))
+    this.#segments.push(LogSegment.create(this.#environment, this.path, this.#endOffset))
   }
 
   /**
@@ -503,7 +507,7 @@ class Recovery {
    * Returns the reason why a whole batch does not continue the log, or undefined if it does. Epochs may
    * decrease only in a log that Kafka wrote.
    */
-  #findBreak(chunk: Buffer, at: number, offset: number, segment: Segment): string | undefined {
+  #findBreak(chunk: Buffer, at: number, offset: number, segment: LogSegment): string | undefined {
     if (!hasPlausibleOffset(chunk, at)) return 'its offset is invalid'
     const baseOffset = baseOffsetOf(chunk, at)
     if (baseOffset < offset) return `offset ${baseOffset} follows ${offset - 1}`
@@ -516,8 +520,8 @@ class Recovery {
     return undefined
   }
 
-  #countIn(segment: Segment, chunk: Buffer, at: number, position: number): void {
-    segment.note(chunk, at, position, this.#input.settings.indexIntervalBytes)
+  #countIn(segment: LogSegment, chunk: Buffer, at: number, position: number): void {
+    segment.indexBatch(chunk, at, position, this.#input.settings.indexIntervalBytes)
     const epoch = leaderEpochOf(chunk, at)
     if (epoch >= 0) this.#epochs.assign(epoch, baseOffsetOf(chunk, at))
     this.#term = Math.max(this.#term, epoch)
@@ -540,7 +544,7 @@ class Recovery {
     const { known } = this
     const segment = this.#segments[index]!
     const { isCatalogued } = this.#input
-    await refuseOtherFormats(this.#segments.slice(index), position, this.#endOffset)
+    await requireSupportedFormat(this.#segments.slice(index), position, this.#endOffset)
     const isKnown =
       segment.baseOffset < known.segment ||
       (segment.baseOffset === known.segment && position < known.position) ||
@@ -575,7 +579,7 @@ class Recovery {
     for (const segment of this.#segments.slice(firstIndex)) {
       const from = isCatalogued && segment.baseOffset === checkpoint.segment ? checkpoint.position : 0
       await this.#environment.handles.use(segment.path, 'write', async file => {
-        if (isCatalogued) await rewrite(file, from, segment.sizeBytes)
+        if (isCatalogued) await rewriteFileRange(file, from, segment.sizeBytes)
         await file.sync()
       })
     }

@@ -4,7 +4,7 @@
  * `../restart.ts` describes the notes that a restart writes. Everything that the journal has from before them
  * belongs to the old log, and does not count.
  */
-import { EntryKind, type JournalEntry } from '../../journal/journal-entry.ts'
+import { type JournalEntry, JournalEntryKind } from '../../journal/journal-entry.ts'
 import { beginningAt, type ReplicaCheckpoint } from '../replica-checkpoint.ts'
 
 /**
@@ -17,14 +17,16 @@ export function applyRestarts(
   replica: ReplicaCheckpoint,
   entries: readonly JournalEntry[],
 ): { replica: ReplicaCheckpoint; entries: JournalEntry[] } {
-  const notes = entries.filter(({ kind }) => kind === EntryKind.RESTART || kind === EntryKind.RESTARTED)
+  const notes = entries.filter(
+    ({ kind }) => kind === JournalEntryKind.RESTART || kind === JournalEntryKind.RESTARTED,
+  )
   const { restart } = replica
   // A crash can come between the checkpoint and the first note. The journal then has only the old log.
   if (restart && !notes.some(({ bytes }) => bytes.toString('base64') === restart))
     return { replica, entries: [] }
   const last = notes.at(-1)
   if (!last) return { replica, entries: [...entries] }
-  const isDone = last.kind === EntryKind.RESTARTED
+  const isDone = last.kind === JournalEntryKind.RESTARTED
   return {
     replica: {
       ...replica,

@@ -13,9 +13,9 @@ import {
   producerIdOf,
 } from '../../../protocol/record-batch.ts'
 import type { LogEnvironment } from '../log-environment.ts'
+import { SegmentGoneError } from '../log-segment.ts'
 import { type AbortedTransaction, AbortedTransactions } from '../producers/aborted-transactions.ts'
 import { findEndMarker } from '../producers/end-marker.ts'
-import { SegmentGoneError } from '../segment.ts'
 import { batchesFrom, type DurableLog, findProducers } from './restored-files.ts'
 
 /** Returns the aborted transactions whose marker is in the segment that begins at `baseOffset`. */

@@ -14,10 +14,11 @@
  */
 import { CorruptionError, type Disk, readIfExists, replaceFile } from '../../../base/disk.ts'
 import { baseOffsetOf, lastOffsetOf, leaderEpochOf } from '../../../protocol/record-batch.ts'
-import { findDamage } from '../../../protocol/record-batch-check.ts'
+import { findCorruption } from '../../../protocol/record-batch-check.ts'
 import { readBase } from '../base-file.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../leader-epochs.ts'
 import type { LogEnvironment } from '../log-environment.ts'
+import type { LogSegment } from '../log-segment.ts'
 import {
   makePartitionFolder,
   PARTITION_METADATA_FILE,
@@ -26,10 +27,9 @@ import {
 import { type ProducerEntry, parseProducerSnapshot, withoutEnded } from '../producers/producer-snapshot.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
-import type { Segment } from '../segment.ts'
-import { noteUnprovenGap } from '../segment-guard.ts'
+import { warnOfUnprovenGap } from '../segment-guard.ts'
 import { parseSegmentName, segmentName } from '../segment-names.ts'
-import type { Place } from './known-place.ts'
+import type { LogPosition } from './known-position.ts'
 import { LogRefusedError } from './log-refused-error.ts'
 
 const LOST_PRODUCERS =
@@ -39,8 +39,8 @@ const LOST_PRODUCERS =
 /** The part of a log that is durable in the segments' files. */
 export interface DurableLog {
   path: string
-  segments: readonly Segment[]
-  end: Place
+  segments: readonly LogSegment[]
+  end: LogPosition
 }
 
 /**
@@ -165,7 +165,7 @@ export async function findProducers(
  */
 export async function restoreGuards(
   environment: LogEnvironment,
-  segments: readonly Segment[],
+  segments: readonly LogSegment[],
   names: readonly string[],
   cleanedTo: number,
 ): Promise<void> {
@@ -174,13 +174,13 @@ export async function restoreGuards(
     if (segment.baseOffset >= cleanedTo || names.includes(name)) continue
     let batchesEnd = segment.baseOffset
     for await (const { buffer, at, position } of segment.batches()) {
-      const damage = findDamage(buffer, at, buffer.length)
+      const damage = findCorruption(buffer, at, buffer.length)
       if (damage) throw new CorruptionError(segment.path, position, damage)
       batchesEnd = lastOffsetOf(buffer, at) + 1
     }
     await segment.writeGuard()
-    noteUnprovenGap(environment, segment, batchesEnd)
-    noteRestored(environment, segment.file('.guard'))
+    warnOfUnprovenGap(environment, segment, batchesEnd)
+    logRestoredFile(environment, segment.file('.guard'))
   }
 }
 
@@ -188,7 +188,7 @@ export async function restoreGuards(
 export async function* batchesFrom(
   { segments, end }: DurableLog,
   offset: number,
-): AsyncGenerator<{ segment: Segment; buffer: Buffer; at: number; position: number }> {
+): AsyncGenerator<{ segment: LogSegment; buffer: Buffer; at: number; position: number }> {
   for (const segment of segments) {
     if (segment.baseOffset > end.segment) return
     if (segment.endOffset !== undefined && segment.endOffset <= offset) continue
@@ -208,10 +208,10 @@ export async function* batchesFrom(
 
 async function replace(environment: LogEnvironment, path: string, bytes: Buffer): Promise<void> {
   await replaceFile(environment.disk, path, bytes)
-  noteRestored(environment, path)
+  logRestoredFile(environment, path)
 }
 
-function noteRestored({ logger }: LogEnvironment, file: string): void {
+function logRestoredFile({ logger }: LogEnvironment, file: string): void {
   logger.warn(
     { event: 'file-restored', file },
     `${file} was damaged or missing, and was restored from the log`,

@@ -3,7 +3,7 @@ import { BufferPool } from '../../../base/buffer-pool.ts'
 import { Flight } from '../../journal/flight.ts'
 import { TailCache } from '../tail-cache.ts'
 import { LogTail } from './log-tail.ts'
-import { Slabs } from './slabs.ts'
+import { SlabAllocator } from './slab-allocator.ts'
 
 /**
  * Returns an empty tail, and a function that adds one record: `bytes` times the lowest byte of its offset.
@@ -12,7 +12,7 @@ function openTail(cacheBytes = 64 << 20) {
   const pool = new BufferPool()
   const cache = new TailCache(cacheBytes)
   const tail: LogTail = new LogTail(
-    { cache, slabs: new Slabs(pool) },
+    { cache, slabs: new SlabAllocator(pool) },
     { requestWriteOut: () => {}, dropped: entry => tail.dropped(entry) },
   )
   let [offset, position] = [0, 0]

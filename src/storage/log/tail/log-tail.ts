@@ -14,7 +14,7 @@ import { invariant } from '../../../base/assert.ts'
 import type { BufferRef } from '../../../base/buffer-pool.ts'
 import type { Flight } from '../../journal/flight.ts'
 import type { TailCache, TailEntry } from '../tail-cache.ts'
-import type { Slabs } from './slabs.ts'
+import type { SlabAllocator } from './slab-allocator.ts'
 
 /** A run: consecutive entries of one segment that are written to its file together. */
 export interface WriteRun {
@@ -39,7 +39,7 @@ const OWN_ENTRY_BYTES = 2 << 10
 /** The entries of one log in the tail cache, which has the newest batches of all logs. */
 export class LogTail {
   readonly #cache: TailCache
-  readonly #slabs: Slabs
+  readonly #slabs: SlabAllocator
   readonly #owner: TailEntry['owner']
   #entries: TailEntry[] = []
   #head = 0
@@ -51,7 +51,7 @@ export class LogTail {
   #start = 0
   #room = 0
 
-  constructor({ cache, slabs }: { cache: TailCache; slabs: Slabs }, owner: TailEntry['owner']) {
+  constructor({ cache, slabs }: { cache: TailCache; slabs: SlabAllocator }, owner: TailEntry['owner']) {
     this.#cache = cache
     this.#slabs = slabs
     this.#owner = owner

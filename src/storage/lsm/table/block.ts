@@ -12,9 +12,9 @@
  * Hot path: `#decodeEntry` is called for each entry of a read, scan or compaction. It decodes varints itself,
  * because a walk over a block takes a fifth longer with `VarintReader`.
  */
-import { compareRanges, sharedLength, wordAt } from '../../engine/key-order.ts'
+import { commonPrefixLength, compareRanges, wordAt } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, writeVarint } from '../../varint.ts'
-import { Cursor, copyInto, type Pending, PUT_ELSEWHERE } from './cursor.ts'
+import { copyInto, LsmCursor, type PendingLoad, PUT_POINTER } from './cursor.ts'
 
 const RESTART_ENTRIES = 8
 const KEY_BYTES_FIRST = 64
@@ -49,7 +49,7 @@ export class BlockBuilder {
    * Adds the current entry of a cursor. If `pointer` is given, the value is in a value file, and the pointer
    * is stored in place of the value.
    */
-  add(entry: Cursor, pointer?: Buffer): void {
+  add(entry: LsmCursor, pointer?: Buffer): void {
     const { key, keyStart, keyEnd } = entry
     const value = pointer ?? entry.value
     const valueStart = pointer ? 0 : entry.valueStart
@@ -59,12 +59,12 @@ export class BlockBuilder {
     this.#makeRoom(HEADER_BYTES_MAX + keyLength + valueLength)
     let shared = 0
     if (this.#entries % RESTART_ENTRIES === 0) this.#restarts.push(this.#at)
-    else shared = sharedLength(this.#lastKey, key, this.#lastLength, keyStart, keyEnd)
+    else shared = commonPrefixLength(this.#lastKey, key, this.#lastLength, keyStart, keyEnd)
     const bytes = this.#bytes
     let at = writeVarint(bytes, this.#at, shared)
     at = writeVarint(bytes, at, keyLength - shared)
     at = writeVarint(bytes, at, valueLength)
-    bytes[at++] = pointer ? PUT_ELSEWHERE : entry.kind
+    bytes[at++] = pointer ? PUT_POINTER : entry.kind
     at = writeVarint(bytes, at, entry.sequence)
     at += copyInto(bytes, at, key, keyStart + shared, keyEnd)
     at += copyInto(bytes, at, value, valueStart, valueEnd)
@@ -102,7 +102,7 @@ export class BlockBuilder {
 }
 
 /** Walks over the entries of a block. */
-export class BlockCursor extends Cursor {
+export class BlockCursor extends LsmCursor {
   #block: Buffer = Buffer.alloc(4)
   #restarts = 0
   #restartsStart = 0
@@ -130,7 +130,7 @@ export class BlockCursor extends Cursor {
     this.isValid = false
   }
 
-  seek(key: Buffer | undefined): Pending {
+  seek(key: Buffer | undefined): PendingLoad {
     if (key === undefined) {
       this.#nextEntry = 0
       this.#decodeEntry()
@@ -142,7 +142,7 @@ export class BlockCursor extends Cursor {
     return undefined
   }
 
-  seekBefore(key: Buffer | undefined): Pending {
+  seekBefore(key: Buffer | undefined): PendingLoad {
     if (key === undefined) this.#decodeUpTo(this.#restartsStart, this.#restarts - 1)
     else {
       this.seek(key)
@@ -152,12 +152,12 @@ export class BlockCursor extends Cursor {
     return undefined
   }
 
-  next(): Pending {
+  next(): PendingLoad {
     this.#decodeEntry()
     return undefined
   }
 
-  previous(): Pending {
+  previous(): PendingLoad {
     const end = this.#entry
     let low = 0
     let high = this.#restarts

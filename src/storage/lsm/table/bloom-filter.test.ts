@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../../base/random.ts'
-import { buildFilter, hashKey, mayContain } from './bloom-filter.ts'
+import { buildBloomFilter, hashKey, mayContain } from './bloom-filter.ts'
 
 const FILTER_BITS_PER_KEY = 10
 const KEYS = 100_000
@@ -19,7 +19,7 @@ test.each(['counting', 'binary', 'random'])(
   { tags: 'system' },
   kind => {
     const present = keysOf(kind, 0)
-    const filter = buildFilter(
+    const filter = buildBloomFilter(
       Uint32Array.from(present, key => hashKey(key)),
       FILTER_BITS_PER_KEY,
     )
@@ -33,6 +33,6 @@ test.each(['counting', 'binary', 'random'])(
 )
 
 test('an empty filter lets nothing pass', () => {
-  const filter = buildFilter(new Uint32Array(0), FILTER_BITS_PER_KEY)
+  const filter = buildBloomFilter(new Uint32Array(0), FILTER_BITS_PER_KEY)
   expect(keysOf('counting', 0).some(key => mayContain(filter, hashKey(key)))).toBe(false)
 })

@@ -19,7 +19,7 @@ export function hashKey(key: Buffer, start = 0, end = key.length): number {
 }
 
 /** Builds a filter from the hashes of all keys. */
-export function buildFilter(hashes: Uint32Array, bitsPerKey: number): Buffer {
+export function buildBloomFilter(hashes: Uint32Array, bitsPerKey: number): Buffer {
   const probes = Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)))
   const bytes = Math.ceil(Math.max(BITS_MIN, hashes.length * bitsPerKey) / 8)
   const filter = Buffer.alloc(1 + bytes)

@@ -11,7 +11,7 @@
  */
 import { compareRanges } from '../../engine/key-order.ts'
 
-export type Pending = Promise<void> | undefined
+export type PendingLoad = Promise<void> | undefined
 
 /** Kinds of entries. Encoded batches use the same numbers for their operations. */
 export const PUT = 1
@@ -21,9 +21,9 @@ export const DELETE_RANGE = 3
  * A put whose value is in a value file. The entry has a pointer in place of the value. Only tables have such
  * entries.
  */
-export const PUT_ELSEWHERE = 4
+export const PUT_POINTER = 4
 
-export abstract class Cursor {
+export abstract class LsmCursor {
   /** False if the cursor is at no entry, for example after the last one. */
   isValid = false
   /** The current key is `key[keyStart, keyEnd)`. It is valid until the cursor moves. */
@@ -44,11 +44,11 @@ export abstract class Cursor {
   valueEnd = 0
 
   /** Moves to the first entry whose key is `key` or greater. Without a key, moves to the very first entry. */
-  abstract seek(key: Buffer | undefined): Pending
+  abstract seek(key: Buffer | undefined): PendingLoad
   /** Moves to the last entry whose key is less than `key`. Without a key, moves to the very last entry. */
-  abstract seekBefore(key: Buffer | undefined): Pending
-  abstract next(): Pending
-  abstract previous(): Pending
+  abstract seekBefore(key: Buffer | undefined): PendingLoad
+  abstract next(): PendingLoad
+  abstract previous(): PendingLoad
 
   /** Compares the current key with another one, as `compareRanges` does. */
   compareKey(other: Buffer): number {
@@ -56,17 +56,17 @@ export abstract class Cursor {
   }
 
   copyKey(): Buffer {
-    return copyOf(this.key, this.keyStart, this.keyEnd)
+    return copyOfRange(this.key, this.keyStart, this.keyEnd)
   }
 
   copyValue(): Buffer {
-    return copyOf(this.value, this.valueStart, this.valueEnd)
+    return copyOfRange(this.value, this.valueStart, this.valueEnd)
   }
 }
 
 const NOTHING = Buffer.alloc(0)
 
-export function copyOf(bytes: Buffer, start: number, end: number): Buffer {
+export function copyOfRange(bytes: Buffer, start: number, end: number): Buffer {
   if (start === end) return NOTHING
   const copy = Buffer.allocUnsafe(end - start)
   copyInto(copy, 0, bytes, start, end)

@@ -5,21 +5,21 @@
 import { BlockCursor } from './block.ts'
 import { RangeTombstones } from './range-tombstones.ts'
 import {
+  BLOCK_TRAILER_BYTES,
+  type BlockHandle,
   decodePointedBytes,
   FOOTER_BYTES,
   openBlock,
   openFooter,
-  type Place,
-  TRAILER_BYTES,
 } from './table-format.ts'
 import { TableIndex } from './table-index.ts'
 
 export function* describeTable(bytes: Buffer, path: string): Iterable<string> {
   const footer = openFooter(bytes.subarray(Math.max(0, bytes.length - FOOTER_BYTES)), path)
   const { fileNumber } = footer
-  const part = ({ position, length }: Place) =>
+  const part = ({ position, length }: BlockHandle) =>
     openBlock(bytes, position, length, { file: path, fileNumber, position })
-  const index = new TableIndex(part(footer.index), TRAILER_BYTES)
+  const index = new TableIndex(part(footer.index), BLOCK_TRAILER_BYTES)
   const filter = part(footer.filter)
   yield `table ${fileNumber}: ${footer.entries} entries in ${index.blocks} blocks, filter of ${filter.length} bytes`
   for (const { from, to, sequences } of new RangeTombstones(part(footer.tombstones)).fragments()) {
@@ -30,7 +30,7 @@ export function* describeTable(bytes: Buffer, path: string): Iterable<string> {
   const cursor = new BlockCursor()
   for (let block = 0; block < index.blocks; block++) {
     const position = index.positionOf(block)
-    const length = index.positionOf(block + 1) - position - TRAILER_BYTES
+    const length = index.positionOf(block + 1) - position - BLOCK_TRAILER_BYTES
     cursor.open(part({ position, length }))
     cursor.seek(undefined)
     const first = cursor.copyKey().toString('hex')

@@ -3,13 +3,13 @@
  * before the cursor reaches it.
  */
 import { compareKeys } from '../../engine/key-order.ts'
-import { Cursor, type Pending } from './cursor.ts'
-import type { Table } from './table.ts'
-import { TableCursor, type Walk } from './table-cursor.ts'
+import { LsmCursor, type PendingLoad } from './cursor.ts'
+import type { SsTable } from './table.ts'
+import { TableCursor, type TableCursorOptions } from './table-cursor.ts'
 
-export class LevelCursor extends Cursor {
-  readonly #tables: readonly Table[]
-  readonly #walk: Walk
+export class LevelCursor extends LsmCursor {
+  readonly #tables: readonly SsTable[]
+  readonly #walk: TableCursorOptions
   #index = -1
   #inner: TableCursor | undefined
   /**
@@ -19,22 +19,22 @@ export class LevelCursor extends Cursor {
   memory: Buffer | undefined
 
   /** The tables must be sorted by key, and must not overlap. */
-  constructor(tables: readonly Table[], walk: Walk) {
+  constructor(tables: readonly SsTable[], walk: TableCursorOptions) {
     super()
     this.#tables = tables
     this.#walk = walk
   }
 
-  seek(key: Buffer | undefined): Pending {
+  seek(key: Buffer | undefined): PendingLoad {
     return this.#enter(key ? firstEndingAfter(this.#tables, key) : 0, 1, inner => inner.seek(key))
   }
 
-  seekBefore(key: Buffer | undefined): Pending {
+  seekBefore(key: Buffer | undefined): PendingLoad {
     const end = key ? firstBeginningFrom(this.#tables, key) : this.#tables.length
     return this.#enter(end - 1, -1, inner => inner.seekBefore(key))
   }
 
-  next(): Pending {
+  next(): PendingLoad {
     const inner = this.#inner!
     const pending = inner.next()
     if (pending || !inner.isValid) return this.#after(pending, 1)
@@ -42,7 +42,7 @@ export class LevelCursor extends Cursor {
     return undefined
   }
 
-  previous(): Pending {
+  previous(): PendingLoad {
     const inner = this.#inner!
     const pending = inner.previous()
     if (pending || !inner.isValid) return this.#after(pending, -1)
@@ -50,7 +50,7 @@ export class LevelCursor extends Cursor {
     return undefined
   }
 
-  #enter(index: number, step: 1 | -1, move: (inner: TableCursor) => Pending): Pending {
+  #enter(index: number, step: 1 | -1, move: (inner: TableCursor) => PendingLoad): PendingLoad {
     if (index === this.#index && this.#inner) return this.#after(move(this.#inner), step)
     this.#index = index
     this.memory ??= this.#inner?.memory
@@ -64,7 +64,7 @@ export class LevelCursor extends Cursor {
     return this.#after(move(this.#inner), step)
   }
 
-  #after(pending: Pending, step: 1 | -1): Pending {
+  #after(pending: PendingLoad, step: 1 | -1): PendingLoad {
     return pending ? pending.then(() => this.#show(step)) : this.#show(step)
   }
 
@@ -72,7 +72,7 @@ export class LevelCursor extends Cursor {
    * Takes over the current entry of the table's cursor. If the table has no more entries, continues with the
    * next table.
    */
-  #show(step: 1 | -1): Pending {
+  #show(step: 1 | -1): PendingLoad {
     const inner = this.#inner!
     if (!inner.isValid) {
       return this.#enter(this.#index + step, step, next =>
@@ -103,7 +103,7 @@ export class LevelCursor extends Cursor {
 }
 
 /** Returns the index of the first table of a level that ends after a key, or the number of tables. */
-export function firstEndingAfter(tables: readonly Table[], key: Buffer): number {
+export function firstEndingAfter(tables: readonly SsTable[], key: Buffer): number {
   let low = 0
   let high = tables.length
   while (low < high) {
@@ -115,7 +115,7 @@ export function firstEndingAfter(tables: readonly Table[], key: Buffer): number 
 }
 
 /** Returns the index of the first table of a level that has no key less than `key`, or their number. */
-export function firstBeginningFrom(tables: readonly Table[], key: Buffer): number {
+export function firstBeginningFrom(tables: readonly SsTable[], key: Buffer): number {
   const index = firstEndingAfter(tables, key)
   const table = tables[index]
   return table && compareKeys(table.description.from, key) < 0 ? index + 1 : index

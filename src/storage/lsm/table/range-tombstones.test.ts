@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
 import { seed } from '../../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
-import { type Fragments, mergeFragments } from '../merging-fragments.ts'
-import { type Fragment, RangeTombstones, RangeTombstonesBuilder } from './range-tombstones.ts'
+import { mergeFragments, type TombstoneFragments } from '../merging-fragments.ts'
+import { RangeTombstones, RangeTombstonesBuilder, type TombstoneFragment } from './range-tombstones.ts'
 
 function letter(random: SeededRandom): Buffer {
   return Buffer.from(String.fromCharCode(97 + random.below(26)))
 }
 
-function* runOf(fragment: Fragment): Fragments {
+function* runOf(fragment: TombstoneFragment): TombstoneFragments {
   yield fragment
 }
 
-function covered(ranges: readonly Fragment[], key: Buffer, sequenceMax: number): number {
+function covered(ranges: readonly TombstoneFragment[], key: Buffer, sequenceMax: number): number {
   const around = ranges.filter(
     ({ from, to }) => Buffer.compare(from, key) <= 0 && Buffer.compare(key, to) < 0,
   )

@@ -13,12 +13,12 @@ import { compareRanges } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
 
 /** The keys from `from` (included) to `to` (excluded). */
-export interface Span {
+export interface KeySpan {
   from: Buffer
   to: Buffer
 }
 
-export interface Fragment extends Span {
+export interface TombstoneFragment extends KeySpan {
   /** Sequence numbers of deletes that cover the fragment, newest first. */
   sequences: readonly number[]
 }
@@ -31,7 +31,7 @@ export interface DeletedRanges {
    */
   cover(key: Buffer, sequenceMax: number): number
   /** Returns the fragment that contains a key. A delete must cover the key. */
-  spanAt(key: Buffer): Span
+  spanAt(key: Buffer): KeySpan
 }
 
 /** A fragment has four positions: the start and the end of `from`, and the start and the end of `to`. */
@@ -80,7 +80,7 @@ export class RangeTombstones implements DeletedRanges {
     return 0
   }
 
-  spanAt(key: Buffer): Span {
+  spanAt(key: Buffer): KeySpan {
     return this.#fragment(this.#firstAfter(key) - 1)
   }
 
@@ -91,11 +91,11 @@ export class RangeTombstones implements DeletedRanges {
   }
 
   /** Iterates over the fragments in order. Their keys are valid as long as the table is open. */
-  *fragments(): Generator<Fragment, undefined> {
+  *fragments(): Generator<TombstoneFragment, undefined> {
     for (let index = 0; index < this.count; index++) yield this.#fragment(index)
   }
 
-  #fragment(index: number): Fragment {
+  #fragment(index: number): TombstoneFragment {
     const sequences: number[] = []
     for (let left = this.#seekSequences(index); left > 0; left--) sequences.push(this.#reader.next())
     return { from: this.#key(index * POSITIONS), to: this.#key(index * POSITIONS + 2), sequences }
@@ -151,14 +151,14 @@ export class RangeTombstonesBuilder {
   #count = 0
   #from: Buffer | undefined
   /** The last fragment. It is not yet encoded, because the next one may extend it. */
-  #last: Fragment | undefined
+  #last: TombstoneFragment | undefined
 
   /** Size of the encoded fragments so far. */
   get bytes(): number {
     return this.#at - VARINT_BYTES_MAX
   }
 
-  add(fragment: Fragment): void {
+  add(fragment: TombstoneFragment): void {
     const last = this.#last
     this.#from ??= fragment.from
     if (last && isContinuedBy(last, fragment)) this.#last = { ...last, to: fragment.to }
@@ -169,7 +169,7 @@ export class RangeTombstonesBuilder {
   }
 
   /** Returns the encoded fragments, and the span from the first to the last if there are any. */
-  finish(): { encoded: Buffer; span: Span | undefined } {
+  finish(): { encoded: Buffer; span: KeySpan | undefined } {
     const last = this.#last
     if (last) this.#encode(last)
     const countBytes = writeVarint(this.#bytes, 0, this.#count)
@@ -179,7 +179,7 @@ export class RangeTombstonesBuilder {
     return { encoded: this.#bytes.subarray(start, this.#at), span }
   }
 
-  #encode({ from, to, sequences }: Fragment): void {
+  #encode({ from, to, sequences }: TombstoneFragment): void {
     const wanted = this.#at + from.length + to.length + (3 + sequences.length) * VARINT_BYTES_MAX
     if (wanted > this.#bytes.length) {
       const larger = Buffer.allocUnsafeSlow(wanted * 2)
@@ -200,7 +200,7 @@ export class RangeTombstonesBuilder {
   }
 }
 
-function isContinuedBy({ to, sequences }: Fragment, next: Fragment): boolean {
+function isContinuedBy({ to, sequences }: TombstoneFragment, next: TombstoneFragment): boolean {
   return (
     sequences.length === next.sequences.length &&
     sequences.every((sequence, i) => sequence === next.sequences[i]) &&

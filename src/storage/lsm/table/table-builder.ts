@@ -7,13 +7,13 @@ import { freeNow, ownCopyOf } from '../../../base/buffer-pool.ts'
 import type { File } from '../../../base/disk.ts'
 import { successorOf } from '../../engine/key-order.ts'
 import { BlockBuilder } from './block.ts'
-import { buildFilter, hashKey } from './bloom-filter.ts'
-import { type Cursor, DELETE } from './cursor.ts'
+import { buildBloomFilter, hashKey } from './bloom-filter.ts'
+import { DELETE, type LsmCursor } from './cursor.ts'
 import { FileWriter } from './file-writer.ts'
-import { type Fragment, RangeTombstonesBuilder, type Span } from './range-tombstones.ts'
+import { type KeySpan, RangeTombstonesBuilder, type TombstoneFragment } from './range-tombstones.ts'
 import {
+  type BlockHandle,
   encodePointedBytes,
-  type Place,
   sealBlock,
   sealFooter,
   type TableCompression,
@@ -80,7 +80,7 @@ export class TableBuilder {
   }
 
   /** Adds the current entry of a cursor. If `pointer` is given, the value of the entry is in a value file. */
-  add(entry: Cursor, pointer?: ValuePointer): void {
+  add(entry: LsmCursor, pointer?: ValuePointer): void {
     this.#firstKey ??= entry.copyKey()
     if (pointer) {
       const { fileNumber } = pointer
@@ -94,7 +94,7 @@ export class TableBuilder {
   }
 
   /** Adds a part of a deleted range. Its keys must stay valid until the table is finished. */
-  addFragment(fragment: Fragment): void {
+  addFragment(fragment: TombstoneFragment): void {
     this.#tombstones.add(fragment)
   }
 
@@ -114,7 +114,7 @@ export class TableBuilder {
       tombstones: this.#put(tombstones.encoded, compression),
       values: this.#put(encodePointedBytes(this.#pointed), 'none'),
       filter: this.#put(
-        buildFilter(this.#hashes.subarray(0, this.#keys), this.#options.filterBitsPerKey),
+        buildBloomFilter(this.#hashes.subarray(0, this.#keys), this.#options.filterBitsPerKey),
         'none',
       ),
       index: this.#put(this.#index.finish(), 'none'),
@@ -125,7 +125,7 @@ export class TableBuilder {
     return { number: this.#number, bytes: this.#writer.end, ...this.#bounds(tombstones.span) }
   }
 
-  #bounds(deleted: Span | undefined): { from: Buffer; end: Buffer } {
+  #bounds(deleted: KeySpan | undefined): { from: Buffer; end: Buffer } {
     const starts = [this.#firstKey, deleted?.from].filter(key => key !== undefined)
     const ends = [this.#lastKey && successorOf(this.#lastKey), deleted?.to].filter(key => key !== undefined)
     return { from: ownCopyOf(starts.sort(Buffer.compare)[0]!), end: ends.sort(Buffer.compare).at(-1)! }
@@ -137,7 +137,7 @@ export class TableBuilder {
     this.#index.add(this.#lastKey, length)
   }
 
-  #put(payload: Buffer, compression: TableCompression): Place {
+  #put(payload: Buffer, compression: TableCompression): BlockHandle {
     const position = this.#writer.end
     const [stored, trailer] = sealBlock(payload, compression, this.#number, position)
     this.#writer.add(stored)

@@ -3,18 +3,18 @@
  * many blocks. A merge loads many blocks with every read.
  */
 import { BlockCursor } from './block.ts'
-import { Cursor, type Pending } from './cursor.ts'
-import { READ_AHEAD_BYTES, type Table } from './table.ts'
+import { LsmCursor, type PendingLoad } from './cursor.ts'
+import { READ_AHEAD_BYTES, type SsTable } from './table.ts'
 
-export interface Walk {
+export interface TableCursorOptions {
   /** Whether blocks are added to the cache after they were read. */
   keeps: boolean
   /** Length of the common prefix of all keys in the tables that are merged. */
   sharedByAll?: number
 }
 
-export class TableCursor extends Cursor {
-  readonly #table: Table
+export class TableCursor extends LsmCursor {
+  readonly #table: SsTable
   readonly #keeps: boolean
   readonly #inner: BlockCursor
   #block = -1
@@ -34,7 +34,7 @@ export class TableCursor extends Cursor {
    */
   memory: Buffer | undefined
 
-  constructor(table: Table, { keeps, sharedByAll }: Walk, memory?: Buffer) {
+  constructor(table: SsTable, { keeps, sharedByAll }: TableCursorOptions, memory?: Buffer) {
     super()
     this.#inner = new BlockCursor(sharedByAll)
     this.#table = table
@@ -43,7 +43,7 @@ export class TableCursor extends Cursor {
     this.memory = memory
   }
 
-  seek(key: Buffer | undefined): Pending {
+  seek(key: Buffer | undefined): PendingLoad {
     const { index } = this.#table
     this.#step = 1
     const block = key ? index.find(key) : 0
@@ -53,7 +53,7 @@ export class TableCursor extends Cursor {
     })
   }
 
-  seekBefore(key: Buffer | undefined): Pending {
+  seekBefore(key: Buffer | undefined): PendingLoad {
     const { index } = this.#table
     this.#step = -1
     const found = key ? index.find(key) : index.blocks
@@ -64,7 +64,7 @@ export class TableCursor extends Cursor {
     })
   }
 
-  next(): Pending {
+  next(): PendingLoad {
     const inner = this.#inner
     inner.next()
     if (inner.isValid) {
@@ -74,7 +74,7 @@ export class TableCursor extends Cursor {
     return this.#enterFirst(this.#block + 1)
   }
 
-  previous(): Pending {
+  previous(): PendingLoad {
     const inner = this.#inner
     inner.previous()
     if (inner.isValid) {
@@ -84,14 +84,14 @@ export class TableCursor extends Cursor {
     return this.#enterLast(this.#block - 1)
   }
 
-  #enterFirst(block: number): Pending {
+  #enterFirst(block: number): PendingLoad {
     return this.#enter(block, () => {
       this.#inner.seek(undefined)
       return this.#copyInner()
     })
   }
 
-  #enterLast(block: number): Pending {
+  #enterLast(block: number): PendingLoad {
     return this.#enter(block, () => {
       this.#inner.seekBefore(undefined)
       return this.#copyInner()
@@ -102,7 +102,7 @@ export class TableCursor extends Cursor {
    * Opens a block, and calls `moveInner` to move to an entry in it. If there is no such block, the cursor
    * becomes invalid.
    */
-  #enter(block: number, moveInner: () => Pending): Pending {
+  #enter(block: number, moveInner: () => PendingLoad): PendingLoad {
     this.#block = block
     if (block < 0 || block >= this.#table.index.blocks) {
       this.isValid = false
@@ -130,7 +130,7 @@ export class TableCursor extends Cursor {
     return this.#ahead[block - first]!
   }
 
-  #copyInner(): Pending {
+  #copyInner(): PendingLoad {
     this.isValid = this.#inner.isValid
     if (this.isValid) {
       this.value = this.#inner.value

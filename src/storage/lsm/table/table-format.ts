@@ -9,7 +9,7 @@
 import { crc32c } from '../../../base/crc32c.ts'
 import { CorruptionError } from '../../../base/disk.ts'
 import { Compression, compress, decompress } from '../../../protocol/compression.ts'
-import { readInt64, writeInt64 } from '../../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../int64.ts'
 import { openSealedFile, sealFile } from '../../sealed-file.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
 
@@ -22,7 +22,7 @@ export const FOOTER_BYTES = SEALED_HEADER_BYTES + BODY_BYTES
  * Length of the trailer after each part: 1 byte that says whether the part is compressed, and 4 bytes for the
  * checksum.
  */
-export const TRAILER_BYTES = 5
+export const BLOCK_TRAILER_BYTES = 5
 const RAW = 0
 const LZ4 = 1
 /**
@@ -37,21 +37,21 @@ const WORTH = 7 / 8
 const BLOCK_LIMITS = { outputBytesMax: 0x7fff_ffff, ratioMax: Number.POSITIVE_INFINITY }
 
 /** The place of a part in the file. `length` does not include the trailer. */
-export interface Place {
+export interface BlockHandle {
   position: number
   length: number
 }
 
-export interface Footer {
+export interface TableFooter {
   fileNumber: number
   entries: number
   /** Number of entries that delete a key. */
   deletes: number
-  tombstones: Place
+  tombstones: BlockHandle
   /** Place of the list of value files that the entries point into. */
-  values: Place
-  filter: Place
-  index: Place
+  values: BlockHandle
+  filter: BlockHandle
+  index: BlockHandle
 }
 
 export type TableCompression = 'none' | 'lz4'
@@ -67,7 +67,7 @@ export function sealBlock(
   fileNumber: number,
   position: number,
 ): [stored: Buffer, trailer: Buffer] {
-  const trailer = Buffer.allocUnsafe(TRAILER_BYTES)
+  const trailer = Buffer.allocUnsafe(BLOCK_TRAILER_BYTES)
   let stored = payload
   let kind = RAW
   if (compression === 'lz4') {
@@ -94,7 +94,8 @@ export function openBlock(
   { file, fileNumber, position }: { file: string; fileNumber: number; position: number },
 ): Buffer {
   const end = at + length
-  if (end + TRAILER_BYTES > bytes.length) throw new CorruptionError(file, position, 'a block is cut off')
+  if (end + BLOCK_TRAILER_BYTES > bytes.length)
+    throw new CorruptionError(file, position, 'a block is cut off')
   const sum = crc32c(bytes, at, end + 1, seedOf(fileNumber, position))
   if (sum !== bytes.readUInt32BE(end + 1)) {
     throw new CorruptionError(file, position, 'the checksum of a block does not match')
@@ -113,31 +114,31 @@ export function sealFooter({
   values,
   filter,
   index,
-}: Footer): Buffer {
+}: TableFooter): Buffer {
   const body = Buffer.alloc(BODY_BYTES)
-  writeInt64(body, 0, fileNumber)
-  writeInt64(body, 8, entries)
-  writeInt64(body, 16, deletes)
+  writeStoredInt64(body, 0, fileNumber)
+  writeStoredInt64(body, 8, entries)
+  writeStoredInt64(body, 16, deletes)
   let at = 24
   for (const { position, length } of [tombstones, values, filter, index]) {
-    writeInt64(body, at, position)
-    writeInt64(body, at + 8, length)
+    writeStoredInt64(body, at, position)
+    writeStoredInt64(body, at + 8, length)
     at += 16
   }
   return sealFile(MAGIC, VERSION, body)
 }
 
 /** Decodes the footer from the last `FOOTER_BYTES` bytes of the file. */
-export function openFooter(bytes: Buffer, file: string): Footer {
+export function openFooter(bytes: Buffer, file: string): TableFooter {
   const { body } = openSealedFile(MAGIC, VERSION, bytes, file)
-  const place = (at: number): Place => ({
-    position: readInt64(body, at, file),
-    length: readInt64(body, at + 8, file),
+  const place = (at: number): BlockHandle => ({
+    position: readStoredInt64(body, at, file),
+    length: readStoredInt64(body, at + 8, file),
   })
   return {
-    fileNumber: readInt64(body, 0, file),
-    entries: readInt64(body, 8, file),
-    deletes: readInt64(body, 16, file),
+    fileNumber: readStoredInt64(body, 0, file),
+    entries: readStoredInt64(body, 8, file),
+    deletes: readStoredInt64(body, 16, file),
     tombstones: place(24),
     values: place(40),
     filter: place(56),

@@ -5,7 +5,7 @@
  * In the file, the index is a list of keys and varints. In memory, it is a few typed arrays, because a large
  * tree has millions of blocks, and an object for each would need too much memory.
  */
-import { compareRanges, sharedLength, wordAt } from '../../engine/key-order.ts'
+import { commonPrefixLength, compareRanges, wordAt } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
 
 export class TableIndexBuilder {
@@ -65,7 +65,7 @@ export class TableIndex {
     this.#keyStarts = keyStarts
     this.#keyEnds = keyEnds
     this.#positions = positions
-    this.#shared = blocks < 2 ? 0 : sharedLength(this.lastKey(0), this.lastKey(blocks - 1))
+    this.#shared = blocks < 2 ? 0 : commonPrefixLength(this.lastKey(0), this.lastKey(blocks - 1))
     this.#highs = this.#wordsAt(this.#shared)
     this.#lows = this.#wordsAt(this.#shared + 4)
   }

@@ -10,8 +10,8 @@ import {
 } from '../../../../test/support/fixtures/written-tables.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { SeededRandom } from '../../../base/random.ts'
-import type { Operation } from '../../engine.ts'
-import { Table } from './table.ts'
+import type { EngineOperation } from '../../engine.ts'
+import { SsTable } from './table.ts'
 import { TableCursor } from './table-cursor.ts'
 import { openBlock, sealBlock } from './table-format.ts'
 
@@ -21,7 +21,7 @@ test.each(['none', 'lz4'] as const)(
     const keys = Array.from({ length: 500 }, (_, i) => `key-${String(i * 3).padStart(5, '0')}`)
     const batch = keys.map((key, i) => put(key, `value ${i} `.repeat(i % 7)))
     const { disk, tables } = await writeTables(batch, { compression })
-    const table = await Table.open(contextOn(disk, 4_000), tables[0]!)
+    const table = await SsTable.open(contextOn(disk, 4_000), tables[0]!)
     const lines = keys.map((key, i) => `${key}@${i + 1}=${`value ${i} `.repeat(i % 7)}`)
     const cursor = new TableCursor(table, { keeps: true })
     await cursor.seekBefore(undefined)
@@ -40,9 +40,9 @@ test('stores a block compressed only when that makes it smaller', async () => {
   const random = new SeededRandom(3)
   const text = Array.from({ length: 100 }, (_, i) => put(`${i}`, 'the same '.repeat(20)))
   const noise = text.map(
-    (_, i): Operation => ({ type: 'put', key: Buffer.from(`${i}`), value: random.bytes(180) }),
+    (_, i): EngineOperation => ({ type: 'put', key: Buffer.from(`${i}`), value: random.bytes(180) }),
   )
-  const size = async (batch: Operation[], compression: 'none' | 'lz4') =>
+  const size = async (batch: EngineOperation[], compression: 'none' | 'lz4') =>
     (await writeTables(batch, { compression, blockBytes: 4_096 })).tables[0]!.bytes
   expect(await size(text, 'lz4')).toBeLessThan((await size(text, 'none')) / 4)
   expect(await size(noise, 'lz4')).toBe(await size(noise, 'none'))
@@ -64,7 +64,7 @@ test('detects every flipped byte', async () => {
 test('refuses a file that is another table', async () => {
   const { disk, tables } = await writeTables([put('a', '1')])
   await disk.rename('/engine/00000000000000000001.table', '/engine/00000000000000000002.table')
-  await expect(Table.open(contextOn(disk), { ...tables[0]!, number: 2 })).rejects.toThrow('it is table 1')
+  await expect(SsTable.open(contextOn(disk), { ...tables[0]!, number: 2 })).rejects.toThrow('it is table 1')
 })
 
 test('refuses a block that is in another place, or belongs to another table', () => {
@@ -84,7 +84,7 @@ test('caches blocks up to the limit, and keeps a block that is used again and ag
   const { disk, tables } = await writeTables(batch)
   const context = contextOn(disk, 3_000)
   const { cache, counters } = context
-  const table = await Table.open(context, tables[0]!)
+  const table = await SsTable.open(context, tables[0]!)
   await table.load(0)
   for (let block = 1; block < table.index.blocks; block++) {
     expect(table.cached(0)).toBeDefined()

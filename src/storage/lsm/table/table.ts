@@ -13,12 +13,12 @@ import { RangeTombstones } from './range-tombstones.ts'
 import { type FileContext, SharedFile } from './shared-file.ts'
 import type { TableDescription } from './table-builder.ts'
 import {
+  BLOCK_TRAILER_BYTES,
   decodePointedBytes,
   FOOTER_BYTES,
-  type Footer,
   openBlock,
   openFooter,
-  TRAILER_BYTES,
+  type TableFooter,
   tableName,
 } from './table-format.ts'
 import { TableIndex } from './table-index.ts'
@@ -53,7 +53,7 @@ interface TableParts {
   memory: Buffer
 }
 
-export class Table extends SharedFile implements BlockOwner {
+export class SsTable extends SharedFile implements BlockOwner {
   readonly description: TableDescription
   readonly tombstones: RangeTombstones
   readonly index: TableIndex
@@ -97,7 +97,7 @@ export class Table extends SharedFile implements BlockOwner {
     this.#blocks = new Array(parts.index.blocks).fill(undefined)
   }
 
-  static async open(context: TableContext, description: TableDescription): Promise<Table> {
+  static async open(context: TableContext, description: TableDescription): Promise<SsTable> {
     const path = `${context.folder}/${tableName(description.number)}`
     const file = await context.disk.open(path, { mode: 'read' })
     const pointedFiles: PointedFile[] = []
@@ -105,7 +105,7 @@ export class Table extends SharedFile implements BlockOwner {
       const parts = await readParts(file, description)
       for (const number of parts.pointedBytes.keys()) pointedFiles.push(context.values.acquire(number))
       await allOf(pointedFiles.map(({ ready }) => ready))
-      return new Table(context, file, description, parts, pointedFiles)
+      return new SsTable(context, file, description, parts, pointedFiles)
     } catch (error) {
       await allOf([file.close(), ...pointedFiles.map(pointed => pointed.release())])
       throw error
@@ -244,7 +244,7 @@ export class Table extends SharedFile implements BlockOwner {
   /** Checks a block. `bytes` begin at the position `start` of the file. */
   #open(block: number, bytes: Buffer, start: number): Buffer {
     const position = this.index.positionOf(block)
-    const stored = this.index.positionOf(block + 1) - position - TRAILER_BYTES
+    const stored = this.index.positionOf(block + 1) - position - BLOCK_TRAILER_BYTES
     this.#context.cache.counters.misses++
     return openBlock(bytes, position - start, stored, {
       file: this.#file.path,
@@ -271,7 +271,7 @@ async function readParts(file: File, { number, bytes }: TableDescription): Promi
   return readMeta(file, footer, size)
 }
 
-async function readMeta(file: File, footer: Footer, size: number): Promise<TableParts> {
+async function readMeta(file: File, footer: TableFooter, size: number): Promise<TableParts> {
   const start = footer.tombstones.position
   const bytes = Buffer.allocUnsafeSlow(size - FOOTER_BYTES - start)
   await file.read(start, bytes)
@@ -282,7 +282,7 @@ async function readMeta(file: File, footer: Footer, size: number): Promise<Table
       position,
     })
   const filter = part(footer.filter)
-  const index = new TableIndex(part(footer.index), TRAILER_BYTES)
+  const index = new TableIndex(part(footer.index), BLOCK_TRAILER_BYTES)
   return {
     entries: footer.entries,
     deletes: footer.deletes,

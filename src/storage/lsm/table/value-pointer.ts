@@ -3,7 +3,7 @@
  * value. `docs/formats/table.md` describes the format.
  */
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
-import { TRAILER_BYTES } from './table-format.ts'
+import { BLOCK_TRAILER_BYTES } from './table-format.ts'
 
 /** Size of the length prefix before each value in a value file. */
 export const VALUE_LENGTH_BYTES = 4
@@ -32,5 +32,5 @@ export function decodePointer(bytes: Buffer, at: number): ValuePointer {
  * Returns the number of bytes that a value occupies in its file, including the length prefix and the trailer.
  */
 export function bytesInFile({ length }: ValuePointer): number {
-  return VALUE_LENGTH_BYTES + length + TRAILER_BYTES
+  return VALUE_LENGTH_BYTES + length + BLOCK_TRAILER_BYTES
 }

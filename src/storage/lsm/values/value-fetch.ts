@@ -2,8 +2,8 @@
  * Replaces the pointers in the entries of a scan with the large values that they point to. Values that are
  * close to each other in a file are loaded with one read.
  */
-import type { Entry } from '../../engine.ts'
-import type { Pending } from '../table/cursor.ts'
+import type { EngineEntry } from '../../engine.ts'
+import type { PendingLoad } from '../table/cursor.ts'
 import { decodePointer, type ValuePointer } from '../table/value-pointer.ts'
 import type { ValueFile, ValueFiles } from './value-file.ts'
 
@@ -13,7 +13,7 @@ const READ_BYTES = 256 << 10
 const GAP_BYTES = 16 << 10
 
 interface Wanted {
-  entry: Entry
+  entry: EngineEntry
   pointer: ValuePointer
 }
 
@@ -21,7 +21,7 @@ interface Wanted {
  * Loads the large values of entries, and stores them in the entries in place of the pointers. Returns a
  * promise if a value must be read from the disk, and undefined if all values were in memory.
  */
-export function fetchValues(files: ValueFiles, entries: readonly Entry[]): Pending {
+export function fetchValues(files: ValueFiles, entries: readonly EngineEntry[]): PendingLoad {
   const wanted: Wanted[] = []
   for (const entry of entries) {
     const pointer = decodePointer(entry.value, 0)

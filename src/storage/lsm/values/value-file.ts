@@ -9,7 +9,7 @@ import { ownCopyOf } from '../../../base/buffer-pool.ts'
 import { CorruptionError, type File, hasCode } from '../../../base/disk.ts'
 import { type BlockOwner, CachedBlock } from '../table/block-cache.ts'
 import { type FileContext, SharedFile } from '../table/shared-file.ts'
-import { openBlock, TRAILER_BYTES } from '../table/table-format.ts'
+import { BLOCK_TRAILER_BYTES, openBlock } from '../table/table-format.ts'
 import type { ValuePointer } from '../table/value-pointer.ts'
 import { requireValueHeader, VALUE_HEADER_BYTES, valueFileName } from './value-format.ts'
 
@@ -56,7 +56,7 @@ export class ValueFile extends SharedFile implements BlockOwner {
     const { cache, counters } = this.#context
     const start = pointers[0]!.position
     const last = pointers.at(-1)!
-    const bytes = Buffer.allocUnsafeSlow(last.position + last.length + TRAILER_BYTES - start)
+    const bytes = Buffer.allocUnsafeSlow(last.position + last.length + BLOCK_TRAILER_BYTES - start)
     counters.diskReads++
     const length = await this.#file!.read(start, bytes)
     const read = bytes.subarray(0, length)

@@ -9,7 +9,7 @@ import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { put, SortedModel, texts } from '../../engine/engine.contract.ts'
-import type { KeyValueEngine, Operation } from '../../engine.ts'
+import type { EngineOperation, KeyValueEngine } from '../../engine.ts'
 import { checkLsm } from '../check.ts'
 import { openLsm } from '../lsm.ts'
 import type { LsmOptions } from '../lsm-options.ts'
@@ -81,7 +81,7 @@ test(`overwritten and deleted values are removed from the disk (LOGGERHEAD_SEED=
   const keys = 400
   const seen = new Set<string>()
   for (let round = 0; round < 300; round++) {
-    const batch = Array.from({ length: 20 }, (): Operation => {
+    const batch = Array.from({ length: 20 }, (): EngineOperation => {
       const kind = random.below(200)
       const number = random.below(keys)
       if (kind === 0) return { type: 'deleteRange', from: keyOf(number), to: keyOf(number + 100) }

@@ -3,9 +3,9 @@
  * table. Each value has a trailer with a checksum, like the parts of a table.
  */
 import { CorruptionError } from '../../../base/disk.ts'
-import { readInt64, writeInt64 } from '../../int64.ts'
+import { readStoredInt64, writeStoredInt64 } from '../../int64.ts'
 import { openSealedFile, sealFile } from '../../sealed-file.ts'
-import { openBlock, TRAILER_BYTES } from '../table/table-format.ts'
+import { BLOCK_TRAILER_BYTES, openBlock } from '../table/table-format.ts'
 import { VALUE_LENGTH_BYTES } from '../table/value-pointer.ts'
 
 const MAGIC = 'LHVL'
@@ -21,20 +21,20 @@ export function valueFileName(number: number): string {
 
 export function sealValueHeader(fileNumber: number): Buffer {
   const body = Buffer.alloc(8)
-  writeInt64(body, 0, fileNumber)
+  writeStoredInt64(body, 0, fileNumber)
   return sealFile(MAGIC, VERSION, body)
 }
 
 /** Checks the header of a value file. Throws `CorruptionError` if the header has a different file number. */
 export function requireValueHeader(bytes: Buffer, fileNumber: number, file: string): void {
   const { body } = openSealedFile(MAGIC, VERSION, bytes.subarray(0, VALUE_HEADER_BYTES), file)
-  const found = readInt64(body, 0, file)
+  const found = readStoredInt64(body, 0, file)
   if (found !== fileNumber) throw new CorruptionError(file, 0, `it is value file ${found}`)
 }
 
 export function* describeValues(bytes: Buffer, path: string): Iterable<string> {
   const { body } = openSealedFile(MAGIC, VERSION, bytes.subarray(0, VALUE_HEADER_BYTES), path)
-  const fileNumber = readInt64(body, 0, path)
+  const fileNumber = readStoredInt64(body, 0, path)
   yield `value file ${fileNumber}`
   for (let at = VALUE_HEADER_BYTES; at < bytes.length; ) {
     if (at + VALUE_LENGTH_BYTES > bytes.length) throw new CorruptionError(path, at, 'a length is cut off')
@@ -42,6 +42,6 @@ export function* describeValues(bytes: Buffer, path: string): Iterable<string> {
     const position = at + VALUE_LENGTH_BYTES
     const value = openBlock(bytes, position, length, { file: path, fileNumber, position })
     yield `value at ${position}: ${value.length} bytes`
-    at = position + length + TRAILER_BYTES
+    at = position + length + BLOCK_TRAILER_BYTES
   }
 }

@@ -21,7 +21,7 @@ export interface ValueFileUse {
   liveBytes: number
 }
 
-export interface EmptiedFiles {
+export interface FilesToCollect {
   /**
    * Numbers of the files that must be emptied, because at least half of their bytes are garbage. The tables
    * that point into these files must be rewritten.
@@ -38,7 +38,7 @@ export interface EmptiedFiles {
  * Chooses the files to empty. `fileBytes` is the size of a full file. If several files must be emptied, only
  * as many are put into `due` as can be copied into one full file. The others are left for later.
  */
-export function pickEmptied(files: readonly ValueFileUse[], fileBytes: number): EmptiedFiles {
+export function pickFilesToCollect(files: readonly ValueFileUse[], fileBytes: number): FilesToCollect {
   const due = new Set<number>()
   const byShare = files
     .filter(({ bytes, liveBytes }) => bytes - liveBytes >= bytes * GARBAGE_SHARE)

@@ -5,9 +5,14 @@
 import type { Random } from '../../../../src/base/random.ts'
 import type { Cluster } from '../../../../src/cluster/cluster.ts'
 import { ClaimsDigest, encodeGossip, RelayedClaims } from '../../../../src/cluster/gossip/gossip-messages.ts'
-import { MESSAGE_TYPES, STATUSES } from '../../../../src/cluster/gossip/message.ts'
-import { claimFields } from '../../../../src/cluster/links/leaders.ts'
-import { encodeMessage, FrameKind, openFrame, SIZE_BYTES } from '../../../../src/cluster/links/peer-frame.ts'
+import { SWIM_MESSAGE_TYPES, SWIM_STATUSES } from '../../../../src/cluster/gossip/swim-message.ts'
+import { claimFields } from '../../../../src/cluster/links/leader-table.ts'
+import {
+  encodePeerMessage,
+  FrameKind,
+  openFrame,
+  SIZE_BYTES,
+} from '../../../../src/cluster/links/peer-frame.ts'
 
 export const GOSSIP_FAULTS = ['dropped', 'falsified'] as const
 export type GossipFault = (typeof GOSSIP_FAULTS)[number]
@@ -38,20 +43,22 @@ function lieTo({ metadata, quorum }: Cluster, random: Random): Buffer[] {
   const version = { nodeId: anyOf(ids), run: random.u32(), number: random.u32() }
   const kind = anyOf(KINDS)
   if (kind === FrameKind.CLAIMS_DIGEST)
-    return encodeMessage(kind, ClaimsDigest, { brokers: [{ ...version, isWanted: random.below(2) === 0 }] })
+    return encodePeerMessage(kind, ClaimsDigest, {
+      brokers: [{ ...version, isWanted: random.below(2) === 0 }],
+    })
   if (kind === FrameKind.RELAYED_CLAIMS) {
     const claims = ids.flatMap(id => quorum!.replicas.leaders.ledBy(id))
     const groups = claims.map(claim => claimFields({ ...claim, term: claim.term + 1, inSync: [anyOf(ids)] }))
-    return encodeMessage(kind, RelayedClaims, { ...version, groups })
+    return encodePeerMessage(kind, RelayedClaims, { ...version, groups })
   }
   const incarnation = 2 ** 48 + random.below(100)
   return encodeGossip({
-    type: anyOf(MESSAGE_TYPES),
+    type: anyOf(SWIM_MESSAGE_TYPES),
     probe: { prober: anyOf(ids), target: anyOf(ids), sequence: random.u32() },
     reports: ids.map(nodeId => ({
       nodeId,
       incarnation,
-      status: anyOf(STATUSES),
+      status: anyOf(SWIM_STATUSES),
       accuser: anyOf(ids),
       load: null,
     })),

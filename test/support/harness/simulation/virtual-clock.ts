@@ -9,7 +9,7 @@
  *   becomes due in the meantime waits.
  */
 import type { Clock, Timer } from '../../../../src/base/clock.ts'
-import { Queue } from '../../../../src/base/queue.ts'
+import { FifoQueue } from '../../../../src/base/fifo-queue.ts'
 import type { Schedule } from './schedule.ts'
 
 const WALL_START = Date.UTC(2030, 0, 1)
@@ -33,7 +33,7 @@ export class VirtualClock implements Clock {
   readonly #rate: number
   readonly #held: (() => void)[] = []
   /** Work that waits for the core. */
-  readonly #queued = new Queue<() => void>()
+  readonly #queued = new FifoQueue<() => void>()
   /** The time of the schedule at which the last turn has ended. */
   #busyUntil = 0
   #leapMs = 0

@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
-import type { ConsoleScene } from '../../../../../test/support/fixtures/console-fixture.ts'
+import type { ConsoleFixture } from '../../../../../test/support/fixtures/console-fixture.ts'
 import { AUTHORIZER, passwordOf } from '../../../../../test/support/fixtures/console-users.ts'
 import { playS3, type S3Options, type SendS3 } from '../../../../../test/support/fixtures/s3-fixture.ts'
 import { SimulatedHost } from '../../../../../test/support/harness/simulation/simulation.ts'
@@ -9,7 +9,7 @@ import { createAccessKey, deleteAccessKey, listAccessKeys } from '../../../../cl
 import { createToken, listTokens } from '../../../../client/admin/delegation-tokens.ts'
 import { deleteUser, listUsers, setPassword } from '../../../../client/admin/users.ts'
 import { KafkaClient } from '../../../../client/kafka-client.ts'
-import { Place, requireOffsets } from '../../../../client/offsets.ts'
+import { OffsetSpec, requireOffsets } from '../../../../client/offsets.ts'
 import { errorName } from '../../../../protocol/errors.ts'
 import { Fetch } from '../../../../protocol/messages/fetch.ts'
 import { InitProducerId } from '../../../../protocol/messages/init-producer-id.ts'
@@ -25,7 +25,7 @@ const NOTIFICATION = {
 /** Returns a function that sends a request with a signature of version 2, and returns its error or status. */
 function signer(
   s3: SendS3,
-  { cluster }: ConsoleScene,
+  { cluster }: ConsoleFixture,
   key: { accessKeyId: string; secretAccessKey: string },
 ) {
   return async (line: string, options: S3Options = {}) => {
@@ -38,7 +38,7 @@ function signer(
   }
 }
 
-function logIn({ cluster }: ConsoleScene, user: string, password = passwordOf(user), isToken = false) {
+function logIn({ cluster }: ConsoleFixture, user: string, password = passwordOf(user), isToken = false) {
   return new KafkaClient({
     bootstrap: [{ host: 'broker-2', port: 9094 }],
     world: new SimulatedHost(cluster.simulation, `host-of-${user}`).boot(),
@@ -47,8 +47,8 @@ function logIn({ cluster }: ConsoleScene, user: string, password = passwordOf(us
 }
 
 test('without keys only this machine is served, and a key that needed no login ends with a fixed key or access rules', () =>
-  playS3(async (s3, scene) => {
-    const { cluster } = scene
+  playS3(async (s3, fixture) => {
+    const { cluster } = fixture
     const codes = async () => [
       (await s3('PUT /photos/a')).code,
       (await s3('PUT /photos/a', REMOTE)).code,
@@ -56,14 +56,14 @@ test('without keys only this machine is served, and a key that needed no login e
     ]
     await s3('PUT /photos')
     const key = await createAccessKey(cluster.client, 'ann')
-    const ann = signer(s3, scene, key)
+    const ann = signer(s3, fixture, key)
     expect(await ann('PUT /photos/a')).toBe(200)
     expect(await codes()).toEqual(['AccessDenied', 'AccessDenied', 'AccessDenied'])
     await deleteAccessKey(cluster.client, key.accessKeyId)
     expect(await ann('PUT /photos/a')).toBe('InvalidAccessKeyId')
     expect(await codes()).toEqual([undefined, 'AccessDenied', 'AccessDenied'])
 
-    const early = signer(s3, scene, await createAccessKey(cluster.client, 'admin'))
+    const early = signer(s3, fixture, await createAccessKey(cluster.client, 'admin'))
     const restart = async (settings: object) => {
       await cluster.brokers.get(1)!.close()
       await cluster.start(1, settings)
@@ -82,24 +82,24 @@ test('without keys only this machine is served, and a key that needed no login e
 
 test('a key has the rights of its user, is no login, and ends with its user', () =>
   playS3(
-    async (s3, scene) => {
-      const { cluster } = scene
-      const [annClient, bobClient] = [logIn(scene, 'ann'), logIn(scene, 'bob')]
+    async (s3, fixture) => {
+      const { cluster } = fixture
+      const [annClient, bobClient] = [logIn(fixture, 'ann'), logIn(fixture, 'bob')]
       const [annKey, bobKey] = [
         await createAccessKey(annClient),
         await createAccessKey(cluster.client, 'bob'),
       ]
-      await scene.createTopic('events')
-      const [ann, bob] = [signer(s3, scene, annKey), signer(s3, scene, bobKey)]
-      const fixed = signer(s3, scene, { accessKeyId: 'admin', secretAccessKey: 'fixed' })
+      await fixture.createTopic('events')
+      const [ann, bob] = [signer(s3, fixture, annKey), signer(s3, fixture, bobKey)]
+      const fixed = signer(s3, fixture, { accessKeyId: 'admin', secretAccessKey: 'fixed' })
       expect([await ann('PUT /photos'), await fixed('PUT /photos')]).toEqual(['AccessDenied', 200])
       expect([await bob('PUT /photos/a'), await ann('PUT /photos/a')]).toEqual(['AccessDenied', 200])
       expect([await ann('GET /photos/a'), await bob('GET /photos/a')]).toEqual(['AccessDenied', 200])
 
       const refusalOf = (work: Promise<unknown>) => work.catch(thrown => thrown.error ?? thrown)
       const token = await createToken(annClient, { owner: undefined, renewers: [], maxLifetimeMs: undefined })
-      const byToken = logIn(scene, token.tokenId, token.hmac.toString('base64'), true)
-      const byKey = logIn(scene, annKey.accessKeyId, annKey.secretAccessKey, true)
+      const byToken = logIn(fixture, token.tokenId, token.hmac.toString('base64'), true)
+      const byKey = logIn(fixture, annKey.accessKeyId, annKey.secretAccessKey, true)
       expect(await refusalOf(createAccessKey(annClient, 'bob'))).toBe('CLUSTER_AUTHORIZATION_FAILED')
       expect(await refusalOf(deleteAccessKey(annClient, bobKey.accessKeyId))).toBe(
         'DELEGATION_TOKEN_NOT_FOUND',
@@ -111,9 +111,9 @@ test('a key has the rights of its user, is no login, and ends with its user', ()
 
       // WRITE on the topic and ALTER_CONFIGS on the bucket are enough, and nobody else can fence the relay.
       const endOfEvents = async () =>
-        (await requireOffsets(cluster.client, [{ topic: 'events', partition: 0 }], Place.END))[0]
+        (await requireOffsets(cluster.client, [{ topic: 'events', partition: 0 }], OffsetSpec.END))[0]
       expect(await ann('PUT /photos?notification', NOTIFICATION)).toBe('AccessDenied')
-      await scene.grant({ ann: ['WRITE TOPIC events'] })
+      await fixture.grant({ ann: ['WRITE TOPIC events'] })
       expect(await ann('PUT /photos?notification', NOTIFICATION)).toBe(200)
       await ann('PUT /photos/b')
       await cluster.pause(2_000)

@@ -11,7 +11,7 @@ import {
   TIMESTAMP,
 } from '../../../../../test/support/fixtures/s3-examples.ts'
 import { fingerprint } from '../../../../security/hashes.ts'
-import { authenticate } from './authenticate.ts'
+import { authenticateS3 } from './authenticate.ts'
 import { signV4, stringToSignOf } from './signing.ts'
 
 type Headers = Record<string, string>
@@ -43,7 +43,7 @@ const MINUTE_MS = 60_000
 function check(line: string, headers: Headers, nowMs = NOW_MS, keys = KEYS, hostBucket?: string) {
   const [method = '', rawPath = '', rawQuery] = line.split(/[ ?]/)
   const query = new Map(new URLSearchParams(rawQuery))
-  return authenticate(
+  return authenticateS3(
     { method, rawPath, query, headers: new Map(Object.entries(headers)), hostBucket },
     keys,
     nowMs,

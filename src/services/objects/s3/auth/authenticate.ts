@@ -10,13 +10,13 @@
 import { isHeaderName } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { KeyLookup } from './access-keys.ts'
-import { type SignedRequest, textsV2, textsV4, utf8BytesOf } from './canonical.ts'
+import { canonicalRequestsV4, type SignedRequest, stringsToSignV2, utf8BytesOf } from './canonical.ts'
 import {
-  ANONYMOUS,
   chunkVerifier,
   credentialOf,
   isSameSignature,
   requireKey,
+  S3_ANONYMOUS,
   signV2,
   signV4,
   stringToSignOf,
@@ -24,7 +24,7 @@ import {
   type VerifyChunk,
 } from './signing.ts'
 
-export interface Signed {
+export interface VerifiedSignature {
   readonly user: string
   /** The headers, with those that a presigned URL has in its query. */
   readonly headers: ReadonlyMap<string, string>
@@ -44,7 +44,11 @@ const SIGNATURE_PARAMETER =
 const HEADER_PARAMETER = /^(?:x-amz-.*|content-type|content-md5)$/is
 
 /** Returns undefined for a request without a signature. Throws an error of S3 for a wrong one. */
-export function authenticate(request: SignedRequest, keys: KeyLookup, nowMs: number): Signed | undefined {
+export function authenticateS3(
+  request: SignedRequest,
+  keys: KeyLookup,
+  nowMs: number,
+): VerifiedSignature | undefined {
   const { headers, query } = request
   const authorization = headers.get('authorization')
   const isPresignedV4 = query.has('X-Amz-Algorithm') || query.has('X-Amz-Credential')
@@ -63,7 +67,12 @@ export function authenticate(request: SignedRequest, keys: KeyLookup, nowMs: num
   return checkV2(request, keys, accessKeyId!, signature, headers.has('x-amz-date') ? '' : date)
 }
 
-function checkHeaderV4(request: SignedRequest, keys: KeyLookup, nowMs: number, date: string): Signed {
+function checkHeaderV4(
+  request: SignedRequest,
+  keys: KeyLookup,
+  nowMs: number,
+  date: string,
+): VerifiedSignature {
   const [, credential = '', names = '', signature = ''] =
     AUTHORIZATION_V4.exec(request.headers.get('authorization')!) ?? []
   const timeMs = TIMESTAMP.test(date) ? timeOf(date) : Date.parse(date)
@@ -75,7 +84,7 @@ function checkHeaderV4(request: SignedRequest, keys: KeyLookup, nowMs: number, d
   return checkV4(request, request, keys, claim, 'AuthorizationHeaderMalformed')
 }
 
-function checkQueryV4(request: SignedRequest, keys: KeyLookup, nowMs: number): Signed {
+function checkQueryV4(request: SignedRequest, keys: KeyLookup, nowMs: number): VerifiedSignature {
   const part = (name: string) => request.query.get(`X-Amz-${name}`) ?? ''
   const malformed = 'AuthorizationQueryParametersError'
   const timeMs = timeOf(part('Date'))
@@ -100,19 +109,19 @@ function checkV4(
   keys: KeyLookup,
   claim: { credential: string; names: string[]; signature: string; timeMs: number; payloadHash: string },
   malformed: 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError',
-): Signed {
+): VerifiedSignature {
   const { headers, query } = meant
   const { names, signature } = claim
   const timestamp = new Date(claim.timeMs).toISOString().replace(/[-:]|\.\d+/g, '')
   const credential = credentialOf(claim.credential, timestamp)
   // A name that is repeated would make the signed text far longer than the request.
   if (!credential || !names.includes('host') || new Set(names).size < names.length) throw s3Error(malformed)
-  if (keys.isOpen) return { user: ANONYMOUS, headers, query }
+  if (keys.isOpen) return { user: S3_ANONYMOUS, headers, query }
   const { accessKeyId, scope } = credential
   const { user, secret } = requireKey(keys, accessKeyId, headers.get('x-amz-security-token'))
   requireSignedHeaders(sent, names)
   let details: Record<string, string> | undefined
-  for (const text of textsV4(sent, names, claim.payloadHash)) {
+  for (const text of canonicalRequestsV4(sent, names, claim.payloadHash)) {
     const stringToSign = stringToSignOf(timestamp, scope, text)
     if (isSameSignature(signV4(secret, scope, stringToSign), signature))
       return { user, headers, query, verifyChunk: chunkVerifier(secret, scope, timestamp, signature) }
@@ -121,7 +130,7 @@ function checkV4(
   throw s3Error('SignatureDoesNotMatch', undefined, details)
 }
 
-function checkQueryV2(request: SignedRequest, keys: KeyLookup, nowMs: number): Signed {
+function checkQueryV2(request: SignedRequest, keys: KeyLookup, nowMs: number): VerifiedSignature {
   const { query } = request
   const [expires = '', signature] = [query.get('Expires'), query.get('Signature')]
   if (!signature || !/^\d+$/.test(expires))
@@ -142,11 +151,11 @@ function checkV2(
   id: string,
   signature: string,
   time: string,
-): Signed {
+): VerifiedSignature {
   const { headers, query } = request
-  if (keys.isOpen) return { user: ANONYMOUS, headers, query }
+  if (keys.isOpen) return { user: S3_ANONYMOUS, headers, query }
   const { user, secret } = requireKey(keys, id, headers.get('x-amz-security-token'))
-  for (const text of textsV2(request, time))
+  for (const text of stringsToSignV2(request, time))
     if (isSameSignature(signV2(secret, text), signature)) return { user, headers, query }
   throw s3Error('SignatureDoesNotMatch', undefined, { AWSAccessKeyId: id })
 }
@@ -186,7 +195,7 @@ function headerOf(name: string, text: string): [name: string, value: string] {
 }
 
 /** Drops the CRC32 of an empty body, which the SDK for JavaScript puts into each URL for an upload. */
-function withoutEmptyChecksum(signed: Signed): Signed {
+function withoutEmptyChecksum(signed: VerifiedSignature): VerifiedSignature {
   if (signed.headers.get('x-amz-checksum-crc32') !== 'AAAAAA==') return signed
   const headers = new Map(signed.headers)
   headers.delete('x-amz-checksum-crc32')

@@ -22,7 +22,7 @@ const V2_PARAMETERS = new Set(
 )
 
 /** Yields the canonical requests of version 4. `names` are those of the signed headers. */
-export function* textsV4(request: SignedRequest, names: readonly string[], payloadHash: string) {
+export function* canonicalRequestsV4(request: SignedRequest, names: readonly string[], payloadHash: string) {
   const { method, rawPath, query, headers } = request
   const parameters = [...query]
     .filter(([name]) => name !== 'X-Amz-Signature')
@@ -38,7 +38,10 @@ export function* textsV4(request: SignedRequest, names: readonly string[], paylo
 }
 
 /** Yields the strings to sign of version 2. `time` is the date, or the expiry of a presigned URL. */
-export function* textsV2({ method, rawPath, query, headers, hostBucket }: SignedRequest, time: string) {
+export function* stringsToSignV2(
+  { method, rawPath, query, headers, hostBucket }: SignedRequest,
+  time: string,
+) {
   const own = [...headers].filter(([name]) => name.startsWith('x-amz-')).sort(byName)
   const lines = [
     headers.get('content-md5'),

@@ -8,7 +8,7 @@
 import * as v from 'valibot'
 import { s3Error } from '../../state/errors.ts'
 import type { KeyLookup } from './access-keys.ts'
-import { ANONYMOUS, credentialOf, isSameSignature, requireKey, signV2, signV4, V4 } from './signing.ts'
+import { credentialOf, isSameSignature, requireKey, S3_ANONYMOUS, signV2, signV4, V4 } from './signing.ts'
 
 type Fields = ReadonlyMap<string, string>
 
@@ -44,7 +44,7 @@ export function authenticateForm(fields: Fields, keys: KeyLookup): string | unde
     const names = 'policy, x-amz-algorithm, x-amz-credential, x-amz-date and x-amz-signature'
     throw s3Error('InvalidArgument', `A signed form needs valid values for ${names}.`)
   }
-  if (keys.isOpen) return ANONYMOUS
+  if (keys.isOpen) return S3_ANONYMOUS
   const accessKeyId = isV2 ? field('awsaccesskeyid') : credential!.accessKeyId
   const { user, secret } = requireKey(keys, accessKeyId, field('x-amz-security-token'))
   const expected = isV2 ? signV2(secret, Buffer.from(policy)) : signV4(secret, credential!.scope, policy)

@@ -3,20 +3,20 @@
  * topic. Without an authorizer that is everything, so the caller must not ask for an unsigned request, unless
  * the port is open.
  */
-import { Operation } from '../../../../security/acl.ts'
+import { AclOperation } from '../../../../security/acl.ts'
 import type { Principal } from '../../../../security/authorizer.ts'
 import { onCluster } from '../../../api/rights.ts'
-import type { Right, S3Context } from '../operation.ts'
+import type { BucketRight, S3Context } from '../operation.ts'
 
 /** Logs a refusal, unless `isQuiet` is set: what a list hides from its reader is no refusal. */
 export function allows(
   host: S3Context['host'],
   principal: Principal,
-  right: Right,
+  right: BucketRight,
   bucketName: string,
   isQuiet = false,
 ): boolean {
   // As for topics, the right to create on the cluster covers all names.
-  if (right === 'CREATE' && host.allows(principal, onCluster(Operation.CREATE))) return true
-  return host.authorizeBlobLog(principal, Operation[right], `__bucket.${bucketName}`, isQuiet)
+  if (right === 'CREATE' && host.allows(principal, onCluster(AclOperation.CREATE))) return true
+  return host.authorizeBlobLog(principal, AclOperation[right], `__bucket.${bucketName}`, isQuiet)
 }

@@ -9,10 +9,10 @@ import { s3Error } from '../../state/errors.ts'
 import type { KeyLookup } from './access-keys.ts'
 
 export const V4 = 'AWS4-HMAC-SHA256'
-export const ANONYMOUS = 'ANONYMOUS'
+export const S3_ANONYMOUS = 'ANONYMOUS'
 
 /** The key of a signature of version 4. `scope` is `DAY/REGION/s3/aws4_request`. */
-export interface Credential {
+export interface SigV4Credential {
   readonly accessKeyId: string
   readonly scope: string
 }
@@ -27,7 +27,7 @@ const EMPTY_SHA256 = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b78
 const signingKeys = new LRUCache<string, Buffer>({ max: 1_000 })
 
 /** Returns undefined unless the text is a credential for S3 on the day of `timestamp`, in any region. */
-export function credentialOf(text: string, timestamp: string): Credential | undefined {
+export function credentialOf(text: string, timestamp: string): SigV4Credential | undefined {
   const [, accessKeyId, scope, day] = CREDENTIAL.exec(text) ?? []
   return day === timestamp.slice(0, 8) ? { accessKeyId: accessKeyId!, scope: scope! } : undefined
 }

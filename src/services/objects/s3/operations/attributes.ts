@@ -6,8 +6,8 @@
 import { isHeaderName } from '../../../../base/http/http.ts'
 import type { ReadConditions, WriteConditions } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { Attributes, Checksum, Tags } from '../../state/model.ts'
-import type { Found } from '../../state/objects.ts'
+import type { ObjectAttributes, ObjectChecksum, S3Tags } from '../../state/model.ts'
+import type { FoundObject } from '../../state/objects.ts'
 import { CHECKSUMS } from '../payload/checksums.ts'
 import type { XmlFields, XmlNode } from '../xml.ts'
 
@@ -27,7 +27,7 @@ const HEADERS_BYTES_MAX = 8 << 10
 const TAGS_MAX = 10
 
 /** `headers` may also be the fields of a form, by their names in lower case. */
-export function attributesOf(headers: Headers): Attributes {
+export function objectAttributesOf(headers: Headers): ObjectAttributes {
   const stored: Record<string, string> = {}
   let [metadataBytes, bytes] = [0, 0]
   for (const [name, sent] of headers) {
@@ -63,16 +63,16 @@ export function headerValueOf(text: string): string {
 }
 
 /** Returns the `Tag` elements of an element. */
-export function tagsIn(parent: XmlNode, countMax?: number): Tags {
+export function tagsIn(parent: XmlNode, countMax?: number): S3Tags {
   const tags = parent.all('Tag').map(tag => [tag.require('Key').text, tag.require('Value').text] as const)
   return requireTags(tags, countMax)
 }
 
-export function tagFields(tags: Tags = []): XmlFields {
+export function tagFields(tags: S3Tags = []): XmlFields {
   return { Tag: tags.map(([Key, Value]) => ({ Key, Value })) }
 }
 
-function requireTags(tags: Tags, countMax = TAGS_MAX): Tags {
+function requireTags(tags: S3Tags, countMax = TAGS_MAX): S3Tags {
   if (tags.length > countMax) throw s3Error('InvalidTag', `There may be at most ${countMax} tags.`)
   if (tags.some(([key, value]) => key === '' || key.length > 128 || value.length > 256))
     throw s3Error('InvalidTag', 'A tag needs a key of 1 to 128 characters, and a value of at most 256.')
@@ -100,18 +100,18 @@ export function readConditionsOf(headers: Headers, prefix = ''): ReadConditions 
 }
 
 /** Returns the headers that name a version, and say when it expires. */
-export function versionHeaders({ versionId, expiry }: Partial<Found>): Record<string, string> {
+export function versionHeaders({ versionId, expiry }: Partial<FoundObject>): Record<string, string> {
   const headers: Record<string, string> = versionId ? { 'x-amz-version-id': versionId } : {}
   if (!expiry) return headers
   const [date, id] = [new Date(expiry.atMs).toUTCString(), encodeURIComponent(expiry.ruleId)]
   return { ...headers, 'x-amz-expiration': `expiry-date="${date}", rule-id="${id}"` }
 }
 
-export function checksumHeaders(checksum: Checksum | undefined): Record<string, string> {
+export function checksumHeaders(checksum: ObjectChecksum | undefined): Record<string, string> {
   if (!checksum) return {}
   return { [CHECKSUMS[checksum.algorithm].header]: checksum.value, 'x-amz-checksum-type': checksum.type }
 }
 
-export function checksumFields(checksum: Checksum | undefined): XmlFields {
+export function checksumFields(checksum: ObjectChecksum | undefined): XmlFields {
   return checksum ? { [CHECKSUMS[checksum.algorithm].element]: checksum.value } : {}
 }

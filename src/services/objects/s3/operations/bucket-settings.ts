@@ -3,13 +3,13 @@
  * that we lack, and get the answer that Amazon has for a bucket without them. Setting those is refused.
  */
 import type { HttpResponse } from '../../../../base/http/http.ts'
-import type { Configuration, ConfigurationChange } from '../../state/configuration.ts'
-import { type ErrorCode, s3Error } from '../../state/errors.ts'
+import type { BucketConfiguration, ConfigurationChange } from '../../state/configuration.ts'
+import { type S3ErrorCode, s3Error } from '../../state/errors.ts'
 import { corsFields, readCors } from '../cors.ts'
 import { readLifecycle, ruleFields } from '../lifecycle.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { readPolicy } from '../policy.ts'
-import { malformed, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
+import { malformedXml, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
 import { tagFields, tagsIn } from './attributes.ts'
 import { OWNER, requireOpenBucket } from './buckets.ts'
 
@@ -20,7 +20,7 @@ const ACL = {
   AccessControlList: { Grant: { [USER_GRANTEE]: OWNER, Permission: 'FULL_CONTROL' } },
 }
 
-export const bucketSettingOperations: readonly Operation[] = [
+export const bucketSettingOperations: readonly S3Operation[] = [
   getter('GetBucketTagging', 'tagging', async call =>
     xmlResponse('Tagging', { TagSet: tagFields(await requireSetting(call, 'tags', 'NoSuchTagSet')) }),
   ),
@@ -92,7 +92,7 @@ export const bucketSettingOperations: readonly Operation[] = [
   absent('GetPublicAccessBlock', 'publicAccessBlock', 'NoSuchPublicAccessBlockConfiguration'),
 ]
 
-function getter(name: string, subresource: string, handle: Operation['handle']): Operation {
+function getter(name: string, subresource: string, handle: S3Operation['handle']): S3Operation {
   return {
     name,
     method: 'GET',
@@ -108,7 +108,7 @@ function setter(
   subresource: string,
   status: number,
   read: (call: S3Call) => Promise<ConfigurationChange>,
-): Operation {
+): S3Operation {
   const handle = async (call: S3Call) => {
     const [bucket, change] = [await call.bucket(), await read(call)]
     await bucket.write('configure', change)
@@ -119,15 +119,15 @@ function setter(
   return { ...getter(name, subresource, handle), method: 'PUT', right: 'ALTER_CONFIGS' }
 }
 
-function deleter(name: string, subresource: string, kind: ConfigurationChange['kind']): Operation {
+function deleter(name: string, subresource: string, kind: ConfigurationChange['kind']): S3Operation {
   return { ...setter(name, subresource, 204, async () => ({ kind, value: undefined })), method: 'DELETE' }
 }
 
-function fixed(name: string, subresource: string, root: string, fields: XmlFields): Operation {
+function fixed(name: string, subresource: string, root: string, fields: XmlFields): S3Operation {
   return getter(name, subresource, call => requireOpenBucket(call).then(() => xmlResponse(root, fields)))
 }
 
-function absent(name: string, subresource: string, code: ErrorCode): Operation {
+function absent(name: string, subresource: string, code: S3ErrorCode): S3Operation {
   return getter(name, subresource, async call => {
     await requireOpenBucket(call)
     throw s3Error(code, undefined, { BucketName: call.bucketName })
@@ -138,16 +138,19 @@ function objectAcl(
   name: string,
   method: 'GET' | 'PUT',
   right: 'READ' | 'WRITE',
-  handle: Operation['handle'],
-): Operation {
+  handle: S3Operation['handle'],
+): S3Operation {
   return { name, method, target: 'object', subresources: ['acl'], parameters: ['versionId'], right, handle }
 }
 
-async function settingOf<K extends keyof Configuration>(call: S3Call, kind: K): Promise<Configuration[K]> {
+async function settingOf<K extends keyof BucketConfiguration>(
+  call: S3Call,
+  kind: K,
+): Promise<BucketConfiguration[K]> {
   return (await (await call.bucket()).read('configuration', { kinds: [kind] }))[kind]
 }
 
-async function requireSetting<K extends keyof Configuration>(call: S3Call, kind: K, code: ErrorCode) {
+async function requireSetting<K extends keyof BucketConfiguration>(call: S3Call, kind: K, code: S3ErrorCode) {
   const value = await settingOf(call, kind)
   if (value === undefined) throw s3Error(code, undefined, { BucketName: call.bucketName })
   return value
@@ -158,7 +161,7 @@ async function readVersioning(call: S3Call): Promise<ConfigurationChange> {
   if ((root.find('MfaDelete')?.text ?? 'Disabled') !== 'Disabled')
     throw s3Error('NotImplemented', 'Loggerhead does not implement MfaDelete.')
   const value = root.require('Status').text
-  if (value !== 'Enabled' && value !== 'Suspended') throw malformed('Status must be Enabled or Suspended.')
+  if (value !== 'Enabled' && value !== 'Suspended') throw malformedXml('Status must be Enabled or Suspended.')
   return { kind: 'versioning', value }
 }
 

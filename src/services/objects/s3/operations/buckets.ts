@@ -4,7 +4,7 @@ import { isS3Error, s3Error } from '../../state/errors.ts'
 import { createBucket, deleteBucket, requireBucketName } from '../../store/buckets.ts'
 import { awaitEvents } from '../../store/relay.ts'
 import { allows } from '../auth/rights.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { integerOf } from '../request.ts'
 import { parseDocument, xmlResponse } from '../xml.ts'
 
@@ -16,7 +16,7 @@ const PARALLEL_READS = 50
 /** The owner of all buckets and objects. Access rules decide, so no user owns anything. */
 export const OWNER = { ID: 'loggerhead', DisplayName: 'loggerhead' }
 
-export const bucketOperations: readonly Operation[] = [
+export const bucketOperations: readonly S3Operation[] = [
   {
     name: 'ListBuckets',
     method: 'GET',

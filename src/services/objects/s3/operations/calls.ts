@@ -1,20 +1,23 @@
 /** The steps that the operations on objects and on parts share. */
-import type { Owner } from '../../../../base/owner-quota.ts'
+import type { QuotaOwner } from '../../../../base/owner-quota.ts'
 import type { NewBlob } from '../../state/blobs.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { Bucket, BucketReader } from '../../state/machine.ts'
-import type { Address } from '../../state/versions.ts'
-import type { Payload, S3Call } from '../operation.ts'
+import type { BucketLog, BucketLogReader } from '../../state/machine.ts'
+import type { ObjectAddress } from '../../state/versions.ts'
+import type { S3Call, S3Payload } from '../operation.ts'
 
 /** Maximum size of an object or a part that comes in one request. */
 const BLOB_BYTES_MAX = 5 * 2 ** 30
 
-export function addressOf({ key, query }: Pick<S3Call, 'key' | 'query'>): Address {
+export function objectAddressOf({ key, query }: Pick<S3Call, 'key' | 'query'>): ObjectAddress {
   return { key, versionId: query.get('versionId') }
 }
 
 /** Runs some reads on one view of a bucket. */
-export async function withReader<Result>(bucket: Bucket, work: (reader: BucketReader) => Promise<Result>) {
+export async function withReader<Result>(
+  bucket: BucketLog,
+  work: (reader: BucketLogReader) => Promise<Result>,
+) {
   const reader = await bucket.open()
   try {
     return await work(reader)
@@ -26,8 +29,8 @@ export async function withReader<Result>(bucket: Bucket, work: (reader: BucketRe
 /** Stores a payload in the bucket of a call. `finish` must write the command that takes it into use. */
 export async function storePayload<Result>(
   call: S3Call,
-  payload: Payload,
-  finish: (bucket: Bucket, blob: NewBlob) => Promise<Result>,
+  payload: S3Payload,
+  finish: (bucket: BucketLog, blob: NewBlob) => Promise<Result>,
 ): Promise<Result> {
   requireSize(payload.size ?? 0)
   async function* limited() {
@@ -55,6 +58,6 @@ export function requireSize(bytes: number): void {
 /**
  * Returns whose share an upload or a download takes. Where keys are needed, the public counts as one user.
  */
-export function transferOwnerOf({ host, principal }: S3Call): Owner {
+export function transferOwnerOf({ host, principal }: S3Call): QuotaOwner {
   return host.accessKeys.areNeeded() ? principal.user : undefined
 }

@@ -4,21 +4,21 @@
  */
 import { waitAtMost } from '../../../../base/clock.ts'
 import type { HttpResponse, WritePart } from '../../../../base/http/http.ts'
-import { failed, isModified } from '../../state/conditions.ts'
+import { isModified, preconditionFailed } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { BucketReader } from '../../state/machine.ts'
-import type { Attributes, ChecksumAlgorithm, Content } from '../../state/model.ts'
-import type { Found } from '../../state/objects.ts'
+import type { BucketLogReader } from '../../state/machine.ts'
+import type { ChecksumAlgorithm, ObjectAttributes, ObjectContent } from '../../state/model.ts'
+import type { FoundObject } from '../../state/objects.ts'
 import { readContent } from '../../store/blob-reader.ts'
 import { requireBucket } from '../../store/buckets.ts'
-import { errorResponse, refusalFor } from '../error-response.ts'
-import type { Operation, Payload, S3Call } from '../operation.ts'
+import { errorResponse, toS3Error } from '../error-response.ts'
+import type { S3Call, S3Operation, S3Payload } from '../operation.ts'
 import { algorithmOf, digesting } from '../payload/checksums.ts'
-import { decode, requireKey } from '../request.ts'
+import { decodeUrlPart, requireObjectKey } from '../request.ts'
 import { xmlResponse } from '../xml.ts'
 import {
-  attributesOf,
   checksumFields,
+  objectAttributesOf,
   readConditionsOf,
   versionHeaders,
   writeConditionsOf,
@@ -31,7 +31,7 @@ const SILENCE_MS = 20_000
 
 const ofCopy = { method: 'PUT', target: 'object', header: 'x-amz-copy-source', right: 'WRITE' } as const
 
-export const copyOperations: readonly Operation[] = [
+export const copyOperations: readonly S3Operation[] = [
   { name: 'CopyObject', ...ofCopy, handle: call => keepingAlive(call, copyObject(call)) },
   {
     name: 'UploadPartCopy',
@@ -48,21 +48,21 @@ type Source = Awaited<ReturnType<typeof sourceOf>>
 async function sourceOf(call: S3Call) {
   const [, path, query] = /^\/?([^?]*)(?:\?versionId=(.+))?$/.exec(call.headers.get(ofCopy.header)!) ?? []
   // Some clients escape the slashes too.
-  const [, bucketName, key] = /^\/?([^/]+)\/(.+)$/s.exec(decode(path ?? '')) ?? []
+  const [, bucketName, key] = /^\/?([^/]+)\/(.+)$/s.exec(decodeUrlPart(path ?? '')) ?? []
   if (!bucketName || !key)
     throw s3Error('InvalidArgument', 'x-amz-copy-source must be BUCKET/KEY, with escapes.')
   // A public prefix shows only current versions.
   await call.authorize('READ', bucketName, query === undefined ? key : undefined)
   const conditions = readConditionsOf(call.headers, 'x-amz-copy-source-')
-  return { bucketName, key: requireKey(key), versionId: query, conditions }
+  return { bucketName, key: requireObjectKey(key), versionId: query, conditions }
 }
 
 async function copyObject(call: S3Call): Promise<HttpResponse> {
   const { key, headers, cause } = call
   if (headers.has('x-amz-copy-source-range'))
     throw s3Error('InvalidArgument', 'Only UploadPartCopy takes a range.')
-  const [source, bucket, given] = [await sourceOf(call), await call.bucket(), attributesOf(headers)]
-  const replaced: Partial<Attributes> = {
+  const [source, bucket, given] = [await sourceOf(call), await call.bucket(), objectAttributesOf(headers)]
+  const replaced: Partial<ObjectAttributes> = {
     ...(replaces(call, 'x-amz-metadata-directive') && { headers: given.headers }),
     ...(replaces(call, 'x-amz-tagging-directive') && { tags: given.tags ?? [] }),
   }
@@ -98,7 +98,7 @@ function replaces({ headers }: S3Call, name: string): boolean {
   throw s3Error('InvalidArgument', `${name} must be COPY or REPLACE.`, { ArgumentName: name })
 }
 
-function copied(copy: Found, sourceVersionId: string | undefined): HttpResponse {
+function copied(copy: FoundObject, sourceVersionId: string | undefined): HttpResponse {
   const { content, modifiedMs } = copy.version
   const fields = { ...fieldsOf(content, modifiedMs), ChecksumType: content.checksum?.type }
   return xmlResponse('CopyObjectResult', fields, {
@@ -131,22 +131,22 @@ function rangeOf(header: string | undefined, size: number): [start: number, end:
 async function withSource(
   { buckets }: S3Call,
   { bucketName, key, versionId, conditions }: Source,
-  work: (reader: BucketReader, found: Found) => Promise<HttpResponse>,
+  work: (reader: BucketLogReader, found: FoundObject) => Promise<HttpResponse>,
 ): Promise<HttpResponse> {
   return withReader(await requireBucket(buckets, bucketName), async reader => {
     const found = await reader.read('headObject', { key, versionId })
-    if (!isModified(found.version, conditions)) throw failed('x-amz-copy-source-If-None-Match')
+    if (!isModified(found.version, conditions)) throw preconditionFailed('x-amz-copy-source-If-None-Match')
     return work(reader, found)
   })
 }
 
 function payloadOf(
   { signal, host }: S3Call,
-  reader: BucketReader,
-  content: Content,
+  reader: BucketLogReader,
+  content: ObjectContent,
   algorithm: ChecksumAlgorithm | undefined,
   [start, end] = [0, content.size] as [number, number],
-): Payload {
+): S3Payload {
   requireSize(end - start)
   async function* whileWanted() {
     for await (const part of readContent(reader, content, start, end)) {
@@ -157,7 +157,7 @@ function payloadOf(
   return digesting(whileWanted(), algorithm, host.turnBudget)
 }
 
-function fieldsOf({ etag, checksum }: Content, modifiedMs: number) {
+function fieldsOf({ etag, checksum }: ObjectContent, modifiedMs: number) {
   return { LastModified: new Date(modifiedMs), ETag: `"${etag}"`, ...checksumFields(checksum) }
 }
 
@@ -169,7 +169,7 @@ function sourceHeaders(versionId: string | undefined): Record<string, string> {
 async function keepingAlive({ host, cause }: S3Call, copying: Promise<HttpResponse>): Promise<HttpResponse> {
   const wait = () => waitAtMost(host.clock, SILENCE_MS, copying, 'copy-keep-alive')
   const body = async (write: WritePart) => {
-    const refuse = (error: unknown) => errorResponse(refusalFor(error, host.logger), cause.requestId ?? '')
+    const refuse = (error: unknown) => errorResponse(toS3Error(error, host.logger), cause.requestId ?? '')
     // Nothing may come before the declaration, which is the first line of every document.
     const declaration = (xmlResponse('Error', '').body as string).split('\n')[0]!
     let response: HttpResponse | undefined

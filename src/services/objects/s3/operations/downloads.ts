@@ -8,10 +8,10 @@
 import type { HttpResponse } from '../../../../base/http/http.ts'
 import { isModified } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { BucketReader } from '../../state/machine.ts'
-import { CHUNK_BYTES, type Checksum, type Content } from '../../state/model.ts'
+import type { BucketLogReader } from '../../state/machine.ts'
+import { CHUNK_BYTES, type ObjectChecksum, type ObjectContent } from '../../state/model.ts'
 import { readContent, readExtents } from '../../store/blob-reader.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { integerOf } from '../request.ts'
 import { xmlResponse } from '../xml.ts'
 import {
@@ -22,7 +22,7 @@ import {
   STANDARD_HEADERS,
   versionHeaders,
 } from './attributes.ts'
-import { addressOf, transferOwnerOf, withReader } from './calls.ts'
+import { objectAddressOf, transferOwnerOf, withReader } from './calls.ts'
 import { partNumberOf, partPageOf } from './multipart.ts'
 
 /** With more downloads, none reads ahead. Each then holds one chunk, and waits for no client but its own. */
@@ -33,7 +33,7 @@ const OBJECT_ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'O
 
 const parameters = ['versionId', 'partNumber', ...STANDARD_HEADERS.map(name => `response-${name}`)]
 
-export const downloadOperations: readonly Operation[] = [
+export const downloadOperations: readonly S3Operation[] = [
   { name: 'GetObject', method: 'GET', target: 'object', parameters, right: 'READ', handle: download },
   {
     name: 'HeadObject',
@@ -59,7 +59,7 @@ interface Slice {
   readonly start: number
   readonly end: number
   /** The checksum of exactly these bytes, because SDKs compare them. */
-  readonly checksum?: Checksum | undefined
+  readonly checksum?: ObjectChecksum | undefined
 }
 
 async function download(call: S3Call): Promise<HttpResponse> {
@@ -104,9 +104,9 @@ async function download(call: S3Call): Promise<HttpResponse> {
 }
 
 /** Returns a response without its body, and the bytes that belong into that. */
-async function headOf(call: S3Call, reader: BucketReader) {
+async function headOf(call: S3Call, reader: BucketLogReader) {
   const overrides = overridesOf(call)
-  const found = await reader.read('headObject', addressOf(call))
+  const found = await reader.read('headObject', objectAddressOf(call))
   const { content, modifiedMs, tags, headers: stored } = found.version
   const validators = { etag: `"${content.etag}"`, 'last-modified': new Date(modifiedMs).toUTCString() }
   const headers: Record<string, string> = { ...validators, ...versionHeaders(found) }
@@ -157,7 +157,7 @@ function rangeOf(header: string, size: number): Slice | undefined {
 }
 
 /** The parts of an object count from 1 without gaps, whatever numbers they had in their upload. */
-async function partOf(reader: BucketReader, content: Content, number: number): Promise<Slice> {
+async function partOf(reader: BucketLogReader, content: ObjectContent, number: number): Promise<Slice> {
   const extent = [...(await readExtents(reader, content))][number - 1]
   if (!extent) throw s3Error('InvalidPartNumber', undefined, { PartNumberRequested: `${number}` })
   const slice = { start: extent.start, end: extent.start + extent.size, checksum: content.checksum }
@@ -168,14 +168,14 @@ async function partOf(reader: BucketReader, content: Content, number: number): P
   return { ...slice, checksum: part!.checksum && { ...part!.checksum, type: content.checksum.type } }
 }
 
-async function describeObject(call: S3Call, reader: BucketReader): Promise<HttpResponse> {
+async function describeObject(call: S3Call, reader: BucketLogReader): Promise<HttpResponse> {
   const names = (call.headers.get('x-amz-object-attributes') ?? '').split(',').map(name => name.trim())
   if (!names.every(name => OBJECT_ATTRIBUTES.includes(name)))
     throw s3Error(
       'InvalidArgument',
       `x-amz-object-attributes must name some of ${OBJECT_ATTRIBUTES.join(', ')}.`,
     )
-  const { version, versionId } = await reader.read('headObject', addressOf(call))
+  const { version, versionId } = await reader.read('headObject', objectAddressOf(call))
   const { etag, size, checksum, partCount } = version.content
   const headers = {
     'last-modified': new Date(version.modifiedMs).toUTCString(),
@@ -198,7 +198,7 @@ async function describeObject(call: S3Call, reader: BucketReader): Promise<HttpR
   return xmlResponse('GetObjectAttributesResponse', Object.fromEntries(chosen), headers)
 }
 
-async function partsOf({ headers }: S3Call, reader: BucketReader, content: Content) {
+async function partsOf({ headers }: S3Call, reader: BucketLogReader, content: ObjectContent) {
   const after = integerOf(headers, 'x-amz-part-number-marker') ?? 0
   const max = partPageOf(headers, 'x-amz-max-parts')
   const page = [...(await readExtents(reader, content))].slice(after, after + max)

@@ -1,9 +1,9 @@
 /** Lists the objects, versions and uploads of a bucket. Each page shows the bucket at one moment. */
 import type { HttpResponse } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { Page } from '../../state/listing.ts'
-import { type Version, versionIdOf } from '../../state/model.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { ListingPage } from '../../state/listing.ts'
+import { type VersionEntry, versionIdOf } from '../../state/model.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { integerOf } from '../request.ts'
 import { xmlResponse } from '../xml.ts'
 import { OWNER } from './buckets.ts'
@@ -12,7 +12,7 @@ const PAGE_MAX = 1_000
 /** The first character of a continuation token. The rest is the name after which the next page begins. */
 const TOKEN_FORMAT = '1'
 
-export const listingOperations: readonly Operation[] = [
+export const listingOperations: readonly S3Operation[] = [
   listing('ListObjects', [], ['max-keys', 'marker'], listObjects),
   listing(
     'ListObjectsV2',
@@ -33,8 +33,8 @@ function listing(
   name: string,
   subresources: string[],
   own: string[],
-  handle: Operation['handle'],
-): Operation {
+  handle: S3Operation['handle'],
+): S3Operation {
   const parameters = ['prefix', 'delimiter', 'encoding-type', ...own]
   return { name, method: 'GET', target: 'bucket', subresources, parameters, right: 'DESCRIBE', handle }
 }
@@ -48,7 +48,7 @@ function commonOf({ query }: S3Call, maxName = 'max-keys') {
     encoding && name ? encodeURIComponent(name).replaceAll('%2F', '/') : name
   const [prefix = '', delimiter] = [query.get('prefix'), query.get('delimiter') || undefined]
   const max = Math.min(PAGE_MAX, integerOf(query, maxName) ?? PAGE_MAX)
-  const fieldsOf = ({ prefixes, last }: Page<unknown>) => ({
+  const fieldsOf = ({ prefixes, last }: ListingPage<unknown>) => ({
     Prefix: encode(prefix),
     Delimiter: encode(delimiter),
     EncodingType: encoding,
@@ -58,7 +58,7 @@ function commonOf({ query }: S3Call, maxName = 'max-keys') {
   return { input: { prefix, delimiter, max }, encode, fieldsOf }
 }
 
-function versionFields({ modifiedMs, content }: Omit<Version, 'headers'>, showsOwner = true) {
+function versionFields({ modifiedMs, content }: Omit<VersionEntry, 'headers'>, showsOwner = true) {
   return {
     LastModified: new Date(modifiedMs),
     ETag: content && `"${content.etag}"`,
@@ -165,6 +165,6 @@ async function listUploads(call: S3Call): Promise<HttpResponse> {
 }
 
 /** Returns the item with which a page ends, unless it ends with a prefix or is the last page. */
-function lastItemOf<Item extends { key: string }>({ items, last }: Page<Item>): Item | undefined {
+function lastItemOf<Item extends { key: string }>({ items, last }: ListingPage<Item>): Item | undefined {
   return items.at(-1)?.key === last ? items.at(-1) : undefined
 }

@@ -5,18 +5,18 @@
 import type { HttpResponse } from '../../../../base/http/http.ts'
 import { createHash } from '../../../../security/hashes.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
-import type { BucketReader } from '../../state/machine.ts'
-import type { Checksum, Part, Upload } from '../../state/model.ts'
-import type { Found } from '../../state/objects.ts'
+import type { BucketLogReader } from '../../state/machine.ts'
+import type { MultipartUpload, ObjectChecksum, UploadedPart } from '../../state/model.ts'
+import type { FoundObject } from '../../state/objects.ts'
 import { PARTS_MAX, type UploadAddress } from '../../state/uploads.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { algorithmOf, CHECKSUMS, combineChecksums } from '../payload/checksums.ts'
 import { integerOf } from '../request.ts'
-import { malformed, readXml, type XmlNode, xmlResponse } from '../xml.ts'
+import { malformedXml, readXml, type XmlNode, xmlResponse } from '../xml.ts'
 import {
-  attributesOf,
   checksumFields,
   checksumHeaders,
+  objectAttributesOf,
   versionHeaders,
   writeConditionsOf,
 } from './attributes.ts'
@@ -29,7 +29,7 @@ const CHECKSUM_ELEMENTS = Object.values(CHECKSUMS).map(({ element }) => element)
 
 const ofUpload = { target: 'object', subresources: ['uploadId'], right: 'WRITE' } as const
 
-export const multipartOperations: readonly Operation[] = [
+export const multipartOperations: readonly S3Operation[] = [
   { name: 'CreateMultipartUpload', method: 'POST', ...ofUpload, subresources: ['uploads'], handle: create },
   { name: 'UploadPart', method: 'PUT', ...ofUpload, parameters: ['partNumber'], handle: uploadPart },
   {
@@ -73,7 +73,7 @@ async function create(call: S3Call): Promise<HttpResponse> {
   // The time comes first, because a listing shows the uploads of a key in the order of their ids.
   const uploadId =
     Math.floor(host.clock.wall()).toString(16).padStart(12, '0') + host.random.bytes(10).toString('hex')
-  const upload = { key, uploadId, initiator: call.principal.user, checksum, ...attributesOf(headers) }
+  const upload = { key, uploadId, initiator: call.principal.user, checksum, ...objectAttributesOf(headers) }
   await (await call.bucket()).write('createUpload', upload)
   return xmlResponse(
     'InitiateMultipartUploadResult',
@@ -82,7 +82,7 @@ async function create(call: S3Call): Promise<HttpResponse> {
   )
 }
 
-function plannedChecksumOf(headers: S3Call['headers']): Upload['checksum'] {
+function plannedChecksumOf(headers: S3Call['headers']): MultipartUpload['checksum'] {
   const [name, asked] = [headers.get('x-amz-checksum-algorithm'), headers.get('x-amz-checksum-type')]
   if (!name && asked) throw s3Error('InvalidRequest', 'x-amz-checksum-type needs x-amz-checksum-algorithm.')
   if (!name) return undefined
@@ -91,7 +91,7 @@ function plannedChecksumOf(headers: S3Call['headers']): Upload['checksum'] {
   if (
     type === 'FULL_OBJECT' ? algorithm.startsWith('CRC') : type === 'COMPOSITE' && algorithm !== 'CRC64NVME'
   )
-    return { algorithm, type: type as Checksum['type'] }
+    return { algorithm, type: type as ObjectChecksum['type'] }
   throw s3Error('InvalidRequest', `A checksum of parts with ${algorithm} cannot have the type ${type}.`)
 }
 
@@ -146,7 +146,7 @@ async function listParts(call: S3Call): Promise<HttpResponse> {
 }
 
 /** A part as a completion names it. `node` may have its checksum. */
-interface Listed extends Pick<Part, 'partNumber' | 'etag'> {
+interface Listed extends Pick<UploadedPart, 'partNumber' | 'etag'> {
   readonly node: XmlNode
 }
 
@@ -156,7 +156,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
   const listed = listedIn(await readXml(call, 'CompleteMultipartUpload', 4 << 20))
   const md5 = createHash('md5').update(Buffer.from(listed.map(part => part.etag).join(''), 'hex'))
   const etag = `${md5.digest('hex')}-${listed.length}`
-  const found = await withReader(bucket, async (reader): Promise<Found> => {
+  const found = await withReader(bucket, async (reader): Promise<FoundObject> => {
     const earlier = await reader.read('findCompletion', address)
     if (earlier) return earlier
     const upload = await reader.read('headUpload', address)
@@ -190,7 +190,7 @@ async function complete(call: S3Call): Promise<HttpResponse> {
 function listedIn(request: XmlNode): Listed[] {
   const nodes = request.only('Part').children
   if (nodes.length === 0 || nodes.length > PARTS_MAX)
-    throw malformed(`An upload needs 1 to ${PARTS_MAX} parts.`)
+    throw malformedXml(`An upload needs 1 to ${PARTS_MAX} parts.`)
   let last = 0
   return nodes.map(node => {
     const partNumber = Number(
@@ -205,8 +205,12 @@ function listedIn(request: XmlNode): Listed[] {
 }
 
 /** Returns the stored parts, if they are those that the client means, and can make an object. */
-async function requireParts(call: S3Call, reader: BucketReader, listed: readonly Listed[]): Promise<Part[]> {
-  const parts: Part[] = []
+async function requireParts(
+  call: S3Call,
+  reader: BucketLogReader,
+  listed: readonly Listed[],
+): Promise<UploadedPart[]> {
+  const parts: UploadedPart[] = []
   while (parts.length < listed.length) {
     await call.host.turnBudget.pause()
     const numbers = listed.slice(parts.length, parts.length + PAGE_MAX).map(({ partNumber }) => partNumber)
@@ -235,9 +239,9 @@ async function requireParts(call: S3Call, reader: BucketReader, listed: readonly
 /** Returns the checksum of the object, and compares it with the one in the headers of the completion. */
 async function checksumOf(
   { headers, host }: S3Call,
-  upload: Upload,
-  parts: readonly Part[],
-): Promise<Checksum | undefined> {
+  upload: MultipartUpload,
+  parts: readonly UploadedPart[],
+): Promise<ObjectChecksum | undefined> {
   const type = headers.get('x-amz-checksum-type')
   if (type && upload.checksum && type !== upload.checksum.type)
     throw s3Error('InvalidRequest', `The upload was created with the checksum type ${upload.checksum.type}.`)

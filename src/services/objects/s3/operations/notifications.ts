@@ -3,13 +3,13 @@
  *
  * Invariant: a caller can name only topics to which it could produce with a client of Kafka.
  */
-import { Operation as AclOperation } from '../../../../security/acl.ts'
+import { AclOperation } from '../../../../security/acl.ts'
 import { sourceOfUser } from '../../../../security/credentials.ts'
 import { onTopic } from '../../../api/rights.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { NotificationRule } from '../../state/model.ts'
 import { awaitEvents } from '../../store/relay.ts'
-import type { Operation, S3Call } from '../operation.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
 import { readXml, type XmlNode, xmlResponse } from '../xml.ts'
 
 const ARN = 'arn:loggerhead:kafka:::'
@@ -20,7 +20,7 @@ const EVENT =
 
 const shared = { target: 'bucket', subresources: ['notification'] } as const
 
-export const notificationOperations: readonly Operation[] = [
+export const notificationOperations: readonly S3Operation[] = [
   {
     ...shared,
     name: 'GetBucketNotificationConfiguration',

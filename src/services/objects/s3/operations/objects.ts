@@ -1,22 +1,22 @@
 /** Writes, deletes and tags objects. Each change is one command, which also checks its condition. */
 import type { HttpResponse } from '../../../../base/http/http.ts'
 import { forEachConcurrently } from '../../../../base/semaphore.ts'
-import { requireWritable } from '../../state/conditions.ts'
+import { requireWriteConditions } from '../../state/conditions.ts'
 import { isS3Error } from '../../state/errors.ts'
-import { CHUNK_BYTES, type Tags } from '../../state/model.ts'
-import { refusalFor } from '../error-response.ts'
-import type { Operation, S3Call } from '../operation.ts'
-import { requireKey } from '../request.ts'
-import { malformed, readXml, type XmlFields, xmlResponse } from '../xml.ts'
+import { CHUNK_BYTES, type S3Tags } from '../../state/model.ts'
+import { toS3Error } from '../error-response.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
+import { requireObjectKey } from '../request.ts'
+import { malformedXml, readXml, type XmlFields, xmlResponse } from '../xml.ts'
 import {
-  attributesOf,
   checksumHeaders,
+  objectAttributesOf,
   tagFields,
   tagsIn,
   versionHeaders,
   writeConditionsOf,
 } from './attributes.ts'
-import { addressOf, storePayload } from './calls.ts'
+import { objectAddressOf, storePayload } from './calls.ts'
 
 const DELETIONS_MAX = 1_000
 /** Number of deletions that one request has in progress. They share their syncs. */
@@ -25,7 +25,7 @@ const PARALLEL_DELETIONS = 100
 const ofVersion = { target: 'object', parameters: ['versionId'] } as const
 const ofTags = { ...ofVersion, subresources: ['tagging'] } as const
 
-export const objectOperations: readonly Operation[] = [
+export const objectOperations: readonly S3Operation[] = [
   { name: 'PutObject', method: 'PUT', target: 'object', right: 'WRITE', handle: putObject },
   { name: 'DeleteObject', method: 'DELETE', ...ofVersion, right: 'DELETE', handle: deleteObject },
   {
@@ -42,7 +42,7 @@ export const objectOperations: readonly Operation[] = [
     ...ofTags,
     right: 'READ',
     async handle(call) {
-      const { version, versionId } = await (await call.bucket()).read('headObject', addressOf(call))
+      const { version, versionId } = await (await call.bucket()).read('headObject', objectAddressOf(call))
       return xmlResponse('Tagging', { TagSet: tagFields(version.tags) }, versionHeaders({ versionId }))
     },
   },
@@ -66,7 +66,7 @@ export const objectOperations: readonly Operation[] = [
 async function putObject(call: S3Call): Promise<HttpResponse> {
   const { key, headers, cause } = call
   const [attributes, conditions, payload] = [
-    attributesOf(headers),
+    objectAttributesOf(headers),
     writeConditionsOf(headers),
     call.payload(),
   ]
@@ -75,7 +75,7 @@ async function putObject(call: S3Call): Promise<HttpResponse> {
     const found = await (await call.bucket()).read('headObject', { key }).catch(error => {
       if (!isS3Error(error, 'NoSuchKey')) throw error
     })
-    requireWritable(key, found?.version, conditions)
+    requireWriteConditions(key, found?.version, conditions)
   }
   const found = await storePayload(call, payload, (bucket, blob) =>
     bucket.write('putObject', { key, conditions, cause, via: 'Put', ...attributes, ...blob }),
@@ -88,7 +88,7 @@ async function putObject(call: S3Call): Promise<HttpResponse> {
 }
 
 async function deleteObject(call: S3Call): Promise<HttpResponse> {
-  const deletion = { ...addressOf(call), ifMatch: call.headers.get('if-match'), cause: call.cause }
+  const deletion = { ...objectAddressOf(call), ifMatch: call.headers.get('if-match'), cause: call.cause }
   const deleted = await (await call.bucket()).write('deleteObject', deletion)
   call.audit({ detail: deletion.versionId })
   return {
@@ -107,17 +107,22 @@ async function deleteObjects(call: S3Call): Promise<HttpResponse> {
     ifMatch: object.find('ETag')?.text,
   }))
   if (objects.length === 0 || objects.length > DELETIONS_MAX || objects.some(({ Key }) => Key === ''))
-    throw malformed(`Delete needs 1 to ${DELETIONS_MAX} objects, each with a key.`)
+    throw malformedXml(`Delete needs 1 to ${DELETIONS_MAX} objects, each with a key.`)
   const results: XmlFields[] = []
   await forEachConcurrently(PARALLEL_DELETIONS, objects.entries(), async ([i, { ifMatch, ...names }]) => {
     try {
-      const deletion = { key: requireKey(names.Key), versionId: names.VersionId, ifMatch, cause: call.cause }
+      const deletion = {
+        key: requireObjectKey(names.Key),
+        versionId: names.VersionId,
+        ifMatch,
+        cause: call.cause,
+      }
       const { isMarker, versionId } = await bucket.write('deleteObject', deletion)
       call.audit({ key: deletion.key, detail: deletion.versionId })
       const marker = isMarker && { DeleteMarker: true, DeleteMarkerVersionId: versionId }
       results[i] = isQuiet ? {} : { Deleted: { ...names, ...marker } }
     } catch (error) {
-      const { code, message } = refusalFor(error, call.host.logger)
+      const { code, message } = toS3Error(error, call.host.logger)
       // These concern all keys. An SDK repeats a request that has failed, but not a key that has.
       if (code === 'NoSuchBucket' || code === 'ServiceUnavailable') throw error
       results[i] = { Error: { ...names, Code: code, Message: message } }
@@ -126,9 +131,9 @@ async function deleteObjects(call: S3Call): Promise<HttpResponse> {
   return xmlResponse('DeleteResult', { '': results })
 }
 
-async function tagObject(call: S3Call, tags?: Tags): Promise<HttpResponse> {
+async function tagObject(call: S3Call, tags?: S3Tags): Promise<HttpResponse> {
   const { versionId } = await (await call.bucket()).write('tagObject', {
-    ...addressOf(call),
+    ...objectAddressOf(call),
     tags,
     cause: call.cause,
   })

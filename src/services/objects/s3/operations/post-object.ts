@@ -5,19 +5,19 @@
  */
 import type { HttpResponse } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { Found } from '../../state/objects.ts'
+import type { FoundObject } from '../../state/objects.ts'
 import { authenticateForm, checkPolicy } from '../auth/form-policy.ts'
 import { allows } from '../auth/rights.ts'
-import type { Operation, S3Call } from '../operation.ts'
-import { type Form, withForm } from '../payload/form.ts'
+import type { S3Call, S3Operation } from '../operation.ts'
+import { type UploadForm, withForm } from '../payload/form.ts'
 import { openPayload } from '../payload/payload.ts'
-import { requireKey } from '../request.ts'
+import { requireObjectKey } from '../request.ts'
 import { refuseUnsupported } from '../routing.ts'
 import { parseDocument, xmlResponse } from '../xml.ts'
-import { attributesOf, checksumHeaders, tagsIn, versionHeaders } from './attributes.ts'
+import { checksumHeaders, objectAttributesOf, tagsIn, versionHeaders } from './attributes.ts'
 import { storePayload } from './calls.ts'
 
-export const formOperations: readonly Operation[] = [
+export const formOperations: readonly S3Operation[] = [
   {
     name: 'PostObject',
     method: 'POST',
@@ -28,9 +28,9 @@ export const formOperations: readonly Operation[] = [
   },
 ]
 
-async function post(call: S3Call, { fields, filename, file }: Form): Promise<HttpResponse> {
+async function post(call: S3Call, { fields, filename, file }: UploadForm): Promise<HttpResponse> {
   const { host, bucketName, keys } = call
-  const key = requireKey((fields.get('key') ?? '').replace(/\$\{filename\}/g, () => filename))
+  const key = requireObjectKey((fields.get('key') ?? '').replace(/\$\{filename\}/g, () => filename))
   if (key === '') throw s3Error('InvalidArgument', 'The form needs a field "key" before its file.')
   const signer = authenticateForm(fields, keys)
   const principal =
@@ -47,7 +47,7 @@ async function post(call: S3Call, { fields, filename, file }: Form): Promise<Htt
   const tagging = fields.get('tagging')
   const document = tagging && (await parseDocument(Buffer.from(tagging), 'Tagging', host.turnBudget))
   const attributes = {
-    ...attributesOf(fields),
+    ...objectAttributesOf(fields),
     ...(document && { tags: tagsIn(document.require('TagSet')) }),
   }
   async function* limited() {
@@ -69,7 +69,12 @@ async function post(call: S3Call, { fields, filename, file }: Form): Promise<Htt
   return responseFor(call, fields, key, found)
 }
 
-function responseFor(call: S3Call, fields: Form['fields'], key: string, found: Found): HttpResponse {
+function responseFor(
+  call: S3Call,
+  fields: UploadForm['fields'],
+  key: string,
+  found: FoundObject,
+): HttpResponse {
   const { content } = found.version
   const [bucket, etag] = [call.bucketName, `"${content.etag}"`]
   const location = `/${bucket}/${encodeURIComponent(key)}`

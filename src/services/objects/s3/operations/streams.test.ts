@@ -6,7 +6,7 @@ import type { WritePart } from '../../../../base/http/http.ts'
 import { OwnerQuota } from '../../../../base/owner-quota.ts'
 import { SeededRandom } from '../../../../base/random.ts'
 import { chunkKey } from '../../state/keys.ts'
-import type { Bucket } from '../../state/machine.ts'
+import type { BucketLog } from '../../state/machine.ts'
 import { CHUNK_BYTES } from '../../state/model.ts'
 import { BlobWriter } from '../../store/blob-writer.ts'
 import type { S3Call } from '../operation.ts'
@@ -16,13 +16,13 @@ import { downloadOperations } from './downloads.ts'
 /** Stores an object. The bucket counts its views, and opens them when `gate` resolves. */
 async function setUp(lostChunk?: number, chunks = 3) {
   const [memory, clock, gone] = [new MemoryBucket(), new ManualClock(), new AbortController()]
-  const scene = { views: 0, gate: Promise.resolve(), clock, gone, sent: '' }
+  const fixture = { views: 0, gate: Promise.resolve(), clock, gone, sent: '' }
   const open = async () => {
-    await scene.gate
-    scene.views++
-    return { read: memory.read, close: () => scene.views-- }
+    await fixture.gate
+    fixture.views++
+    return { read: memory.read, close: () => fixture.views-- }
   }
-  const bucket = { write: memory.write, open } as unknown as Bucket
+  const bucket = { write: memory.write, open } as unknown as BucketLog
   const blobWriter = new BlobWriter(new SeededRandom(1))
   const { version } = await blobWriter.write(
     undefined,
@@ -56,10 +56,10 @@ async function setUp(lostChunk?: number, chunks = 3) {
     signal: gone.signal,
   } as unknown as S3Call
   const write: WritePart = async part => {
-    if (typeof part === 'string') scene.sent += part
+    if (typeof part === 'string') fixture.sent += part
   }
   const drain = ({ body }: { body?: unknown }) => (body as (write: WritePart) => Promise<void>)(write)
-  return Object.assign(scene, { call, drain })
+  return Object.assign(fixture, { call, drain })
 }
 
 test('a download closes its view if a chunk is lost or its client goes, and fails early if it can', async () => {
@@ -77,7 +77,7 @@ test('a download closes its view if a chunk is lost or its client goes, and fail
 test('beside many others, a download that nobody reads holds one chunk, and no shared memory', async () => {
   const { call } = await setUp(undefined, 5)
   const reads = vi.spyOn(await (await call.bucket()).open(), 'read')
-  const bucket = { open: async () => ({ read: reads, close() {} }) } as unknown as Bucket
+  const bucket = { open: async () => ({ read: reads, close() {} }) } as unknown as BucketLog
   const readsOfStalled = async () => {
     const { body } = await downloadOperations[0]!.handle({ ...call, bucket: async () => bucket })
     reads.mockClear()
@@ -118,18 +118,18 @@ test.each([
   ['result', undefined, 'CopyObjectResult'],
   ['error', 2, 'Error><Code>InternalError'],
 ])('a long copy sends status 200, then spaces, and then its %s', async (_, lostChunk, element) => {
-  const scene = await setUp(lostChunk)
+  const fixture = await setUp(lostChunk)
   const gate = Promise.withResolvers<void>()
-  scene.gate = gate.promise
-  const answering = copyOperations[0]!.handle(scene.call)
-  await scene.clock.advance(20_000)
+  fixture.gate = gate.promise
+  const answering = copyOperations[0]!.handle(fixture.call)
+  await fixture.clock.advance(20_000)
   expect((await answering).status).toBe(200)
-  const draining = scene.drain(await answering)
-  await scene.clock.advance(40_000)
+  const draining = fixture.drain(await answering)
+  await fixture.clock.advance(40_000)
   gate.resolve()
   await draining
-  expect(scene.sent).toMatch(RegExp(`^<\\?xml [^>]*> {2}\n<${element}`))
-  expect([scene.views, scene.clock.timers]).toEqual([0, 0])
+  expect(fixture.sent).toMatch(RegExp(`^<\\?xml [^>]*> {2}\n<${element}`))
+  expect([fixture.views, fixture.clock.timers]).toEqual([0, 0])
 })
 
 test('one user cannot take all downloads, or all uploads', async () => {

@@ -4,8 +4,8 @@ import type { TurnBudget } from '../../../../base/clock.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
 import { createHash } from '../../../../security/hashes.ts'
 import { s3Error } from '../../state/errors.ts'
-import type { Checksum, ChecksumAlgorithm, ChecksumType } from '../../state/model.ts'
-import type { Payload } from '../operation.ts'
+import type { ChecksumAlgorithm, ChecksumType, ObjectChecksum } from '../../state/model.ts'
+import type { S3Payload } from '../operation.ts'
 import { combineCrcs } from './crc-combine.ts'
 
 /** For each algorithm, its header, its element in XML, and the size of its value. */
@@ -17,8 +17,8 @@ export const CHECKSUMS = {
   SHA256: { header: 'x-amz-checksum-sha256', element: 'ChecksumSHA256', bytes: 32 },
 } as const satisfies Record<ChecksumAlgorithm, object>
 
-export type HashName = ChecksumAlgorithm | 'MD5'
-export type Digests = ReadonlyMap<HashName, Buffer>
+export type DigestName = ChecksumAlgorithm | 'MD5'
+export type Digests = ReadonlyMap<DigestName, Buffer>
 
 interface Hasher {
   update(bytes: Buffer): unknown
@@ -41,29 +41,29 @@ export function algorithmOf(name: string): ChecksumAlgorithm {
   )
 }
 
-/** Returns a stream that has nothing to check as a `Payload`, such as the source of a copy. */
+/** Returns a stream that has nothing to check as a `S3Payload`, such as the source of a copy. */
 export function digesting(
   source: AsyncIterable<Buffer>,
   algorithm: ChecksumAlgorithm | undefined,
   budget: TurnBudget,
-): Payload {
+): S3Payload {
   return hashing(source, { size: undefined, algorithm, hashes: ['MD5'], budget })
 }
 
-interface Hashing extends Pick<Payload, 'size' | 'algorithm'> {
-  /** The hashes to compute beside `algorithm`. `Payload.digests` needs MD5. */
-  readonly hashes: readonly HashName[]
+interface Hashing extends Pick<S3Payload, 'size' | 'algorithm'> {
+  /** The hashes to compute beside `algorithm`. `S3Payload.digests` needs MD5. */
+  readonly hashes: readonly DigestName[]
   readonly budget: TurnBudget
   /** Called at the end of the stream. It throws if a hash is wrong. */
   readonly check?: (digests: Digests) => void
 }
 
 /** Returns a stream that hashes its bytes while they pass, and throws unless it has the announced size. */
-export function hashing(source: AsyncIterable<Buffer>, options: Hashing): Payload {
+export function hashing(source: AsyncIterable<Buffer>, options: Hashing): S3Payload {
   const { size, algorithm, hashes, budget, check } = options
   let digests: Digests | undefined
   async function* read(): AsyncGenerator<Buffer> {
-    const hashers = new Map<HashName, Hasher>()
+    const hashers = new Map<DigestName, Hasher>()
     for (const name of new Set(algorithm ? [...hashes, algorithm] : hashes))
       hashers.set(name, name === 'CRC64NVME' ? await crc64Hasher() : hasherOf(name))
     let bytes = 0
@@ -100,9 +100,9 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): Payloa
 export async function combineChecksums(
   algorithm: ChecksumAlgorithm,
   type: ChecksumType,
-  parts: readonly { readonly size: number; readonly checksum?: Checksum | undefined }[],
+  parts: readonly { readonly size: number; readonly checksum?: ObjectChecksum | undefined }[],
   budget: TurnBudget,
-): Promise<Checksum> {
+): Promise<ObjectChecksum> {
   const values = parts.map(({ size, checksum }) => {
     if (checksum?.algorithm !== algorithm) throw s3Error('InvalidPart', `A part has no ${algorithm}.`)
     return { size, value: checksum.value }
@@ -119,7 +119,7 @@ export async function combineChecksums(
   return { algorithm, type, value: `${hasher.digest().toString('base64')}-${parts.length}` }
 }
 
-function hasherOf(name: Exclude<HashName, 'CRC64NVME'>): Hasher {
+function hasherOf(name: Exclude<DigestName, 'CRC64NVME'>): Hasher {
   if (name !== 'CRC32' && name !== 'CRC32C') return createHash(name)
   let crc = 0
   return {

@@ -12,7 +12,7 @@ import { s3Error } from '../../state/errors.ts'
 
 const FIELDS_BYTES_MAX = 20 << 10
 
-export interface Form {
+export interface UploadForm {
   /** By their names in lower case. */
   readonly fields: Map<string, string>
   /** Without the folders that some browsers send. */
@@ -24,7 +24,7 @@ export interface Form {
 export async function withForm<Result>(
   body: AsyncIterable<Buffer>,
   contentType: string,
-  use: (form: Form) => Promise<Result>,
+  use: (form: UploadForm) => Promise<Result>,
 ): Promise<Result> {
   const parser = createParser(contentType)
   const fields = new Map<string, string>()

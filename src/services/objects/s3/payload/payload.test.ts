@@ -10,8 +10,8 @@ import {
 import type { TurnBudget } from '../../../../base/clock.ts'
 import { fingerprint } from '../../../../security/hashes.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'
-import { authenticate } from '../auth/authenticate.ts'
-import type { Payload } from '../operation.ts'
+import { authenticateS3 } from '../auth/authenticate.ts'
+import type { S3Payload } from '../operation.ts'
 import { CHECKSUMS, combineChecksums, digesting } from './checksums.ts'
 import { openPayload, readPayload } from './payload.ts'
 
@@ -62,15 +62,15 @@ const UNSIGNED = {
 const UNSIGNED_BODY = '4\r\n1234\r\n5\r\n56789\r\n0\r\nx-amz-checksum-crc32:y/Q5Jg==\r\n\r\n'
 const base64 = (hex: string) => Buffer.from(hex, 'hex').toString('base64')
 
-function open(body: AsyncIterable<Buffer>, sent: Headers, keys = KEYS): Payload {
+function open(body: AsyncIterable<Buffer>, sent: Headers, keys = KEYS): S3Payload {
   const headers = new Map(Object.entries(sent))
   const request = { method: 'PUT', rawPath: '/examplebucket/chunkObject.txt', hostBucket: undefined }
-  return openPayload(body, headers, authenticate({ ...request, query: new Map(), headers }, keys, NOW_MS), {
+  return openPayload(body, headers, authenticateS3({ ...request, query: new Map(), headers }, keys, NOW_MS), {
     budget,
   })
 }
 
-async function read(payload: Payload) {
+async function read(payload: S3Payload) {
   let text = ''
   for await (const part of payload) text += part
   return { text, ...payload.digests() }

@@ -11,13 +11,13 @@ import type { TurnBudget } from '../../../../base/clock.ts'
 import type { HttpBody } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'
-import type { Signed } from '../auth/authenticate.ts'
-import type { Payload } from '../operation.ts'
+import type { VerifiedSignature } from '../auth/authenticate.ts'
+import type { S3Payload } from '../operation.ts'
 import { decodeChunks } from './aws-chunked.ts'
-import { algorithmOf, CHECKSUMS, type Digests, type HashName, hashing } from './checksums.ts'
+import { algorithmOf, CHECKSUMS, type DigestName, type Digests, hashing } from './checksums.ts'
 
 type Headers = ReadonlyMap<string, string>
-type Signer = Pick<Signed, 'verifyChunk'> | undefined
+type Signer = Pick<VerifiedSignature, 'verifyChunk'> | undefined
 
 export interface PayloadOptions {
   readonly budget: TurnBudget
@@ -35,7 +35,7 @@ export function openPayload(
   headers: Headers,
   signed: Signer,
   options: PayloadOptions,
-): Payload {
+): S3Payload {
   return checked(body, headers, signed, options, ['MD5'])
 }
 
@@ -64,8 +64,8 @@ function checked(
   headers: Headers,
   signed: Signer,
   options: PayloadOptions,
-  hashes: HashName[],
-): Payload {
+  hashes: DigestName[],
+): S3Payload {
   const content = headers.get('x-amz-content-sha256') ?? 'UNSIGNED-PAYLOAD'
   const chunked = CHUNKED.exec(content)
   const sha256 = chunked || content === 'UNSIGNED-PAYLOAD' ? undefined : content.toLowerCase()

@@ -1,0 +1,121 @@
+/**
+ * A replica of a blob log as the broker sees it. It answers calls, keeps the views that other brokers have
+ * opened, and tells the service for how long this broker leads.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import { onAbort } from '../../base/connection-fault.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { StateMachine } from '../../state-machines/internal-topic.ts'
+import type { BlobLeadership, BlobLog, BlobMachine } from '../blob-log.ts'
+import type { AnyReader, BlobReplica } from '../blob-replica.ts'
+import type { BlobRequest } from '../calls.ts'
+import { type LeaderJob, runLeaderJob } from '../leader-job.ts'
+import { receiptExpiryJob } from '../receipts.ts'
+import type { RefillSource } from './refill-source.ts'
+
+/** The view of another broker ends after this time without a query, because that broker may have died. */
+export const READER_IDLE_MS = 600_000
+/** While its index lacks more records than this, a follower leaves queries to the leader. */
+const LAG_RECORDS_MAX = 10_000
+
+/** The service to which a blob log belongs. */
+export interface BlobOwner {
+  readonly blobMachine: BlobMachine
+  readonly leadBlobLog: ((leadership: BlobLeadership<BlobMachine>) => void) | undefined
+}
+
+export interface HostedBlobReplicaOptions {
+  readonly replica: BlobReplica
+  readonly partition: Partition
+  readonly client: BlobLog<BlobMachine>
+  readonly owner: BlobOwner
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly freeBytes: () => number
+  readonly source: RefillSource
+  readonly onClose: () => Promise<void>
+}
+
+export class HostedBlobReplica implements StateMachine {
+  readonly replica: BlobReplica
+  readonly client: BlobLog<BlobMachine>
+  readonly #options: HostedBlobReplicaOptions
+  readonly #readers = new Map<string, { reader: AnyReader; timer: Timer }>()
+  #leadership: AbortController | undefined
+
+  constructor(options: HostedBlobReplicaOptions) {
+    this.replica = options.replica
+    this.client = options.client
+    this.#options = options
+  }
+
+  /** The replica, unless a query would have to wait until it has caught up. */
+  get upToDate(): BlobReplica | undefined {
+    const { replica, log } = this.#options.partition
+    const hasLog = log.isWritable && (replica.isServing || replica.hasCaughtUp)
+    return hasLog && log.committedEnd - this.replica.index.applied <= LAG_RECORDS_MAX
+      ? this.replica
+      : undefined
+  }
+
+  lead(): void {
+    const { owner, logger, clock } = this.#options
+    this.follow()
+    this.#leadership = new AbortController()
+    const { signal } = this.#leadership
+    const watch = (notify: (key: Buffer) => void) => onAbort(signal, this.replica.onPut.subscribe(notify))
+    const leadership = { log: this.client, logger, signal, watch }
+    runLeaderJob(receiptExpiryJob as LeaderJob<BlobMachine>, leadership, clock)
+    owner.leadBlobLog?.(leadership)
+  }
+
+  follow(): void {
+    this.#leadership?.abort()
+  }
+
+  close(): Promise<void> {
+    this.follow()
+    for (const id of this.#readers.keys()) this.#closeReader(id)
+    return this.#options.onClose()
+  }
+
+  async answer(request: BlobRequest, input: unknown): Promise<unknown> {
+    const { replica } = this
+    switch (request.type) {
+      case 'write':
+        return replica.write(request.name, input, request.ticket)
+      case 'usage':
+        return replica.usage
+      case 'free':
+        return this.#options.freeBytes()
+      case 'refill':
+        return this.#options.source.prepare(request.bytesMax)
+      case 'open':
+        return void this.#keep(request.reader, await replica.openReader())
+      case 'close':
+        return this.#closeReader(request.reader)
+      case 'read': {
+        if (request.reader === undefined) return replica.read(request.name, input)
+        const known = this.#readers.get(request.reader)
+        if (!known) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
+        return this.#keep(request.reader, known.reader).read(request.name, input)
+      }
+    }
+  }
+
+  #keep(id: string, reader: AnyReader): AnyReader {
+    this.#readers.get(id)?.timer.cancel()
+    const timer = this.#options.clock.after(READER_IDLE_MS, () => this.#closeReader(id), 'blob-reader')
+    this.#readers.set(id, { reader, timer })
+    return reader
+  }
+
+  #closeReader(id: string): void {
+    const known = this.#readers.get(id)
+    this.#readers.delete(id)
+    known?.timer.cancel()
+    known?.reader.close()
+  }
+}

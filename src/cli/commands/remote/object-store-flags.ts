@@ -1,0 +1,111 @@
+/**
+ * The options with which the verbs of `loggerhead remote` name an object store and its topics. They become
+ * the settings of a broker, so a command reaches the store exactly as a broker with these settings would.
+ */
+
+import type { Command } from 'commander'
+import { didYouMean } from '../../../base/did-you-mean.ts'
+import { NodeClock } from '../../../base/node/node-clock.ts'
+import { nodeWorld } from '../../../base/node/node-world.ts'
+import { OBJECT_STORE_URL_FORMS, parseObjectStoreUrl } from '../../../base/objects/bucket.ts'
+import { type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
+import { describeConfigs } from '../../../client/admin/configs.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
+import {
+  isUnreadable,
+  listStoredPartitions,
+  listStoredTopics,
+  type StoredPartition,
+  type StoredTopic,
+} from '../../../tiering/format/catalog.ts'
+import { topicPrefix } from '../../../tiering/format/names.ts'
+import { RemoteMetadataCache } from '../../../tiering/format/remote-partition.ts'
+import { openConfiguredObjectStore } from '../../../tiering/open-object-store.ts'
+import { type ConfigOptions, configFrom, withSettings, withSettingsOptions } from '../../config-options.ts'
+import { InputError, UsageError } from '../../failure.ts'
+import { collectRepeated } from '../../repeated.ts'
+
+export interface ObjectStoreFlags extends Pick<ConfigOptions, 'config' | 'set'> {
+  endpoint?: string
+  topic: string[]
+}
+
+/** Adds the argument `[url]`, and the options of `ObjectStoreFlags`. */
+export function withObjectStoreFlags(command: Command): Command {
+  return withSettingsOptions(command)
+    .argument('[url]', 's3://BUCKET/PREFIX or file:///FOLDER (default: the setting loggerhead.remote.url)')
+    .option('--endpoint <url>', 'the address of the S3 API, unless it is that of Amazon')
+    .option('-t, --topic <name-or-id>', 'only this topic; may be repeated', collectRepeated, [])
+}
+
+/** Asks a broker for the address of its store. A part that is not set is empty. */
+export async function objectStoreOfCluster(client: KafkaClient): Promise<{ url: string; endpoint: string }> {
+  await client.refresh([])
+  const [nodeId] = client.view.brokers.keys()
+  const names = ['loggerhead.remote.url', 'loggerhead.remote.endpoint']
+  const found = await describeConfigs(client, { type: 'broker', name: String(nodeId) }, names)
+  const [url, endpoint] = names.map(name => found.find(one => one.name === name)?.value)
+  return { url: url ?? '', endpoint: endpoint ?? '' }
+}
+
+/** Opens the store that a command line names, and closes it after `use` has finished or failed. */
+export async function withObjectStore<T>(
+  url: string | undefined,
+  options: Omit<ObjectStoreFlags, 'topic'>,
+  use: (store: ObjectStore) => Promise<T>,
+): Promise<T> {
+  if (url !== undefined && !parseObjectStoreUrl(url))
+    throw new UsageError(`the URL must be ${OBJECT_STORE_URL_FORMS}`)
+  const { endpoint } = options
+  const given = url === undefined ? options : withSettings(options, { 'loggerhead.remote.url': url }, 'URL')
+  const config = await configFrom(
+    endpoint ? withSettings(given, { 'loggerhead.remote.endpoint': endpoint }, '--endpoint') : given,
+  )
+  if (!config.value('loggerhead.remote.url'))
+    throw new UsageError("name the store with its URL, or with the broker's settings: --config FILE")
+  const store = openConfiguredObjectStore(config, {
+    ...nodeWorld(),
+    clock: new NodeClock({ keepsAlive: true }),
+  })
+  try {
+    return await use(store)
+  } catch (error) {
+    if (isUnreadable(error)) throw new InputError(`${error.message}: see loggerhead remote check`)
+    throw error instanceof ObjectStoreError ? new InputError(error.message, { cause: error }) : error
+  } finally {
+    store.close()
+  }
+}
+
+/**
+ * Returns the topics that `--topic` names, or all. A name may have several ids, if its topic was deleted and
+ * created again, or if clusters share the store.
+ */
+export async function chosenTopics(
+  store: ObjectStore,
+  { topic: wanted }: Pick<ObjectStoreFlags, 'topic'>,
+): Promise<StoredTopic[]> {
+  const topics = await listStoredTopics(store)
+  const isMeant = ({ topicId, prefix }: StoredTopic, word: string) =>
+    word === topicId || topicPrefix(word, topicId) === prefix
+  const missing = wanted.find(word => !topics.some(topic => isMeant(topic, word)))
+  if (missing === undefined)
+    return topics.filter(topic => wanted.length === 0 || wanted.some(word => isMeant(topic, word)))
+  const close = didYouMean(
+    missing,
+    topics.map(({ name }) => name),
+  )
+  throw new InputError(`${store.url} has no topic ${missing}${close || '; see loggerhead remote list'}`)
+}
+
+/** Returns the partitions of the chosen topics. */
+export async function chosenPartitions(
+  store: ObjectStore,
+  options: Pick<ObjectStoreFlags, 'topic'>,
+): Promise<StoredPartition[]> {
+  const cache = new RemoteMetadataCache()
+  const partitions: StoredPartition[][] = []
+  for (const topic of await chosenTopics(store, options))
+    partitions.push(await listStoredPartitions(store, topic, cache))
+  return partitions.flat()
+}

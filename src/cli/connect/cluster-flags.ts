@@ -1,0 +1,125 @@
+/**
+ * The options of every command that talks to a cluster, and the client that is created from them.
+ *
+ * `profiles/chosen-profile` and `client-settings` decide which cluster that is. If nothing names one, it is
+ * `localhost:9092`.
+ */
+import { type Command, Option } from 'commander'
+import type { Address } from '../../base/network.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
+import { NodeNetwork } from '../../base/node/node-network.ts'
+import { NodeRandom } from '../../base/node/node-random.ts'
+import { parseAddress } from '../../client/address.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
+import { UsageError } from '../failure.ts'
+import { parseCount } from '../numbers.ts'
+import { settingsFor } from '../profiles/chosen-profile.ts'
+import { collectRepeated } from '../repeated.ts'
+import type { Terminal } from '../terminal.ts'
+import { loginFrom } from './client-login.ts'
+import type { ClientSetting, ConnectFlags } from './client-settings.ts'
+import { tlsFrom } from './client-tls.ts'
+
+/** The values of the cluster options, as typed. */
+export interface ClusterFlags extends ConnectFlags {
+  timeout?: string
+  json?: boolean
+  /** The name with which the command introduces itself. No option sets it. */
+  clientId?: string
+}
+
+/** The part of a terminal that a connection needs. */
+export type ConnectTerminal = Pick<Terminal, 'env' | 'note' | 'askSecret'>
+
+const BROKERS = 'localhost:9092'
+
+const securityOptions: readonly (readonly [flags: string, description: string])[] = [
+  ['--user <name>', 'log in; you type the password, or set LOGGERHEAD_PASSWORD'],
+  ['--tls', 'encrypt connections, and trust the authorities of the operating system'],
+  ['--tls-ca <file>', 'encrypt connections, and trust the authorities in this file'],
+  ['--tls-cert <file>', 'show this certificate to the broker'],
+  ['--tls-key <file>', 'the private key of the certificate, if it is in a file of its own'],
+  ['--command-config <file>', "read the client.properties of Kafka's own tools"],
+]
+
+export function withClusterFlags(command: Command): Command {
+  command
+    .option(
+      '-b, --brokers <list>',
+      `host:port, separated by commas (default: LOGGERHEAD_BROKERS or ${BROKERS})`,
+    )
+    .option('--profile <profile>', 'use the address and the login of this profile')
+    .option('--timeout <seconds>', 'how long to wait for responses (default: 10), and for a broker to start')
+    .option('--json', 'print JSON')
+  return withSecurityOptions(command)
+}
+
+export function withSecurityOptions(command: Command): Command {
+  const property = new Option('-X, --property <name=value>', 'one setting of such a file; may be repeated')
+  const options = securityOptions.map(([flags, description]) => new Option(flags, description))
+  for (const option of [...options, property.argParser(collectRepeated).default([])])
+    command.addOption(option.helpGroup('Encryption and login:'))
+  return command
+}
+
+/** Creates a client and calls `use` with it. Closes the client after `use` has finished or failed. */
+export async function withClient<T>(
+  options: ClusterFlags,
+  terminal: Terminal,
+  use: (client: KafkaClient) => Promise<T>,
+): Promise<T> {
+  return (await clientProvider(options, terminal))(use)
+}
+
+/** Returns a function that works as `withClient`. However often it is called, the user is asked only once. */
+export async function clientProvider(
+  options: ClusterFlags,
+  terminal: ConnectTerminal,
+  patience = timeoutOptionsOf(options),
+) {
+  const clock = new NodeClock({ keepsAlive: true })
+  const settings = await settingsFor(options, terminal)
+  const clientOptions = {
+    bootstrap: addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' }),
+    world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
+    ...patience,
+    ...(options.clientId !== undefined && { clientId: options.clientId }),
+    tls: await tlsFrom(settings, terminal),
+    login: await loginFrom(settings, clock, terminal),
+  }
+  return async <T>(use: (client: KafkaClient) => Promise<T>): Promise<T> => {
+    const client = new KafkaClient(clientOptions)
+    try {
+      return await use(client)
+    } finally {
+      await client.close()
+    }
+  }
+}
+
+export function timeoutOptionsOf({ timeout }: ClusterFlags): { timeoutMs: number; waitsForStart: boolean } {
+  return { timeoutMs: parseCount(timeout ?? '10', '--timeout') * 1000, waitsForStart: timeout !== undefined }
+}
+
+/**
+ * Adds the cluster options to a command that takes one argument or one list of arguments. When the user runs
+ * the command, `act` is called with a client and the arguments.
+ */
+export function clusterAction<Argument, Options extends ClusterFlags>(
+  terminal: Terminal,
+  command: Command,
+  act: (client: KafkaClient, terminal: Terminal, argument: Argument, options: Options) => Promise<void>,
+): void {
+  withClusterFlags(command).action((argument: Argument, options: Options) =>
+    withClient(options, terminal, client => act(client, terminal, argument, options)),
+  )
+}
+
+/** Parses the setting `bootstrap.servers`. */
+export function addressesIn({ text, origin }: ClientSetting): Address[] {
+  return text.split(',').map(part => {
+    const address = parseAddress(part)
+    if (!address) throw new UsageError(`${origin} ${text}: must be host:port, or several separated by commas`)
+    return address
+  })
+}

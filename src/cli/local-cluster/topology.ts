@@ -1,0 +1,74 @@
+/**
+ * The two kinds of brokers that the supervisor can run. Those of `--nodes` act as separate machines, for
+ * trying a cluster out. Those of `--workers` share one host, so that it uses all its cores.
+ *
+ * Brokers have numbers from 1 on, which name their folders. Their ids and their ports count up with them.
+ */
+import type { World } from '../../base/world.ts'
+import type { Config } from '../../settings/load.ts'
+import { type ConfigOptions, configFrom, sourcesOf } from '../config-options.ts'
+import type { ClusterShape, LocalClusterIdentity } from './cluster-folder.ts'
+import { freePorts, requireFree } from './free-ports.ts'
+import {
+  choosePorts,
+  clusterSettings,
+  dependentSettings,
+  type NodeSettings,
+  requirePlainListeners,
+} from './node-settings.ts'
+import { dependentWorkerSettings, portsOf, requireRoomForPorts, workerSettings } from './worker-settings.ts'
+
+export interface ClusterTopology extends ClusterShape {
+  /** The settings of the user, if they are valid without those of the cluster. */
+  readonly userConfig: Config | undefined
+  /** Returns the settings that make a broker part of the cluster. They override those of the user. */
+  clusterSettings(number: number): NodeSettings
+  /** Returns the other settings of a broker. `config` has all settings of the first one so far. */
+  dependentSettings(number: number, config: Config, identity: LocalClusterIdentity): NodeSettings
+  /** Throws the error of the operating system if a port for clients is in use. */
+  requireFreePorts(config: Config): Promise<void>
+}
+
+export async function nodesTopology(
+  count: number,
+  options: ConfigOptions,
+  { network }: World,
+): Promise<ClusterTopology> {
+  const { host: _host, port: _port, ...others } = options
+  requirePlainListeners(await sourcesOf(others))
+  const ports = await choosePorts(count, options.port, wanted => freePorts(network, wanted))
+  return {
+    kind: 'nodes',
+    count,
+    firstId: 1,
+    isWhole: true,
+    userConfig: undefined,
+    clusterSettings: number => clusterSettings(number, ports, options.host),
+    dependentSettings,
+    requireFreePorts: config => requireFree(network, config.listeners[0]!.bindHosts, ports.clients),
+  }
+}
+
+export async function workersTopology(
+  count: number,
+  options: ConfigOptions,
+  { network, host }: World,
+): Promise<ClusterTopology> {
+  const config = await configFrom(options)
+  requireRoomForPorts(config, count)
+  const first = String(config.listeners[0]!.port)
+  const { controllers } = await choosePorts(count, first, wanted => freePorts(network, wanted))
+  const workers = { config, machineName: host.machineName, controllerPorts: controllers }
+  return {
+    kind: 'workers',
+    count,
+    firstId: config.nodeId,
+    isWhole: config.quorum === null,
+    userConfig: config,
+    clusterSettings: number => workerSettings(number, workers),
+    dependentSettings: (number, _, identity) => dependentWorkerSettings(number, config, identity),
+    async requireFreePorts() {
+      for (const one of config.listeners) await requireFree(network, one.bindHosts, portsOf(one, count))
+    },
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Decides whether a client of the console or of the event bus could also use the port of another service.
+ * Only such a client gets that service's data, so opening their ports exposes nothing more.
+ *
+ * The settings decide, because a broker cannot see a firewall. In doubt, the client is refused.
+ */
+import { canonicalIp } from '../base/ip-address.ts'
+import { clientCertificatesOf } from '../certificates/listener-tls.ts'
+import { allSettings } from '../services/catalogue.ts'
+import { formatEndpoint, hasTls } from '../services/endpoints.ts'
+import type { Port } from '../services/port.ts'
+import { isLoopback } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
+import { isWildcard } from '../settings/quorum.ts'
+
+export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'>): string {
+  const allowed = allSettings().get(setting)?.setting.allowed ?? 'an address'
+  return `${title} is not served here, because ${setting} is empty: before the broker starts, set it to ${allowed}`
+}
+
+/**
+ * Returns why a client cannot use a port, with the remedy, or undefined if it can. The program that embeds a
+ * broker needs no port. So there, a closed port counts as one on `localhost`.
+ *
+ * `entrance` has the endpoints through which the client may have come. The default is the console's.
+ */
+export function validatePortAccess(
+  { name, title, setting, endpoints }: Port,
+  clientHost: string,
+  { config, isEmbedded }: { config: Config; isEmbedded?: boolean },
+  entrance: readonly { host: string }[] = [],
+): string | undefined {
+  const isLocal = isLoopback(canonicalIp(clientHost) ?? clientHost)
+  if (endpoints.length === 0) {
+    if (isEmbedded && isLocal) return undefined
+    return notServedText({ title, setting })
+  }
+  const outer = entrance.map(({ host }) => host).filter(host => !isLoopback(host))
+  const entered = outer.length > 0 ? outer : [config.value('loggerhead.http.host')]
+  // A client may come from another network than the one address on which a port listens.
+  const isReached = (host: string) =>
+    isLocal || isWildcard(host) || (!isLoopback(host) && entered.every(one => one === host))
+  const reached = endpoints.filter(({ host }) => isReached(host))
+  if (reached.length === 0)
+    return `${title} listens only on ${setting}=${endpoints.map(formatEndpoint)}: connect from the broker's machine, or let that setting listen on all addresses`
+  const needsCertificate = clientCertificatesOf(config, name, 'SASL_SSL') === 'required'
+  if (needsCertificate && reached.every(hasTls))
+    return `${title} demands a client certificate (listener.name.${name}.ssl.client.auth=required): use ${setting} with a client that has one`
+  return undefined
+}

@@ -1,0 +1,85 @@
+/** Counts the streams of a broker, and holds what they share: the feeds, and the thread for their filters. */
+import { OwnerQuota } from '../../../base/owner-quota.ts'
+import type { Thread } from '../../../base/thread.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
+import { apiError } from '../../api/failure.ts'
+import { limitText } from '../../api/limit-text.ts'
+import type { Bus } from '../core/context.ts'
+import type { StreamPosition } from '../events/stream-position.ts'
+import { StreamFeed } from './stream-feed.ts'
+
+const LIMIT = 'loggerhead.events.streams.max'
+/** The memory for the window of one feed, and for those of all together. */
+const WINDOW_BYTES_MAX = 8 << 20
+const WINDOWS_BYTES_MAX = 64 << 20
+
+export class SseStreams {
+  readonly thread: Thread
+  readonly counts = { catchUps: 0, gaps: 0, filterErrors: 0 }
+  readonly #bus: Bus
+  readonly #open = new OwnerQuota()
+  readonly #feeds = new Map<string, StreamFeed>()
+
+  constructor(bus: Bus) {
+    const { host } = bus
+    const { metrics } = host
+    const { counts } = this
+    this.#bus = bus
+    this.thread = host.openThread()
+    metrics.gauge('loggerhead_events_streams', 'Open streams of Server-Sent Events.', () => this.#open.used)
+    metrics.gauge('loggerhead_events_stream_feeds', 'Reads that streams share.', () => this.#feeds.size)
+    metrics.counter(
+      'loggerhead_events_stream_catch_ups_total',
+      'Times that a stream has read for itself, because it was behind the others.',
+      () => counts.catchUps,
+    )
+    metrics.counter(
+      'loggerhead_events_stream_gaps_total',
+      'Gaps that streams have reported.',
+      () => counts.gaps,
+    )
+    metrics.counter(
+      'loggerhead_events_stream_filter_errors_total',
+      'Evaluations in which the filter of a stream has failed.',
+      () => counts.filterErrors,
+    )
+  }
+
+  /** Counts a new stream, or refuses it. Returns the function to call when it ends. */
+  admit({ user }: Principal): () => void {
+    const { host } = this.#bus
+    const limit = host.settings.value(LIMIT)
+    const release = this.#open.tryTake(ownerOf(user), limit)
+    if (release) return release
+    host.recordLimitHit(LIMIT)
+    const message = limitText(
+      'this broker or this user has too many streams',
+      LIMIT,
+      limit,
+      'use another broker',
+    )
+    throw apiError(503, 'TOO_MANY_STREAMS', message)
+  }
+
+  /** Returns the feed of a user for a topic. A new one begins at `end`. */
+  feedOf(principal: Principal, topic: string, end: StreamPosition): StreamFeed {
+    const key = `${end.topicId} ${end.offsets.length} ${principal.userId} ${principal.user}`
+    const feed =
+      this.#feeds.get(key) ??
+      new StreamFeed({
+        bus: this.#bus,
+        principal,
+        topic,
+        from: end,
+        windowBytes: () => Math.min(WINDOW_BYTES_MAX, WINDOWS_BYTES_MAX / this.#feeds.size),
+        onEnd: () => this.#feeds.delete(key),
+      })
+    this.#feeds.set(key, feed)
+    return feed
+  }
+
+  close(): void {
+    for (const feed of this.#feeds.values()) feed.end()
+    this.thread.close()
+  }
+}

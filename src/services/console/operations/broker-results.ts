@@ -1,0 +1,27 @@
+/** Sorts the answers of brokers, so that a page shows what it has, and names who is missing. */
+import type {
+  BrokerResult,
+  ViewInput,
+  ViewName,
+  ViewOutput,
+} from '../../../broker/introspection/introspection.ts'
+import { apiError } from '../../api/failure.ts'
+import type { ConsoleHost } from '../route.ts'
+
+export function splitBrokerResults<Value>(answers: readonly BrokerResult<Value>[]) {
+  return {
+    values: answers.flatMap(answer => (answer.silence ? [] : [answer])),
+    silent: answers.flatMap(answer => (answer.silence ? [answer] : [])),
+  }
+}
+
+/** Returns a view of the broker that serves the console. */
+export async function queryLocalBroker<Name extends ViewName>(
+  { introspection, membership }: ConsoleHost,
+  view: Name,
+  input: ViewInput<Name>,
+): Promise<ViewOutput<Name>> {
+  const answer = await introspection.ask(membership.nodeId, view, input)
+  if ('value' in answer) return answer.value
+  throw apiError(503, 'UNAVAILABLE', answer.message)
+}

@@ -1,0 +1,11 @@
+/** Reads the limits for decompressing record batches from the settings. */
+import type { DecompressionLimits } from '../protocol/compression.ts'
+
+export function decompressionLimitsOf(settings: {
+  value(name: 'loggerhead.decompressed.batch.bytes' | 'loggerhead.decompressed.batch.ratio'): number
+}): DecompressionLimits {
+  return {
+    outputBytesMax: settings.value('loggerhead.decompressed.batch.bytes'),
+    ratioMax: settings.value('loggerhead.decompressed.batch.ratio'),
+  }
+}
