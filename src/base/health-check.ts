@@ -9,3 +9,9 @@ export interface HealthCheck {
   readonly ok: boolean
   readonly reason?: string
 }
+
+/** Returns the checks for a client that may not describe the cluster. Reasons name topics and groups. */
+export function withoutReasons(checks: readonly HealthCheck[]): HealthCheck[] {
+  const reason = 'for the reason, log in as a user who may describe the cluster'
+  return checks.map(check => (check.reason ? { ...check, reason } : check))
+}

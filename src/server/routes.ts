@@ -7,9 +7,8 @@
  *
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
-import type { HealthCheck } from '../base/health-check.ts'
+import { type HealthCheck, withoutReasons } from '../base/health-check.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
-import { withoutReasons } from '../broker/metrics/health.ts'
 import { jsonResponse, router } from '../services/router.ts'
 
 /** The health of a broker. */

@@ -12,12 +12,8 @@ const copied = [
   'src',
   'ui',
   'scripts',
-  'test/browser',
-  'test/deletions',
-  'test/simulation',
-  'test/support',
-  'test/workloads',
-  'test/integration/storage-crash.test.ts',
+  'test',
+  'docs',
   '.gitignore',
   'package.json',
   'package-lock.json',
@@ -135,7 +131,8 @@ const CONSOLE = [
   'src/server/health-port.test.ts',
   'src/server/sessions.test.ts',
 ]
-const TIERS = ['src/tiering/format', 'src/tiering/leader', 'src/tiering']
+const TIERS = ['src/tiering']
+const STREAMS = ['sse-stream', 'stream-entries'].map(name => `src/services/bus/http/${name}.test.ts`)
 const WAL = ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts']
 const BLOB_FAILURES = ['test/simulation/blob-failures.test.ts']
 const EXPORT_FAILURES = ['test/simulation/export-failures.test.ts']
@@ -171,8 +168,6 @@ const testsByFolder = {
   'src/tiering/leader/take-over.ts': ['src/tiering/leader/take-over.test.ts'],
   'src/tiering/leader/adoption.ts': ['src/tiering/leader/adoption.test.ts'],
   'src/tiering/running-tiering.ts': ['src/tiering/leader/adoption.test.ts'],
-  'src/tiering/format/': TIERS,
-  'src/tiering/leader/': TIERS,
   'src/cluster/partitions/partition-tier.ts': TIERS,
   'src/tiering/': TIERS,
   'src/cluster/raft/': ['src/cluster/raft'],
@@ -213,9 +208,8 @@ const testsByFolder = {
   'src/services/bus/http/idempotency.ts': ['src/services/bus/http/publish.test.ts'],
   'src/services/bus/http/publish.ts': ['src/services/bus/http/publish.test.ts'],
   'src/services/bus/http/queue': ['src/services/bus/http/queues.test.ts'],
-  'src/services/bus/http/sse-stream': ['stream', 'stream-entries'].map(
-    name => `src/services/bus/http/${name}.test.ts`,
-  ),
+  'src/services/bus/http/sse-stream': STREAMS,
+  'src/services/bus/http/stream': STREAMS,
   'src/blob-log/blob-replica.ts': [...BLOB_FAILURES, ...EXPORT_FAILURES],
   'src/blob-log/': BLOB_FAILURES,
   'src/services/volumes/state/': ['src/services/volumes/state'],
@@ -250,9 +244,11 @@ const testsByFolder = {
   'src/base/disk.ts': WAL,
 }
 
-/** Returns the paths of the tests that may find a defect in a file. */
+/** Returns the paths of the tests that may find a defect in a file. The longest matching key wins. */
 export function testsOf(file: string): readonly string[] {
-  const found = Object.entries(testsByFolder).find(([folder]) => file.startsWith(folder))
+  const [found] = Object.entries(testsByFolder)
+    .filter(([folder]) => file.startsWith(folder))
+    .sort(([a], [b]) => b.length - a.length)
   if (!found) throw new Error(`no tests are known for ${file}`)
   return found[1]
 }

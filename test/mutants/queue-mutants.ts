@@ -20,7 +20,7 @@ export const queueMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the replaced leader of a queue delivers a record that was accepted at its successor',
-    file: `${SHARING}/queue.ts`,
+    file: `${SHARING}/share-queue.ts`,
     text: 'this.#ledAt > time ? undefined : this.partition.replica.confirm()',
     instead: 'undefined',
   },
@@ -46,7 +46,7 @@ export const queueMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a new queue does not store its start offset',
-    file: `${SHARING}/queue.ts`,
+    file: `${SHARING}/share-queue.ts`,
     text: "        await states.call('write', this.#key, { ...state, ...epochs })\n",
   },
   {

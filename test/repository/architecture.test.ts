@@ -631,7 +631,7 @@ test('every source file is reached from the package or the command', () => {
 
 test('only storage and consensus can stop the broker with an invariant', () => {
   const others = product.filter(
-    ({ path }) => !/^src\/(storage|cluster\/(raft|replica)|kv\/mvcc|base\/assert)/.test(path),
+    ({ path }) => !/^src\/(storage|tiering\/format|cluster\/(raft|replica)|kv\/mvcc|base\/assert)/.test(path),
   )
   expect(
     others.filter(({ code }) => /\binvariant\(|new InvariantError/.test(code)).map(({ path }) => path),

@@ -70,12 +70,6 @@ export function healthOf(parts: BrokerParts & WarningParts): readonly HealthChec
   ]
 }
 
-/** Returns the checks for a client that may not describe the cluster. Reasons name topics and groups. */
-export function withoutReasons(checks: readonly HealthCheck[]): HealthCheck[] {
-  const reason = 'for the reason, log in as a user who may describe the cluster'
-  return checks.map(check => (check.reason ? { ...check, reason } : check))
-}
-
 /** Returns the checks that have a reason, short enough for Kafka's protocol. */
 export function reasonsOf(checks: readonly HealthCheck[]): Record<'name' | 'reason', string>[] {
   return checks.flatMap(({ name, reason }) =>

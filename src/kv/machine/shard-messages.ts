@@ -84,7 +84,7 @@ export const PrepareCommand = {
 export type PrepareCommand = DecodedMessage<typeof PrepareCommand>
 
 /** A region's part of a decision. */
-export const DecisionShare = {
+const DecisionShare = {
   region: int64(1),
   /** The numbers that its changes have in their revision, as pairs: the first of a run, and its length. */
   runs: repeated(int64(2)),

@@ -116,7 +116,7 @@ function withoutValue({ key, createRevision, modRevision, version, lease, change
 }
 
 /** Returns whether a version passes the filters of a request. */
-export function passesFilters({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {
+function passesFilters({ modRevision, createRevision }: KeyVersion, request: RangeRequest): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   return (
     modRevision >= minModRevision &&

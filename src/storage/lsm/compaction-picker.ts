@@ -199,6 +199,6 @@ function overlaps(a: Range, b: Range): boolean {
   return Buffer.compare(a.from, b.end) < 0 && Buffer.compare(b.from, a.end) < 0
 }
 
-export function totalTableBytes(tables: readonly LevelTable[]): number {
+function totalTableBytes(tables: readonly LevelTable[]): number {
   return tables.reduce((sum, { bytes }) => sum + bytes, 0)
 }

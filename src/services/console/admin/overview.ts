@@ -2,9 +2,10 @@
  * Describes the cluster at a glance. Every user gets the brokers, the health of this one as `/health/ready`
  * shows it, and the sums over the topics that they may describe. The rest needs DESCRIBE on the cluster.
  */
+
 import * as v from 'valibot'
+import { withoutReasons } from '../../../base/health-check.ts'
 import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
-import { withoutReasons } from '../../../broker/metrics/health.ts'
 import { onCluster } from '../../api/rights.ts'
 import { route } from '../route.ts'
 import { type TopicRates, visibleTopics } from './topic-stats.ts'
