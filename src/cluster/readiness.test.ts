@@ -5,7 +5,7 @@
  */
 
 import { expect, test } from 'vitest'
-import { entriesOf } from '../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../test/support/checkers/replica-contents.ts'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import { OperatedCluster } from '../../test/support/fixtures/operated-cluster.ts'
 import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'

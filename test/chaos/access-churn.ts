@@ -20,8 +20,8 @@ import {
   PatternType,
   ResourceType,
 } from '../../src/security/acl.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
 import type { History, Outcome } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 
 /** The time to wait for an answer. The cluster may need a new controller first. */
 const answerMs = 5_000

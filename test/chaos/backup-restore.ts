@@ -6,13 +6,13 @@
 import { cp, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BackupWitness } from '../support/checkers/backup-witness.ts'
+import { withClient } from '../support/clients/rotating-client.ts'
 import { brokerNode } from '../support/harness/broker.ts'
+import { type Cluster, host, killAll, startAll } from '../support/harness/cluster/cluster.ts'
+import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import type { Draw } from '../support/harness/draw.ts'
 import { runOrThrow, sleep, until } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
-import { type Cluster, host, killAll, startAll } from './cluster.ts'
-import { createLoggerhead } from './loggerhead-cluster.ts'
-import { withClient } from './read-back.ts'
 
 const checkoutCommand = join(import.meta.dirname, '../../bin/loggerhead.js')
 /** Few internal partitions make the restore quick. */

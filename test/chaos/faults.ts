@@ -3,17 +3,17 @@
  * runs, and every connection is open.
  */
 
+import { type Cluster, type ClusterNode, killAll, startAll } from '../support/harness/cluster/cluster.ts'
+import { moveTo, waitForMoves, wipe } from '../support/harness/cluster/replica-changes.ts'
 import type { Draw } from '../support/harness/draw.ts'
 import { sleep } from '../support/harness/process.ts'
 import { SLOW_LINK } from '../support/harness/simulation/slow-links.ts'
-import { type Cluster, type ClusterNode, killAll, startAll } from './cluster.ts'
 import { flipBits } from './flipped-bits.ts'
 import { startWithForeignFolder } from './foreign-folder.ts'
 import { loseCoordinators } from './hanging-transaction.ts'
 import { delayMarker } from './late-marker.ts'
 import { cutPartition, removePartition, restoreOldCopy } from './mistakes.ts'
 import { cutPowerOf } from './power-cuts.ts'
-import { moveTo, waitForMoves, wipe } from './replica-changes.ts'
 import { rollOut } from './rollout.ts'
 
 export interface Scene {

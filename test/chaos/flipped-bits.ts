@@ -5,9 +5,9 @@
 import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BATCH_HEADER_BYTES, batchBytesOf } from '../../src/protocol/record-batch.ts'
+import type { Cluster } from '../support/harness/cluster/cluster.ts'
 import type { Draw } from '../support/harness/draw.ts'
 import { until } from '../support/harness/process.ts'
-import type { Cluster } from './cluster.ts'
 
 /** Consumers read the newest records, so it is the scrubber that must find the damage. */
 export const scrubbing = { 'loggerhead.scrub.interval.ms': '3000' }

@@ -3,8 +3,8 @@ import { cp, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createCluster } from '../../src/index.ts'
-import type { Cluster, ClusterNode } from './cluster.ts'
-import { clusterId } from './loggerhead-cluster.ts'
+import type { Cluster, ClusterNode } from '../support/harness/cluster/cluster.ts'
+import { clusterId } from '../support/harness/cluster/loggerhead-cluster.ts'
 
 /** Throws unless the node is refused by name. Then starts it with its own folder again. */
 export async function startWithForeignFolder({ nodes }: Cluster, node: ClusterNode): Promise<void> {

@@ -2,9 +2,9 @@
 import { readdir, readFile, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { growthPerMinute } from '../support/checkers/trend.ts'
+import { type ClusterNode, metricsOf } from '../support/harness/cluster/cluster.ts'
 import { collectGarbageOf } from '../support/harness/collecting.ts'
 import { run } from '../support/harness/process.ts'
-import { type ClusterNode, metricsOf } from './cluster.ts'
 
 const MIB = 1 << 20
 const SEGMENT = /\/\d{20}\.\w+$/

@@ -3,10 +3,10 @@
 import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
 import { createTopics, deleteTopics, waitForMetadata } from '../../src/client/topics.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
+import { withClient } from '../support/clients/rotating-client.ts'
 import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { type Cluster, host } from '../support/harness/cluster/cluster.ts'
 import { until } from '../support/harness/process.ts'
-import { type Cluster, host } from './cluster.ts'
-import { withClient } from './read-back.ts'
 
 const patienceMs = 60_000
 let count = 0

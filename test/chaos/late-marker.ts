@@ -14,10 +14,10 @@ import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { ElectionType, ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
+import { withClient } from '../support/clients/rotating-client.ts'
 import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { type Cluster, host } from '../support/harness/cluster/cluster.ts'
 import { sleep, until } from '../support/harness/process.ts'
-import { type Cluster, host } from './cluster.ts'
-import { withClient } from './read-back.ts'
 
 const patienceMs = 30_000
 /** Time in which the link gathers more frames than it lets through during the whole delay. */

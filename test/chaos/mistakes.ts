@@ -5,10 +5,10 @@
 import { cp, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { runCommand } from '../support/clients/command-line.ts'
+import type { ClusterNode } from '../support/harness/cluster/cluster.ts'
+import { waitForMoves } from '../support/harness/cluster/replica-changes.ts'
 import { sleep } from '../support/harness/process.ts'
-import type { ClusterNode } from './cluster.ts'
 import type { Scene } from './faults.ts'
-import { waitForMoves } from './replica-changes.ts'
 import { untilReady } from './rollout.ts'
 
 /** Removes all records of a partition, or of the metadata, with `loggerhead repair`. */

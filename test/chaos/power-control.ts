@@ -3,11 +3,12 @@
  * records, although they believe that they do. If the power of all nodes fails, acknowledged records must
  * be lost, and the checker must notice it.
  */
+
+import { host, startAll } from '../support/harness/cluster/cluster.ts'
+import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
 import { check } from './checker.ts'
-import { host, startAll } from './cluster.ts'
-import { createLoggerhead } from './loggerhead-cluster.ts'
 import { cutPowerOf } from './power-cuts.ts'
 import { readLogs } from './read-back.ts'
 import { Workload } from './workload.ts'

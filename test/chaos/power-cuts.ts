@@ -2,8 +2,9 @@
  * Cuts the power of nodes. Their disks lose everything that was not synced, and their processes end. The
  * nodes can start again afterwards.
  */
+
+import { type ClusterNode, killAll } from '../support/harness/cluster/cluster.ts'
 import { Volume } from '../support/harness/volume.ts'
-import { type ClusterNode, killAll } from './cluster.ts'
 
 /**
  * Cuts the power of nodes at the same moment. The disks are cut while the processes run. If the processes

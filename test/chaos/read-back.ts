@@ -10,15 +10,13 @@ import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
 import { AclOperation, AclPermission, aclText, PatternType, ResourceType } from '../../src/security/acl.ts'
+import { withClient } from '../support/clients/rotating-client.ts'
 import { readBatches } from '../support/clients/wire.ts'
+import { type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import { sleep, until } from '../support/harness/process.ts'
-import { type ClusterNode, host } from './cluster.ts'
 import type { Entry, LogCopy, RuleList, TopicList } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 import { entriesOf } from './steady-consumer.ts'
 import { valueIn } from './steady-producer.ts'
-
-const patienceMs = 20_000
 
 /** A filter that matches every access rule. */
 const everyRule = {
@@ -29,19 +27,6 @@ const everyRule = {
   host: null,
   operation: AclOperation.ANY,
   permission: AclPermission.ANY,
-}
-
-/** Runs a task with a client of its own. The client tries for a long time, because no more faults happen. */
-export async function withClient<T>(
-  addresses: readonly Address[],
-  task: (client: RotatingClient['client']) => Promise<T>,
-): Promise<T> {
-  const rotating = new RotatingClient(addresses, { timeoutMs: patienceMs })
-  try {
-    return await task(rotating.client)
-  } finally {
-    rotating.renew()
-  }
 }
 
 /** Waits until all replicas of a topic are in sync. */

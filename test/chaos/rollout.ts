@@ -3,8 +3,8 @@
  * folder, and starts again. The next one follows as soon as `/health/ready` answers 200.
  */
 import { rm } from 'node:fs/promises'
+import { type Cluster, type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import { until } from '../support/harness/process.ts'
-import { type Cluster, type ClusterNode, host } from './cluster.ts'
 
 const readyMs = 60_000
 const probeMs = 10

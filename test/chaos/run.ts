@@ -35,6 +35,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { currentBuild } from '../../scripts/current-build.mjs'
+import {
+  type Cluster,
+  type ClusterKind,
+  clusterKinds,
+  killAll,
+  startAll,
+} from '../support/harness/cluster/cluster.ts'
+import { accessRules, createKafka } from '../support/harness/cluster/kafka-cluster.ts'
+import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import { collectingEnvironment } from '../support/harness/collecting.ts'
 import { commitSeed } from '../support/harness/commit.ts'
 import { drawFrom } from '../support/harness/draw.ts'
@@ -43,12 +52,9 @@ import { Volume } from '../support/harness/volume.ts'
 import { SCHEMA_SETTINGS } from '../workloads/schemas/workload.ts'
 import { WORKER_SETTINGS } from '../workloads/workers/workload.ts'
 import { backUpAndRestore } from './backup-restore.ts'
-import { type Cluster, type ClusterKind, clusterKinds, killAll, startAll } from './cluster.ts'
 import { ExactCopy } from './copy/exact-copy.ts'
 import { faults, planFaults, planLong } from './faults.ts'
 import { scrubbing } from './flipped-bits.ts'
-import { accessRules, createKafka } from './kafka-cluster.ts'
-import { createLoggerhead } from './loggerhead-cluster.ts'
 import { powerControl } from './power-control.ts'
 import { Round } from './round.ts'
 import { Soak, soakSettings } from './soak.ts'

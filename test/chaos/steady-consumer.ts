@@ -6,9 +6,9 @@
 import type { Address } from '../../src/base/network.ts'
 import { PartitionFetcher, type ReadBatch } from '../../src/client/partition-fetcher.ts'
 import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import type { Entry, History, Reading } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 import { valueIn } from './steady-producer.ts'
 
 const pauseMs = 100

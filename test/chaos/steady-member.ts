@@ -13,9 +13,9 @@ import { fetchCommitted, type PartitionOffset } from '../../src/client/group-off
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { History, Outcome, Reading } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 import { entriesOf } from './steady-consumer.ts'
 
 const commitEveryMs = 200

@@ -15,10 +15,10 @@ import { ErrorCode } from '../../src/protocol/errors.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { AckTimes } from './ack-times.ts'
 import { type History, type Outcome, uniqueValue } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 
 const maxInFlight = 5
 /**

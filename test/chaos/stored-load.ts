@@ -6,14 +6,15 @@
 
 import type { Address } from '../../src/base/network.ts'
 import { requireOffsets } from '../../src/client/offsets.ts'
+import { withClient } from '../support/clients/rotating-client.ts'
+import { type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import { FileClients } from '../workloads/blobs/file-clients.ts'
 import { ObjectClients } from '../workloads/blobs/object-clients.ts'
 import { VolumeClients } from '../workloads/blobs/volume-clients.ts'
+import { environmentOf, withBlobs } from '../workloads/process-environment.ts'
 import { check } from './checker.ts'
-import { type ClusterNode, host } from './cluster.ts'
-import { environmentOf, withBlobs } from './environment.ts'
-import { readLogs, withClient } from './read-back.ts'
+import { readLogs } from './read-back.ts'
 import { Workload } from './workload.ts'
 
 export const storedPromises = {

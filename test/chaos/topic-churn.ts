@@ -5,8 +5,8 @@
 import type { Address } from '../../src/base/network.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { SCHEMAS_TOPIC } from '../../src/protocol/internal/topic-names.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
 import type { History } from './history.ts'
-import { RotatingClient } from './rotating-client.ts'
 
 /** The time to wait for an answer. The cluster may need a new controller first. */
 const answerMs = 5_000

@@ -1,9 +1,10 @@
 /** The requests with which clients flood each service: small and large ones, reads and writes. */
-import { type ClusterNode, host } from '../chaos/cluster.ts'
-import { consolePaths } from '../chaos/onlooker.ts'
+
 import { NbdClient } from '../support/clients/nbd-client.ts'
 import { NfsClient } from '../support/clients/nfs-client.ts'
+import { consolePaths } from '../support/clients/onlooker.ts'
 import { PortClient } from '../support/clients/port-client.ts'
+import { type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import type { BlobEnvironment } from '../workloads/environment.ts'
 
 export interface Flooder {

@@ -11,6 +11,7 @@ import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
+import { committedRecordsOf } from '../support/checkers/replica-contents.ts'
 import { SimulatedHost, type Simulation } from '../support/harness/simulation/simulation.ts'
 import type { RestoreCheck } from '../workloads/environment.ts'
 import { atPace, partitionsOf, readAll } from '../workloads/topics.ts'
@@ -18,7 +19,6 @@ import { addressOf, type ClusterNodes, nameOf } from './cluster-nodes.ts'
 import { FOUNDERS } from './fault-plan.ts'
 import { contentOf, History, keyOfValue, textOf } from './history.ts'
 import { movePartitions } from './mover.ts'
-import { entriesOf } from './replica-watch.ts'
 
 /** The topics that exist during the whole run, with their settings. */
 export const TOPICS: ReadonlyMap<string, Readonly<Record<string, string>>> = new Map<
@@ -271,7 +271,10 @@ export class ClusterClients {
       for (const topic of TOPICS.keys()) {
         for (const partition of partitions.ofTopic(topic)) {
           const { index } = partition
-          const log = await entriesOf(partition)
+          const log = (await committedRecordsOf(partition)).map(record => ({
+            offset: record.offset,
+            value: textOf(record),
+          }))
           const start = partition.logStartOffset // retention may have moved it during the read
           const history = this.history.of(topic, index)
           if (start > 0 && topic !== 'deleted') this.#fail(`${topic}-${index} begins at ${start}`)

@@ -8,6 +8,7 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
+import { ReplicaMonitor } from '../support/checkers/replica-monitor.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from '../support/harness/simulation/gossip-faults.ts'
 import { Simulation } from '../support/harness/simulation/simulation.ts'
 import { OBJECT_SETTINGS } from '../workloads/blobs/object-clients.ts'
@@ -21,7 +22,6 @@ import { settingsForFlips } from './flipped-bits.ts'
 import { HEARTBEAT_GROUP_SETTINGS } from './heartbeat-clients.ts'
 import { MemberChanges } from './member-changes.ts'
 import { findExcess, remainsOf } from './remains.ts'
-import { ReplicaWatch } from './replica-watch.ts'
 import { findUnready } from './rollout.ts'
 import { isStoreFault, StoreFaults, withStoreFaults } from './tiers/store-faults.ts'
 import type { Counts, FindReason, Scene, Workload } from './workload.ts'
@@ -96,7 +96,7 @@ export class ClusterRun {
   readonly #workloads: readonly Workload[]
   readonly #nodes: ClusterNodes
   readonly #clients: ClusterClients
-  readonly #watch: ReplicaWatch
+  readonly #replicas: ReplicaMonitor
   readonly #storeFaults: StoreFaults
   /** Undefined if there are only the founders. */
   readonly #members: MemberChanges | undefined
@@ -130,7 +130,7 @@ export class ClusterRun {
       ...kinds.map(one => one.settings),
     )
     this.#nodes = new ClusterNodes(this.simulation, brokers, settings, fail)
-    this.#watch = new ReplicaWatch(this.#nodes, fail)
+    this.#replicas = new ReplicaMonitor(this.#nodes, fail)
     this.#storeFaults = new StoreFaults(this.simulation, this.#nodes)
     if (isLarge)
       this.#members = new MemberChanges(this.simulation, this.#nodes, this.#clients, this.faults, fail)
@@ -198,7 +198,7 @@ export class ClusterRun {
     if (this.faults.some(({ kind }) => kind === 'foreign folder')) await this.#nodes.foreign.found()
     for (const node of this.#nodes.all) this.#nodes.start(node)
     this.#disturbStart()
-    await this.#until(START_MS, () => this.#watch.findLeaderless())
+    await this.#until(START_MS, () => this.#replicas.findLeaderless())
     this.#keepWatching()
     await this.#clients.createTopics()
     for (const workload of this.#workloads) await workload.start?.()
@@ -208,7 +208,7 @@ export class ClusterRun {
     if (this.#backups) {
       // A workload may have skipped time, which ends all leaderships.
       await this.#pause(ELECTION_MS)
-      await this.#until(LEADERS_MS, () => this.#watch.findLeaderless())
+      await this.#until(LEADERS_MS, () => this.#replicas.findLeaderless())
       this.#isEnded = true // a restore breaks the rules that the watchers check
       this.simulation.note('all disks are lost, and the backup is restored')
       return this.#backups.restore()
@@ -219,7 +219,7 @@ export class ClusterRun {
     this.simulation.note('the power of all nodes fails at the end')
     this.#nodes.stop(this.#nodes.all, false, 1)
     await this.#pause(10)
-    await this.#until(START_MS, () => this.#watch.findLeaderless())
+    await this.#until(START_MS, () => this.#replicas.findLeaderless())
     await this.#check()
   }
 
@@ -233,7 +233,7 @@ export class ClusterRun {
     const backup = this.#backups?.run().catch(error => this.#fail(`the backup has failed: ${error.stack}`))
     await this.#disturb()
     this.simulation.note('the last fault has ended')
-    await this.#until(LEADERS_MS, () => this.#watch.findLeaderless())
+    await this.#until(LEADERS_MS, () => this.#replicas.findLeaderless())
     await this.#pause(500)
     this.#clients.stop()
     const ends = Array.from(this.workloads, async ([name, workload], index) => {
@@ -282,8 +282,8 @@ export class ClusterRun {
   async #check(): Promise<void> {
     await this.#until(MEMBERS_MS, () => this.#members?.findUnsettled())
     await this.#until(EQUAL_MS, () => this.#nodes.flippedBits.findDamage())
-    await this.#until(EQUAL_MS, () => this.#watch.findDifference())
-    await this.#until(LEADERS_MS, () => this.#watch.findMisinformed())
+    await this.#until(EQUAL_MS, () => this.#replicas.findDifference())
+    await this.#until(LEADERS_MS, () => this.#replicas.findMisinformed())
     await this.#until(EQUAL_MS, () => this.#nodes.all.map(findUnready).find(Boolean))
     // The balancer may just have begun a move.
     await this.#until(ELECTION_MS, () => this.#findOtherTopics())
@@ -315,7 +315,7 @@ export class ClusterRun {
 
   #keepWatching(): void {
     if (this.#isEnded) return
-    this.#watch.check()
+    this.#replicas.check()
     for (const workload of this.#workloads) workload.watch?.()
     this.#nodes.clock.after(WATCH_MS, () => this.#keepWatching(), 'watch')
   }

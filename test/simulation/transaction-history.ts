@@ -5,9 +5,9 @@
 import { fetchCommitted } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
+import { bytesFrom } from '../support/checkers/replica-contents.ts'
 import { type Entry, itemsIn, resolveTransactions } from '../support/checkers/transaction-log.ts'
 import type { ClusterNodes } from './cluster-nodes.ts'
-import { bytesFrom } from './replica-watch.ts'
 import {
   findOffsetFault,
   findReadingFault,

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { readPlacements } from '../../client/admin/reassignments.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
 import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'

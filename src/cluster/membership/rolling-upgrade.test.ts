@@ -1,6 +1,6 @@
 /** Tests clusters of two builds, with whole brokers in virtual time. */
 import { expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { NEXT_BUILD, NEXT_LEVEL } from '../../../test/support/other-builds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
+import { bytesFrom } from '../../../test/support/checkers/replica-contents.ts'
 import { OperatedCluster } from '../../../test/support/fixtures/operated-cluster.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { replaceFile } from '../../base/disk.ts'

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'

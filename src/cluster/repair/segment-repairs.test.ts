@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
 import {
   DamagedPartition,

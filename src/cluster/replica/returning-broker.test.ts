@@ -1,6 +1,6 @@
 /** Tests what a broker learns after it was away, when the others have removed records in the meantime. */
 import { expect, test } from 'vitest'
-import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { type BatchOptions, buildBatch } from '../../protocol/record.ts'
 

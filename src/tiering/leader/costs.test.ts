@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
+import { bytesFrom } from '../../../test/support/checkers/replica-contents.ts'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -9,6 +9,7 @@
  *                    ─► all disks are lost, and an earlier moment is restored while clients connect
  */
 import { pause, type Timer } from '../../../src/base/clock.ts'
+import { ReplicaMonitor } from '../../support/checkers/replica-monitor.ts'
 import { Simulation } from '../../support/harness/simulation/simulation.ts'
 import { WORKER_SETTINGS } from '../../workloads/workers/workload.ts'
 import { ClusterClients } from '../cluster-clients.ts'
@@ -16,7 +17,6 @@ import { type Breakdown, ClusterNodes, nameOf } from '../cluster-nodes.ts'
 import { type RunOptions, ViolationError } from '../cluster-run.ts'
 import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange } from '../fault-plan.ts'
 import { MemberChanges } from '../member-changes.ts'
-import { ReplicaWatch } from '../replica-watch.ts'
 import { findUnready } from '../rollout.ts'
 import { BucketWatch } from './bucket-watch.ts'
 import {
@@ -78,7 +78,7 @@ export class TierRun {
   readonly #misconfigurations: Misconfigurations
   readonly #nodes: ClusterNodes
   readonly #clients: ClusterClients
-  readonly #replicas: ReplicaWatch
+  readonly #replicas: ReplicaMonitor
   readonly #witness: Witness
   readonly #store: StoreFaults
   readonly #deleteDelayMs: number
@@ -105,7 +105,7 @@ export class TierRun {
       'loggerhead.remote.delete.delay.ms': this.#deleteDelayMs,
     }
     this.#nodes = new ClusterNodes(this.simulation, brokers, settings, fail)
-    this.#replicas = new ReplicaWatch(this.#nodes, fail)
+    this.#replicas = new ReplicaMonitor(this.#nodes, fail)
     this.#witness = new Witness(this.#nodes.clock, fail, Object.keys(TOPICS))
     this.#nodes.onStarted = broker => this.#witness.attach(broker)
     this.#store = new StoreFaults(this.simulation, this.#nodes)

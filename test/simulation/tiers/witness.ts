@@ -8,7 +8,7 @@ import type { Clock } from '../../../src/base/clock.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import type { Cluster } from '../../../src/cluster/cluster.ts'
 import type { Partition } from '../../../src/cluster/partitions/partition.ts'
-import { bytesFrom } from '../replica-watch.ts'
+import { bytesFrom } from '../../support/checkers/replica-contents.ts'
 import { CommittedLog } from './committed-log.ts'
 
 /** A round of retention that has begun with a setting may end this much later, if frames are delayed. */

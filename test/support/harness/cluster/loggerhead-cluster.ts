@@ -6,14 +6,14 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../support/harness/broker.ts'
-import { freePort } from '../support/harness/process.ts'
-import { SmallDisk } from '../support/harness/small-disk.ts'
+import { brokerNode } from '../broker.ts'
+import { freePort } from '../process.ts'
+import { SmallDisk } from '../small-disk.ts'
 import { type Cluster, ClusterNode, host, killAll } from './cluster.ts'
 import { sharedSettings } from './kafka-cluster.ts'
 import { PeerNetwork } from './peer-network.ts'
 
-const checkoutCommand = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
+const checkoutCommand = fileURLToPath(new URL('../../../../bin/loggerhead.js', import.meta.url))
 export const clusterId = 'loggerheadChaosTestsAA'
 const diskMegabytes = 512
 /** Growth of the store's log until it is shortened. It is small, so that this happens during faults. */

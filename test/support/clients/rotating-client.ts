@@ -3,11 +3,11 @@
  * another node, so no actor remains with a node that is paused or cut off from the others.
  */
 
-import type { Address } from '../../src/base/network.ts'
-import { nodeWorld } from '../../src/base/node/node-world.ts'
-import { KafkaClient } from '../../src/client/kafka-client.ts'
-import { KafkaError } from '../../src/protocol/errors.ts'
-import { sleep } from '../support/harness/process.ts'
+import type { Address } from '../../../src/base/network.ts'
+import { nodeWorld } from '../../../src/base/node/node-world.ts'
+import { KafkaClient } from '../../../src/client/kafka-client.ts'
+import { KafkaError } from '../../../src/protocol/errors.ts'
+import { sleep } from '../harness/process.ts'
 
 const world = nodeWorld()
 /**
@@ -65,5 +65,18 @@ export class RotatingClient {
     // Closing waits for connections that are being opened. The next client need not wait for that.
     void this.#client?.close()
     this.#client = undefined
+  }
+}
+
+/** Runs a task with a client of its own. The client tries for a long time, because no more faults happen. */
+export async function withClient<T>(
+  addresses: readonly Address[],
+  task: (client: KafkaClient) => Promise<T>,
+): Promise<T> {
+  const rotating = new RotatingClient(addresses, { timeoutMs: 20_000 })
+  try {
+    return await task(rotating.client)
+  } finally {
+    rotating.renew()
   }
 }

@@ -1,6 +1,7 @@
 /** Polls the console's API and the metrics of all nodes, as an operator with an open dashboard does. */
-import { sleep } from '../support/harness/process.ts'
-import { type ClusterNode, host } from './cluster.ts'
+
+import { type ClusterNode, host } from '../harness/cluster/cluster.ts'
+import { sleep } from '../harness/process.ts'
 
 export const onlookerPromises = { problems: 'console: no node blames itself or the request' }
 

@@ -14,7 +14,7 @@
  */
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
-import { Bottleneck, type LinkSpeed } from '../../src/base/memory/bottleneck.ts'
+import { Bottleneck, type LinkSpeed } from '../../../../src/base/memory/bottleneck.ts'
 
 /** Number of bytes of one connection that may be on a slow link, like the buffer of a socket. */
 const IN_FLIGHT_BYTES_MAX = 4 << 20

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { sleep } from '../support/harness/process.ts'
+import { sleep } from '../process.ts'
 import { PeerNetwork } from './peer-network.ts'
 
 const host = '127.0.0.1'

@@ -4,15 +4,24 @@
  * While the cluster runs, no two replicas may lead in the same term, and no term and no commit may go back in
  * a running broker. In the end, all replicas must be equal.
  */
-import type { Partition } from '../../src/cluster/partitions/partition.ts'
-import type { Replica } from '../../src/cluster/replica/replica.ts'
-import { nodeOf } from '../../src/cluster/replica/replica-id.ts'
-import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
-import { readRecords } from '../../src/protocol/record.ts'
-import { batchBytesOf, isControl, producerIdOf } from '../../src/protocol/record-batch.ts'
-import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
-import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
-import { type Entry, textOf } from './history.ts'
+import type { Broker } from '../../../src/broker/broker.ts'
+import type { Replica } from '../../../src/cluster/replica/replica.ts'
+import { nodeOf } from '../../../src/cluster/replica/replica-id.ts'
+import { METADATA_TOPIC } from '../../../src/protocol/internal/topic-names.ts'
+import { bytesFrom } from './replica-contents.ts'
+
+interface ClusterNode {
+  readonly id: number
+  /** Undefined while the node is down. */
+  readonly broker: Broker | undefined
+}
+
+interface ClusterNodes {
+  /** The members of the cluster. */
+  readonly all: readonly ClusterNode[]
+  /** Every node, whether it is a member or not, in the order of the ids. */
+  readonly machines: readonly ClusterNode[]
+}
 
 const EVERYWHERE = [METADATA_TOPIC, '__kv']
 
@@ -23,7 +32,7 @@ interface Seen {
   isLeader: boolean
 }
 
-export class ReplicaWatch {
+export class ReplicaMonitor {
   readonly #nodes: ClusterNodes
   readonly #fail: (text: string) => void
   /** The node that leads a group in a term. */
@@ -173,30 +182,6 @@ async function differenceOf(replicas: readonly Replica[], cleanedTo: number): Pr
   for (const { log } of others)
     if (!bytes.equals(await bytesFrom(log, from))) return `the bytes from ${from} on differ`
   return undefined
-}
-
-/** Returns the committed batches of a log from an offset on. */
-export async function bytesFrom(log: PartitionLog, from: number): Promise<Buffer> {
-  const parts: Buffer[] = []
-  for (let offset = from; offset < log.committedEnd; ) {
-    const slice = await log.read(offset, 1 << 20, log.committedEnd, true)
-    parts.push(...slice.parts.map(part => Buffer.from(part)))
-    for (const ref of slice.refs) ref.release()
-    if (slice.nextOffset <= offset) break
-    offset = slice.nextOffset
-  }
-  return Buffer.concat(parts)
-}
-
-/** Returns all records of a log. */
-export async function entriesOf({ log }: Partition): Promise<Entry[]> {
-  const bytes = await bytesFrom(log, log.startOffset)
-  const entries: Entry[] = []
-  for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at))
-    // A marker without a producer only skips offsets.
-    for (const record of isControl(bytes, at) && producerIdOf(bytes, at) < 0 ? [] : readRecords(bytes, at))
-      if (record.offset >= log.startOffset) entries.push({ offset: record.offset, value: textOf(record) })
-  return entries
 }
 
 function* replicasOf({ broker }: ClusterNode): Generator<Replica> {

@@ -6,8 +6,8 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { classpath, ensureKafkaJars, log4j } from '../support/harness/kafka-jars.ts'
-import { freePort, runOrThrow } from '../support/harness/process.ts'
+import { classpath, ensureKafkaJars, log4j } from '../kafka-jars.ts'
+import { freePort, runOrThrow } from '../process.ts'
 import { type Cluster, ClusterNode, host, killAll } from './cluster.ts'
 
 /** Settings for both kinds of clusters. Groups have few partitions, so that a cluster starts quickly. */

@@ -2,15 +2,15 @@
 import type { Address } from '../../src/base/network.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { CommandError } from '../../src/blob-log/blob-log.ts'
+import { RotatingClient } from '../support/clients/rotating-client.ts'
+import { type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import type {
   BlobEnvironment,
   BlobKind,
   EventEnvironment,
   RegistryEnvironment,
   WorkloadEnvironment,
-} from '../workloads/environment.ts'
-import { type ClusterNode, host } from './cluster.ts'
-import { RotatingClient } from './rotating-client.ts'
+} from './environment.ts'
 
 /** A client outlasts an election, and gives up on a node that stays paused. */
 const timeoutMs = 3_000

@@ -6,13 +6,13 @@
  * only one copy is left, and nothing that was acknowledged may be missing in the end.
  */
 import { rm } from 'node:fs/promises'
-import { listReassignments, reassignPartitions } from '../../src/client/admin/reassignments.ts'
-import { requireSuccess } from '../../src/client/error-response.ts'
-import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
-import { sleep, until } from '../support/harness/process.ts'
+import { listReassignments, reassignPartitions } from '../../../../src/client/admin/reassignments.ts'
+import { requireSuccess } from '../../../../src/client/error-response.ts'
+import type { KafkaClient } from '../../../../src/client/kafka-client.ts'
+import { DescribeQuorum } from '../../../../src/protocol/messages/describe-quorum.ts'
+import { withClient } from '../../clients/rotating-client.ts'
+import { sleep, until } from '../process.ts'
 import { type Cluster, type ClusterNode, host } from './cluster.ts'
-import { withClient } from './read-back.ts'
 
 const changeMs = 60_000
 const lookMs = 200

@@ -3,11 +3,11 @@
  * started again. `loggerhead-cluster.ts` and `kafka-cluster.ts` say how the nodes of each kind are started.
  */
 
-import { readPrometheusText } from '../support/checkers/prometheus-text.ts'
-import { isServing } from '../support/harness/broker.ts'
-import { type Launched, lastLines, launch, until } from '../support/harness/process.ts'
-import type { SmallDisk } from '../support/harness/small-disk.ts'
-import type { BlobKind } from '../workloads/environment.ts'
+import type { BlobKind } from '../../../workloads/environment.ts'
+import { readPrometheusText } from '../../checkers/prometheus-text.ts'
+import { isServing } from '../broker.ts'
+import { type Launched, lastLines, launch, until } from '../process.ts'
+import type { SmallDisk } from '../small-disk.ts'
 import type { PeerNetwork } from './peer-network.ts'
 
 export const clusterKinds = ['loggerhead', 'kafka'] as const
