@@ -8,11 +8,10 @@
  *
  * The last line of the output is `N passed, N failed`.
  */
-import { parseArgs } from 'node:util'
+
 import { currentBuild } from '../../scripts/current-build.mjs'
 import { SeededRandom } from '../../src/base/random.ts'
-import { commitSeed } from '../support/harness/commit.ts'
-import { Report } from '../support/harness/report.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { AttackRunner, shown } from './attack.ts'
 import { amounts, createAndDeleteGroups, openSessions } from './attacks/amounts.ts'
 import { batches, HEAVIEST } from './attacks/batches.ts'
@@ -32,18 +31,32 @@ import { socketFuzz } from './socket-fuzz.ts'
 import { Target } from './target.ts'
 import { Watch } from './watch.ts'
 
-const { values } = parseArgs({
-  options: {
-    only: { type: 'string', default: '' },
-    frames: { type: 'string', default: '10000' },
-    seed: { type: 'string', default: String(commitSeed) },
-  },
+const suite = startSuite({
+  frames: { type: 'string', default: '10000' },
 })
-const seed = Number(values.seed)
-const words = values.only.split(',')
-const isWanted = (name: string) => words.some(word => name.includes(word))
+const { values, seed, report } = suite
+const attacks = [
+  framing,
+  decoding,
+  batches,
+  names,
+  amounts,
+  http,
+  webConsole,
+  logins,
+  tls,
+  keyValueStore,
+  exportAttacks,
+  services,
+].flat()
+const chosen = suite.select([
+  ...[...attacks, ...exposure].map(({ name }) => name),
+  'bytes that drip',
+  'broken frames',
+  'default listeners',
+])
+const isWanted = (name: string) => chosen.includes(name)
 currentBuild()
-const report = new Report()
 const began = performance.now()
 console.log(`attacks, seed ${seed}`)
 
@@ -71,27 +84,13 @@ const { rssBytes } = await watch.take()
 console.log(`after the warm-up the broker uses ${Math.round(rssBytes / 2 ** 20)} MiB`)
 const runner = new AttackRunner(target, watch, report, rssBytes)
 
-const drips = isWanted('byte')
+const drips = isWanted('bytes that drip')
   ? [await dripFrames(target), await dripHttp(target), await dripLogins(target)]
   : []
-const attacks = [
-  framing,
-  decoding,
-  batches,
-  names,
-  amounts,
-  http,
-  webConsole,
-  logins,
-  tls,
-  keyValueStore,
-  exportAttacks,
-  services,
-]
-for (const attack of attacks.flat()) {
+for (const attack of attacks) {
   if (isWanted(attack.name)) await runner.play(attack)
 }
-if (isWanted('frames')) {
+if (isWanted('broken frames')) {
   const frames = Number(values.frames)
   await runner.play({
     name: `${frames} broken frames`,
@@ -103,7 +102,7 @@ for (const [index, finish] of drips.entries()) {
   await runner.play({ name, play: finish })
 }
 for (const attack of exposure) if (isWanted(attack.name)) await runner.play(attack)
-if (isWanted('listeners')) {
+if (isWanted('default listeners')) {
   const problems = await defaultListeners()
   const name = 'without settings only this machine can reach the broker'
   if (problems) report.judge(name, problems)
@@ -114,4 +113,4 @@ report.judge(`the polite client can read everything that it wrote (${shown(last,
 report.judge('the log shows no defect', findDefects(target.log()))
 await target.remove()
 console.log(`in ${Math.round((performance.now() - began) / 1_000)} s, seed ${seed}`)
-process.exit(report.finish())
+process.exit(suite.finish())

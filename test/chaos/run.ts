@@ -30,10 +30,10 @@
  * If something is wrong, or with `--keep`, the folders of the nodes remain, and the faults are listed with
  * their times. The last line of the output is `N passed, N failed`.
  */
+
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import { currentBuild } from '../../scripts/current-build.mjs'
 import {
   type Cluster,
@@ -45,9 +45,8 @@ import {
 import { accessRules, createKafka } from '../support/harness/cluster/kafka-cluster.ts'
 import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import { collectingEnvironment } from '../support/harness/collecting.ts'
-import { commitSeed } from '../support/harness/commit.ts'
 import { drawFrom } from '../support/harness/draw.ts'
-import { Report } from '../support/harness/report.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { Volume } from '../support/harness/volume.ts'
 import { SCHEMA_SETTINGS } from '../workloads/schemas/workload.ts'
 import { WORKER_SETTINGS } from '../workloads/workers/workload.ts'
@@ -59,22 +58,19 @@ import { powerControl } from './power-control.ts'
 import { Round } from './round.ts'
 import { Soak, soakSettings } from './soak.ts'
 
-const { values } = parseArgs({
-  options: {
-    kills: { type: 'string', default: '20' },
-    long: { type: 'boolean', default: false },
-    minutes: { type: 'string' },
-    seed: { type: 'string', default: String(commitSeed) },
-    from: { type: 'string', default: '1' },
-    to: { type: 'string', default: 'Infinity' },
-    peer: { type: 'string', default: 'loggerhead' },
-    only: { type: 'string', default: '' },
-    nodes: { type: 'string', default: '3' },
-    regions: { type: 'boolean', default: false },
-    keep: { type: 'boolean', default: false },
-    command: { type: 'string' },
-  },
+const suite = startSuite({
+  kills: { type: 'string', default: '20' },
+  long: { type: 'boolean', default: false },
+  minutes: { type: 'string' },
+  from: { type: 'string', default: '1' },
+  to: { type: 'string', default: 'Infinity' },
+  peer: { type: 'string', default: 'loggerhead' },
+  nodes: { type: 'string', default: '3' },
+  regions: { type: 'boolean', default: false },
+  keep: { type: 'boolean', default: false },
+  command: { type: 'string' },
 })
+const { values, seed, report } = suite
 
 /**
  * With a small journal, checkpoints happen during faults. A node also starts sooner, because it has less to
@@ -87,16 +83,15 @@ const roundCount = 20
 const kind = values.peer as ClusterKind
 if (!clusterKinds.includes(kind)) throw new Error(`--peer must be one of ${clusterKinds.join(', ')}`)
 currentBuild()
-const report = new Report()
-const draw = drawFrom(Number(values.seed))
+const draw = drawFrom(seed)
 const folder = await mkdtemp(join(tmpdir(), 'loggerhead-chaos-'))
-console.log(`a cluster of ${values.nodes} nodes of ${kind}, seed ${values.seed}`)
+console.log(`a cluster of ${values.nodes} nodes of ${kind}, seed ${seed}`)
 
-const words = values.only.split(',')
-const wanted = Object.keys(faults).filter(name => words.some(word => name.includes(word)))
-const copies = words.some(word => 'copy in transactions'.includes(word))
-const restores =
-  kind === 'loggerhead' && !values.minutes && words.some(word => 'backup and restore'.includes(word))
+const [COPY, RESTORE] = ['copy in transactions', 'backup and restore']
+const chosen = suite.select([...Object.keys(faults), COPY, RESTORE])
+const wanted = chosen.filter(name => name in faults)
+const copies = chosen.includes(COPY)
+const restores = kind === 'loggerhead' && !values.minutes && chosen.includes(RESTORE)
 if (wanted.length === 0 && !copies && !restores) throw new Error(`no fault has ${values.only} in its name`)
 
 const hasDisk =
@@ -115,8 +110,8 @@ if (isKept)
     if (disk) await cp(logFolder, join(folder, `node-${id}`, 'data'), { recursive: true }).catch(failed)
 await cluster.end()
 if (!isKept) await rm(folder, { recursive: true, force: true })
-else console.log(`        seed ${values.seed}; logs, data folders and history are in ${folder}`)
-process.exit(report.finish())
+else console.log(`        seed ${seed}; logs, data folders and history are in ${folder}`)
+process.exit(suite.finish())
 
 function failed(error: unknown): false {
   const what = error instanceof Error ? (error.stack ?? error.message) : String(error)

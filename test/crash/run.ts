@@ -7,14 +7,13 @@
  * form takes a few minutes. Loops that cannot run on this machine are reported as skipped. The last line of
  * the output is `N passed, N failed`.
  */
-import { parseArgs } from 'node:util'
+
 import { currentBuild } from '../../scripts/current-build.mjs'
 import type { BrokerKind } from '../support/harness/broker.ts'
-import { commitSeed } from '../support/harness/commit.ts'
 import { drawFrom } from '../support/harness/draw.ts'
-import { Report } from '../support/harness/report.ts'
-import { printLeftOut, rotate } from '../support/harness/rotation.ts'
+import { printLeftOut } from '../support/harness/rotation.ts'
 import { SmallDisk, type SmallDiskKind } from '../support/harness/small-disk.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { Volume } from '../support/harness/volume.ts'
 import { engineFullDisk } from './engine-full.ts'
 import { engineControl, engineKillLoop, enginePowerLoop } from './engine-loops.ts'
@@ -29,27 +28,22 @@ import { injectedReadErrors, lostEnd } from './read-errors.ts'
 import { shortIo } from './short-io.ts'
 import { slowDisk } from './slow-disk.ts'
 
-const { values } = parseArgs({
-  options: {
-    long: { type: 'boolean', default: false },
-    only: { type: 'string' },
-    slice: { type: 'string' },
-    rounds: { type: 'string' },
-    broker: { type: 'string', default: 'loggerhead' },
-    seed: { type: 'string', default: String(commitSeed) },
-  },
+const suite = startSuite({
+  long: { type: 'boolean', default: false },
+  rounds: { type: 'string' },
+  broker: { type: 'string', default: 'loggerhead' },
 })
+const { values, seed, report } = suite
 
 const broker = values.broker as BrokerKind
-const draw = drawFrom(Number(values.seed))
+const draw = drawFrom(seed)
 currentBuild()
-const report = new Report()
 const rounds = (short: number, long: number) => Number(values.rounds ?? (values.long ? long : short))
 
 const shortStuck = { stuckMs: 3_000, slowRounds: 1 }
 const longStuck = { stuckMs: 20_000, slowRounds: 10 }
 
-console.log(`crash loops against ${broker}, seed ${values.seed}`)
+console.log(`crash loops against ${broker}, seed ${seed}`)
 
 interface Loop {
   needs: readonly SmallDiskKind[]
@@ -91,20 +85,11 @@ const alwaysRun = new Set(['kill', 'power', 'control'])
 /** Crash tests that can also run with Apache Kafka. */
 const forKafka = new Set(['kill', 'power', 'control', 'storage', 'inject'])
 
-const only = values.only?.split(',')
-const unknown = only?.find(name => !(name in loops))
-if (unknown) throw new Error(`unknown loop ${unknown}; available: ${Object.keys(loops).join(', ')}`)
-
-const isWanted = (name: string) => {
-  if (only) return only.includes(name)
-  return (values.long || !longOnly.has(name)) && (broker === 'loggerhead' || forKafka.has(name))
-}
-
-const { chosen, leftOut } = rotate(Object.keys(loops).filter(isWanted), values.slice, name =>
-  alwaysRun.has(name),
-)
-if (!only && !values.long) printLeftOut('loops that need --long', [...longOnly])
-printLeftOut('loops of the other slices', leftOut)
+const isDefault = (name: string) =>
+  (values.long || !longOnly.has(name)) && (broker === 'loggerhead' || forKafka.has(name))
+const offered = Object.keys(loops).filter(name => values.only || isDefault(name))
+const chosen = suite.select(offered, name => alwaysRun.has(name))
+if (!values.only && !values.long) printLeftOut('loops that need --long', [...longOnly])
 
 const obstacles = { tmpfs: await SmallDisk.obstacle('tmpfs'), ext4: await Volume.obstacle() }
 const missing = { tmpfs: 'tmpfs cannot be mounted here', ext4: 'ext4 cannot be mounted from an image here' }
@@ -115,10 +100,6 @@ for (const [name, { needs, play }] of Object.entries(loops)) {
     report.skip(name, `${missing[lacking]} (${obstacles[lacking]})`)
     continue
   }
-  const began = performance.now()
-  await play().catch(error =>
-    report.fail(name, [error instanceof Error ? (error.stack ?? error.message) : String(error)]),
-  )
-  console.log(`        ${name}: ${Math.round((performance.now() - began) / 1000)} s`)
+  await suite.run(name, play)
 }
-process.exit(report.finish())
+process.exit(suite.finish())

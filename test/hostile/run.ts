@@ -5,7 +5,7 @@
  *     npm run hostile                 a sample; checks survival, memory and counted work
  *     npm run hostile -- --long       all requests; also checks the CPU time of the longest turn
  *
- * `--suite` and `--only` choose suites and requests by a regular expression, `--sample` sets the number of
+ * `--suite` chooses suites by a regular expression, `--only` requests by words, `--sample` sets the number of
  * requests for each suite, `--copies 1` leaves out the floods, and `--sources` tests another checkout.
  *
  * The last line of the output is `N passed, N failed`.
@@ -14,16 +14,15 @@
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { currentBuild } from '../../scripts/current-build.mjs'
 import { SeededRandom } from '../../src/base/random.ts'
 import { findDefects } from '../attack/log-defects.ts'
 import { parseLog } from '../attack/target.ts'
 import { isServing } from '../support/harness/broker.ts'
-import { commitSeed } from '../support/harness/commit.ts'
 import { lastLines, until } from '../support/harness/process.ts'
-import { measured, Report } from '../support/harness/report.ts'
+import { measured } from '../support/harness/report.ts'
 import { waitedMs } from '../support/harness/stopwatch.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { batchSuite } from './batches.ts'
 import { kafkaSuites } from './kafka/suites.ts'
 import type { Usage } from './probe.ts'
@@ -53,18 +52,14 @@ const FOLLOW_CPU_MS = 15_000
 const POLL_MS = 50
 const IDLE_CPU_MS = 10
 
-const { values } = parseArgs({
-  options: {
-    long: { type: 'boolean', default: false },
-    suite: { type: 'string', default: '' },
-    only: { type: 'string', default: '' },
-    sample: { type: 'string' },
-    copies: { type: 'string', default: '500' },
-    seed: { type: 'string', default: String(commitSeed) },
-    sources: { type: 'string' },
-  },
+const runner = startSuite({
+  long: { type: 'boolean', default: false },
+  suite: { type: 'string', default: '' },
+  sample: { type: 'string' },
+  copies: { type: 'string', default: '500' },
+  sources: { type: 'string' },
 })
-const report = new Report()
+const { values, seed, report } = runner
 const mebibytes = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`
 /** The longest turn of each request that was sent alone. */
 const turnsMs: number[] = []
@@ -75,10 +70,10 @@ for (const suite of SUITES)
     await runSuite(suite)
 const withinTarget = turnsMs.filter(ms => ms <= TURN_CPU_MS_TARGET).length
 console.log(
-  `seed ${values.seed}: ${withinTarget} of ${turnsMs.length} requests had no turn above ${TURN_CPU_MS_TARGET} ms; ` +
+  `seed ${seed}: ${withinTarget} of ${turnsMs.length} requests had no turn above ${TURN_CPU_MS_TARGET} ms; ` +
     `the longest took ${Math.round(Math.max(0, ...turnsMs))} ms`,
 )
-process.exit(report.finish())
+process.exit(runner.finish())
 
 async function runSuite(suite: HostileSuite): Promise<void> {
   const start = async () => {
@@ -115,10 +110,10 @@ async function runSuite(suite: HostileSuite): Promise<void> {
 
 /** Returns the indexes of the requests to send. */
 function choose(suite: HostileSuite, requests: readonly HostileRequest[]): number[] {
-  const only = new RegExp(values.only)
-  const indexes = [...requests.keys()].filter(index => only.test(requests[index]!.name))
+  const names = new Set(runner.select(requests.map(({ name }) => name)))
+  const indexes = [...requests.keys()].filter(index => names.has(requests[index]!.name))
   const count = Number(values.sample ?? (values.long || values.only ? Infinity : 2))
-  const random = new SeededRandom(Number(values.seed)).fork(suite.name)
+  const random = new SeededRandom(seed).fork(suite.name)
   while (indexes.length > count) indexes.splice(random.below(indexes.length), 1)
   return indexes
 }

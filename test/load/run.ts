@@ -6,9 +6,10 @@
  * docs/reference/load.md. Tests that cannot run on this machine are reported as skipped. The last line
  * of the output is `N passed, N failed`.
  */
-import { parseArgs } from 'node:util'
+
 import { currentBuild } from '../../scripts/current-build.mjs'
-import { Report } from '../support/harness/report.ts'
+import type { Report } from '../support/harness/report.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { fewDescriptors } from './few-descriptors.ts'
 import { connectionFlood } from './flood.ts'
 import { idleConnections } from './idle.ts'
@@ -18,12 +19,10 @@ import { slowDisk } from './slow-disk.ts'
 import { soak } from './soak.ts'
 import { starvation } from './starvation.ts'
 
-const { values } = parseArgs({
-  options: {
-    long: { type: 'boolean', default: false },
-    only: { type: 'string' },
-  },
+const suite = startSuite({
+  long: { type: 'boolean', default: false },
 })
+const { values, report } = suite
 
 const loads: Record<string, (isLong: boolean, report: Report) => Promise<void>> = {
   idle: idleConnections,
@@ -36,21 +35,9 @@ const loads: Record<string, (isLong: boolean, report: Report) => Promise<void>> 
   soak,
 }
 
-const wanted = values.only?.split(',') ?? Object.keys(loads)
-const unknown = wanted.filter(name => !(name in loads))
-if (unknown.length > 0) {
-  console.error(`unknown load: ${unknown.join(', ')}; available: ${Object.keys(loads).join(', ')}`)
-  process.exit(2)
-}
-
 currentBuild()
-const report = new Report()
-for (const name of wanted) {
-  console.log(`${name}`)
-  const began = performance.now()
-  await loads[name]!(values.long, report).catch(error =>
-    report.fail(name, [error instanceof Error ? (error.stack ?? error.message) : String(error)]),
-  )
-  console.log(`        ${name}: ${Math.round((performance.now() - began) / 1000)} s`)
+for (const name of suite.select(Object.keys(loads))) {
+  console.log(name)
+  await suite.run(name, () => loads[name]!(values.long, report))
 }
-process.exit(report.finish())
+process.exit(suite.finish())

@@ -95,12 +95,16 @@ export function failureIn({ testResults }: Report): string {
     .flatMap(({ assertionResults }) => assertionResults)
     .filter(({ status }) => status === 'failed')
   const [first] = failed.sort((a, b) => endOf(a) - endOf(b))
+  // After a rename, a mutant may use a name that no longer exists. That is not the defect that it describes.
+  const stale = first?.failureMessages?.join().match(/\w+ is not defined/)
+  if (stale) throw new Error(`the mutant is out of date: ${stale[0]}`)
   return first?.fullName ?? 'none: there was an error outside of the tests'
 }
 
 interface TestResult {
   fullName: string
   status: string
+  failureMessages?: readonly string[] | null
   startTime?: number
   duration?: number
 }

@@ -1,38 +1,35 @@
 /**
- * Inserts known defects into a copy of the storage engines, one at a time, and reports which test finds each
+ * Inserts known defects into a copy of the source, one at a time, and reports which test finds each
  * defect: `npm run mutants [-- --only WORD,WORD] [--sample N] [--seed N]`.
  *
  * A defect that no test finds reveals a gap in the tests. The last line of the output is `N passed, N
  * failed`.
  */
-import { parseArgs } from 'node:util'
-import { commitSeed } from '../support/harness/commit.ts'
+
 import { drawFrom } from '../support/harness/draw.ts'
-import { Report } from '../support/harness/report.ts'
 import { printLeftOut } from '../support/harness/rotation.ts'
+import { startSuite } from '../support/harness/suite.ts'
 import { Laboratory } from './laboratory.ts'
+import type { Mutant } from './mutant.ts'
 import { mutants } from './mutants.ts'
 
-const { values } = parseArgs({
-  options: {
-    only: { type: 'string', default: '' },
-    sample: { type: 'string' },
-    seed: { type: 'string', default: String(commitSeed) },
-  },
+const suite = startSuite({
+  sample: { type: 'string' },
 })
+const { values, seed, report } = suite
 
-const words = values.only.split(',')
-const wanted = mutants.filter(({ breaks, file }) => words.some(word => `${file} ${breaks}`.includes(word)))
-const draw = drawFrom(Number(values.seed))
+const nameOf = ({ breaks, file }: Mutant) => `${breaks} (${file})`
+const names = suite.select(mutants.map(nameOf))
+const wanted = mutants.filter(mutant => names.includes(nameOf(mutant)))
+const draw = drawFrom(seed)
 const sample = Number(values.sample ?? wanted.length)
 while (wanted.length > sample) wanted.splice(draw(wanted.length), 1)
-console.log(`${wanted.length} mutants${values.sample ? `, seed ${values.seed}` : ''}`)
+console.log(`${wanted.length} mutants${values.sample ? `, seed ${seed}` : ''}`)
 if (values.sample) printLeftOut('not in the sample', [`${mutants.length - wanted.length} mutants`])
 
-const report = new Report()
 const laboratory = await Laboratory.create()
 for (const mutant of wanted) {
-  const what = `${mutant.breaks} (${mutant.file})`
+  const what = nameOf(mutant)
   try {
     const { test, seconds } = await laboratory.examine(mutant)
     if (test) report.pass(`${what}\n        found in ${seconds} s by “${test}”`)
@@ -41,4 +38,4 @@ for (const mutant of wanted) {
     report.fail(what, [String(error)])
   }
 }
-process.exit(report.finish())
+process.exit(suite.finish())
