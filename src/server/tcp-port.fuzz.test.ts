@@ -11,7 +11,7 @@ import {
   fuzzNfs,
   heldMemory,
   politeClients,
-} from '../../test/attack/export-fuzz.ts'
+} from '../../test/support/clients/export-fuzz.ts'
 import { marked } from '../../test/support/clients/nfs-client.ts'
 import {
   createFileSystem,

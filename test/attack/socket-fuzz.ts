@@ -11,10 +11,10 @@ import { connect } from 'node:net'
 import type { Random } from '../../src/base/random.ts'
 import { FrameAssembler } from '../../src/protocol/frame.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
+import { EdgyValues, PlausibleValues } from '../support/fixtures/plausible-values.ts'
+import { type Form, formOf, framed, number, withSite } from '../support/fixtures/wire-form.ts'
 import { anyWord, broken } from '../support/harness/mutations.ts'
-import { EdgyValues, PlausibleValues } from './plausible-values.ts'
 import { servedVersions, type Target } from './target.ts'
-import { type Form, formOf, framed, number, withSite } from './wire-form.ts'
 
 const LANES = 12
 /**

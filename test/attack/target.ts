@@ -2,24 +2,20 @@
  * Runs the broker under attack in a separate process. Provides its log, and connections that can send any
  * bytes.
  */
+
 import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import type { Random } from '../../src/base/random.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { FrameAssembler } from '../../src/protocol/frame.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
+import { type LogLine, parseLog } from '../support/checkers/log-defects.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
+import { topicNames } from '../support/fixtures/plausible-values.ts'
 import { type BrokerProcess, startBroker } from '../support/harness/broker.ts'
 import { collectGarbageOf, collectingEnvironment } from '../support/harness/collecting.ts'
 import { freePort, until } from '../support/harness/process.ts'
 import { LoginListeners, PASSWORD, USER } from './login-listeners.ts'
-import { topicNames } from './plausible-values.ts'
-
-export interface LogLine {
-  readonly level: string
-  readonly event: string
-  readonly [field: string]: unknown
-}
 
 /** Passwords in the broker's settings, which must not appear in any output. */
 export const SECRET = 'hunter2-keystore'
@@ -259,11 +255,4 @@ export function* servedVersions(): Generator<{ api: (typeof handlers)[number]['a
       if (version >= api.versions[0]) yield { api, version }
     }
   }
-}
-
-export function parseLog(text: string): LogLine[] {
-  return text
-    .split('\n')
-    .filter(line => line.startsWith('{'))
-    .map(line => JSON.parse(line) as LogLine)
 }

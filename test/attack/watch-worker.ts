@@ -19,9 +19,9 @@ import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
+import { CLIENT_ID as ATTACKER } from '../support/fixtures/wire-form.ts'
 import { waitedMs } from '../support/harness/stopwatch.ts'
 import type { Measure, WatchedBroker } from './watch.ts'
-import { CLIENT_ID as ATTACKER } from './wire-form.ts'
 
 const { pid, port, httpPort } = workerData as WatchedBroker
 const CLIENT_ID = 'polite'

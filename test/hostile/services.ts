@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import type { Services } from '../../src/services/catalogue.ts'
 import { SERVICES } from '../../src/services/index.ts'
-import { parseLog } from '../attack/target.ts'
+import { parseLog } from '../support/checkers/log-defects.ts'
 import { until } from '../support/harness/process.ts'
 import type { ProbedBroker } from './probed-broker.ts'
 import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'

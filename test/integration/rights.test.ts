@@ -16,11 +16,11 @@ import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { Reader } from '../../src/protocol/reader.ts'
 import { type FieldKind, ZERO_UUID } from '../../src/protocol/schema.ts'
 import { ResourceType } from '../../src/security/acl.ts'
-import { groupNames, PlausibleValues, topicNames } from '../attack/plausible-values.ts'
-import { type Form, formOf, framed } from '../attack/wire-form.ts'
 import { gaugeOf } from '../support/checkers/limit-hits.ts'
 import type { RawClient } from '../support/clients/raw-client.ts'
 import { type LiveBroker, startLiveBroker, temporaryFolder } from '../support/fixtures/live-broker.ts'
+import { groupNames, PlausibleValues, topicNames } from '../support/fixtures/plausible-values.ts'
+import { type Form, formOf, framed } from '../support/fixtures/wire-form.ts'
 
 const REFUSALS: readonly number[] = [
   ErrorCode.TOPIC_AUTHORIZATION_FAILED,

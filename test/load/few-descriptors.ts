@@ -6,12 +6,12 @@
  */
 import { connect, type Socket } from 'node:net'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
+import { batchOf, createTopic, produceOnce } from '../support/clients/partition-requests.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import { measured, type Report } from '../support/harness/report.ts'
 import { LoadedBroker, politeLine, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
-import { batchOf, createTopic, produceOnce } from './requests.ts'
 
 const DESCRIPTORS = 256
 const CLIENTS = 400

@@ -3,8 +3,8 @@
  * records, or begins again at the start.
  */
 import { batchPositions, lastOffsetOf } from '../../src/protocol/record-batch.ts'
+import { type FetchShape, fetchOnce } from '../support/clients/partition-requests.ts'
 import type { RawClient } from '../support/clients/raw-client.ts'
-import { type FetchShape, fetchOnce } from './requests.ts'
 
 export class Follower {
   readonly #client: RawClient

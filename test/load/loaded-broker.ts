@@ -4,12 +4,12 @@
  */
 
 import { type ReadMetric, readPrometheusText } from '../support/checkers/prometheus-text.ts'
+import { createTopic } from '../support/clients/partition-requests.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 import { type BrokerOptions, type BrokerProcess, createBroker } from '../support/harness/broker.ts'
 import { freePort, lastLines } from '../support/harness/process.ts'
 import { PoliteClient, type PoliteOptions, type PoliteStretch } from './polite-client.ts'
 import { ProcessWatch } from './process-watch.ts'
-import { createTopic } from './requests.ts'
 
 export interface LoadedBrokerOptions extends BrokerOptions {
   polite?: Partial<PoliteOptions> & { configs?: Readonly<Record<string, string>> }

@@ -8,6 +8,7 @@
  * the broker.
  */
 
+import { askToFetch, createTopic } from '../support/clients/partition-requests.ts'
 import type { RawClient } from '../support/clients/raw-client.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
@@ -16,7 +17,6 @@ import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
-import { askToFetch, createTopic } from './requests.ts'
 
 const TIMES_BUDGET = 1.5
 /** The memory that an idle broker uses. */

@@ -2,13 +2,20 @@
  * Tests consumers that request a lot of data but never read it. The broker must keep their responses in
  * memory, and limits the memory for all these responses together. Other consumers must be as fast as before.
  */
+
+import {
+  askToFetch,
+  batchOf,
+  createTopic,
+  fetchOnce,
+  produceOnce,
+} from '../support/clients/partition-requests.ts'
 import { sleep } from '../support/harness/process.ts'
 import { measured, type Report } from '../support/harness/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
-import { askToFetch, batchOf, createTopic, fetchOnce, produceOnce } from './requests.ts'
 
 const NEVER_READERS = 200
 const REQUESTS_EACH = 20

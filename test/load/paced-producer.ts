@@ -3,8 +3,9 @@
  * producer does not send this batch, but adds its size to `heldBackBytes`. So a test can see whether the
  * broker slows the producer down.
  */
+
+import { batchOf, produceOnce } from '../support/clients/partition-requests.ts'
 import type { RawClient } from '../support/clients/raw-client.ts'
-import { batchOf, produceOnce } from './requests.ts'
 
 const STEP_MS = 10
 /**

@@ -10,9 +10,9 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
 import { percentile } from '../support/checkers/trend.ts'
+import { fetchOnce, produceOnce } from '../support/clients/partition-requests.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 import type { PoliteOptions, PoliteStretch } from './polite-client.ts'
-import { fetchOnce, produceOnce } from './requests.ts'
 
 /** The default timeout of Kafka's clients. */
 const TIMEOUT_MS = 30_000

@@ -6,6 +6,7 @@
  * The disk is a loop device. A control group limits the speed of the broker's writes to it.
  */
 import { join } from 'node:path'
+import { createTopic } from '../support/clients/partition-requests.ts'
 import { runOrThrow, sleep } from '../support/harness/process.ts'
 import { measured, type Report } from '../support/harness/report.ts'
 import { Volume } from '../support/harness/volume.ts'
@@ -13,7 +14,6 @@ import { ControlGroup } from './control-group.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
-import { createTopic } from './requests.ts'
 
 const DISK_BYTES_PER_SECOND = 8 << 20
 const TIMES_FASTER = 5

@@ -14,9 +14,9 @@ import { Producer } from '../../src/client/producer.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
+import { batchOf, fetchOnce, produceOnce } from '../support/clients/partition-requests.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 import { sleep } from '../support/harness/process.ts'
-import { batchOf, fetchOnce, produceOnce } from './requests.ts'
 
 const PROBLEMS_MAX = 5
 const SESSION_MS = 6_000

@@ -5,13 +5,13 @@
  */
 
 import { growthPerMinute, type Point, percentile } from '../support/checkers/trend.ts'
+import { createTopic } from '../support/clients/partition-requests.ts'
 import { sleep } from '../support/harness/process.ts'
 import { measured, type Report } from '../support/harness/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
-import { createTopic } from './requests.ts'
 import { type Actor, groups, keys, tableReaders, topics, visitors } from './soak-actors.ts'
 
 const SCRAPE_MS = 1_000

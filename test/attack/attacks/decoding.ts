@@ -3,10 +3,18 @@
  * and version that the broker serves.
  */
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
+import { EmptyValues, PlausibleValues, WholeValues } from '../../support/fixtures/plausible-values.ts'
+import {
+  type Form,
+  formOf,
+  framed,
+  number,
+  type Site,
+  varint,
+  withSite,
+} from '../../support/fixtures/wire-form.ts'
 import type { Attack } from '../attack.ts'
-import { EmptyValues, PlausibleValues, WholeValues } from '../plausible-values.ts'
 import { servedVersions, type Target } from '../target.ts'
-import { type Form, formOf, framed, number, type Site, varint, withSite } from '../wire-form.ts'
 
 const hex = (digits: string): Buffer => Buffer.from(digits, 'hex')
 const LANES = 16

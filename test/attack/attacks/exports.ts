@@ -2,10 +2,6 @@
 
 import { NodeNetwork } from '../../../src/base/node/node-network.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
-import { be, NbdCommand, NbdOption } from '../../support/clients/nbd-client.ts'
-import { encodeCall, marked } from '../../support/clients/nfs-client.ts'
-import { sleep } from '../../support/harness/process.ts'
-import type { Attack } from '../attack.ts'
 import {
   dial,
   type ExportPorts,
@@ -15,7 +11,11 @@ import {
   nbdRequest,
   politeClients,
   VOLUME_BYTES,
-} from '../export-fuzz.ts'
+} from '../../support/clients/export-fuzz.ts'
+import { be, NbdCommand, NbdOption } from '../../support/clients/nbd-client.ts'
+import { encodeCall, marked } from '../../support/clients/nfs-client.ts'
+import { sleep } from '../../support/harness/process.ts'
+import type { Attack } from '../attack.ts'
 import { PASSWORD, USER } from '../login-listeners.ts'
 import type { Target } from '../target.ts'
 

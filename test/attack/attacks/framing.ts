@@ -6,11 +6,11 @@ import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { ApiVersions } from '../../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { apis } from '../../../src/protocol/messages/index.ts'
+import { PlausibleValues, WholeValues } from '../../support/fixtures/plausible-values.ts'
+import { formOf, framed, number } from '../../support/fixtures/wire-form.ts'
 import { sleep, until } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
-import { PlausibleValues, WholeValues } from '../plausible-values.ts'
 import type { Probe, Target } from '../target.ts'
-import { formOf, framed, number } from '../wire-form.ts'
 
 const TLS_HELLO = Buffer.from('16030100f8010000f40303000102030405060708090a0b0c0d0e0f', 'hex')
 

@@ -13,13 +13,13 @@ import { SaslAuthenticate } from '../../../src/protocol/messages/sasl-authentica
 import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import type { Api, Encodable, Fields } from '../../../src/protocol/schema.ts'
 import { RawClient } from '../../support/clients/raw-client.ts'
+import { PlausibleValues } from '../../support/fixtures/plausible-values.ts'
+import { CLIENT_ID, formOf, framed, number } from '../../support/fixtures/wire-form.ts'
 import { sleep } from '../../support/harness/process.ts'
 import { Stopwatch } from '../../support/harness/stopwatch.ts'
 import type { Attack } from '../attack.ts'
 import { USER } from '../login-listeners.ts'
-import { PlausibleValues } from '../plausible-values.ts'
 import { Probe, servedVersions, type Target } from '../target.ts'
-import { CLIENT_ID, formOf, framed, number } from '../wire-form.ts'
 
 const STEP_MS = 20
 /** The number of requests of the polite client for each one of a client that has just logged in. */

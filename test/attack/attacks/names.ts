@@ -11,10 +11,10 @@ import { JoinGroup } from '../../../src/protocol/messages/join-group.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../../src/protocol/messages/offset-commit.ts'
 import { OffsetFetch } from '../../../src/protocol/messages/offset-fetch.ts'
+import { PlausibleValues } from '../../support/fixtures/plausible-values.ts'
+import { formOf, framed, number } from '../../support/fixtures/wire-form.ts'
 import type { Attack } from '../attack.ts'
-import { PlausibleValues } from '../plausible-values.ts'
 import type { Target } from '../target.ts'
-import { formOf, framed, number } from '../wire-form.ts'
 
 const { INVALID_TOPIC_EXCEPTION, NONE } = ErrorCode
 const LINE_BREAKS = 'me\r\n{"level":"error","event":"forged","text":"forged"}\r\n\u2028\u001b[31m'

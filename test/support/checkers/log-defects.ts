@@ -2,7 +2,6 @@
  * Finds lines in a broker's log that indicate a defect: errors, stack traces, and connections closed for an
  * internal reason.
  */
-import type { LogLine } from './target.ts'
 
 /**
  * Allowed reasons for closing a connection: invalid bytes, another protocol, an API that the broker does not
@@ -29,4 +28,17 @@ export function findDefects(lines: readonly LogLine[]): string[] {
     }
   }
   return [...defects]
+}
+
+export interface LogLine {
+  readonly level: string
+  readonly event: string
+  readonly [field: string]: unknown
+}
+
+export function parseLog(text: string): LogLine[] {
+  return text
+    .split('\n')
+    .filter(line => line.startsWith('{'))
+    .map(line => JSON.parse(line) as LogLine)
 }

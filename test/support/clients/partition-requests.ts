@@ -1,10 +1,10 @@
 /** Sends the requests that the load tests need. Each concerns a single topic or partition. */
-import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
-import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
-import { Fetch } from '../../src/protocol/messages/fetch.ts'
-import { Produce } from '../../src/protocol/messages/produce.ts'
-import { buildBatch } from '../../src/protocol/record.ts'
-import type { RawClient } from '../support/clients/raw-client.ts'
+import { CreateTopics } from '../../../src/protocol/messages/create-topics.ts'
+import { DeleteTopics } from '../../../src/protocol/messages/delete-topics.ts'
+import { Fetch } from '../../../src/protocol/messages/fetch.ts'
+import { Produce } from '../../../src/protocol/messages/produce.ts'
+import { buildBatch } from '../../../src/protocol/record.ts'
+import type { RawClient } from './raw-client.ts'
 
 const FETCH_VERSION = 11
 

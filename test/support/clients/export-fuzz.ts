@@ -2,11 +2,11 @@
  * Sends damaged conversations of NBD and NFS. It needs only a `Network`, so it runs in a simulation and
  * against a process. The volume and the file system `fuzz` take the damage. `polite` must stay as it is.
  */
-import type { Address, Network } from '../../src/base/network.ts'
-import { pick, type Random } from '../../src/base/random.ts'
-import { be, NbdClient, NbdCommand, NbdOption } from '../support/clients/nbd-client.ts'
-import { encodeCall, marked, NfsClient, NfsError } from '../support/clients/nfs-client.ts'
-import { broken } from '../support/harness/mutations.ts'
+import type { Address, Network } from '../../../src/base/network.ts'
+import { pick, type Random } from '../../../src/base/random.ts'
+import { broken } from '../harness/mutations.ts'
+import { be, NbdClient, NbdCommand, NbdOption } from './nbd-client.ts'
+import { encodeCall, marked, NfsClient, NfsError } from './nfs-client.ts'
 
 export interface ExportPorts {
   readonly network: Pick<Network, 'connect'>
