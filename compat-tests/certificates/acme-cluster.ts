@@ -13,8 +13,8 @@ import { connect as connectTls } from 'node:tls'
 import { onTestFinished } from 'vitest'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { type BrokerProcess, createBroker } from '../../test/support/harness/broker.ts'
+import { ask } from '../../test/support/harness/kraft-cluster.ts'
 import { freePort, lastLines, until } from '../../test/support/harness/process.ts'
-import { ask } from '../support/cluster.ts'
 import { Pebble, type PebbleOptions } from './pebble.ts'
 
 type Settings = Record<string, string>

@@ -15,10 +15,16 @@ import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
 import type { Endpoint } from '../../test/support/harness/broker.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  partitionsOf,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { runOrThrow, until } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
 import { tool } from '../kafka-tools/tool.ts'
-import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { clusterSuite } from '../support/cluster-scenario.ts'
 
 /** The type of topics in requests about settings. */

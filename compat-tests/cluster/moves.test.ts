@@ -2,9 +2,15 @@
 import { expect } from 'vitest'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  partitionsOf,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { until } from '../../test/support/harness/process.ts'
 import { type Answer, tool, withFile } from '../kafka-tools/tool.ts'
-import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { clusterSuite } from '../support/cluster-scenario.ts'
 
 const topic = 'moved'

@@ -13,8 +13,14 @@ import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
 import type { Endpoint } from '../../test/support/harness/broker.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  partitionsOf,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { type Launched, launchLines, until } from '../../test/support/harness/process.ts'
-import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { clusterSuite, type DeclareInCluster } from '../support/cluster-scenario.ts'
 
 /** Produces one record, and returns the result for the partition. */

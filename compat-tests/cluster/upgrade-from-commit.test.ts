@@ -25,10 +25,16 @@ import {
   brokerNode,
   createBroker,
 } from '../../test/support/harness/broker.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  partitionsOf,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { freePort, runOrThrow, sleep, until } from '../../test/support/harness/process.ts'
 import { kcatRead } from '../kcat/client.ts'
 import { checkOut } from '../support/check-out.ts'
-import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { producers, type Writing } from './producers.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))

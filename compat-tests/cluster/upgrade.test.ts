@@ -13,9 +13,9 @@ import { expect, test } from 'vitest'
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { UpdateFeatures } from '../../src/protocol/messages/update-features.ts'
+import { ask, createTopic, startCluster, whenInSync } from '../../test/support/harness/kraft-cluster.ts'
 import { until } from '../../test/support/harness/process.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { ask, createTopic, startCluster, whenInSync } from '../support/cluster.ts'
 import { producers } from './producers.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))

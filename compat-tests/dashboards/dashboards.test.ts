@@ -8,8 +8,8 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Worker, work } from '../../src/queue.ts'
+import { type Cluster, createTopic, startCluster } from '../../test/support/harness/kraft-cluster.ts'
 import { freePort, type Launched, launch, launchLines, until } from '../../test/support/harness/process.ts'
-import { type Cluster, createTopic, startCluster } from '../support/cluster.ts'
 import { byBroker, emptyPanels, sumOf, type Views, viewAll } from './panels.ts'
 import { Prometheus, prometheusMissing } from './prometheus.ts'
 

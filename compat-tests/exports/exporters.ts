@@ -1,8 +1,13 @@
 /** Runs three brokers that serve volumes and file systems, and ends their leaders. */
 import { connect, createServer } from 'node:net'
+import {
+  type Cluster,
+  partitionsOf,
+  startCluster,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { freePort, sleep, until } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
-import { type Cluster, partitionsOf, startCluster, whenInSync } from '../support/cluster.ts'
 
 type Ports = Readonly<Record<'nbd' | 'nfs' | 'http', number>>
 

@@ -8,8 +8,14 @@ import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-gro
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
 import type { BrokerProcess } from '../../test/support/harness/broker.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  startCluster,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { until } from '../../test/support/harness/process.ts'
-import { ask, type Cluster, createTopic, startCluster, whenInSync } from '../support/cluster.ts'
 import { pythonMissing } from '../support/python.ts'
 import { countWords } from '../transactions/word-count.ts'
 import { Admin } from './admin.ts'

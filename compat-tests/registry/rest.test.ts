@@ -4,7 +4,7 @@
  * brokers in turn, so each one must know at once what another one has answered.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { leaderOf } from '../support/cluster.ts'
+import { leaderOf } from '../../test/support/harness/kraft-cluster.ts'
 import { comparableRecords, differenceOf, differences, expected } from './differences.ts'
 import { readRecording } from './recording.ts'
 import { playAll, scenarios, survey } from './scenarios/all.ts'

@@ -1,6 +1,6 @@
 /** Starts brokers whose schema registry listens on a free port. */
-import { starterOf } from '../support/served-port.ts'
+import { starterOf } from '../../test/support/harness/served-port.ts'
 
-export type { Served as Registry } from '../support/served-port.ts'
+export type { Served as Registry } from '../../test/support/harness/served-port.ts'
 
 export const startRegistry = starterOf('loggerhead.schemas.listeners')

@@ -5,8 +5,8 @@ import { batchBytesOf } from '../../src/protocol/record-batch.ts'
 import { fetch as fetchBatches } from '../../test/support/clients/requests.ts'
 import { Connection } from '../../test/support/clients/wire.ts'
 import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { ask, partitionsOf } from '../../test/support/harness/kraft-cluster.ts'
 import { until } from '../../test/support/harness/process.ts'
-import { ask, partitionsOf } from '../support/cluster.ts'
 import { GIVEN_TIMES_END_MS } from './comparable.ts'
 
 export interface Stage {

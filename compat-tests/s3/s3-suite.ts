@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { runOrThrow } from '../../test/support/harness/process.ts'
 import { hasSeaweed, startSeaweed } from '../../test/support/harness/seaweed.ts'
-import { starterOf } from '../support/served-port.ts'
+import { starterOf } from '../../test/support/harness/served-port.ts'
 import { seaweedDifferences } from './seaweed-differences.ts'
 
 interface Server {

@@ -5,10 +5,17 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { FindCoordinator, Metadata } from '../../src/protocol/messages/index.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
+import {
+  ask,
+  type Cluster,
+  createTopic,
+  partitionsOf,
+  startCluster,
+  whenInSync,
+} from '../../test/support/harness/kraft-cluster.ts'
 import { sleep } from '../../test/support/harness/process.ts'
 import { Admin } from '../group-protocols/admin.ts'
 import { connectClient, withProducer } from '../kafkajs/client.ts'
-import { ask, type Cluster, createTopic, partitionsOf, startCluster, whenInSync } from '../support/cluster.ts'
 import { pythonMissing } from '../support/python.ts'
 import { Crew, java, python } from './clients.ts'
 import { lag } from './queue.ts'

@@ -8,7 +8,7 @@
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import type { BrokerKind } from '../../test/support/harness/broker.ts'
-import { type Cluster, startCluster } from './cluster.ts'
+import { type Cluster, startCluster } from '../../test/support/harness/kraft-cluster.ts'
 import { compare, requireSuccess } from './comparison.ts'
 
 /** Whether the long form of the suites was asked for. */

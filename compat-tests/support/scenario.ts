@@ -17,7 +17,7 @@ import {
   startBroker,
   stopAndRemove,
 } from '../../test/support/harness/broker.ts'
-import { startCluster } from './cluster.ts'
+import { startCluster } from '../../test/support/harness/kraft-cluster.ts'
 import { compare, requireSuccess } from './comparison.ts'
 import { answerOfPeer } from './peer-answers.ts'
 import { warmUp } from './warm-up.ts'

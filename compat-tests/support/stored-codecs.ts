@@ -1,7 +1,7 @@
 import { fetch } from '../../test/support/clients/requests.ts'
 import { Connection } from '../../test/support/clients/wire.ts'
 import type { Endpoint } from '../../test/support/harness/broker.ts'
-import { leaderOf } from './cluster.ts'
+import { leaderOf } from '../../test/support/harness/kraft-cluster.ts'
 
 const names = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 

@@ -21,8 +21,8 @@ import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { OffsetForLeaderEpoch } from '../../src/protocol/messages/offset-for-leader-epoch.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { readBatches, recordBatch } from '../../test/support/clients/wire.ts'
+import { ask } from '../../test/support/harness/kraft-cluster.ts'
 import { until } from '../../test/support/harness/process.ts'
-import { ask } from '../support/cluster.ts'
 import type { TieredBroker } from './tiered-broker.ts'
 
 /** Settings of a topic. In a change, null removes a setting. */

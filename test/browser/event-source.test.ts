@@ -2,20 +2,21 @@
  * A page of another site follows a topic with `EventSource`. The broker is a process, so that it can be
  * killed.
  */
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'vitest'
-import { startBus } from '../../compat-tests/events/servers.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { basicLogin, passwordsOf } from '../support/fixtures/console-users.ts'
 import { freePort } from '../support/harness/process.ts'
+import { starterOf } from '../support/harness/served-port.ts'
 import { test } from './fixture.ts'
 
 test('a page with a ticket gets each event once, across kill -9 of the broker', async ({ site }) => {
-  const bus = await startBus(1, {
+  const bus = await starterOf('loggerhead.events.listeners')(1, {
     listeners: [`SASL_PLAINTEXT://127.0.0.1:${await freePort()}`],
     settings: {
       'loggerhead.events.allowed.origins': '*',

@@ -2,17 +2,18 @@
  * Runs a cluster of three nodes: Loggerhead or Apache Kafka. Each node has its own process, so a test can
  * stop, kill and start each of them. Node ids are 1, 2 and 3, and topics have three replicas by default.
  */
-import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
-import { Metadata } from '../../src/protocol/messages/metadata.ts'
-import { type Api, type Decoded, type Encodable, type Fields, ZERO_UUID } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { CreateTopics } from '../../../src/protocol/messages/create-topics.ts'
+import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import {
-  type BrokerKind,
-  type BrokerProcess,
-  createBroker,
-  type Endpoint,
-} from '../../test/support/harness/broker.ts'
-import { freePort, until } from '../../test/support/harness/process.ts'
+  type Api,
+  type Decoded,
+  type Encodable,
+  type Fields,
+  ZERO_UUID,
+} from '../../../src/protocol/schema.ts'
+import { RawClient } from '../clients/raw-client.ts'
+import { type BrokerKind, type BrokerProcess, createBroker, type Endpoint } from './broker.ts'
+import { freePort, until } from './process.ts'
 
 const nodeIds = [1, 2, 3] as const
 

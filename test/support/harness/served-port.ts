@@ -1,7 +1,7 @@
 /** Starts brokers on which a service, such as the schema registry, listens on a free port. */
-import { type BrokerOptions, type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
-import { freePort } from '../../test/support/harness/process.ts'
-import { startCluster } from './cluster.ts'
+import { type BrokerOptions, type BrokerProcess, startBroker } from './broker.ts'
+import { startCluster } from './kraft-cluster.ts'
+import { freePort } from './process.ts'
 
 export interface Served {
   readonly brokers: readonly BrokerProcess[]
