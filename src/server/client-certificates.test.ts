@@ -20,7 +20,7 @@ const whoami = {
   port: { name: 'whoami', title: 'whoami', setting: 'loggerhead.whoami.listeners' },
   load: async () => ({
     open: (host: ServiceHost<never>) => ({
-      http: async request => ({ status: 200, body: (await host.authenticate(request)).user }),
+      http: async request => ({ status: 200, body: (await host.auth.authenticate(request)).user }),
     }),
   }),
 } satisfies ServiceDefinition

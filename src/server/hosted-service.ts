@@ -230,7 +230,6 @@ export class HostedService {
     const shared = {
       ...this.#context,
       ...this.#siblings,
-      network: broker.outboundNetwork,
       ipAddresses: () => this.#world.host.ipAddresses(),
       openThread: this.#openThread,
       outages: this.#outages,

@@ -13,12 +13,16 @@ import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 import type {
+  HostAuth,
+  HostTesting,
+  HostTopics,
   RequiredRight,
   ServiceContext,
   ServiceHost,
   ServiceMember,
   ServiceMembership,
   ServiceTopic,
+  UncheckedAccess,
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { StateMachine } from '../state-machines/internal-topic.ts'
@@ -28,7 +32,8 @@ import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
 export interface SiblingServices
-  extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events' | 'objects' | 'exports'> {
+  extends Pick<HostAuth, 'requireReach'>,
+    Pick<ServiceHost, 'schemas' | 'events' | 'objects' | 'exports'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */
@@ -39,49 +44,31 @@ export interface SiblingServices
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<
-      ServiceHost,
-      'network' | 'openThread' | 'outages' | 'pastTopics' | 'readAsset' | 'sharedLog' | 'blobLogs'
-    > &
+    Pick<ServiceHost, 'openThread' | 'readAsset' | 'sharedLog' | 'blobLogs'> &
+    Pick<HostTesting, 'outages' | 'pastTopics'> &
     SiblingServices & { ipAddresses(): string[] },
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
   const { context } = broker
+  const { outages, pastTopics, requireReach, httpPorts, ipAddresses, blobs, ...own } = shared
   return {
-    ...shared,
+    ...own,
     name,
     metrics: broker.registry,
-    membership: membershipOf(broker, port, () =>
-      addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
-    ),
-    introspection: broker.introspection,
+    membership: membershipOf(broker, port, () => addressesOf(broker, httpPorts(), ipAddresses())),
+    auth: authOf(name, broker, port, requireReach),
+    topics: topicsOf(name, broker),
+    testing: {
+      allowsFaults: broker.allowsFaults,
+      faultsFor: (operation, resource) => context.interceptor?.faultsFor?.(operation, resource),
+      outages,
+      pastTopics,
+    },
+    unchecked: uncheckedAccessTo(broker),
     logger: context.logger,
-    audit: context.audit,
     turnBudget: new TurnQueue(context.clock),
-    allowsFaults: broker.allowsFaults,
-    faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
     recordLimitHit: setting => context.limitHits.record<string>(setting),
-    authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
-    canLogIn: caller => canLogIn(caller, context),
-    userIdOf: (user, source) => context.users.idOf(user, source),
-    sessions: sessionsOf(name, broker),
-    get needsLogin() {
-      return admissionPolicyOf(context).needsLogin
-    },
-    get isProtected() {
-      return admissionPolicyOf(context).isProtected
-    },
-    isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
-    ...rightsOf(broker),
-    findTopic: topic => context.cluster.metadata.findTopic(topic),
-    checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
-    chargeFetch: ({ user }, bytes) =>
-      context.throttle.copied(
-        { clientId: name, session: { user, listenerName: SERVICE_LISTENER, mute() {} } },
-        bytes,
-      ),
-    client: principal => broker.clientFor(principal, { clientId: name }),
     leaderOf(name, partition) {
       const topic = context.cluster.metadata.findTopic(name)
       return topic?.partitions[partition] ? context.cluster.leadershipOf(topic, partition).leaderId : -1
@@ -95,15 +82,43 @@ export function serviceHostOf(
         Buffer.concat([Buffer.from(`${name}\0`), request]),
         timeoutMs,
       ),
-    leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
-    changeCertificates: command => context.certificates.run(command),
-    kv: () => context.store.node(),
   }
 }
 
-type Rights = 'authorize' | 'allows' | 'authorizeBlobLog' | 'accessKeys' | 'hasListenerFor'
+function topicsOf(clientId: string, broker: Broker): HostTopics {
+  const { context } = broker
+  return {
+    client: principal => broker.clientFor(principal, { clientId }),
+    hasListenerFor: clientHost => admissionOf(clientHost, context).reachable.length > 0,
+    chargeFetch: ({ user }, bytes) =>
+      context.throttle.copied(
+        { clientId, session: { user, listenerName: SERVICE_LISTENER, mute() {} } },
+        bytes,
+      ),
+  }
+}
 
-function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
+function uncheckedAccessTo({ context, introspection, outboundNetwork }: Broker): UncheckedAccess {
+  const { memberChanges } = context.cluster.assignments
+  return {
+    introspection,
+    network: outboundNetwork,
+    findTopic: topic => context.cluster.metadata.findTopic(topic),
+    checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
+    leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
+    changeCertificates: command => context.certificates.run(command),
+    kv: () => context.store.node(),
+    changeMember: memberChanges && (change => memberChanges.request(change)),
+  }
+}
+
+function authOf(
+  name: string,
+  broker: Broker,
+  port: Port | undefined,
+  requireReach: HostAuth['requireReach'],
+): HostAuth {
+  const { context } = broker
   // A request or a stream may outlast its user, whose ACLs remain.
   const { users } = context
   const check = (
@@ -117,15 +132,25 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     return (isQuiet ? isAllowed : isGranted)(asking, operation, resource.type, resource.name)
   }
   return {
+    get needsLogin() {
+      return admissionPolicyOf(context).needsLogin
+    },
+    get isProtected() {
+      return admissionPolicyOf(context).isProtected
+    },
+    isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
+    authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
+    canLogIn: caller => canLogIn(caller, context),
+    userIdOf: (user, source) => users.idOf(user, source),
+    sessions: sessionsOf(name, broker),
     authorize: (principal, right) => check(principal, right, false),
     allows: (principal, right) => check(principal, right, true),
-    authorizeBlobLog: (principal, ...rest) =>
-      !users.hasEnded(principal) && isGrantedByRules(accessContextOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || admissionPolicyOf(context).isProtected,
       find: accessKeyId => findAccessKey(context, accessKeyId),
     },
-    hasListenerFor: clientHost => admissionOf(clientHost, context).reachable.length > 0,
+    requireReach,
+    audit: context.audit,
   }
 }
 
@@ -154,7 +179,6 @@ function membershipOf(
     return address ? [{ ...address, scheme: schemeOf(config.quorum.listener.protocol) }] : []
   }
   const { metadata, assignments } = cluster
-  const { memberChanges } = assignments
   const members = (): ServiceMember[] => {
     const voters = assignments.wantedVoters
     // If the voters are only controllers, clients would otherwise see nothing but observers.
@@ -181,7 +205,6 @@ function membershipOf(
     readiness,
     members,
     addresses,
-    changeMember: memberChanges && (change => memberChanges.request(change)),
     traffic: () => cluster.quorum?.traffic ?? [],
   }
 }

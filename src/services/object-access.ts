@@ -7,7 +7,7 @@
 import type { HttpRequest } from '../base/http/http.ts'
 import type { Principal } from '../security/authorizer.ts'
 
-/** A caller as `ServiceHost.authenticate` has returned it, and its request. */
+/** A caller as `host.auth.authenticate` has returned it, and its request. */
 export interface ObjectCaller {
   readonly principal: Principal & { readonly proof: string }
   readonly request: Pick<HttpRequest, 'header' | 'clientHost'>

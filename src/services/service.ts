@@ -135,7 +135,7 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   exportsFor?(principal: Principal, request: Pick<HttpRequest, 'header'>): ExportAccess
   readonly subscriptionStates?: SubscriptionStates
   readonly bucketControl?: BucketControl
-  /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
+  /** Writes to `host.testing.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
@@ -166,34 +166,63 @@ export interface ServiceContext<Settings extends SettingGroup = Record<never, Se
   readonly logger: Logger
 }
 
-/** The broker, as a service sees it. */
+/** The broker, as a service sees it. A function that needs only one of its groups takes that group. */
 export interface ServiceHost<Settings extends SettingGroup = Record<never, Setting>>
   extends ServiceContext<Settings> {
   /** The name in the service's definition. */
   readonly name: string
   readonly metrics: Metrics
   readonly membership: ServiceMembership
-  /** The way to servers outside the cluster. The service must check an address that a client has chosen. */
-  readonly network: Pick<Network, 'connect' | 'lookUp'>
-  /** Asks any broker what it looks like inside. It checks no rights, so the service must. */
-  readonly introspection: Pick<Introspection, 'ask' | 'askAll'>
-  /** Whether the broker runs in development mode, or is embedded. */
-  readonly allowsFaults: boolean
-  /** Returns the faults that apply to a request of S3, and counts it. Undefined without any faults. */
-  faultsFor(operation: string, bucket: string): readonly AppliedFault[] | undefined
-  /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
-  readonly outages: OutageControl | undefined
-  readonly pastTopics: PastTopics
+  readonly auth: HostAuth
+  readonly topics: HostTopics
+  readonly testing: HostTesting
+  readonly unchecked: UncheckedAccess
   /** The time in a turn of the event loop that all long loops of this service share. */
   readonly turnBudget: TurnBudget
-  /** Hears of every request that has deleted something. */
-  readonly audit: AuditLog
-  /** Whether `authenticate` takes nobody for ANONYMOUS. */
-  readonly needsLogin: boolean
-  /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */
-  readonly isHttpPortReadOnly: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
   recordLimitHit(setting: (keyof Settings & string) | EffectiveName): void
+  /** Returns the id of the broker that leads a partition, as far as this one knows, or −1. */
+  leaderOf(topic: string, partition: number): number
+  /**
+   * Returns this broker's state machine for a partition, and creates the topic if necessary. Ask for each
+   * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
+   */
+  machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
+  /**
+   * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
+   * docs/internals/peer-calls.md says.
+   */
+  callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
+  /** Returns the blob logs of the definition's `blobLog`. They check no rights. */
+  blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>>
+  /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
+  sharedLog(): Promise<SharedLog>
+  /** Returns a static file of the package; see `World.readAsset`. */
+  readAsset(name: string): Promise<Buffer | undefined>
+  /** Returns a new thread for long computations. Close it. */
+  openThread(): Thread
+  /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
+  schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
+  /** Returns the event bus with the rights of a principal. Rejects as `requireReach` throws. */
+  events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
+  /** Returns the object store with the rights of a caller. Rejects as `requireReach` throws. */
+  objects(caller: ObjectCaller): Promise<ObjectAccess>
+  /** Returns the volumes or the file systems that a principal may see. Rejects as `requireReach` throws. */
+  exports(
+    port: 'volumes' | 'files',
+    principal: Principal,
+    request: Pick<HttpRequest, 'header'>,
+  ): Promise<ExportAccess>
+}
+
+/** Authentication, authorization and auditing, with the users and ACLs of the Kafka listeners. */
+export interface HostAuth {
+  /** Whether `authenticate` takes nobody for ANONYMOUS. */
+  readonly needsLogin: boolean
+  /** Whether any Kafka listener demands a login, or ACLs are checked. */
+  readonly isProtected: boolean
+  /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */
+  readonly isHttpPortReadOnly: boolean
   /**
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
    * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617), a token (RFC 6750) or a client
@@ -210,83 +239,72 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** Returns `Principal.userId`, for a service that has just authenticated a user by its own means. */
   userIdOf(user: string, source?: UserSource): string
   readonly sessions: Sessions
-  /** Whether any Kafka listener demands a login, or ACLs are checked. */
-  readonly isProtected: boolean
-  /**
-   * Returns whether the ACLs grant a right, and logs a refusal. `api/rights` names the rights.
-   *
-   * @example
-   * host.authorize(principal, onTopic('orders', Operation.READ))
-   */
-  authorize(principal: Principal, right: RequiredRight): boolean
-  /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
-  allows(principal: Principal, right: RequiredRight): boolean
-  /** Like `authorize` for the topic of a blob log, where the rules count only for its service. */
-  authorizeBlobLog(principal: Principal, operation: number, topic: string, isQuiet: boolean): boolean
-  /** The access keys of the S3 API. */
+  /** The cluster's access keys, with which clients sign their requests. */
   readonly accessKeys: {
     /** Returns whether the cluster has a key, logins or access rules. */
     areNeeded(): boolean
     find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
   }
-  /** Returns whether a Kafka listener serves a client's address. If not, the client must reach no topic. */
-  hasListenerFor(clientHost: string): boolean
-  /** Returns a topic as this broker knows it now. It checks no rights, so the service must. */
-  findTopic(name: string): TopicImage | undefined
   /**
-   * Rejects as Produce would if a topic's settings refuse a batch, but stores nothing and checks no rights.
+   * Returns whether the ACLs grant a right, and logs a refusal. `api/rights` names the rights.
+   *
+   * @example
+   * host.auth.authorize(principal, onTopic('orders', AclOperation.READ))
    */
-  checkBatch(topic: string, batch: Buffer): Promise<void>
-  /**
-   * Counts bytes towards a user's `consumer_byte_rate`, because the service has fetched them once and sent
-   * them several times. Returns the time in milliseconds for which it must send that user no more.
-   */
-  chargeFetch(principal: Principal, bytes: number): number
-  /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
-  client(principal: Principal): Promise<KafkaClient>
-  /** Returns the id of the broker that leads a partition, as far as this one knows, or −1. */
-  leaderOf(topic: string, partition: number): number
-  /**
-   * Returns this broker's state machine for a partition, and creates the topic if necessary. Ask for each
-   * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
-   */
-  machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
-  /**
-   * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
-   * docs/internals/peer-calls.md says.
-   */
-  callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
-  /** Returns the blob logs of the definition's `blobLog`. They check no rights. */
-  blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>>
-  /** Returns the log of a partition. It checks no rights, and throws unless this broker leads it. */
-  leaderLog(topic: string, partition: number): LeaderLog
-  /** Renews or rotates certificates. It checks no rights. Rejects with a `KafkaError` that says why not. */
-  changeCertificates(command: CertificateCommand): Promise<void>
-  /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
-  sharedLog(): Promise<SharedLog>
-  /** Returns a file of the console's page; see `World.readAsset`. */
-  readAsset(name: string): Promise<Buffer | undefined>
-  /** Returns a new thread for long computations. Close it. */
-  openThread(): Thread
-  /** Returns the key-value store with its users. This loads its code, but does not create or open it. */
-  kv(): Promise<KvNode>
+  authorize(principal: Principal, right: RequiredRight): boolean
+  /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
+  allows(principal: Principal, right: RequiredRight): boolean
   /**
    * Throws an `HttpError` with status 403 unless a caller could use a port, such as `kv`.
    * Only such a caller may see the data of that port's service.
    */
   requireReach(port: string, principal: Principal): void
-  /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
-  schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
-  /** Returns the event bus with the rights of a principal. Rejects as `requireReach` throws. */
-  events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
-  /** Returns the object store with the rights of a caller. Rejects as `requireReach` throws. */
-  objects(caller: ObjectCaller): Promise<ObjectAccess>
-  /** Returns the volumes or the file systems that a principal may see. Rejects as `requireReach` throws. */
-  exports(
-    port: 'volumes' | 'files',
-    principal: Principal,
-    request: Pick<HttpRequest, 'header'>,
-  ): Promise<ExportAccess>
+  /** Hears of every request that has deleted something. */
+  readonly audit: AuditLog
+}
+
+/** The way to topics with a caller's rights and quotas. */
+export interface HostTopics {
+  /** Returns a Kafka client with the rights and quotas of a principal; see `Broker.clientFor`. Close it. */
+  client(principal: Principal): Promise<KafkaClient>
+  /** Returns whether a Kafka listener serves a client's address. If not, the client must reach no topic. */
+  hasListenerFor(clientHost: string): boolean
+  /**
+   * Counts bytes towards a user's `consumer_byte_rate`, because the service has fetched them once and sent
+   * them several times. Returns the time in milliseconds for which it must send that user no more.
+   */
+  chargeFetch(principal: Principal, bytes: number): number
+}
+
+/** What only development mode and embedded brokers use. */
+export interface HostTesting {
+  /** Whether the broker runs in development mode, or is embedded. */
+  readonly allowsFaults: boolean
+  /** Returns the faults that apply to a request, and counts it. Undefined without any faults. */
+  faultsFor(operation: string, resource: string): readonly AppliedFault[] | undefined
+  /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
+  readonly outages: OutageControl | undefined
+  readonly pastTopics: PastTopics
+}
+
+/** The parts of the broker that check no rights. A service must check those of its caller before each use. */
+export interface UncheckedAccess {
+  /** Returns a topic as this broker knows it now. */
+  findTopic(name: string): TopicImage | undefined
+  /** Rejects as Produce would if a topic's settings refuse a batch, but stores nothing. */
+  checkBatch(topic: string, batch: Buffer): Promise<void>
+  /** Returns the log of a partition. Throws unless this broker leads it. */
+  leaderLog(topic: string, partition: number): LeaderLog
+  /** Returns the key-value store with its users. This loads its code, but does not create or open it. */
+  kv(): Promise<KvNode>
+  /** Asks any broker what it looks like inside. */
+  readonly introspection: Pick<Introspection, 'ask' | 'askAll'>
+  /** Renews or rotates certificates. Rejects with a `KafkaError` that says why not. */
+  changeCertificates(command: CertificateCommand): Promise<void>
+  /** The way to servers outside the cluster. The service must check an address that a client has chosen. */
+  readonly network: Pick<Network, 'connect' | 'lookUp'>
+  /** Changes the members; see `MemberChanges`. Undefined for a broker that runs alone. */
+  readonly changeMember: ((change: MemberChange) => Promise<MemberOutcome>) | undefined
 }
 
 /** The client of a request. */
@@ -299,14 +317,14 @@ export interface Caller extends Principal {
 export interface Sessions {
   /** Returns whether the listeners take passwords and OAuth tokens from a client. */
   methodsFor(clientHost: string): { takesPasswords: boolean; takesTokens: boolean }
-  /** Returns a bearer token that ends with the password. Throws like `ServiceHost.authenticate`. */
+  /** Returns a bearer token that ends with the password. Throws like `host.auth.authenticate`. */
   open(
     login: { user: string; password: string },
     request: Pick<HttpRequest, 'header' | 'clientHost'>,
   ): Promise<string>
   /** Revokes the token of a request on all brokers, if it has one. Rejects without a controller. */
   close(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<void>
-  /** Like `ServiceHost.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
+  /** Like `host.auth.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, lifetimeMs: number): Promise<Caller>
   /**
    * Returns a token that a caller may pass on, and that proves its name for one subject only. It ends with
@@ -331,8 +349,6 @@ export interface ServiceMembership {
    * address of its machine, and all that the others have registered. A host may be a name.
    */
   addresses(): Address[]
-  /** Changes the members; see `MemberChanges`. Undefined for a broker that runs alone. */
-  readonly changeMember: ((change: MemberChange) => Promise<MemberOutcome>) | undefined
   /** Returns what this broker has exchanged with each of the others. */
   traffic(): readonly PeerTraffic[]
 }
@@ -360,6 +376,6 @@ export type { MemberChange, TopicImage }
 export interface RequiredRight {
   readonly operation: number
   readonly resource: { readonly type: number; readonly name: string }
-  /** Whether the resource is the topic of a blob log; see `ServiceHost.authorizeBlobLog`. */
+  /** Whether the resource is the topic of a blob log, whose ACLs count only for its service. */
   readonly isOnBlobLog?: boolean
 }

@@ -24,8 +24,8 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'the console acts with rights of its own',
     file: API,
-    text: 'host.client(caller.principal)',
-    instead: "host.client({ ...caller.principal, user: 'admin' })",
+    text: 'host.topics.client(caller.principal)',
+    instead: "host.topics.client({ ...caller.principal, user: 'admin' })",
   },
   {
     breaks: 'a stream of the console outlives its right',
@@ -41,7 +41,7 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'the console changes things in read-only mode',
     file: PIPELINE,
-    text: 'host.isHttpPortReadOnly',
+    text: 'host.auth.isHttpPortReadOnly',
     instead: 'false',
   },
   {

@@ -16,9 +16,9 @@ export function open(host: ServiceHost<typeof settings>): Service {
   host.metrics.counter('loggerhead_guestbook_entries_total', 'Entries through this broker.', () => entries)
 
   async function addEntry(request: HttpRequest): Promise<HttpResponse> {
-    const principal = await host.authenticate(request)
+    const principal = await host.auth.authenticate(request)
     const value = await request.body.read(host.settings.value('loggerhead.guestbook.entry.max.bytes'))
-    const client = await host.client(principal)
+    const client = await host.topics.client(principal)
     try {
       await client.requireTopic('guestbook')
       const producer = new Producer(client)
@@ -34,7 +34,7 @@ export function open(host: ServiceHost<typeof settings>): Service {
   }
 
   async function readCount(request: HttpRequest): Promise<HttpResponse> {
-    const { user } = await host.authenticate(request)
+    const { user } = await host.auth.authenticate(request)
     return jsonResponse(200, { user, count: await (await host.machineOf(countsTopic)).of(user) })
   }
 

@@ -127,7 +127,7 @@ export interface ConsumerObserver {
 export interface Interceptor {
   /** Returns the response, or null if there is none. Throws or rejects if the connection must be closed. */
   serve(call: KafkaCall): PendingResponse
-  /** Implements `ServiceHost.faultsFor`. */
+  /** Implements `host.testing.faultsFor`. */
   faultsFor?(operation: string, bucket: string): readonly AppliedFault[]
 }
 

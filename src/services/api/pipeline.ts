@@ -39,7 +39,7 @@ export interface JsonApi<Route extends ApiRoute> {
   readonly port: 'own' | 'http'
   /** Whether methods other than GET send their `input` as a JSON object, and not in the URL. */
   readonly hasInputInBody?: boolean
-  /** Replaces `host.authenticate`, for an API with sessions. */
+  /** Replaces `host.auth.authenticate`, for an API with sessions. */
   authenticate?(request: HttpRequest, host: ServiceHost): Promise<Caller>
   /** Runs the route's handler, and turns its output into a response. */
   respond(authorized: AuthorizedRequest<Route>): Promise<HttpResponse>
@@ -73,7 +73,7 @@ export class RoutePipeline<Route extends ApiRoute> {
       const principal = caller ?? (await this.#authenticate(route, request))
       const isGet = route.name.startsWith('GET ')
       const isChange = !isGet && !route.isSafe
-      if (isChange && api.port === 'http' && host.isHttpPortReadOnly)
+      if (isChange && api.port === 'http' && host.auth.isHttpPortReadOnly)
         throw apiError(403, 'READ_ONLY', READ_ONLY)
       const readBody = () => readJsonBody(request, host.turnBudget, route.bodyBytesMax)
       const given =
@@ -86,7 +86,11 @@ export class RoutePipeline<Route extends ApiRoute> {
       requireRouteRight(route.right, call, input, body)
       const response = await api.respond({ name: route.name, route, input, body, isChange, call })
       if (route.isAudited ?? request.method === 'DELETE')
-        host.audit.record(principal, { action: route.name, target: fieldsOf(input), detail: fieldsOf(body) })
+        host.auth.audit.record(principal, {
+          action: route.name,
+          target: fieldsOf(input),
+          detail: fieldsOf(body),
+        })
       return response
     } catch (error) {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
@@ -115,7 +119,7 @@ export class RoutePipeline<Route extends ApiRoute> {
     if (route.right === 'public') return { user: '', host: request.clientHost, proof: 'none' }
     const authenticate = route.authenticate ?? this.#api.authenticate
     if (authenticate) return authenticate(request, this.#host)
-    return this.#host.authenticate(request, this.#api.port === 'http' ? 'http' : undefined)
+    return this.#host.auth.authenticate(request, this.#api.port === 'http' ? 'http' : undefined)
   }
 }
 

@@ -7,7 +7,7 @@ import { type ApiFailure, apiError } from './failure.ts'
 import type { RouteRight } from './route.ts'
 
 interface Asker {
-  readonly host: Pick<ServiceHost, 'authorize'>
+  readonly host: Pick<ServiceHost, 'auth'>
   readonly principal: Principal
 }
 
@@ -30,7 +30,7 @@ export function onGroup(name: string, operation: number = AclOperation.DESCRIBE)
 
 /** Returns the failure for a user who lacks a right, and records the refusal. */
 export function accessDeniedOf(right: RequiredRight, { host, principal }: Asker): ApiFailure | undefined {
-  if (host.authorize(principal, right)) return undefined
+  if (host.auth.authorize(principal, right)) return undefined
   const error = `${aclCodeName(ResourceType, right.resource.type)}_AUTHORIZATION_FAILED`
   return { error, message: accessDeniedTextOf(right, principal) }
 }

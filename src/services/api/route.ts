@@ -13,7 +13,7 @@ import type { ApiFailure } from './failure.ts'
  *
  * - `public`: none, and no login. Such a route shows no data.
  * - `delegated`: a login. The route only sends requests as the caller, so their server checks the rights.
- * - `filtered`: a login. The route shows only the rows for which `host.allows` is true.
+ * - `filtered`: a login. The route shows only the rows for which `host.auth.allows` is true.
  * - a function: a login, and all the rights that it returns.
  */
 export type RouteRight<Input, Body = unknown> =

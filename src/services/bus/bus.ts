@@ -42,7 +42,7 @@ export function open(host: BusHost): Service {
     http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),
     serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(WorkerSupervisors).open(log, WORKER_KINDS),
-    needsLogin: () => host.needsLogin,
+    needsLogin: () => host.auth.needsLogin,
     eventsFor: (principal, signal) => api.accessFor(principal, signal),
     subscriptionStates: subscriptionStatesOf(bus),
     health: () => bus.health(),

@@ -27,7 +27,7 @@ const ROUTES: Routes<ApiRoute<ApiCall, Promise<object>>> = {
     async serve({ command }, { host, principal }) {
       const fields = { event: 'certificate-command', command, user: principal.user, client: principal.host }
       host.logger.info(fields, `a user asks to ${command} certificates`)
-      await host.changeCertificates(command)
+      await host.unchecked.changeCertificates(command)
       return describeCertificates(host)
     },
   }),
@@ -42,8 +42,8 @@ export function open(host: ServiceHost): Service {
   return { routes: pipeline.routes, http: request => pipeline.serve(request) }
 }
 
-async function describeCertificates({ introspection, membership }: ServiceHost): Promise<object> {
-  const answer = await introspection.ask(membership.nodeId, 'certificates', undefined)
+async function describeCertificates({ unchecked, membership }: ServiceHost): Promise<object> {
+  const answer = await unchecked.introspection.ask(membership.nodeId, 'certificates', undefined)
   if (answer.silence) throw apiError(500, 'UNKNOWN_SERVER_ERROR', answer.message)
   return answer.value
 }

@@ -157,7 +157,7 @@ export class ConsoleApi {
         caller.signal.throwIfAborted()
         // A route that has failed may still have work under way, and nobody would close its client.
         if (hasEnded) throw apiError(503, 'UNAVAILABLE', 'the request has ended')
-        client ??= host.client(caller.principal)
+        client ??= host.topics.client(caller.principal)
         return client
       },
       singleton: <Instance extends object>(of: new (host: ConsoleHost) => Instance) => {

@@ -85,7 +85,9 @@ async function callAll(caller: Caller, names: readonly string[]) {
 const outages = { list: async () => [], request: () => expect.unreachable('a broker was stopped') }
 const supervised = {
   ...webConsole,
-  load: async () => ({ open: (host: ConsoleHost) => open({ ...host, outages }) }),
+  load: async () => ({
+    open: (host: ConsoleHost) => open({ ...host, testing: { ...host.testing, outages } }),
+  }),
 }
 
 function play(story: (fixture: ConsoleFixture) => Promise<void>, settings = {}) {

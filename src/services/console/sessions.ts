@@ -10,7 +10,7 @@ const SESSION_MS = 8 * 3_600_000
 
 /** Returns the caller. Throws an `HttpError` with status 401, 403 or 429. */
 export function authenticateConsole(request: ConsoleCall['request'], host: ConsoleHost): Promise<Caller> {
-  return host.sessions.authenticate(request, SESSION_MS)
+  return host.auth.sessions.authenticate(request, SESSION_MS)
 }
 
 export const sessionRoutes = {
@@ -18,7 +18,7 @@ export const sessionRoutes = {
     summary: 'Returns how the caller can log in.',
     input: v.strictObject({}),
     right: 'public',
-    serve: (_, { host, request }) => host.sessions.methodsFor(request.clientHost),
+    serve: (_, { host, request }) => host.auth.sessions.methodsFor(request.clientHost),
   }),
 
   'POST /login': route({
@@ -29,7 +29,7 @@ export const sessionRoutes = {
     bodyBytesMax: 4 << 10,
     async serve(login, { host, request }) {
       const { clientHost } = request
-      const token = await host.sessions.open(login, request)
+      const token = await host.auth.sessions.open(login, request)
       const fields = { event: 'login', service: 'console', user: login.user, client: clientHost }
       host.logger.limited(
         `console-login ${clientHost} ${login.user}`,
@@ -46,7 +46,7 @@ export const sessionRoutes = {
     input: v.strictObject({}),
     right: 'filtered',
     isSafe: true,
-    serve: (_, { host, request }) => host.sessions.close(request),
+    serve: (_, { host, request }) => host.auth.sessions.close(request),
   }),
 
   'GET /session': route({
@@ -57,7 +57,7 @@ export const sessionRoutes = {
       user: principal.user,
       clusterId: host.membership.clusterId,
       nodeId: host.membership.nodeId,
-      isReadOnly: host.isHttpPortReadOnly,
+      isReadOnly: host.auth.isHttpPortReadOnly,
       routes: [...routes].filter(([, { exists }]) => exists?.(host) !== false).map(([name]) => name),
     }),
   }),

@@ -24,7 +24,7 @@ const JSON_RATIO = 1.5
 
 export async function open(host: Host): Promise<Service> {
   const { clock, random, settings, membership } = host
-  const kv = await host.kv()
+  const kv = await host.unchecked.kv()
   const { authorizer } = kv
   const procedures = new Procedures(host, kv)
   const hasController = () => membership.hasController
@@ -40,7 +40,7 @@ export async function open(host: Host): Promise<Service> {
   const web = new KvHttpApi({
     ...opening,
     random,
-    audit: host.audit,
+    audit: host.auth.audit,
     idleMs: settings.value('loggerhead.kv.transaction.idle.ms'),
     open: () => procedures.open(),
   })
@@ -83,7 +83,7 @@ class Procedures {
     const node = kvServingNodeOf(replica, this.#host)
     const { authorizer } = this.#kv
     const served = etcdServices(node, { clock, random, progressMs, authorizer })
-    const services = this.calls.count(auditServices(served, this.#host.audit, authorizer))
+    const services = this.calls.count(auditServices(served, this.#host.auth.audit, authorizer))
     for (const [path, method] of rpcMethodsOf(services)) this.byPath.set(path, this.calls.countBytes(method))
     this.#served = { replica, node, services }
     return this.#served

@@ -7,7 +7,7 @@ import type { ServiceHost, ServiceMembership } from '../service.ts'
 import type { KvMember, KvServingNode, NodeIdentity } from './grpc/kv-serving-node.ts'
 import type { EtcdSettings } from './settings.ts'
 
-type Host = Pick<ServiceHost<EtcdSettings>, 'membership' | 'settings'>
+type Host = Pick<ServiceHost<EtcdSettings>, 'membership' | 'settings' | 'unchecked'>
 
 /** Returns the numbers by which etcd's clients know this broker and its cluster. */
 export function nodeIdentityOf({ clusterId, nodeId }: ServiceMembership): NodeIdentity {
@@ -31,7 +31,7 @@ export function kvServingNodeOf(replica: KvReplica, host: Host): KvServingNode {
     transferLeadership: successor => replica.transferLeadership(nodeIdOf(successor)),
     members: () => membersOf(host),
     changeMember: host.settings.value('loggerhead.kv.member.changes')
-      ? host.membership.changeMember
+      ? host.unchecked.changeMember
       : undefined,
   }
 }

@@ -28,10 +28,10 @@ export async function serveAdminApi<Machine extends BlobMachine>(
     routes: exportRoutesOf(context),
     port: 'http',
     async authenticate(request) {
-      const caller = await host.authenticate(request, 'http')
+      const caller = await host.auth.authenticate(request, 'http')
       // Without logins, the address of the export's own port may be its only protection.
       if (caller.proof === 'none' && !isLoopbackIp(canonicalIp(caller.host) ?? ''))
-        host.requireReach(kind.service, caller)
+        host.auth.requireReach(kind.service, caller)
       return caller
     },
     async respond({ route, input, call, body }) {

@@ -16,6 +16,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { ownerOf, type Principal } from '../../security/authorizer.ts'
 import { apiError, apiFailureOf } from '../api/failure.ts'
+import { onBlobLog } from '../api/rights.ts'
 import type { Endpoint } from '../endpoints.ts'
 import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
 import type { ServiceHost } from '../service.ts'
@@ -87,7 +88,7 @@ export class ExportAdmin implements ExportAccess {
     const { host, logs } = this.#context
     // Without a controller, the names that this broker knows are better than none.
     return (await this.#soon(logs.list()).catch(() => logs.list(false)))
-      .filter(({ topic }) => host.authorizeBlobLog(this.#principal, AclOperation.DESCRIBE, topic, true))
+      .filter(({ topic }) => host.auth.allows(this.#principal, onBlobLog(topic, AclOperation.DESCRIBE)))
       .map(({ name }) => name)
   }
 
@@ -111,7 +112,7 @@ export class ExportAdmin implements ExportAccess {
     const server = isLocal ? 'localhost' : endpoint?.host || `${asked}`
     const command = endpoint ? kind.commandFor(name, { ...endpoint, host: server }) : ''
     const rules = state.rules.flatMap(({ isDefault, ...rule }) =>
-      isDefault && host.isProtected ? [] : [rule],
+      isDefault && host.auth.isProtected ? [] : [rule],
     )
     return { name, ...state, rules, ...usage, command }
   }

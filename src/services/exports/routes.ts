@@ -73,8 +73,8 @@ export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<C
 }
 
 async function diskBytesFor({ host, principal }: Call): Promise<number | undefined> {
-  if (!host.allows(principal, onCluster())) return undefined
-  const answer = await host.introspection.ask(host.membership.nodeId, 'summary', {})
+  if (!host.auth.allows(principal, onCluster())) return undefined
+  const answer = await host.unchecked.introspection.ask(host.membership.nodeId, 'summary', {})
   if (answer.silence) return undefined
   return answer.value.disks.reduce((sum, { totalBytes }) => sum + totalBytes, 0) || undefined
 }

@@ -8,10 +8,10 @@ import type { ServiceHost } from '../service.ts'
 
 export async function warnOfOwnEndpoint({
   settings,
-  network,
+  unchecked: { network },
   membership,
   logger,
-}: Pick<ServiceHost, 'settings' | 'network' | 'membership' | 'logger'>): Promise<void> {
+}: Pick<ServiceHost, 'settings' | 'unchecked' | 'membership' | 'logger'>): Promise<void> {
   const url = URL.parse(settings.value('loggerhead.remote.endpoint') ?? '')
   if (!url) return
   const plain = (host: string) => canonicalIp(host) ?? host

@@ -35,7 +35,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     log: await host.sharedLog(),
     clock,
     logger,
-    pastTopics: host.pastTopics,
+    pastTopics: host.testing.pastTopics,
     limits,
     defaultLevel: host.settings.value('loggerhead.schemas.compatibility'),
     analyzerUntil: (deadlineMs, signal) => analyzer.until(deadlineMs, signal),
@@ -54,7 +54,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
   }
   const onError = ({ limit }: RegistryError) => limit && host.recordLimitHit(REGISTRY_LIMITS[limit])
   return {
-    http: registryApi(host, parts, (status, error) => {
+    http: registryApi(host.auth, parts, (status, error) => {
       responses.set(status, (responses.get(status) ?? 0) + 1)
       if (error) onError(error)
     }),
@@ -63,12 +63,12 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
         clock,
         parts,
         analyzer,
-        rights: new RegistryRights(host, principal),
+        rights: new RegistryRights(host.auth, principal),
         signal,
         onError,
       }),
     routes: REGISTRY_ROUTES,
-    needsLogin: () => host.needsLogin,
+    needsLogin: () => host.auth.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
     findSchema: (id, subject) =>

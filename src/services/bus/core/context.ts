@@ -64,6 +64,6 @@ export async function withPrincipalClient<Result>(
   principal: Principal,
   use: (client: KafkaClient) => Promise<Result>,
 ): Promise<Result> {
-  const client = await host.client(principal)
+  const client = await host.topics.client(principal)
   return use(client).finally(() => client.close())
 }

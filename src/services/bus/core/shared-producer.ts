@@ -124,12 +124,12 @@ export class SharedProducer {
     const host = this.#host
     const lack = accessDeniedOf(onTopic(name, AclOperation.WRITE), { host, principal })
     if (lack) throw new KafkaError('TOPIC_AUTHORIZATION_FAILED', lack.message)
-    const known = host.findTopic(name)
+    const known = host.unchecked.findTopic(name)
     if (known) return known
-    const client = await host.client(principal)
+    const client = await host.topics.client(principal)
     const allowCreate = host.settings.value('auto.create.topics.enable')
     await client.requireTopic(name, { allowCreate }).finally(() => client.close())
-    const created = host.findTopic(name)
+    const created = host.unchecked.findTopic(name)
     if (!created) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
     return created
   }
@@ -191,12 +191,12 @@ export class SharedProducer {
     const { user, host: address } = principal
     const shared = this.#sessions.get(` ${user}`) ?? this.#open(` ${user}`, principal)
     if (shared.principal.host === address) return shared
-    if (this.#host.allows(shared.principal, onTopic(topic, AclOperation.WRITE))) return shared
+    if (this.#host.auth.allows(shared.principal, onTopic(topic, AclOperation.WRITE))) return shared
     return this.#sessions.get(`${address} ${user}`) ?? this.#open(`${address} ${user}`, principal)
   }
 
   #open(key: string, principal: Principal): Session {
-    const opened = this.#host.client(principal).then(client => ({
+    const opened = this.#host.topics.client(principal).then(client => ({
       client,
       producer: new Producer(client),
       local: new Producer(client, { onlyAt: this.#host.membership.nodeId }),

@@ -100,7 +100,8 @@ export async function appendOnce(bus: Bus, append: Append): Promise<number> {
     } catch (error) {
       const { status, error: name } = apiFailureOf(error, host)
       // A broker that has just lost its replica does not know the partition.
-      const mayHelp = status === 404 ? host.findTopic(topic) : status === 503 && !OVERLOAD.includes(name)
+      const mayHelp =
+        status === 404 ? host.unchecked.findTopic(topic) : status === 503 && !OVERLOAD.includes(name)
       if (!mayHelp || bus.signal.aborted || !(await pauses.next())) throw error
     }
   }
@@ -211,7 +212,7 @@ export class IdempotencyTable {
 
   /** Returns a scan after which the table has all keys of a partition. Throws unless this broker leads it. */
   #scanOf({ name }: TopicImage, partition: number, place: string): Scan {
-    const log = this.#host.leaderLog(name, partition)
+    const log = this.#host.unchecked.leaderLog(name, partition)
     const latest = this.#scans.get(place)
     if (latest?.term === log.term) return latest
     const sinceMs = this.#host.clock.wall() - WINDOW_MS

@@ -210,7 +210,7 @@ async function publish(
 /** Rejects if the topic would refuse the records of a partition, and names the event. */
 async function check({ name }: TopicImage, { indexes, records }: Part, host: BusHost): Promise<void> {
   await host.turnBudget.pause()
-  await host.checkBatch(name, buildBatch(records)).catch(error => {
+  await host.unchecked.checkBatch(name, buildBatch(records)).catch(error => {
     if (!(error instanceof InvalidRecordsError)) throw error
     const { batchIndex, reason } = error.records[0]!
     throw apiError(400, error.error, `event ${indexes[batchIndex]}: ${reason}`)

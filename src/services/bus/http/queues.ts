@@ -130,7 +130,7 @@ export class QueueMembers {
 
   async #join(key: string, principal: Principal, group: string, demand: Demand): Promise<QueueMember> {
     const { host, signal } = this.#bus
-    const client = await host.client(principal)
+    const client = await host.topics.client(principal)
     if (signal.aborted) throw apiError(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
     // Another request may have been faster. A client holds nothing before its first request.
     if (this.#members.has(key)) return this.#members.get(key)!

@@ -198,7 +198,7 @@ export class SseStream {
     let isOnTrack = false
     this.#streams.counts.catchUps++
     await memory.run(request.signal, async () => {
-      const client = await host.client(principal)
+      const client = await host.topics.client(principal)
       const reader = new StreamBatchReader(client, memory, this.#options.topic, this.#position, until)
       const stop = () => reader.stop()
       const stopListening = onAbort(request.signal, stop)

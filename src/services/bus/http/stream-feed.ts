@@ -88,7 +88,7 @@ export class StreamFeed {
 
   async #read(): Promise<void> {
     const { bus, principal } = this.#options
-    const client = await bus.host.client(principal)
+    const client = await bus.host.topics.client(principal)
     this.#client = client
     if (this.hasEnded) return
     this.#watch()
@@ -113,7 +113,7 @@ export class StreamFeed {
   #watch(): void {
     const { bus, topic, from } = this.#options
     const check = () => {
-      const found = bus.host.findTopic(topic)
+      const found = bus.host.unchecked.findTopic(topic)
       if (found?.topicId !== from.topicId || found.partitions.length !== from.offsets.length) this.end()
       if (this.hasEnded) return
       this.#trim()
@@ -171,9 +171,9 @@ export class StreamFeed {
   async #charge(bytes: number): Promise<void> {
     const { bus, principal } = this.#options
     for (
-      let ms = bus.host.chargeFetch(principal, bytes);
+      let ms = bus.host.topics.chargeFetch(principal, bytes);
       ms > 0 && !this.hasEnded;
-      ms = bus.host.chargeFetch(principal, 0)
+      ms = bus.host.topics.chargeFetch(principal, 0)
     )
       await pause(bus.host.clock, Math.min(ms, CHECK_MS), 'feed-quota')
   }

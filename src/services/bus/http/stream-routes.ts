@@ -96,7 +96,7 @@ export const streamRoutes = {
     async serve(_, call, { topic, seconds }) {
       const { host, principal } = call
       const expiresMs = host.clock.wall() + seconds * 1_000
-      const ticket = await host.sessions.issueTicket(principal, topic, seconds * 1_000)
+      const ticket = await host.auth.sessions.issueTicket(principal, topic, seconds * 1_000)
       return jsonResponse(
         200,
         { ticket, expires: new Date(expiresMs).toISOString() },
@@ -108,9 +108,9 @@ export const streamRoutes = {
 
 function authenticate(request: HttpRequest, host: ServiceHost) {
   const ticket = queryOf(request.url).get('ticket')
-  if (ticket === null) return host.authenticate(request)
+  if (ticket === null) return host.auth.authenticate(request)
   const topic = decodeURIComponent(pathOf(request.url).split('/').at(-2)!)
-  return host.sessions.redeemTicket(ticket, topic, request.clientHost)
+  return host.auth.sessions.redeemTicket(ticket, topic, request.clientHost)
 }
 
 function startOf(lastEventId: string | undefined, from: string): StreamStart {

@@ -40,7 +40,7 @@ export const mirrorRoutes = {
     right: ({ name }) => [onGroup(mirrorGroupOf(name), AclOperation.READ)],
     async serve({ name }, call, request) {
       const storeUser = await kvUserOf(call)
-      const storeUserId = storeUser && call.host.userIdOf(storeUser)
+      const storeUserId = storeUser && call.host.auth.userIdOf(storeUser)
       const wanted = { ...request, name, creator: call.principal as Caller, storeUser, storeUserId }
       const { isNew, mirror } = await put.call(call.bus, name, wanted)
       return jsonResponse(isNew ? 201 : 200, mirror)
@@ -56,7 +56,7 @@ export const mirrorRoutes = {
     right: 'filtered',
     async serve(_, { bus, host, principal }) {
       const mirrors = (await listMirrors.call(bus, {})).filter(({ name }) =>
-        host.allows(principal, onGroup(mirrorGroupOf(name))),
+        host.auth.allows(principal, onGroup(mirrorGroupOf(name))),
       )
       return jsonResponse(200, { mirrors: mirrors.sort((a, b) => (a.name < b.name ? -1 : 1)) })
     },

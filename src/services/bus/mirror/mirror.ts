@@ -92,7 +92,7 @@ export class Mirror {
   /** Ends only with an error. */
   async #attempt(): Promise<void> {
     const { host, signal } = this.#bus
-    const kv = await host.kv()
+    const kv = await host.unchecked.kv()
     const check = () => {
       this.#stop.signal.throwIfAborted()
       requireMirrorRights(this.definition, host, kv.authorizer)
@@ -100,7 +100,7 @@ export class Mirror {
     check()
     const { store } = await kv.open()
     this.#store = store
-    const client = await host.client(this.definition.creator)
+    const client = await host.topics.client(this.definition.creator)
     // A broker that stops does not wait for retries. The next owner aborts the transaction.
     const close = () => void client.close()
     const stopListening = onAbort(signal, close)
@@ -219,7 +219,7 @@ export class Mirror {
 
   /** Within one timeline, a revision always means the same. A restore or a new store begins another one. */
   #timelineOf({ region }: KvStore): string {
-    return [this.#bus.host.findTopic(KV_TOPIC)?.topicId, region.machine.restores].join()
+    return [this.#bus.host.unchecked.findTopic(KV_TOPIC)?.topicId, region.machine.restores].join()
   }
 
   async #sleep(ms: number): Promise<void> {

@@ -62,7 +62,7 @@ class MirrorWorker implements BusWorker {
     const { host } = this.#bus
     const present = this.mirror?.definition
     const definition = { ...wanted, id: present?.id ?? newUuid(host.random) }
-    requireMirrorRights(definition, host, (await host.kv()).authorizer)
+    requireMirrorRights(definition, host, (await host.unchecked.kv()).authorizer)
     if (present && (present.prefix !== wanted.prefix || present.topic !== wanted.topic)) {
       const message = `the mirror ${wanted.name} exists with another prefix or topic: delete it first`
       throw apiError(409, 'MIRROR_EXISTS', message)
@@ -126,7 +126,7 @@ async function prepareTopic(host: BusHost, client: KafkaClient, topic: string): 
 export const holdHistory = remoteMethod(
   'holdHistory',
   async (hold: { owner: number; revision: number }, { host }) => {
-    const { holds } = await host.kv()
+    const { holds } = await host.unchecked.kv()
     holds.hold(`mirrors of broker ${hold.owner}`, hold.revision, HOLD_MS)
     return {}
   },

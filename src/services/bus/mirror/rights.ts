@@ -17,8 +17,8 @@ import { type MirrorDefinition, mirrorGroupOf, spanOfMirror } from './definition
 
 /** Returns the user of the store as whom a caller has logged in, with a password or a token of the store. */
 export async function kvUserOf({ host, principal, request }: BusCall): Promise<string | undefined> {
-  host.requireReach('kv', principal)
-  const { authorizer } = await host.kv()
+  host.auth.requireReach('kv', principal)
+  const { authorizer } = await host.unchecked.kv()
   const token = request.header('token')
   if (token === undefined && (principal as Caller).proof === 'password') return principal.user
   if (authorizer.isOpenTo(principal.host)) return undefined
@@ -35,7 +35,7 @@ export async function kvUserOf({ host, principal, request }: BusCall): Promise<s
 /** Throws a refusal that names the first right which the creator lacks. */
 export function requireMirrorRights(mirror: MirrorDefinition, host: BusHost, authorizer: KvAuthorizer): void {
   const { name, topic, creator: principal, storeUser, storeUserId = '' } = mirror
-  if (!host.canLogIn(principal))
+  if (!host.auth.canLogIn(principal))
     throw apiError(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
   const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: mirrorGroupOf(name) }
   const rights = [
@@ -45,10 +45,10 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: BusHost, aut
     { operation: AclOperation.WRITE, resource: transactions },
   ]
   requireRights(rights, { host, principal })
-  host.requireReach('kv', principal)
+  host.auth.requireReach('kv', principal)
   if (authorizer.isOpenTo(principal.host) || (principal.proof === 'certificate' && authorizer.sharesKeys))
     return
-  if (storeUser === undefined || host.userIdOf(storeUser) !== storeUserId) {
+  if (storeUser === undefined || host.auth.userIdOf(storeUser) !== storeUserId) {
     const message = 'the key-value store demands a login: create the mirror as one of its users'
     throw apiError(403, 'STORE_LOGIN_REQUIRED', message)
   }

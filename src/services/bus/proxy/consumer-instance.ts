@@ -242,7 +242,7 @@ export class ConsumerInstance {
     if (this.#readAhead) return this.#readAhead
     await this.#findPositions()
     const { principal, isolation } = this.config
-    const client = await this.#host.client(principal)
+    const client = await this.#host.topics.client(principal)
     const reclaim = () => {
       if (!this.#lock.isBusy && !this.#delivery) this.#stopReading()
     }

@@ -75,7 +75,7 @@ export class ConsumerInstances {
     this.#claims.set(key, claim)
     try {
       if (chosen !== undefined && (await this.#search({ key, claimant: nodeId })) !== undefined) throw taken()
-      const consumer = new ConsumerInstance(this.#bus, await host.client(config.principal), config)
+      const consumer = new ConsumerInstance(this.#bus, await host.topics.client(config.principal), config)
       if (claim.isLost || signal.aborted) {
         await consumer.close('processed')
         throw claim.isLost ? taken() : new KafkaError('BROKER_NOT_AVAILABLE', 'the broker stops')

@@ -53,7 +53,7 @@ export async function produceStream(call: ProxyCall): Promise<HttpResponse> {
     try {
       for await (const part of { [Symbol.asyncIterator]: () => parts }) {
         if (bus.host.clock.mono() - checkedMs > LOGIN_CHECK_MS) {
-          await bus.host.authenticate(request)
+          await bus.host.auth.authenticate(request)
           checkedMs = bus.host.clock.mono()
         }
         let bytes = splitter.unfinishedBytes + part.length

@@ -48,7 +48,7 @@ export function openProxy(bus: Bus): HttpHandler {
     try {
       const found = findRoute(request.method, path.split('/'))
       if (!('handler' in found)) throw unknownRoute(found.methods)
-      const principal = await host.authenticate(request)
+      const principal = await host.auth.authenticate(request)
       requireRouteRight(found.handler.right, { host, principal }, found.parameters)
       return await found.handler.serve({ bus, principal, request, parameters: found.parameters })
     } catch (error) {

@@ -252,7 +252,7 @@ async function checkSpec(name: string, spec: FullSubscriptionSpec, call: Asker):
   check('sink', await checkSink(bus, spec.sink))
   if (spec.deadLetterTopic?.startsWith('__'))
     check('deadLetterTopic', 'names that begin with __ are for internal topics')
-  const unknown = spec.topics.find(topic => !host.findTopic(topic))
+  const unknown = spec.topics.find(topic => !host.unchecked.findTopic(topic))
   if (unknown)
     throw apiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', `topics: there is no topic ${unknown}: create it first`)
   const all = await flows.call(bus, {})
@@ -279,7 +279,7 @@ function requireRoom({ host, principal }: Asker, after: Readers, before: Readers
   const partitionsOf = (all: Readers) =>
     all
       .flatMap(({ topics }) => topics)
-      .reduce((sum, topic) => sum + (host.findTopic(topic)?.partitions.length ?? 0), 0)
+      .reduce((sum, topic) => sum + (host.unchecked.findTopic(topic)?.partitions.length ?? 0), 0)
   const partitionsMax = most * PARTITIONS_EACH
   const isTooWide = !fits(partitionsOf, partitionsMax)
   if (!isTooWide && fits(all => all.length, most)) return

@@ -99,7 +99,7 @@ export class SubscriptionFeed {
       () => {},
     )) {
       const cursor = byKey.get(topicPartitionKey(partition))!
-      if (this.#host.findTopic(cursor.topic)?.topicId !== cursor.topicId) continue
+      if (this.#host.unchecked.findTopic(cursor.topic)?.topicId !== cursor.topicId) continue
       const before = cursor.next
       cursor.gaps = gaps
       if (this.#beyondEnd.delete(cursor) && cursor.next > end) [cursor.next, cursor.end] = [end, end]
@@ -116,7 +116,7 @@ export class SubscriptionFeed {
     signal: AbortSignal,
   ): Promise<void> {
     await this.#whenRoom(signal)
-    const client = await this.#host.client(this.#target.principal)
+    const client = await this.#host.topics.client(this.#target.principal)
     const byKey = new Map(cursors.map(cursor => [topicPartitionKey(cursor), cursor]))
     const positions = cursors.map(({ topic, partition, source, next, end }) => ({
       topic,

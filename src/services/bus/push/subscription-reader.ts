@@ -150,7 +150,8 @@ export class SubscriptionReader implements FeedTarget {
 
   /** Returns the live cursors and those of the job, without those that are finished or have no topic. */
   #readable(): [PushCursor[], PushCursor[]] {
-    const exists = ({ topic, topicId }: PushCursor) => this.#bus.host.findTopic(topic)?.topicId === topicId
+    const exists = ({ topic, topicId }: PushCursor) =>
+      this.#bus.host.unchecked.findTopic(topic)?.topicId === topicId
     const [live, job] = [this.liveCursors(), this.jobCursors().filter(({ next, end }) => next < end)]
     this.#missingTopic = [...live, ...job].find(cursor => !exists(cursor))?.topic
     return [live.filter(exists), job.filter(exists)]
@@ -163,13 +164,13 @@ export class SubscriptionReader implements FeedTarget {
     for (const cursor of this.liveCursors()) {
       const isWanted = spec.topics.includes(cursor.topic)
       // A topic that this broker does not know may only be new, so its cursors wait for another id.
-      if (isWanted && (host.findTopic(cursor.topic) ?? cursor).topicId === cursor.topicId) continue
+      if (isWanted && (host.unchecked.findTopic(cursor.topic) ?? cursor).topicId === cursor.topicId) continue
       delivery.rewind([cursor])
       delivery.cursors.delete(cursor.id)
       if (isWanted) this.#lose(cursor, remainingOf([cursor]) - cursor.open.size)
     }
     for (const topic of spec.topics) {
-      const { topicId = '', partitions = [] } = host.findTopic(topic) ?? {}
+      const { topicId = '', partitions = [] } = host.unchecked.findTopic(topic) ?? {}
       for (const partition of partitions.keys()) {
         const place = { topic, topicId, partition }
         const [id, start] = [cursorIdOf('live', place), starts[topicId]?.[partition] ?? 0]

@@ -148,9 +148,9 @@ export class SubscriptionRunner {
   /** Returns why the subscription's user can no longer deliver it, or undefined. */
   validateRights(): string | undefined {
     const { principal, spec } = this.definition
-    if (!this.#host.canLogIn(principal)) return `the user ${principal.user} can no longer log in`
+    if (!this.#host.auth.canLogIn(principal)) return `the user ${principal.user} can no longer log in`
     const rights = rightsToDeliver(this.name, spec)
-    const lacking = rights.find(right => !this.#host.allows(principal, right))
+    const lacking = rights.find(right => !this.#host.auth.allows(principal, right))
     return lacking && accessDeniedTextOf(lacking, principal)
   }
 
@@ -323,7 +323,7 @@ export class SubscriptionRunner {
   #mayRead({ place }: DeliveryTask): boolean {
     const right = onTopic(place.topic, AclOperation.READ)
     const { principal } = this.definition
-    if (this.#host.allows(principal, right)) return true
+    if (this.#host.auth.allows(principal, right)) return true
     this.pause(this.validateRights() ?? accessDeniedTextOf(right, principal))
     return false
   }
@@ -372,7 +372,7 @@ export class SubscriptionRunner {
 
   /** Copies the positions to a consumer group, only so that Kafka's tools show the backlog. */
   #commit(): void {
-    const exists = ({ topic }: { topic: string }) => this.#host.findTopic(topic) !== undefined
+    const exists = ({ topic }: { topic: string }) => this.#host.unchecked.findTopic(topic) !== undefined
     const offsets = this.intake
       .liveCursors()
       .filter(exists)

@@ -71,7 +71,9 @@ export class SubscriptionWorker {
   }
 
   isVisibleTo(principal: Principal): boolean {
-    return this.runner !== undefined && this.#host.allows(principal, onGroup(subscriptionGroupOf(this.name)))
+    return (
+      this.runner !== undefined && this.#host.auth.allows(principal, onGroup(subscriptionGroupOf(this.name)))
+    )
   }
 
   view(): SubscriptionView {
@@ -110,7 +112,7 @@ export class SubscriptionWorker {
       runner &&
       subscriptionSnapshotOf(runner, {
         withSecrets,
-        canLogIn: this.#host.canLogIn(runner.definition.principal),
+        canLogIn: this.#host.auth.canLogIn(runner.definition.principal),
       })
     )
   }
@@ -124,7 +126,7 @@ export class SubscriptionWorker {
     const offsets = new Map(positions.map(one => [topicPartitionKey(one), one.offset]))
     const starts: Record<string, number[]> = {}
     for (const topic of spec.topics) {
-      const image = host.findTopic(topic)
+      const image = host.unchecked.findTopic(topic)
       if (!image)
         throw apiError(503, 'UNKNOWN_TOPIC_OR_PARTITION', `${topic} is not known everywhere yet: try again`)
       starts[image.topicId] = image.partitions.map(
@@ -142,7 +144,7 @@ export class SubscriptionWorker {
       // A restored user has a new id.
       const userId =
         canLogIn && user.userId !== undefined
-          ? host.userIdOf(user.user, sourceOfUser(user.userId))
+          ? host.auth.userIdOf(user.user, sourceOfUser(user.userId))
           : user.userId
       const definition: SubscriptionDefinition = { spec, principal: { ...user, userId }, starts, secret }
       await this.#store.write([
@@ -278,7 +280,7 @@ export class SubscriptionWorker {
     if (topic === null) throw apiError(409, 'NO_DEAD_LETTERS', 'the subscription has no deadLetterTopic')
     for (const principal of [caller, user])
       requireRights([onTopic(topic, AclOperation.READ)], { host, principal })
-    if (!host.findTopic(topic))
+    if (!host.unchecked.findTopic(topic))
       throw apiError(409, 'NO_DEAD_LETTERS', `there are no dead letters, because ${topic} does not exist`)
     return topic
   }

@@ -104,7 +104,7 @@ export class WebhookDispatcher {
   /** Resolves when the dead letter of an event is committed. The event must have its record. */
   async bury(task: DeliveryTask, topic: string): Promise<void> {
     const { host } = this.#bus
-    if (!host.findTopic(topic)) {
+    if (!host.unchecked.findTopic(topic)) {
       this.#creating ??= this.#create(topic).finally(() => {
         this.#creating = undefined
       })

@@ -43,7 +43,7 @@ export class WebhookSender {
   constructor({ host }: Bus) {
     this.#host = host
     this.#client = new HttpClient({
-      network: host.network,
+      network: host.unchecked.network,
       clock: host.clock,
       bodyBytesMax: RESPONSE_BYTES_MAX,
       resolve: sink => allowedIpsOf(sink, host.membership.addresses(), host),
@@ -111,12 +111,12 @@ export async function checkSink(bus: Bus, sink: string): Promise<string | undefi
 
 /** Returns the IP addresses of a sink to which this broker may connect. Throws if there is none. */
 async function allowedIpsOf(sink: Address, cluster: readonly Address[], host: BusHost): Promise<string[]> {
-  const { network, settings, allowsFaults } = host
-  const rules = { allowedNetworks: settings.value(ALLOWED_NETWORKS), isDevelopment: allowsFaults }
+  const { unchecked, settings, testing } = host
+  const rules = { allowedNetworks: settings.value(ALLOWED_NETWORKS), isDevelopment: testing.allowsFaults }
   const names = new Set(cluster.filter(({ port }) => port === sink.port).map(({ host }) => host))
   const [ips, ...brokerIps] = await Promise.all([
-    network.lookUp(sink.host),
-    ...Array.from(names, name => network.lookUp(name).catch(() => [])),
+    unchecked.network.lookUp(sink.host),
+    ...Array.from(names, name => unchecked.network.lookUp(name).catch(() => [])),
   ])
   const brokers = new Set(brokerIps.flat().map(machineOf))
   const problems = ips.map(ip =>

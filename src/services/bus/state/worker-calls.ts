@@ -98,8 +98,8 @@ async function countPartitions({ host }: Bus, creates: boolean): Promise<number>
       if (!(error instanceof KafkaError && error.error === 'REPLICA_NOT_AVAILABLE')) throw error
     })
   // The controller may be changing, as it does just after the start of a cluster.
-  if (creates && !host.findTopic(stateTopic.name)) await retrying(host.clock, SEARCH_MS, create)
-  return host.findTopic(stateTopic.name)?.partitions.length ?? 0
+  if (creates && !host.unchecked.findTopic(stateTopic.name)) await retrying(host.clock, SEARCH_MS, create)
+  return host.unchecked.findTopic(stateTopic.name)?.partitions.length ?? 0
 }
 
 async function ownerOf({ host }: Bus, partition: number): Promise<WorkerSupervisor> {

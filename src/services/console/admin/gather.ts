@@ -96,7 +96,7 @@ export function describable(
 ): (name: string) => boolean {
   const known = new Map<string, boolean>()
   return name => {
-    if (!known.has(name)) known.set(name, host.allows(principal, rightOn(name)))
+    if (!known.has(name)) known.set(name, host.auth.allows(principal, rightOn(name)))
     return known.get(name)!
   }
 }

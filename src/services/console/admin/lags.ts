@@ -32,7 +32,7 @@ const TIMES_KEPT_MS = 30_000
 export async function offsetRangesOf(host: ConsoleHost, names?: readonly string[]): Promise<Ranges> {
   const topics = names && names.length <= NAMED_TOPICS_MAX ? [...names] : undefined
   const { rows } = await gather(topics?.length === 0 ? [] : brokersOf(host), (nodeId, skip) =>
-    host.introspection.ask(nodeId, 'partitionRanges', { topics, skip }),
+    host.unchecked.introspection.ask(nodeId, 'partitionRanges', { topics, skip }),
   )
   const ranges = new Map<string, (typeof rows)[number]>()
   await forEachInTurns(host, rows, row => ranges.set(topicPartitionKey(row), row))
@@ -41,12 +41,12 @@ export async function offsetRangesOf(host: ConsoleHost, names?: readonly string[
 
 /** Returns the offsets of groups, each from its coordinator. */
 export async function offsetsOf(
-  { introspection }: ConsoleHost,
+  { unchecked }: ConsoleHost,
   groups: readonly { name: string; nodeId: number }[],
 ) {
   const found = new Map<string, GroupOffsets>()
   await forEachConcurrently(CALLS_AT_ONCE, groups, async ({ name, nodeId }) => {
-    const answer = await introspection.ask(nodeId, 'groupOffsets', { name, skip: 0 })
+    const answer = await unchecked.introspection.ask(nodeId, 'groupOffsets', { name, skip: 0 })
     if (!answer.silence && answer.value.rows[0]) found.set(name, answer.value.rows[0])
   })
   return groups.map(({ name }) => found.get(name) ?? { name, topics: [], isPartial: true })
@@ -90,13 +90,13 @@ export class GroupStats {
   readonly #times: CachedValue<Map<string, number | null>>
 
   constructor(host: ConsoleHost) {
-    const { clock, introspection } = host
+    const { clock, unchecked } = host
     this.#host = host
     this.#times = new CachedValue(clock, async () => ({ value: new Map(), restMs: TIMES_KEPT_MS }))
     this.lags = new CachedValue(clock, () => this.#readLags())
     this.groups = new CachedValue(clock, async () => {
       const { rows, silent } = await gather(brokersOf(host), (id, skip) =>
-        introspection.ask(id, 'groupList', { skip }),
+        unchecked.introspection.ask(id, 'groupList', { skip }),
       )
       // A group that moves to another coordinator may be listed by both.
       const unique = rows.sort(byName).filter((row, at) => row.name !== rows[at - 1]?.name)
@@ -111,7 +111,7 @@ export class GroupStats {
 
   /** Sets `lagMs` of these partitions. Each costs its leader the read of one batch. */
   async addTimes(partitions: Iterable<PartitionLag>, ranges: Ranges): Promise<void> {
-    const { introspection, clock } = this.#host
+    const { unchecked, clock } = this.#host
     const times = await this.#times.read()
     await forEachConcurrently(CALLS_AT_ONCE, partitions, async one => {
       const range = ranges.get(topicPartitionKey(one))
@@ -123,7 +123,7 @@ export class GroupStats {
       }
       const key = `${topicPartitionKey(place)} ${place.offset}`
       if (typeof times.get(key) !== 'number') {
-        const answer = await introspection.ask(range.nodeId, 'batchTime', place)
+        const answer = await unchecked.introspection.ask(range.nodeId, 'batchTime', place)
         times.set(key, answer.silence ? null : answer.value)
       }
       const timeMs = times.get(key)
@@ -134,7 +134,7 @@ export class GroupStats {
   async #readLags() {
     const host = this.#host
     const { rows } = await gather(brokersOf(host), (id, skip) =>
-      host.introspection.ask(id, 'groupOffsets', { skip }),
+      host.unchecked.introspection.ask(id, 'groupOffsets', { skip }),
     )
     const ranges = await offsetRangesOf(host, rows.length === 0 ? [] : undefined)
     const lags = new Map<string, { topic: string; lag: number }[]>()

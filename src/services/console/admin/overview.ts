@@ -16,10 +16,10 @@ export const overviewRoutes = {
     input: v.strictObject({}),
     right: 'filtered',
     async serve(_, call) {
-      const { introspection, membership } = call.host
-      const seesCluster = call.host.allows(call.principal, onCluster())
+      const { unchecked, membership } = call.host
+      const seesCluster = call.host.auth.allows(call.principal, onCluster())
       const [answers, { topics, total, loads }] = await Promise.all([
-        introspection.askAll('summary', undefined),
+        unchecked.introspection.askAll('summary', undefined),
         visibleTopics(call),
       ])
       const own = answers.find(({ nodeId }) => nodeId === membership.nodeId)

@@ -37,22 +37,22 @@ export class TopicStats {
   #last = { readings: new Map<string, Reading>(), expiresAt: -Infinity }
 
   constructor(host: ConsoleHost) {
-    const { clock, introspection, membership } = host
+    const { clock, unchecked, membership } = host
     this.#host = host
     this.loads = new CachedValue(clock, () => this.#readLoads())
     this.topics = new CachedValue(clock, async () => {
       const { rows } = await gather([membership.nodeId], (id, skip) =>
-        introspection.ask(id, 'topicList', { skip }),
+        unchecked.introspection.ask(id, 'topicList', { skip }),
       )
       return { value: rows.sort(byName), restMs: rows.length * REST_MS_PER_ROW }
     })
   }
 
   async #readLoads() {
-    const { clock, introspection } = this.#host
+    const { clock, unchecked } = this.#host
     const last = clock.mono() < this.#last.expiresAt ? this.#last.readings : undefined
     const { rows, silent } = await gather(brokersOf(this.#host), (nodeId, skip) =>
-      introspection.ask(nodeId, 'topicLoads', { skip }),
+      unchecked.introspection.ask(nodeId, 'topicLoads', { skip }),
     )
     const readings = new Map<string, Reading>()
     const [byTopic, byBroker] = [new Map<string, Load>(), new Map<number, Load>()]

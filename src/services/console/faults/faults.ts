@@ -15,7 +15,10 @@ import { queryLocalBroker } from '../operations/broker-results.ts'
 import { type ConsoleHost, route } from '../route.ts'
 
 const ALTER_CLUSTER = onCluster(AclOperation.ALTER)
-const FOR_DEVELOPERS = { exists: (host: ConsoleHost) => host.allowsFaults, right: () => [ALTER_CLUSTER] }
+const FOR_DEVELOPERS = {
+  exists: (host: ConsoleHost) => host.testing.allowsFaults,
+  right: () => [ALTER_CLUSTER],
+}
 /** The time that this broker gets to send its response before it is killed or frozen. */
 const LAST_WORDS_MS = 300
 const RECONNECT_MS_MAX = 5_000
@@ -77,9 +80,9 @@ export const faultRoutes = {
     // Every page asks for this list. A refusal would fill the log.
     right: 'filtered',
     async serve(_, { host, principal }) {
-      if (!host.allows(principal, ALTER_CLUSTER)) return { faults: [], brokers: [] }
-      const faults = joined(await host.introspection.askAll('faults', undefined))
-      return { faults, brokers: (await host.outages?.list()) ?? [] }
+      if (!host.auth.allows(principal, ALTER_CLUSTER)) return { faults: [], brokers: [] }
+      const faults = joined(await host.unchecked.introspection.askAll('faults', undefined))
+      return { faults, brokers: (await host.testing.outages?.list()) ?? [] }
     },
   }),
 
@@ -98,7 +101,7 @@ export const faultRoutes = {
     summary:
       'Injects an error, a delay or a disconnect for five minutes, on one broker or on all that answer.',
     input: NEW_FAULT,
-    async serve({ broker, ...spec }, { host: { introspection, random } }) {
+    async serve({ broker, ...spec }, { host: { unchecked, random } }) {
       // The brokers check the names of the API and the error.
       const fault = {
         id: random.bytes(8).toString('hex'),
@@ -107,8 +110,8 @@ export const faultRoutes = {
       }
       const answers =
         broker === undefined
-          ? await introspection.askAll('addFault', fault)
-          : [await introspection.ask(broker, 'addFault', fault)]
+          ? await unchecked.introspection.askAll('addFault', fault)
+          : [await unchecked.introspection.ask(broker, 'addFault', fault)]
       const missed = answers.filter(answer => answer.silence !== undefined)
       if (missed.length < answers.length) return { id: fault.id, missed: silencesOf(missed) }
       const refused = missed.find(({ silence }) => silence === 'failed')
@@ -122,12 +125,12 @@ export const faultRoutes = {
     ...FOR_DEVELOPERS,
     summary: 'Removes a fault. Without an id, removes all of them, and ends all outages.',
     input: v.strictObject({ id: v.optional(name) }),
-    async serve({ id }, { host: { clock, introspection, outages } }) {
-      const resumed = id === undefined && outages ? await endOutages(outages) : []
+    async serve({ id }, { host: { clock, unchecked, testing } }) {
+      const resumed = id === undefined && testing.outages ? await endOutages(testing.outages) : []
       const deadline = clock.mono() + RECONNECT_MS_MAX
       // A broker that was frozen still has its faults, and needs a moment to connect again.
       for (;;) {
-        const answers = await introspection.askAll('removeFaults', { id })
+        const answers = await unchecked.introspection.askAll('removeFaults', { id })
         const isDone = !answers.some(({ nodeId, silence }) => silence && resumed.includes(nodeId))
         if (isDone || clock.mono() > deadline) return { missed: silencesOf(answers) }
         await pause(clock, 100, 'console-faults')
@@ -139,10 +142,10 @@ export const faultRoutes = {
     ...FOR_DEVELOPERS,
     summary: 'Kills or freezes a broker for five minutes, restarts it, or brings it back.',
     input: v.strictObject({ broker: integerBetween(0), action: v.picklist(BROKER_ACTIONS) }),
-    exists: host => host.outages !== undefined,
+    exists: host => host.testing.outages !== undefined,
     async serve({ broker: nodeId, action }, { host }) {
       const delayMs = nodeId === host.membership.nodeId ? LAST_WORDS_MS : 0
-      await host.outages!.request({ nodeId, action, delayMs })
+      await host.testing.outages!.request({ nodeId, action, delayMs })
       return {}
     },
   }),

@@ -27,8 +27,8 @@ export class KvCaller {
   readonly #call: ConsoleCall
 
   static async of(call: ConsoleCall): Promise<KvCaller> {
-    call.host.requireReach('kv', call.principal)
-    return new KvCaller(await call.host.kv(), call)
+    call.host.auth.requireReach('kv', call.principal)
+    return new KvCaller(await call.host.unchecked.kv(), call)
   }
 
   private constructor(node: KvNode, call: ConsoleCall) {
@@ -41,7 +41,8 @@ export class KvCaller {
     const { host, request, principal } = this.#call
     if (authorizer.isOpenTo(principal.host)) return ALL_RIGHTS
     const token = request.header('token')
-    const ofConsole = principal.proof === 'password' && host.canLogIn(principal) ? principal.user : undefined
+    const ofConsole =
+      principal.proof === 'password' && host.auth.canLogIn(principal) ? principal.user : undefined
     const user = (token === undefined ? undefined : authorizer.accounts.tokens.userOf(token)) ?? ofConsole
     if (user !== undefined) return authorizer.rightsOfUser(user, principal.host)
     throw apiError(403, 'STORE_LOGIN_REQUIRED', 'the key-value store demands the name and password of a user')

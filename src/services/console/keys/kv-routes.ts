@@ -65,7 +65,7 @@ export const kvRoutes = {
     right: 'delegated',
     async serve(_, call) {
       const { node } = await asRoot(call)
-      const answers = node.isUsed ? await call.host.introspection.askAll('watchers', undefined) : []
+      const answers = node.isUsed ? await call.host.unchecked.introspection.askAll('watchers', undefined) : []
       const { values, silent } = splitBrokerResults(answers)
       return {
         watchers: values.reduce((sum, { value }) => sum + value.count, 0),

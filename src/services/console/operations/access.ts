@@ -46,7 +46,7 @@ export const accessRoutes = {
     async serve(listing, { client, host }) {
       const { rows, total } = pageOf(await listUsers(await client()), listing, ({ name }) => name)
       const users = rows.map(({ name, mechanisms }) => ({ name, mechanisms: mechanisms.map(mechanismName) }))
-      return { rows: users, total, needsLogin: host.needsLogin }
+      return { rows: users, total, needsLogin: host.auth.needsLogin }
     },
   }),
   'POST /users': route({

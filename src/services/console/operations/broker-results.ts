@@ -17,11 +17,11 @@ export function splitBrokerResults<Value>(answers: readonly BrokerResult<Value>[
 
 /** Returns a view of the broker that serves the console. */
 export async function queryLocalBroker<Name extends ViewName>(
-  { introspection, membership }: ConsoleHost,
+  { unchecked, membership }: ConsoleHost,
   view: Name,
   input: ViewInput<Name>,
 ): Promise<ViewOutput<Name>> {
-  const answer = await introspection.ask(membership.nodeId, view, input)
+  const answer = await unchecked.introspection.ask(membership.nodeId, view, input)
   if ('value' in answer) return answer.value
   throw apiError(503, 'UNAVAILABLE', answer.message)
 }

@@ -23,7 +23,9 @@ export const clientRoutes = {
         order: sort.replace('-', '') as ClientOrder,
         isAscending: !sort.startsWith('-'),
       }
-      const { values, silent } = splitBrokerResults(await host.introspection.askAll('clients', question))
+      const { values, silent } = splitBrokerResults(
+        await host.unchecked.introspection.askAll('clients', question),
+      )
       const sum = (of: (value: (typeof values)[number]['value']) => number) =>
         values.reduce((sum, { value }) => sum + of(value), 0)
       const rows = values

@@ -35,7 +35,7 @@ export const clusterRoutes = {
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
-        host.introspection.askAll('member', undefined),
+        host.unchecked.introspection.askAll('member', undefined),
         queryLocalBroker(host, 'layout', undefined),
       ])
       const brokers = answers.map(answer => ({
@@ -53,7 +53,7 @@ export const clusterRoutes = {
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
-        host.introspection.askAll('balancer', undefined),
+        host.unchecked.introspection.askAll('balancer', undefined),
         queryLocalBroker(host, 'layout', undefined),
       ])
       const { values, silent } = splitBrokerResults(answers)

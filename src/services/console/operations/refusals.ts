@@ -23,10 +23,10 @@ export const refusalRoutes = {
     input: v.strictObject({ filter: v.optional(kafkaString, '') }),
     right: 'filtered',
     async serve({ filter }, call) {
-      const seesAll = call.host.allows(call.principal, onCluster())
+      const seesAll = call.host.auth.allows(call.principal, onCluster())
       const question = { reader: call.principal, seesAll, filter }
       const { values, silent } = splitBrokerResults(
-        await call.host.introspection.askAll('refusals', question),
+        await call.host.unchecked.introspection.askAll('refusals', question),
       )
       const logs = values.flatMap(({ nodeId, value }) => (value ? [{ nodeId, ...value }] : []))
       const rows = logs
@@ -56,7 +56,7 @@ export const refusalRoutes = {
     right: 'filtered',
     async serve(input, call) {
       const { principal, host } = call
-      const seesAll = host.allows(principal, onCluster())
+      const seesAll = host.auth.allows(principal, onCluster())
       const user = input.user ?? principal.user
       if (!seesAll && (user !== principal.user || input.host !== undefined)) {
         const text = `the user ${principal.user} needs the right DESCRIBE on the cluster to ask about another user or address`

@@ -255,7 +255,7 @@ class LetterSender {
     const { writer, topic, partition, offset, copy } = letter
     if (writer !== 'Kafka' || partition === undefined || offset === undefined) return undefined
     const { host, principal } = this.#call
-    if (copy && !host.allows(principal, onTopic(topic, AclOperation.READ))) return undefined
+    if (copy && !host.auth.allows(principal, onTopic(topic, AclOperation.READ))) return undefined
     for await (const record of reader.records(copyTask, { partition, offsets: [offset] }))
       if (isRecordOf(letter, record)) return record
     return undefined

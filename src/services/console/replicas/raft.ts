@@ -28,7 +28,7 @@ export const raftRoutes = {
       const replicas = new Map(rows.map(row => [row, [] as BrokerResult<ViewOutput<'replicas'>[number]>[]]))
       const asked = Array.from(byNode, async ([nodeId, held]) => {
         const names = held.map(({ row: { topic, partition } }) => ({ topic, partition }))
-        const answer = await host.introspection.ask(nodeId, 'replicas', names, TIMEOUT_MS)
+        const answer = await host.unchecked.introspection.ask(nodeId, 'replicas', names, TIMEOUT_MS)
         for (const [index, { row }] of held.entries())
           replicas.get(row)!.push(answer.silence ? answer : { nodeId, value: answer.value[index]! })
       })
@@ -44,7 +44,7 @@ export const raftRoutes = {
     async serve(name, { host }) {
       const { voters, learners } = await requirePartition(host, name)
       const asked = [...voters, ...learners].map(nodeId =>
-        host.introspection.ask(nodeId, 'raft', name, TIMEOUT_MS),
+        host.unchecked.introspection.ask(nodeId, 'raft', name, TIMEOUT_MS),
       )
       const answers = (await Promise.all(asked)).sort(byNodeId)
       const views = answers.flatMap(answer => (answer.silence ? [] : (answer.value ?? [])))

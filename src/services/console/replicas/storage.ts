@@ -21,10 +21,11 @@ export const storageRoutes = {
       const { nodeId: own } = host.membership
       const nodeId =
         [broker, leaderId, own].find(id => id !== undefined && brokers.includes(id)) ?? brokers[0]!
-      const log = await host.introspection.ask(nodeId, 'segments', name)
+      const log = await host.unchecked.introspection.ask(nodeId, 'segments', name)
       const tier = log.silence ? null : log.value?.tier
       // The text may have the address of the store.
-      if (tier?.problem && !host.allows(principal, onCluster())) tier.problem = 'Its uploads have stopped.'
+      if (tier?.problem && !host.auth.allows(principal, onCluster()))
+        tier.problem = 'Its uploads have stopped.'
       return { ...name, brokers, leaderId, log }
     },
   }),
@@ -35,9 +36,12 @@ export const storageRoutes = {
       broker: v.optional(v.pipe(nonNegativeInteger, v.description('By default, this one.'))),
     }),
     right: () => [onCluster()],
-    async serve({ broker }, { host: { introspection, membership } }) {
+    async serve({ broker }, { host: { unchecked, membership } }) {
       const brokers = membership.members().map(({ nodeId }) => nodeId)
-      return { brokers, engines: await introspection.ask(broker ?? membership.nodeId, 'engines', undefined) }
+      return {
+        brokers,
+        engines: await unchecked.introspection.ask(broker ?? membership.nodeId, 'engines', undefined),
+      }
     },
   }),
 }

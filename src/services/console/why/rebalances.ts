@@ -18,7 +18,7 @@ export const rebalanceRoutes = {
     right: 'filtered',
     async serve({ filter }, { host, principal }) {
       const { values, ...memory } = gather(
-        await host.introspection.askAll('rebalancedGroups', { principal, filter }),
+        await host.unchecked.introspection.askAll('rebalancedGroups', { principal, filter }),
       )
       const byGroup = Map.groupBy(
         values.flatMap(({ groups }) => groups).sort(newestFirst),
@@ -44,12 +44,12 @@ export const rebalanceRoutes = {
     input: v.strictObject({ group: kafkaString }),
     right: ({ group }) => [onGroup(group)],
     async serve({ group }, { host, principal }) {
-      const { values, ...memory } = gather(await host.introspection.askAll('rebalances', { group }))
+      const { values, ...memory } = gather(await host.unchecked.introspection.askAll('rebalances', { group }))
       const rebalances = values
         .flatMap(one => one.rebalances)
         .sort(newestFirst)
         .slice(0, ROWS_MAX)
-      const isVisible = ({ topic }: { topic: string }) => host.allows(principal, onTopic(topic))
+      const isVisible = ({ topic }: { topic: string }) => host.auth.allows(principal, onTopic(topic))
       // Kafka shows the topics of a classic group to all who may describe the group. Tasks name no topics.
       for (const { groupType, partitions } of rebalances)
         if (groupType === 'consumer' || groupType === 'share')

@@ -32,7 +32,7 @@ export const recordTraceRoutes = {
           `there is no topic ${topic} with a partition ${partition}`,
         )
       const answers = await Promise.all(
-        nodeIds.map(nodeId => host.introspection.ask(nodeId, 'recordCopy', address)),
+        nodeIds.map(nodeId => host.unchecked.introspection.ask(nodeId, 'recordCopy', address)),
       )
       const copies = answers.flatMap(one =>
         one.silence || !one.value ? [] : [{ nodeId: one.nodeId, ...one.value }],
@@ -48,7 +48,7 @@ export const recordTraceRoutes = {
       const { batch, transaction, startOffset, localStart, endOffset, committedEnd, stableEnd } = best!
       // After a change of the leader, a replica may have another record at this offset for a moment.
       const holders = copies.filter(copy => batch && copy.batch?.leaderEpoch === batch.leaderEpoch)
-      const showsPaths = host.allows(principal, onCluster())
+      const showsPaths = host.auth.allows(principal, onCluster())
       const replicas = answers.map(answer => {
         const { nodeId } = answer
         const file = holders.find(copy => copy.nodeId === nodeId)?.file
@@ -84,7 +84,7 @@ export const recordTraceRoutes = {
     input: v.strictObject({ topic: kafkaString, partition: partitionNumber }),
     right: ({ topic }) => [onTopic(topic)],
     async serve(input, { host, principal }) {
-      const answers = await host.introspection.askAll(
+      const answers = await host.unchecked.introspection.askAll(
         'partitionReaders',
         { ...input, principal },
         READERS_TIMEOUT_MS,

@@ -2,7 +2,7 @@
 import type { ResponseHeader } from '../../../kv/messages.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import type { EncodableMessage } from '../../../protocol/protobuf/protobuf-message.ts'
-import type { ServiceMembership } from '../../service.ts'
+import type { UncheckedAccess } from '../../service.ts'
 
 /** A broker of the cluster, as clients of etcd see it. */
 export interface KvMember {
@@ -38,7 +38,7 @@ export interface KvServingNode extends NodeIdentity {
   readonly transferLeadership: (successor: number) => void
   readonly members: () => readonly KvMember[]
   /** Undefined if clients of etcd cannot change the members. */
-  readonly changeMember?: ServiceMembership['changeMember']
+  readonly changeMember?: UncheckedAccess['changeMember']
   readonly readiness: NodeReadiness
 }
 

@@ -11,7 +11,7 @@ import { nfsProcedures } from './procedures.ts'
 import { type OncRpcCall, type OncRpcMessages, serveOncRpc } from './rpc.ts'
 import { FileSystems } from './target.ts'
 
-type Host = Pick<ServiceHost, 'audit' | 'clock' | 'logger' | 'metrics' | 'isProtected'>
+type Host = Pick<ServiceHost, 'auth' | 'clock' | 'logger' | 'metrics'>
 
 const MOUNT_ADVICE: Readonly<Record<string, string>> = {
   ACCES: "the address list lacks the client, or a folder's mode forbids it: see `loggerhead files describe`",
@@ -63,7 +63,7 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
     const result = await nfsProcedures[name as keyof typeof nfsProcedures](args as never, target)
     if (name === 'REMOVE' || name === 'RMDIR') {
       const actor = { user: call.user && `uid ${call.user.uid}`, host: call.client.host }
-      host.audit.record(actor, {
+      host.auth.audit.record(actor, {
         action: name,
         target: target.log.name,
         detail: `${args.name} in inode ${target.inode}`,
@@ -102,7 +102,7 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
   metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
   return client => {
     connections++
-    const address = ruleAddressOf(client.host, host)
+    const address = ruleAddressOf(client.host, host.auth)
     return serveOncRpc(client, address, { clock, programs, bytes, load, onOtherVersion }).finally(
       () => connections--,
     )

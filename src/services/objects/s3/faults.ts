@@ -1,10 +1,10 @@
 /** Carries out the faults that a test has set for an operation, in the order that Kafka's faults have. */
 import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
-import type { ServiceHost } from '../../service.ts'
+import type { HostTesting } from '../../service.ts'
 import { type S3ErrorCode, s3Error } from '../state/errors.ts'
 
 export async function withFaults(
-  faults: NonNullable<ReturnType<ServiceHost['faultsFor']>>,
+  faults: NonNullable<ReturnType<HostTesting['faultsFor']>>,
   http: HttpRequest,
   handle: () => Promise<HttpResponse>,
 ): Promise<HttpResponse> {

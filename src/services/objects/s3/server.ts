@@ -95,7 +95,7 @@ export class S3Server {
     const { right } = operation
     if (right !== 'filtered' && right !== 'form') await call.authorize(right, bucketName, publicKey)
     else if (keys.isOpen && isCrossSite(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
-    const faults = host.faultsFor(operation.name, bucketName)
+    const faults = host.testing.faultsFor(operation.name, bucketName)
     const handle = () => operation.handle(call)
     const response = await (faults?.length ? withFaults(faults, exchange.http, handle) : handle())
     return isDownload ? withSandboxHeaders(response, !keys.isOpen || isCrossSite(request)) : response
@@ -113,7 +113,7 @@ export class S3Server {
     const { query, headers } = signed ?? request
     const principal = {
       user: signed?.user ?? S3_ANONYMOUS,
-      userId: signed && host.userIdOf(signed.user),
+      userId: signed && host.auth.userIdOf(signed.user),
       host: http.clientHost,
     }
     const budget = host.turnBudget
@@ -134,7 +134,7 @@ export class S3Server {
       signal: http.signal,
       bucket: async () => (exchange.bucket ??= await requireBucket(buckets, bucketName)),
       audit: ({ key: name = key, ...effect } = {}) =>
-        host.audit.record(principal, {
+        host.auth.audit.record(principal, {
           action: exchange.operation!,
           target: name ? `${bucketName}/${name}` : bucketName,
           ...effect,

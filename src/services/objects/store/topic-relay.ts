@@ -6,6 +6,7 @@
  * After a crash between the last two steps, the position tells the next leader what is delivered.
  */
 import { AclOperation } from '../../../security/acl.ts'
+import { onBlobLog } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
 import { awaits, EVENTS_PAGE } from '../state/events.ts'
 import type { BucketLog } from '../state/machine.ts'
@@ -56,7 +57,7 @@ export class TopicRelay implements BucketJob {
             this.#host,
             bucket,
             topic,
-            await this.#host.client(notifications.principal),
+            await this.#host.topics.client(notifications.principal),
           )
           signal.throwIfAborted()
           await this.#producer.open()
@@ -93,9 +94,9 @@ export class TopicRelay implements BucketJob {
   }
 
   #requireRights({ topic }: BucketLog, { principal, needsListing }: Notifications): void {
-    if (!this.#host.canLogIn(principal))
+    if (!this.#host.auth.canLogIn(principal))
       throw new Error(`${principal.user} cannot log in any more: set the notifications as another user`)
-    if (needsListing && !this.#host.authorizeBlobLog(principal, AclOperation.DESCRIBE, topic, true))
+    if (needsListing && !this.#host.auth.allows(principal, onBlobLog(topic, AclOperation.DESCRIBE)))
       throw new Error(`${principal.user} needs the right DESCRIBE on the topic ${topic}`)
   }
 }

@@ -4,8 +4,8 @@ import { registryApi } from './api.ts'
 
 test('a long list is made only when the server has room for it', async () => {
   const list = Array(3).fill({ schema: 'x'.repeat(40_000) })
-  const host = { authenticate: async () => ({ user: 'ann', host: '' }) }
-  const respond = registryApi(host as never, { store: { read: async () => list } } as never, () => {})
+  const auth = { authenticate: async () => ({ user: 'ann', host: '' }) }
+  const respond = registryApi(auth as never, { store: { read: async () => list } } as never, () => {})
   const { body } = await respond({ method: 'GET', url: '/schemas', header() {} } as unknown as HttpRequest)
   const written: unknown[] = []
   await (body as (write: WritePart) => Promise<void>)(async part => void written.push(part))

@@ -12,7 +12,7 @@ import {
 } from '../../../base/http/http.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type Routes, routeFinder } from '../../router.ts'
-import type { ServiceHost } from '../../service.ts'
+import type { HostAuth } from '../../service.ts'
 import { RegistryCode, RegistryError } from '../state/errors.ts'
 import { RawText, RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 import { DEFAULT_TYPE, responseTypeOf } from './media.ts'
@@ -47,18 +47,16 @@ const findRoute = routeFinder(REGISTRY_ROUTES)
 /** Size of the parts in which a long list is sent. */
 const PART_BYTES = 64 << 10
 
-type Host = Pick<ServiceHost, 'authenticate' | 'authorize' | 'allows' | 'audit'>
-
 /** `onResponse` hears of each response, with its error if it has one. */
 export function registryApi(
-  host: Host,
+  auth: HostAuth,
   parts: RegistryContext,
   onResponse: (status: number, error?: RegistryError) => void,
 ): HttpHandler {
   return async request => {
     let type = DEFAULT_TYPE
     try {
-      const rights = new RegistryRights(host, await host.authenticate(request))
+      const rights = new RegistryRights(auth, await auth.authenticate(request))
       const route = routeOf(request)
       type = responseTypeOf(request.header('accept'))
       const response = responseOf(await callRoute(request, rights, parts, route), type)

@@ -9,16 +9,16 @@ import { AclOperation } from '../../../security/acl.ts'
 import type { AuditEntry } from '../../../security/audit-log.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
-import type { ServiceHost } from '../../service.ts'
+import type { HostAuth } from '../../service.ts'
 import { RegistryCode, RegistryError } from '../state/errors.ts'
 import { isContext, topicOfSubject } from '../state/subjects.ts'
 
 export class RegistryRights {
-  readonly #host: Pick<ServiceHost, 'authorize' | 'allows' | 'audit'>
+  readonly #auth: HostAuth
   readonly #principal: Principal
 
-  constructor(host: Pick<ServiceHost, 'authorize' | 'allows' | 'audit'>, principal: Principal) {
-    this.#host = host
+  constructor(auth: HostAuth, principal: Principal) {
+    this.#auth = auth
     this.#principal = principal
   }
 
@@ -29,20 +29,20 @@ export class RegistryRights {
 
   /** Reports what the user has deleted. */
   audit(entry: AuditEntry): void {
-    this.#host.audit.record(this.#principal, entry)
+    this.#auth.audit.record(this.#principal, entry)
   }
 
   maySee(subject: string): boolean {
-    return this.#host.allows(this.#principal, onTopic(topicOfSubject(subject)))
+    return this.#auth.allows(this.#principal, onTopic(topicOfSubject(subject)))
   }
 
   get maySeeCluster(): boolean {
-    return this.#host.allows(this.#principal, onCluster())
+    return this.#auth.allows(this.#principal, onCluster())
   }
 
   require(operation: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'ALTER_CONFIGS', subject: string): void {
     const name = topicOfSubject(subject)
-    if (!this.#host.authorize(this.#principal, onTopic(name, AclOperation[operation])))
+    if (!this.#auth.authorize(this.#principal, onTopic(name, AclOperation[operation])))
       throw this.refusal(`${operation} on the topic ${name}, whose rights the subject ${subject} has`)
   }
 
@@ -59,7 +59,7 @@ export class RegistryRights {
 
   /** Throws unless the user may change what concerns all subjects, such as their ids. */
   requireAdministrator(): void {
-    if (!this.#host.authorize(this.#principal, onCluster(AclOperation.ALTER)))
+    if (!this.#auth.authorize(this.#principal, onCluster(AclOperation.ALTER)))
       throw this.refusal('ALTER on the cluster')
   }
 

@@ -176,7 +176,7 @@ export class NbdHandshake {
     parse(data, () => {})
     const principal = await this.#inTime(session.client.startTls(this.#encode(NbdReply.ACK, [])))
     if (principal)
-      session.principal = { ...principal, userId: session.host.userIdOf(principal.user, 'external') }
+      session.principal = { ...principal, userId: session.host.auth.userIdOf(principal.user, 'external') }
     this.#needsTls = false
   }
 

@@ -4,6 +4,7 @@
  */
 import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
+import { onBlobLog } from '../../api/rights.ts'
 import { ruleAddressOf } from '../../exports/rules.ts'
 import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
 import type { ServiceHost } from '../../service.ts'
@@ -25,12 +26,14 @@ export class NbdSession {
     this.host = host
     this.client = client
     this.stopping = stopping
-    this.address = ruleAddressOf(client.host, host)
+    this.address = ruleAddressOf(client.host, host.auth)
     this.principal = { user: 'ANONYMOUS', host: client.host }
   }
 
   allows(right: Right, volume: string, isQuiet = true): boolean {
-    return this.host.authorizeBlobLog(this.principal, AclOperation[right], `__volume.${volume}`, isQuiet)
+    const { auth } = this.host
+    const required = onBlobLog(`__volume.${volume}`, AclOperation[right])
+    return isQuiet ? auth.allows(this.principal, required) : auth.authorize(this.principal, required)
   }
 
   require(right: Right, volume: string): void {

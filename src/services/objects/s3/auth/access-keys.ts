@@ -9,7 +9,7 @@ import { canonicalIp, isLoopbackIp } from '../../../../base/ip-address.ts'
 import type { ServiceHost } from '../../../service.ts'
 import { s3Error } from '../../state/errors.ts'
 
-interface Host extends Pick<ServiceHost, 'accessKeys' | 'isProtected'> {
+interface Host extends Pick<ServiceHost, 'auth'> {
   readonly settings: { value(name: `loggerhead.s3.${'access.key.id' | 'secret.access.key'}`): unknown }
 }
 
@@ -23,12 +23,12 @@ export interface KeyLookup {
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip']
 
 /** Returns whether every client needs a key. Then the port need not check the name in `Host`. */
-export function needsKeys({ settings, accessKeys }: Host): boolean {
-  return Boolean(settings.value('loggerhead.s3.access.key.id')) || accessKeys.areNeeded()
+export function needsKeys({ settings, auth }: Host): boolean {
+  return Boolean(settings.value('loggerhead.s3.access.key.id')) || auth.accessKeys.areNeeded()
 }
 
 export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost' | 'header'>): KeyLookup {
-  const { settings, accessKeys } = host
+  const { settings, auth } = host
   const isLocal = () =>
     isLoopbackIp(canonicalIp(request.clientHost) ?? '') &&
     PROXY_HEADERS.every(name => request.header(name) === undefined)
@@ -38,9 +38,9 @@ export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost'
       const secret = settings.value('loggerhead.s3.secret.access.key')
       const isFixed = secret && accessKeyId === settings.value('loggerhead.s3.access.key.id')
       if (isFixed) return { user: accessKeyId, secret: String(secret) }
-      const key = accessKeys.find(accessKeyId)
+      const key = auth.accessKeys.find(accessKeyId)
       // Otherwise any client of the Kafka port could get around the fixed key's secret.
-      if (key && secret && !host.isProtected)
+      if (key && secret && !auth.isProtected)
         throw s3Error(
           'InvalidAccessKeyId',
           'Beside the fixed key, others count only if the cluster has logins or access rules.',

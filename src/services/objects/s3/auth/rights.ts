@@ -5,7 +5,7 @@
  */
 import { AclOperation } from '../../../../security/acl.ts'
 import type { Principal } from '../../../../security/authorizer.ts'
-import { onCluster } from '../../../api/rights.ts'
+import { onBlobLog, onCluster } from '../../../api/rights.ts'
 import type { BucketRight, S3Context } from '../operation.ts'
 
 /** Logs a refusal, unless `isQuiet` is set: what a list hides from its reader is no refusal. */
@@ -17,6 +17,7 @@ export function allows(
   isQuiet = false,
 ): boolean {
   // As for topics, the right to create on the cluster covers all names.
-  if (right === 'CREATE' && host.allows(principal, onCluster(AclOperation.CREATE))) return true
-  return host.authorizeBlobLog(principal, AclOperation[right], `__bucket.${bucketName}`, isQuiet)
+  if (right === 'CREATE' && host.auth.allows(principal, onCluster(AclOperation.CREATE))) return true
+  const required = onBlobLog(`__bucket.${bucketName}`, AclOperation[right])
+  return isQuiet ? host.auth.allows(principal, required) : host.auth.authorize(principal, required)
 }

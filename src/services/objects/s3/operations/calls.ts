@@ -59,5 +59,5 @@ export function requireSize(bytes: number): void {
  * Returns whose share an upload or a download takes. Where keys are needed, the public counts as one user.
  */
 export function transferOwnerOf({ host, principal }: S3Call): QuotaOwner {
-  return host.accessKeys.areNeeded() ? principal.user : undefined
+  return host.auth.accessKeys.areNeeded() ? principal.user : undefined
 }

@@ -65,7 +65,7 @@ async function put(call: S3Call) {
   // logins.
   const isStored = principal.userId !== undefined && sourceOfUser(principal.userId) === 'stored'
   const unproven = { ...principal, proof: 'none' } as const
-  const creator = !isStored && host.canLogIn(unproven) ? unproven : principal
+  const creator = !isStored && host.auth.canLogIn(unproven) ? unproven : principal
   // The new rules also apply to the events that still wait.
   await awaitEvents(bucket, host.clock)
   const value = rules.length > 0 ? { rules, principal: creator, needsListing: true } : undefined
@@ -94,14 +94,14 @@ function ruleOf(node: XmlNode, index: number): NotificationRule {
 }
 
 async function requireTarget({ host, principal }: S3Call, topic: string): Promise<void> {
-  if (!host.hasListenerFor(principal.host))
+  if (!host.topics.hasListenerFor(principal.host))
     throw s3Error(
       'AccessDenied',
       "Kafka's listeners serve only their own machine: set notifications from there.",
     )
-  if (!host.authorize(principal, onTopic(topic, AclOperation.WRITE)))
+  if (!host.auth.authorize(principal, onTopic(topic, AclOperation.WRITE)))
     throw s3Error('AccessDenied', `the user ${principal.user} needs the right WRITE on the topic ${topic}`)
-  const client = await host.client(principal)
+  const client = await host.topics.client(principal)
   const [found] = await client.refresh([topic]).finally(() => client.close())
   if (found?.errorCode !== 0 || found.isInternal)
     throw s3Error('InvalidArgument', `The topic ${topic} must exist, and must not be internal.`)

@@ -36,7 +36,7 @@ async function post(call: S3Call, { fields, filename, file }: UploadForm): Promi
   const principal =
     signer === undefined
       ? call.principal
-      : { ...call.principal, user: signer, userId: call.host.userIdOf(signer) }
+      : { ...call.principal, user: signer, userId: call.host.auth.userIdOf(signer) }
   if (signer === undefined || keys.isOpen) await call.authorize('WRITE', bucketName)
   else if (!allows(host, principal, 'WRITE', bucketName)) throw s3Error('AccessDenied')
   const { bytesMin, bytesMax } = checkPolicy(

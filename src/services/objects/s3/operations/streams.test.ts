@@ -41,7 +41,7 @@ async function setUp(lostChunk?: number, chunks = 3) {
   if (lostChunk !== undefined)
     memory.set(chunkKey(version.content.id, lostChunk).toString('latin1'), undefined)
   const call = {
-    host: { clock, turnBudget: new TurnBudget(clock), accessKeys: { areNeeded: () => true } },
+    host: { clock, turnBudget: new TurnBudget(clock), auth: { accessKeys: { areNeeded: () => true } } },
     blobWriter,
     downloads: new OwnerQuota(),
     principal: { user: 'alice' },
