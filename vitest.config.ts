@@ -5,7 +5,7 @@ import { defineConfig } from 'vitest/config'
 import { commit } from './test/support/harness/commit.ts'
 import { byEffort } from './test/support/harness/effort.ts'
 import { slowFilesLeftOut } from './test/support/harness/rotation.ts'
-import { listFiles, root } from './test/support/harness/source-files.ts'
+import { listFiles, root, SourceFile } from './test/support/harness/source-files.ts'
 
 const files = [...listFiles('src'), ...listFiles('test')].filter(path => path.endsWith('.test.ts'))
 const having = (pattern: RegExp) => files.filter(path => pattern.test(readFileSync(join(root, path), 'utf8')))
@@ -28,12 +28,26 @@ const isolated = [
   'src/protocol/compression/native-library.test.ts',
 ]
 
+/** Returns whether the cases of a test depend on the seeds or the effort, perhaps through a shared file. */
+function isRandomized(test: string): boolean {
+  const reached = new Set([test])
+  for (const file of reached)
+    for (const { path = '' } of new SourceFile(file).imports)
+      if (/^test\/.*\.ts$|\.contract\.ts$/.test(path)) reached.add(path)
+  return ['commit', 'effort'].some(name => reached.has(`test/support/harness/${name}.ts`))
+}
+
+const quick = files.filter(path => !system.includes(path) && !browser.includes(path))
+
 /**
  * The files that may have tests of the tier that runs. vitest would load the others, only to skip all their
  * tests.
  */
 const tiers: Record<string, string[]> = {
-  unit: files.filter(path => !system.includes(path) && !browser.includes(path)),
+  unit: quick,
+  get random() {
+    return quick.filter(isRandomized)
+  },
   system: having(/@module-tag|\btags\b/).filter(path => !browser.includes(path)),
   browser,
 }

@@ -25,7 +25,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/kafka-[a-z-]+\.sh/, 'needs an Apache Kafka: compat-tests'],
   [/-b (?:old|new)-cluster:/, 'needs MirrorMaker 2 and Apache Kafka: compat-tests/mirror-maker'],
   [/^loggerhead import /, 'needs a folder of Apache Kafka: compat-tests/import'],
-  [/^npm test$|^npm run test:system$/, 'a step of .ci/run'],
+  [/^npm test$|^npm run (?:check|test:system)$/, 'a step of .ci/run'],
   [
     /^npm pack$|^npm install --save-dev /,
     'takes long; test/repository/package.test.ts installs the package this way',

@@ -1,8 +1,10 @@
 /** Copies the sources to a temporary folder, inserts defects into the copy, and runs the tests there. */
+
 import { rmSync } from 'node:fs'
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { FIXED_COMMIT } from '../support/harness/commit.ts'
 import type { Effort } from '../support/harness/effort.ts'
 import { run } from '../support/harness/process.ts'
 import { root } from '../support/harness/source-files.ts'
@@ -21,8 +23,6 @@ const copied = [
   'vitest.config.ts',
 ]
 const timeoutMs = 600_000
-/** The commit whose seeds the tests use. With seeds that vary, a mutant could be found only now and then. */
-const COMMIT = '0000000'
 
 export interface Finding {
   /** The first test that failed. It is undefined if no test failed. */
@@ -72,7 +72,12 @@ export class Laboratory {
     const reporter = ['--reporter=json', `--outputFile=${report}`]
     const { code, stderr } = await run(process.execPath, [vitest, ...options, ...reporter, ...tests], {
       cwd: this.#folder,
-      env: { ...process.env, LOGGERHEAD_EFFORT: effort, LOGGERHEAD_COMMIT: COMMIT, LOGGERHEAD_SLICE: 'all' },
+      env: {
+        ...process.env,
+        LOGGERHEAD_EFFORT: effort,
+        LOGGERHEAD_COMMIT: FIXED_COMMIT,
+        LOGGERHEAD_SLICE: 'all',
+      },
       timeoutMs,
     })
     if (code === 0) return undefined

@@ -532,6 +532,11 @@ test('no condition names a feature level that every supported cluster has', () =
   expect(findings).toEqual([])
 })
 
+test('a test gives fast-check a seed, which would otherwise draw its own', () => {
+  const unseeded = sources.filter(({ bare }) => /\bfc\.assert\(/.test(bare) && !/\bseed\b/.test(bare))
+  expect(unseeded.map(({ path }) => path)).toEqual([])
+})
+
 test('only a test file names the tag of a tier, because vitest.config.ts looks for it nowhere else', () => {
   const others = sources.filter(({ path }) => /^(?:src|test)\//.test(path) && !path.endsWith('.test.ts'))
   expect(

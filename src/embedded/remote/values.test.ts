@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { KvError } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { decodeError, decodeValue, encodeError, encodeValue } from './values.ts'
@@ -12,7 +13,10 @@ test('plain data arrives as it was, whatever its keys are', () => {
   const bytes = fc.uint8Array().map(Buffer.from)
   const values = [fc.constantFrom(undefined, null, true, 'bytes'), fc.string(), fc.bigInt(), numbers, bytes]
   const key = fc.constantFrom('$', 'is', '__proto__', 'key')
-  fc.assert(fc.property(fc.anything({ key, values }), value => void expect(sent(value)).toEqual(value)))
+  fc.assert(
+    fc.property(fc.anything({ key, values }), value => void expect(sent(value)).toEqual(value)),
+    { seed },
+  )
 })
 
 test('a value with toJSON arrives as JSON would have it', () => {

@@ -7,13 +7,16 @@
  */
 import { spawnSync } from 'node:child_process'
 
+/** Takes the place of the hash where the seeds must never change: in `npm test`, and for the mutants. */
+export const FIXED_COMMIT = '0000000'
+
 function checkedOutCommit(): string {
   const { status, stdout } = spawnSync('git', ['rev-parse', 'HEAD'], {
     cwd: import.meta.dirname,
     encoding: 'utf8',
   })
   // A copy of the sources may have no history.
-  return status === 0 ? stdout.trim() : '0000000'
+  return status === 0 ? stdout.trim() : FIXED_COMMIT
 }
 
 const hash = process.env.LOGGERHEAD_COMMIT || checkedOutCommit()

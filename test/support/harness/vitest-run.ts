@@ -52,10 +52,16 @@ export function runNode(
   return new Promise(resolve => child.on('close', code => resolve(code === 0)))
 }
 
-export async function runVitest(args: readonly string[], options?: RunOptions): Promise<VitestResult> {
+export async function runVitest(
+  args: readonly string[],
+  options?: RunOptions & { readonly isBrief?: boolean },
+): Promise<VitestResult> {
   const scratch = mkdtempSync(join(tmpdir(), 'loggerhead-vitest-'))
   const path = join(scratch, 'results.json')
-  const reporters = ['--reporter=default', `--reporter=${join(import.meta.dirname, 'vitest-reporter.ts')}`]
+  const output = options?.isBrief ? join(import.meta.dirname, 'brief-reporter.ts') : 'default'
+  const reporters = [output, join(import.meta.dirname, 'vitest-reporter.ts')].map(
+    name => `--reporter=${name}`,
+  )
   const env = { ...options?.env, TEST_RESULTS: path }
   const isGood = await runNode(
     ['node_modules/vitest/vitest.mjs', 'run', '--allowOnly=false', ...reporters, ...args],

@@ -11,6 +11,7 @@ import {
   TIMESTAMP,
 } from '../../../../../test/support/fixtures/s3-examples.ts'
 import { playS3 } from '../../../../../test/support/fixtures/s3-fixture.ts'
+import { seed } from '../../../../../test/support/harness/seeds.ts'
 import { authenticateForm, checkPolicy } from '../auth/form-policy.ts'
 import { signV2, signV4 } from '../auth/signing.ts'
 import { withForm } from '../payload/form.ts'
@@ -91,6 +92,7 @@ test('a file that resembles the boundary arrives unchanged', () => {
         file,
       ])
     }),
+    { seed },
   )
 })
 
@@ -107,6 +109,7 @@ test('a damaged form is read or refused with an error of S3, and never hangs', (
           expect(outcome).toMatch(/^(MalformedPOSTRequest|InvalidArgument|IncompleteBody)$/)
       },
     ),
+    { seed },
   )
 })
 
