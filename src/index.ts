@@ -48,7 +48,7 @@ export type { GroupWaitOptions, RecordWaitOptions, WaitOptions, Waits } from './
 export { KvError, type KvErrorName } from './kv/errors.ts'
 export { type ErrorName, KafkaError } from './protocol/errors.ts'
 export type { NewRecord } from './protocol/new-record.ts'
-export type { FilterCondition, SubscriptionOptions, SubscriptionStatus } from './services/bus-access.ts'
+export type { FilterCondition, SubscriptionOptions, SubscriptionStatus } from './services/bus/contract.ts'
 
 /**
  * Starts a broker. Resolves when clients can connect to it. Rejects if a setting is invalid or the data

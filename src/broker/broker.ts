@@ -60,7 +60,7 @@ import { DEFAULT_LOG_SETTINGS } from '../storage/log/log-settings.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { ProducerLimit } from '../storage/log/producers/producer-limit.ts'
 import { TailCache } from '../storage/log/tail-cache.ts'
-import type { SubscriptionStates } from '../tiering/subscription-states.ts'
+import type { SnapshotParticipant } from '../tiering/snapshot-participant.ts'
 import { Tiering } from '../tiering/tiering.ts'
 import { openDiskSpace, openHousekeeping } from './admin/housekeeping.ts'
 import { reportAssignment } from './admin/replica-assignment.ts'
@@ -129,7 +129,7 @@ export interface BrokerExtensions {
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
   readonly recordChecks: RecordChecks
-  readonly subscriptions: SubscriptionStates | undefined
+  readonly snapshotParticipant: SnapshotParticipant | undefined
   health(): readonly HealthCheck[]
 }
 
@@ -563,7 +563,7 @@ function contextOf(
     ...clientMemory(1),
     serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
-    subscriptions: start.extensions?.subscriptions,
+    subscriptions: start.extensions?.snapshotParticipant,
     health: () => [],
     problemsOf: async nodeId => ({ nodeId, warnings: [], full: [], twins: [] }),
     remote: undefined,

@@ -2,7 +2,7 @@
 import { rejectArgument } from '../base/arguments.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { findBlobLog } from '../services/catalogue.ts'
-import type { BucketControl } from '../services/object-access.ts'
+import { type BucketControl, UncheckedBuckets } from '../services/objects/contract.ts'
 import type { Config } from '../settings/load.ts'
 import { isTemporaryError, type LiveNodes } from './live-nodes.ts'
 
@@ -38,11 +38,11 @@ export async function emptyBuckets({ nodes }: { nodes: LiveNodes }): Promise<voi
 
 async function control(nodes: LiveNodes, run: (store: BucketControl) => Promise<void>): Promise<void> {
   // On a busy machine, loading the service would use up the time for the attempts.
-  const { service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
-  await whileRunning(service('objects')).catch(() => {})
+  const { use, whileRunning } = nodes.controllerNode ?? nodes.newestNode
+  await whileRunning(use(UncheckedBuckets, undefined)).catch(() => {})
   const attempt = () => {
-    const { service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
-    return whileRunning(service('objects').then(({ bucketControl }) => run(bucketControl!)))
+    const { use, whileRunning } = nodes.controllerNode ?? nodes.newestNode
+    return whileRunning(use(UncheckedBuckets, undefined).then(run))
   }
   // A look-up of a bucket times out if the controller changes. All of these operations can be repeated.
   const isTimeout = (error: unknown) => error instanceof KafkaError && error.error === 'REQUEST_TIMED_OUT'

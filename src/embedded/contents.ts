@@ -3,7 +3,7 @@
  * that the program has injected do not affect these operations.
  */
 import type { NewRecord } from '../protocol/new-record.ts'
-import type { SubscriptionOptions, SubscriptionStatus } from '../services/bus-access.ts'
+import type { SubscriptionOptions, SubscriptionStatus } from '../services/bus/contract.ts'
 import { expireLocks, expireMember, findGroupView, type GroupView, viewGroups } from './groups.ts'
 import { type KeyValues, LiveKeyValues } from './kv/key-values.ts'
 import type { LiveNodes } from './live-nodes.ts'

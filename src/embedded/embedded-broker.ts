@@ -124,11 +124,11 @@ export async function startEmbeddedBroker(
   const buckets = bucketsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const nodes: LiveNodes = new LiveNodes(world, () => [
-    { context, service, resetServices, whileRunning: work => work },
+    { context, use, resetServices, whileRunning: work => work },
   ])
   const config = brokerConfigOf(options, issued, world.services)
   const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics, isEmbedded: true })
-  const { service, resetServices } = served
+  const { use, resetServices } = served
   const { context } = served.broker
   const gaps = new ResetGaps()
   const resets: Resets = new Resets({ nodes, topics, buckets, gaps, repair: () => embedded.faults.clear() })

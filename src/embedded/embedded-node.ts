@@ -180,7 +180,7 @@ export class EmbeddedNode {
     )
     run.node = {
       context,
-      service: served.service,
+      use: served.use,
       resetServices: served.resetServices,
       whileRunning: work => run.world.outlive(work, () => killed(this.id)),
     }

@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { expect, expectTypeOf, test } from 'vitest'
 import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
+import type * as access from '../services/bus/contract.ts'
 import type { DescribedMirror } from '../services/bus/mirror/definition.ts'
 import type {
   DeliveryAttempt,
@@ -11,7 +12,6 @@ import type {
   SubscriptionView,
 } from '../services/bus/push/schemas.ts'
 import { WebhookSigner } from '../services/bus/push/signature.ts'
-import type * as access from '../services/bus-access.ts'
 
 const statusOf = async (url: string) => (await fetch(`${url}/events/v1/subscriptions`)).status
 

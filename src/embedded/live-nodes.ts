@@ -11,13 +11,15 @@ import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
-import { PastTopics, type Service } from '../services/service.ts'
+import type { ServedBroker } from '../server/served-broker.ts'
+import { type RegistryControl, UncheckedRegistry } from '../services/registry/contract.ts'
+import { PastTopics } from '../services/service.ts'
 import { ConsumerActivity } from './consumer-activity.ts'
 
 /** A broker that runs in this process. */
 export interface LiveNode {
   readonly context: BrokerContext
-  readonly service: (name: string) => Promise<Service>
+  readonly use: ServedBroker['use']
   readonly resetServices: () => Promise<void>
   /** Returns the result of the broker's work. Rejects with a temporary error if the broker dies first. */
   readonly whileRunning: <T>(work: Promise<T>) => Promise<T>
@@ -83,10 +85,10 @@ export class LiveNodes {
   }
 
   /** Calls `run` with the schema registry of a broker that is not cut off, and loads that if necessary. */
-  onRegistry<T>(run: (registry: Service) => Promise<T>): Promise<T> {
+  onRegistry<T>(run: (registry: RegistryControl) => Promise<T>): Promise<T> {
     return this.retrying(() => {
-      const { service, whileRunning } = this.findLeader(SCHEMAS_TOPIC) ?? this.newestNode
-      return whileRunning(service('registry').then(run))
+      const { use, whileRunning } = this.findLeader(SCHEMAS_TOPIC) ?? this.newestNode
+      return whileRunning(use(UncheckedRegistry, undefined).then(run))
     })
   }
 

@@ -11,7 +11,7 @@ import type { ReadDecoder } from './records.ts'
 /** Returns how one call reads a topic. It keeps no schema for later calls, because a reset removes them. */
 export function asSchema(nodes: LiveNodes, topic: string): ReadDecoder<string, unknown, unknown> {
   const decoder = new SchemaRecordDecoder((id, subject) =>
-    nodes.onRegistry(registry => registry.findSchema!(id, subject)),
+    nodes.onRegistry(registry => registry.findSchema(id, subject)),
   )
   return {
     text: bytes => bytes.toString(),

@@ -5,11 +5,12 @@
 import { rejectArgument } from '../base/arguments.ts'
 import { HttpError } from '../base/http/http.ts'
 import { urlPath } from '../base/http/url-path.ts'
-import type {
-  DescribedSubscription,
-  SubscriptionOptions,
-  SubscriptionStatus,
-} from '../services/bus-access.ts'
+import {
+  type DescribedSubscription,
+  EventBus,
+  type SubscriptionOptions,
+  type SubscriptionStatus,
+} from '../services/bus/contract.ts'
 import { isTemporaryError, type LiveNodes } from './live-nodes.ts'
 
 export async function subscribe(
@@ -44,10 +45,10 @@ function pathOf(name: string): string {
 
 function ask<Result>(nodes: LiveNodes, method: string, path: string, body?: object): Promise<Result> {
   const attempt = () => {
-    const { context, service, whileRunning } = nodes.controllerNode ?? nodes.newestNode
+    const { context, use, whileRunning } = nodes.controllerNode ?? nodes.newestNode
     const user = /User:([^;]+)/.exec(context.config.value('super.users'))?.[1]?.trim() ?? 'ANONYMOUS'
     const { signal } = new AbortController()
-    const access = service('bus').then(bus => bus.eventsFor!({ user, host: '127.0.0.1' }, signal))
+    const access = use(EventBus, { principal: { user, host: '127.0.0.1' }, signal })
     return whileRunning(access.then(bus => bus.request<Result>(method, path, body)))
   }
   return nodes.retrying(attempt, error => isTemporaryError(error) || statusOf(error) === 503)

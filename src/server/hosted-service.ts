@@ -20,6 +20,7 @@ import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { ContractKey } from '../services/contract.ts'
 import { isHttp, registeredEndpoints } from '../services/endpoints.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
@@ -30,6 +31,7 @@ import {
   type ServiceContext,
   type ServiceDefinition,
   type ServiceHost,
+  type ServiceState,
 } from '../services/service.ts'
 import type { SchemaRules } from '../settings/schema-settings.ts'
 import type { InternalTopic } from '../state-machines/internal-topic.ts'
@@ -41,7 +43,8 @@ export class HostedService {
   readonly definition: ServiceDefinition
   /** The port as the settings want it. */
   readonly port: Port | undefined
-  readonly topics: readonly InternalTopic[]
+  /** The internal topic with its state, or the description of all its blob logs. */
+  readonly topic: InternalTopic | undefined
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
   readonly #openThread: () => Thread
@@ -50,7 +53,6 @@ export class HostedService {
   readonly #outages: OutageControl | undefined
   readonly #siblings: SiblingServices
   readonly #world: Pick<BrokerStartOptions, 'host' | 'network'>
-  readonly #blobTopic: InternalTopic | undefined
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -82,27 +84,7 @@ export class HostedService {
     this.#pastTopics = options.pastTopics ?? new PastTopics()
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
-    const topics = (definition.topics ?? []).map(
-      (topic): InternalTopic => ({
-        ...topic,
-        clients: 'administrators',
-        open: async log =>
-          topic.load
-            ? (await topic.load()).open(log, this.#context)
-            : (await this.require()).openMachine!(log),
-      }),
-    )
-    const { blobLog } = definition
-    const openReplica: InternalTopic['open'] = async log => {
-      const [blobs, { blobMachine }, { leadBlobLog }] = await Promise.all([
-        siblings.blobs(),
-        definition.load(),
-        this.require(),
-      ])
-      return blobs.open(log, { blobMachine: blobMachine!, leadBlobLog })
-    }
-    this.#blobTopic = blobLog && blobTopicOf(blobLog, openReplica)
-    this.topics = this.#blobTopic ? [...topics, this.#blobTopic] : topics
+    this.topic = this.#internalTopicOf(definition.state)
   }
 
   /** The addresses that its port has bound. */
@@ -134,7 +116,7 @@ export class HostedService {
   /** Loads the service if it needs a topic of which this broker has a replica. */
   trackReplica(topic: string): void {
     const { loadsWith = [] } = this.definition
-    if (loadsWith.includes(topic) || this.topics.some(({ name }) => name === topic)) void this.load()
+    if (loadsWith.includes(topic) || this.topic?.name === topic) void this.load()
   }
 
   /** Returns what answers the clients of the service. Never rejects. */
@@ -169,12 +151,21 @@ export class HostedService {
     throw new KafkaError('NOT_ENOUGH_REPLICAS', `the service ${this.definition.name} is not available`)
   }
 
+  /** Returns the API of one of its contracts. This does not check who asks. */
+  async apiOf<Api, Caller>(contract: ContractKey<Api, Caller>, caller: Caller): Promise<Api> {
+    const implementation = (await this.require()).contracts?.find(offered => offered.contract === contract)
+    assert(implementation, `the service ${this.definition.name} does not implement this contract`)
+    return implementation.apiFor(caller) as Api
+  }
+
   /** Returns the log in the shared topic. Other brokers read it here without loading the service. */
   sharedLog(): Promise<PartitionSharedLog> {
+    const { state } = this.definition
+    assert(state?.kind === 'shared topic', 'the service has no shared topic')
     const serve = async (request: Buffer) => (await this.require()).serve!(request)
     const open = async () => {
       const { PartitionSharedLog } = await import('../state-machines/partition-shared-log.ts')
-      return new PartitionSharedLog(this.definition.sharedTopic!, (await this.#broker).context, serve)
+      return new PartitionSharedLog(state, (await this.#broker).context, serve)
     }
     this.#sharedLog ??= open()
     return this.#sharedLog
@@ -182,7 +173,7 @@ export class HostedService {
 
   async blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>> {
     const [blobs, { blobMachine }] = await Promise.all([this.#siblings.blobs(), this.definition.load()])
-    return blobs.logsOf(this.#blobTopic!, blobMachine as Machine)
+    return blobs.logsOf(this.topic!, blobMachine as Machine)
   }
 
   /** Returns the check for a topic that demands schemas. Its first use loads the service. */
@@ -223,6 +214,34 @@ export class HostedService {
     return this.port && { ...this.port, endpoints: this.#open?.endpoints ?? [] }
   }
 
+  #internalTopicOf(state: ServiceState | undefined): InternalTopic | undefined {
+    if (!state || state.kind === 'shared topic') return undefined
+    if (state.kind === 'internal topic')
+      return {
+        ...state,
+        clients: 'administrators',
+        open: async log =>
+          state.load
+            ? (await state.load()).open(log, this.#context)
+            : (await this.require()).openMachine!(log),
+      }
+    return blobTopicOf(state, async log => {
+      const [blobs, { blobMachine }, { leadBlobLog }] = await Promise.all([
+        this.#siblings.blobs(),
+        this.definition.load(),
+        this.require(),
+      ])
+      return blobs.open(log, { blobMachine: blobMachine!, leadBlobLog })
+    })
+  }
+
+  async #openState(state: ServiceState, partition = 0): Promise<object> {
+    assert(state === this.definition.state, 'a service may open only the state of its own definition')
+    if (state.kind === 'blob logs') return this.blobLogs()
+    if (state.kind === 'shared topic') return this.sharedLog()
+    return (await this.#broker).context.machines.of(state.name, partition)
+  }
+
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
     const { open } = await this.definition.load()
@@ -235,8 +254,7 @@ export class HostedService {
       outages: this.#outages,
       pastTopics: this.#pastTopics,
       readAsset: this.#readAsset,
-      sharedLog: () => this.sharedLog(),
-      blobLogs: <Machine extends BlobMachine>() => this.blobLogs<Machine>(),
+      open: this.#openState.bind(this) as ServiceHost['open'],
     }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service

@@ -1,6 +1,6 @@
 /**
- * Decides whether a client of the console or of the event bus could also use the port of another service.
- * Only such a client gets that service's data, so opening their ports exposes nothing more.
+ * Decides whether a client of one service could also use the port of another.
+ * Only such a client gets that service's data, so opening a port exposes nothing more.
  *
  * The settings decide, because a broker cannot see a firewall. In doubt, the client is refused.
  */
@@ -22,7 +22,7 @@ export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'
  * Returns why a client cannot use a port, with the remedy, or undefined if it can. The program that embeds a
  * broker needs no port. So there, a closed port counts as one on `localhost`.
  *
- * `entrance` has the endpoints through which the client may have come. The default is the console's.
+ * `entrance` has the endpoints through which the client may have come. The default is the health port.
  */
 export function validatePortAccess(
   { name, title, setting, endpoints }: Port,

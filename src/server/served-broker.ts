@@ -6,6 +6,8 @@
  * ports of the services open at the same time, so that the broker knows them before it registers itself.
  * Their clients wait until the broker has started.
  */
+
+import { assert } from '../base/assert.ts'
 import {
   HttpError,
   type HttpHandler,
@@ -20,6 +22,7 @@ import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroke
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
+import type { ContractKey } from '../services/contract.ts'
 import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { jsonResponse } from '../services/router.ts'
@@ -45,7 +48,7 @@ export interface ServedBrokerOptions extends Omit<BrokerStartOptions, 'extension
   services?: Services
   /** By default, the broker has its own. */
   pastTopics?: PastTopics
-  /** The control that the console gets over the brokers of a local cluster. */
+  /** The control over the brokers of a local cluster, for `host.testing`. */
   outages?: OutageControl | undefined
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
@@ -62,6 +65,10 @@ export interface ServedBroker {
   readonly monitor: HttpHandler
   /** Returns a service by its name, and loads it if necessary. */
   service(name: string): Promise<Service>
+  /**
+   * Like `ServiceHost.use`, for the program that embeds the broker: with any contract, and without a port.
+   */
+  use<Api, Caller>(contract: ContractKey<Api, Caller>, caller: NoInfer<Caller>): Promise<Api>
   /** Returns the blob logs of a service by its name. They check no rights. */
   blobLogs<Machine extends BlobMachine>(name: string): Promise<BlobLogs<Machine>>
   /** Lets the services forget what they have in memory. */
@@ -88,7 +95,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
   const extensions: BrokerExtensions = {
-    topics: services.flatMap(({ topics }) => topics),
+    topics: services.flatMap(({ topic }) => topic ?? []),
     limits: definitions.flatMap(({ limits = [] }) => limits),
     async onLocked(limiter, certificates) {
       onLocked?.()
@@ -111,7 +118,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     },
     health: () => services.flatMap(service => service.health()),
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
-    subscriptions: lazySubscriptions(services, started.promise),
+    snapshotParticipant: lazySnapshotParticipant(services, started.promise),
   }
   const closeServices = () => Promise.all([...services, challengePort].map(one => one?.close()))
   try {
@@ -157,10 +164,12 @@ function addressesOf(services: readonly HostedService[]): ServedBroker['ports'] 
 function accessTo(
   services: HostedService[],
   { losses }: Broker,
-): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {
+): Pick<ServedBroker, 'service' | 'use' | 'blobLogs' | 'resetServices'> {
   const find = (name: string) => services.find(({ definition }) => definition.name === name)!
   return {
     service: name => find(name).require(),
+    use: (contract, caller) =>
+      services.find(({ port }) => port?.name === contract.port)!.apiOf(contract, caller),
     blobLogs: name => find(name).blobLogs(),
     async resetServices() {
       await Promise.all(services.map(service => service.reset()))
@@ -180,19 +189,19 @@ function lazyBlobs(broker: Promise<Broker>): SiblingServices['blobs'] {
   }
 }
 
-/** A snapshot does not load the event bus in a cluster that has never used it. */
-function lazySubscriptions(
+/** A snapshot does not load a service in a cluster that has never used it. */
+function lazySnapshotParticipant(
   services: readonly HostedService[],
   broker: Promise<Broker>,
-): BrokerExtensions['subscriptions'] {
-  const bus = services.find(({ port }) => port?.name === 'events')
-  if (!bus) return undefined
-  const load = async () => (await bus.require()).subscriptionStates!
+): BrokerExtensions['snapshotParticipant'] {
+  const [service, another] = services.filter(({ definition }) => definition.joinsSnapshots)
+  assert(!another, 'the format of a snapshot has room for the state of one service')
+  if (!service) return undefined
+  const load = async () => (await service.require()).snapshotParticipant!
   return {
     async save(withSecrets) {
       const { metadata } = (await broker).context.cluster
-      const isUsed = bus.topics.some(({ name }) => metadata.findTopic(name))
-      return isUsed ? (await load()).save(withSecrets) : { subscriptions: [], leftOut: [] }
+      return metadata.findTopic(service.topic!.name) && (await load()).save(withSecrets)
     },
     restore: async json => (await load()).restore(json),
   }
@@ -215,21 +224,10 @@ function siblingsOf(
   }
   return {
     requireReach,
-    async schemas(principal, signal) {
-      requireReach('schemas', principal)
-      return (await find('schemas')!.require()).schemasFor!(principal, signal)
-    },
-    async events(principal, signal) {
-      requireReach('events', principal)
-      return (await find('events')!.require()).eventsFor!(principal, signal)
-    },
-    async objects(caller) {
-      requireReach('s3', caller.principal)
-      return (await find('s3')!.require()).objectsFor!(caller)
-    },
-    async exports(port, principal, request) {
-      requireReach(port, principal)
-      return (await find(port)!.require()).exportsFor!(principal, request)
+    async use(contract, caller) {
+      assert(contract.checksRights, 'a service must not use a contract that checks no rights')
+      requireReach(contract.port, caller.principal)
+      return find(contract.port)!.apiOf(contract, caller)
     },
   }
 }
@@ -244,7 +242,9 @@ function serveCalls({ context: { cluster } }: Broker, services: readonly HostedS
     return { service, request: body.subarray(end + 1) }
   }
   cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async ({ body }) => {
-    const { service, request } = route(body, ({ sharedTopic }) => sharedTopic?.name)
+    const { service, request } = route(body, ({ state }) =>
+      state?.kind === 'shared topic' ? state.name : undefined,
+    )
     return (await service.sharedLog()).serve(request)
   })
   cluster.peers.handle(PeerMethod.CALL_SERVICE, async ({ body }) => {

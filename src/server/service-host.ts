@@ -21,19 +21,15 @@ import type {
   ServiceHost,
   ServiceMember,
   ServiceMembership,
-  ServiceTopic,
   UncheckedAccess,
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
-import type { StateMachine } from '../state-machines/internal-topic.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { consoleModeOf } from './health-port.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export interface SiblingServices
-  extends Pick<HostAuth, 'requireReach'>,
-    Pick<ServiceHost, 'schemas' | 'events' | 'objects' | 'exports'> {
+export interface SiblingServices extends Pick<HostAuth, 'requireReach'>, Pick<ServiceHost, 'use'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */
@@ -44,7 +40,7 @@ export interface SiblingServices
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<ServiceHost, 'openThread' | 'readAsset' | 'sharedLog' | 'blobLogs'> &
+    Pick<ServiceHost, 'openThread' | 'readAsset' | 'open'> &
     Pick<HostTesting, 'outages' | 'pastTopics'> &
     SiblingServices & { ipAddresses(): string[] },
   broker: Broker,
@@ -73,8 +69,6 @@ export function serviceHostOf(
       const topic = context.cluster.metadata.findTopic(name)
       return topic?.partitions[partition] ? context.cluster.leadershipOf(topic, partition).leaderId : -1
     },
-    machineOf: <Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition = 0) =>
-      context.machines.of(topic.name, partition) as Promise<Machine>,
     callBroker: (nodeId, request, timeoutMs) =>
       context.cluster.peers.call(
         nodeId,

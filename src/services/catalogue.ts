@@ -42,17 +42,22 @@ export function closedPorts(services: Services = SERVICES): Record<string, ''> {
 
 /** Returns whether a service keeps its state in an ordinary topic with this name. */
 export function isSharedTopic(topic: string, services: Services = SERVICES): boolean {
-  return services.some(({ sharedTopic }) => sharedTopic?.name === topic)
+  return services.some(({ state }) => state?.kind === 'shared topic' && state.name === topic)
 }
 
 /** Returns the service of a topic that is a blob log, and a title such as `bucket photos`. */
 export function findBlobLog(topic: string, services: Services = SERVICES) {
-  const { name, blobLog } = services.find(one => one.blobLog && topic.startsWith(one.blobLog.prefix)) ?? {}
-  return blobLog && { service: name!, title: `${blobLog.noun} ${topic.slice(blobLog.prefix.length)}` }
+  for (const { name, state } of services)
+    if (state?.kind === 'blob logs' && topic.startsWith(state.prefix))
+      return { service: name, title: `${state.noun} ${topic.slice(state.prefix.length)}` }
+  return undefined
 }
 
 /** Returns whether a topic is an internal one of which every broker has a replica. */
 export function isOnEveryBroker(topic: string, services: Services = SERVICES): boolean {
-  const topics = [...BROKER_TOPICS, ...services.flatMap(({ topics = [] }) => topics)]
+  const topics = [
+    ...BROKER_TOPICS,
+    ...services.flatMap(({ state }) => (state?.kind === 'internal topic' ? state : [])),
+  ]
   return topics.some(({ name, placement }) => name === topic && placement === 'every broker')
 }

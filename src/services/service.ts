@@ -5,7 +5,7 @@
  *
  * Invariants:
  * - A broker that starts loads only the `definition` of a service. The rest costs nothing until it is used.
- * - A service sees the broker only through `ServiceHost`, and imports no other service.
+ * - A service sees the broker only through `ServiceHost`, and another service only through its `contract`.
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
 
@@ -28,7 +28,6 @@ import type { MemberChange, MemberOutcome } from '../cluster/membership/member-c
 import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { KvNode } from '../kv/node/kv-node.ts'
-import type { SchemaSource } from '../schemas/format.ts'
 import type { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { UserSource } from '../security/credentials.ts'
@@ -38,15 +37,12 @@ import type { Setting } from '../settings/setting.ts'
 import type { InternalTopic, StateMachine } from '../state-machines/internal-topic.ts'
 import type { ReplicatedLog } from '../state-machines/replicated-log.ts'
 import type { SharedLog, SharedLogTopic } from '../state-machines/shared-log.ts'
-import type { SubscriptionStates } from '../tiering/subscription-states.ts'
-import type { BusAccess } from './bus-access.ts'
+import type { SnapshotParticipant } from '../tiering/snapshot-participant.ts'
+import type { Contract, ContractCaller, ContractImplementation } from './contract.ts'
 import type { Endpoint } from './endpoints.ts'
-import type { ExportAccess } from './export-access.ts'
-import type { BucketControl, ObjectAccess, ObjectCaller } from './object-access.ts'
 import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
 import type { Routes } from './router.ts'
-import type { SchemaAccess } from './schema-access.ts'
 
 /** The settings of one service, by name. `settings/setting` has the functions that define them. */
 export type SettingGroup = Readonly<Record<string, Setting>>
@@ -74,11 +70,10 @@ export interface ServiceDefinition {
   readonly httpPaths?: RegExp
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
   serveFallback?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
-  readonly topics?: readonly ServiceTopic[]
-  /** The kind of its blob logs, whose topics are `PREFIXNAME`. `load` then has their `blobMachine`. */
-  readonly blobLog?: { readonly prefix: `__${string}.`; readonly noun: string }
-  /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
-  readonly sharedTopic?: SharedLogTopic
+  /** Where it keeps its replicated state; see `ServiceHost.open`. */
+  readonly state?: ServiceState
+  /** Whether it has `Service.snapshotParticipant`. A snapshot loads it only if its internal topic exists. */
+  readonly joinsSnapshots?: boolean
   /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
   readonly checksRecords?: boolean
   /** Internal topics of others. The service is loaded when one of them exists, as for its own. */
@@ -98,10 +93,31 @@ export interface IdleBroker extends Pick<ServiceHost, 'readAsset'> {
   readonly reason: string | undefined
 }
 
+/** docs/internals/internal-topics.md says when to use which kind. */
+export type ServiceState = ServiceTopic | ServiceBlobLogs | ServiceSharedTopic
+
+/**
+ * Any number of blob logs, whose topics are `PREFIXNAME`. The service's module exports their `blobMachine`.
+ */
+export interface ServiceBlobLogs<Machine extends BlobMachine = BlobMachine> {
+  readonly kind: 'blob logs'
+  readonly prefix: `__${string}.`
+  /** What users call one of them. */
+  readonly noun: string
+  /** Never set. It only carries the type. */
+  readonly machine?: Machine
+}
+
+/** An ordinary topic, which other programs may write too. */
+export interface ServiceSharedTopic extends SharedLogTopic {
+  readonly kind: 'shared topic'
+}
+
 /** An internal topic of a service. Only administrators can read it. */
 export interface ServiceTopic<Machine extends StateMachine = StateMachine>
   extends Pick<InternalTopic, 'name' | 'placement'>,
     Required<Pick<InternalTopic, 'create'>> {
+  readonly kind: 'internal topic'
   /**
    * Loads the module whose `open` returns the state machine of a partition, on each broker with a replica.
    * Without it, `Service.openMachine` returns the machine.
@@ -123,20 +139,10 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   openMachine?(log: ReplicatedLog): StateMachine
   /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */
   checkRecords?(rules: SchemaRules, records: Buffer, count: number): Promise<void> | undefined
-  /** Returns the schema with an id or a GUID, for the helpers of an embedded broker, which need no rights. */
-  findSchema?(id: number | string, subject: string): Promise<SchemaSource | undefined>
-  /** Answers `ServiceHost.schemas`. */
-  schemasFor?(principal: Principal, signal: AbortSignal): SchemaAccess
-  /** Answers `ServiceHost.events`. */
-  eventsFor?(principal: Principal, signal: AbortSignal): BusAccess
-  /** Answers `ServiceHost.objects`. */
-  objectsFor?(caller: ObjectCaller): ObjectAccess
-  /** Answers `ServiceHost.exports`. */
-  exportsFor?(principal: Principal, request: Pick<HttpRequest, 'header'>): ExportAccess
-  readonly subscriptionStates?: SubscriptionStates
-  readonly bucketControl?: BucketControl
-  /** Writes to `host.testing.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
-  prepareReset?(): Promise<void>
+  /** What it offers to other services, and to the program that embeds the broker. */
+  readonly contracts?: readonly ContractImplementation[]
+  /** Saves its state in the snapshots of the cluster, and restores it. */
+  readonly snapshotParticipant?: SnapshotParticipant
   /** Forgets what is in memory, after a full `reset()` of an embedded broker has deleted the topics. */
   reset?(): Promise<void> | void
   /** Called after its port has closed, and before the broker stops. */
@@ -184,35 +190,31 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** Returns the id of the broker that leads a partition, as far as this one knows, or −1. */
   leaderOf(topic: string, partition: number): number
   /**
-   * Returns this broker's state machine for a partition, and creates the topic if necessary. Ask for each
-   * request, because a machine ends with its replica. Rejects with REPLICA_NOT_AVAILABLE if there is none.
-   */
-  machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
-  /**
    * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
    * docs/internals/peer-calls.md says.
    */
   callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
-  /** Returns the blob logs of the definition's `blobLog`. They check no rights. */
-  blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>>
-  /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
-  sharedLog(): Promise<SharedLog>
+  /**
+   * Returns this broker's state machine for a partition of the definition's `state`, and creates the topic if
+   * necessary. Ask for each request, because a machine ends with its replica. Rejects with
+   * REPLICA_NOT_AVAILABLE if there is none. As with each kind of state, the service must check all rights.
+   */
+  open<Machine extends StateMachine>(state: ServiceTopic<Machine>, partition?: number): Promise<Machine>
+  open<Machine extends BlobMachine>(state: ServiceBlobLogs<Machine>): Promise<BlobLogs<Machine>>
+  /** This does not create the topic. */
+  open(state: ServiceSharedTopic): Promise<SharedLog>
+  /**
+   * Returns the API of another service with the rights of a caller, and loads that service if necessary.
+   * Rejects as `auth.requireReach` throws, unless the caller could use that service's port.
+   */
+  use<Api, Client extends ContractCaller>(
+    contract: Contract<Api, Client>,
+    caller: NoInfer<Client>,
+  ): Promise<Api>
   /** Returns a static file of the package; see `World.readAsset`. */
   readAsset(name: string): Promise<Buffer | undefined>
   /** Returns a new thread for long computations. Close it. */
   openThread(): Thread
-  /** Returns the schema registry with the rights of a principal. Rejects as `requireReach` throws. */
-  schemas(principal: Principal, signal: AbortSignal): Promise<SchemaAccess>
-  /** Returns the event bus with the rights of a principal. Rejects as `requireReach` throws. */
-  events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
-  /** Returns the object store with the rights of a caller. Rejects as `requireReach` throws. */
-  objects(caller: ObjectCaller): Promise<ObjectAccess>
-  /** Returns the volumes or the file systems that a principal may see. Rejects as `requireReach` throws. */
-  exports(
-    port: 'volumes' | 'files',
-    principal: Principal,
-    request: Pick<HttpRequest, 'header'>,
-  ): Promise<ExportAccess>
 }
 
 /** Authentication, authorization and auditing, with the users and ACLs of the Kafka listeners. */

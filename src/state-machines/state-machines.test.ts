@@ -57,8 +57,8 @@ function play(
     open: async (log: ReplicatedLog) => new Notes(log),
     ...more,
   } as const
-  const topics = [{ ...topic, load: async () => topic }]
-  const service = { name: 'notes', settings: {}, topics, load: async () => ({ open: () => ({}) }) }
+  const state = { ...topic, kind: 'internal topic', load: async () => topic } as const
+  const service = { name: 'notes', settings: {}, state, load: async () => ({ open: () => ({}) }) }
   return SimulatedCluster.playWith([service], story, ADMINISTRATOR)
 }
 

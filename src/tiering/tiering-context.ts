@@ -12,7 +12,7 @@ import type { SharedLogContext } from '../state-machines/partition-shared-log.ts
 import type { DiskSpaceMonitor } from '../storage/directory/disk-space-monitor.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { PieceCacheOptions } from './format/piece-cache.ts'
-import type { SubscriptionStates } from './subscription-states.ts'
+import type { SnapshotParticipant } from './snapshot-participant.ts'
 
 export interface TieringContext extends SharedLogContext {
   readonly config: Config
@@ -24,7 +24,7 @@ export interface TieringContext extends SharedLogContext {
   readonly logger: Logger
   readonly tasks: BackgroundTasks
   readonly store: LazyKvNode
-  readonly subscriptions: SubscriptionStates | undefined
+  readonly subscriptions: SnapshotParticipant | undefined
   readonly shareGroups: { readonly states: ShareStateReader }
 }
 

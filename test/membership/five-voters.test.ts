@@ -11,6 +11,7 @@ import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { stateTopic } from '../../src/services/bus/topics.ts'
 import { SERVICES } from '../../src/services/index.ts'
+import type { ServiceDefinition } from '../../src/services/service.ts'
 import { runOnTerminal } from '../support/clients/command-line.ts'
 import { playS3, type SendS3 } from '../support/fixtures/s3-fixture.ts'
 import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
@@ -126,6 +127,8 @@ test('only the logs for which an operator has asked keep three replicas, and all
   ))
 
 test('clients know that the blob logs of every service may have grown', () => {
-  const names = SERVICES.flatMap(one => ('blobLog' in one ? `${one.blobLog.prefix}name` : []))
+  const names = SERVICES.flatMap(({ state }: ServiceDefinition) =>
+    state?.kind === 'blob logs' ? `${state.prefix}name` : [],
+  )
   expect([...names, '__mine', 'orders'].filter(mayGrowWithVoters)).toEqual(names)
 })

@@ -188,9 +188,10 @@ test('a start loads the code for certificates that renew themselves only if a se
 
 describe('a service', () => {
   const serviceOf = (path: string) => /^src\/services\/(?!api\/|exports\/)([^/]+)\//.exec(path)?.[1]
+  const isContract = (path = '') => /^src\/services\/[^/]+\/contract\.ts$/.test(path)
   const ofServices = product.filter(({ path }) => serviceOf(path))
 
-  test('is loaded by a start only as far as its definition', () => {
+  test('is loaded by a start only as far as its definition and its contracts', () => {
     const entries = [
       'cli/main',
       'cli/commands/start',
@@ -200,15 +201,16 @@ describe('a service', () => {
     const loaded = loadedWith(...entries.map(entry => `src/${entry}.ts`)).filter(serviceOf)
     expect(loaded).toContain('src/services/etcd/definition.ts')
     expect(
-      loaded.filter(path => !/^src\/services\/[^/]+\/(definition|settings|topics)\.ts$/.test(path)),
+      loaded.filter(path => !/^src\/services\/[^/]+\/(definition|settings|topics|contract)\.ts$/.test(path)),
     ).toEqual([])
   })
 
-  test('is in the list, and no other file but the command line imports it', () => {
+  test('is in the list, and only the command line imports more of it than its contracts', () => {
     const list = new SourceFile('src/services/index.ts')
     const findings = product.flatMap(file =>
       file.imports
         .filter(({ path = '' }) => serviceOf(path) && serviceOf(path) !== serviceOf(file.path))
+        .filter(({ path }) => !isContract(path))
         .filter(() => file.path !== list.path && !file.path.startsWith('src/cli/'))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )
@@ -217,6 +219,23 @@ describe('a service', () => {
       if (!isListed) findings.push(`${list.path}:1: ${name}/definition.ts is missing`)
     }
     expect(findings).toEqual([])
+  })
+
+  test('offers its contracts only to those above it: the bus, then the console, and never the host', () => {
+    const order = ['services/bus', 'services/console', 'embedded', 'cli', 'index.ts']
+    const rankOf = (path: string) => order.findIndex(place => `${path}/`.startsWith(`src/${place}/`))
+    const findings = product.flatMap(file =>
+      file.imports
+        .filter(({ path }) => isContract(path) && !file.path.startsWith(`${dirname(path!)}/`))
+        .filter(({ path }) => rankOf(path!) >= rankOf(file.path))
+        .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
+    )
+    expect(findings).toEqual([])
+  })
+
+  test('loads none of its code with its contracts', () => {
+    const contracts = product.map(({ path }) => path).filter(isContract)
+    expect(loadedWith(...contracts)).toEqual([...contracts, 'src/services/contract.ts'])
   })
 
   test('reaches the broker and the cluster only through its host', () => {
@@ -234,7 +253,7 @@ describe('a service', () => {
     const findings = ofServices.flatMap(file =>
       file.imports
         .filter(({ path = '' }) => INTERNALS.test(path) && !seams.includes(path))
-        // The types of the views are those of `host.introspection`.
+        // The types of the views are those of `host.unchecked.introspection`.
         .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/introspection/')))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )

@@ -12,6 +12,6 @@ export const guestbook = {
     contents: 'guestbook entries',
     setting: 'loggerhead.guestbook.listeners',
   },
-  topics: [countsTopic],
+  state: countsTopic,
   load: () => import('./guestbook.ts'),
 } satisfies ServiceDefinition

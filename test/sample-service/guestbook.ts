@@ -28,14 +28,14 @@ export function open(host: ServiceHost<typeof settings>): Service {
     } finally {
       await client.close()
     }
-    await (await host.machineOf(countsTopic)).add(principal.user)
+    await (await host.open(countsTopic)).add(principal.user)
     entries++
     return { status: 204 }
   }
 
   async function readCount(request: HttpRequest): Promise<HttpResponse> {
     const { user } = await host.auth.authenticate(request)
-    return jsonResponse(200, { user, count: await (await host.machineOf(countsTopic)).of(user) })
+    return jsonResponse(200, { user, count: await (await host.open(countsTopic)).of(user) })
   }
 
   return { http: router({ 'POST /entries': addEntry, 'GET /count': readCount }) }

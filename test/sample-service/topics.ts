@@ -1,7 +1,8 @@
-/** The internal topics of the guestbook. */
+/** The internal topic of the guestbook. */
 import type { ServiceTopic } from '../../src/services/service.ts'
 
 export const countsTopic = {
+  kind: 'internal topic',
   name: '__guestbook_counts',
   placement: 'every broker',
   create: () => ({ partitions: 1 }),

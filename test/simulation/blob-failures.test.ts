@@ -7,10 +7,11 @@ import { expect, test, vi } from 'vitest'
 import { OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { objectStore } from '../../src/services/objects/definition.ts'
 import * as objects from '../../src/services/objects/objects.ts'
-import type { BucketLog, BucketMachine } from '../../src/services/objects/state/machine.ts'
+import type { BucketLog } from '../../src/services/objects/state/machine.ts'
 import { readContent } from '../../src/services/objects/store/blob-reader.ts'
 import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
 import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
+import { bucketLogs } from '../../src/services/objects/topics.ts'
 import type { ServiceHost } from '../../src/services/service.ts'
 import { blobPartitionOf, blobReplicaOf, recordsOf } from '../support/checkers/blob-replicas.ts'
 import { playS3 } from '../support/fixtures/s3-fixture.ts'
@@ -73,7 +74,7 @@ class Scene {
 
   async buckets(nodeId: number) {
     await this.cluster.portOf(nodeId, 9000).another().fetch('GET /') // the first request opens the service
-    return this.hosts.get(urlOf(nodeId))!.blobLogs<BucketMachine>()
+    return this.hosts.get(urlOf(nodeId))!.open(bucketLogs)
   }
 
   put(bucket: BucketLog, key: string, body: number | AsyncIterable<Buffer>) {

@@ -24,7 +24,7 @@ import type { LogCleaner } from '../../storage/directory/log-cleaner.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ArchiverScheduler } from '../../tiering/leader/archiver-scheduler.ts'
 import type { RemoteLogReader } from '../../tiering/leader/remote-log-reader.ts'
-import type { SubscriptionStates } from '../../tiering/subscription-states.ts'
+import type { SnapshotParticipant } from '../../tiering/snapshot-participant.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { TopicEncoder } from '../admin/topic-encoder.ts'
 import type { TopicKeyCounter } from '../admin/topic-key-counter.ts'
@@ -78,7 +78,7 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly ackDeadlines: AckDeadlines
   readonly traces: AppendTraces
   /** Undefined in a broker without services. */
-  readonly subscriptions: SubscriptionStates | undefined
+  readonly subscriptions: SnapshotParticipant | undefined
   /** Returns the health checks that have a reason. There are none until the broker has started. */
   health: () => NodeProblems['warnings']
   /** Asks another node what is wrong with it. Never rejects. */

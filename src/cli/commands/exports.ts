@@ -1,7 +1,7 @@
 /** The parts that `loggerhead volume` and `loggerhead files` share. The kind of export is data. */
 import type { Command } from 'commander'
 import { urlPath } from '../../base/http/url-path.ts'
-import type { ExportRow, ExportView } from '../../services/export-access.ts'
+import type { ExportRow, ExportView } from '../../services/exports/contract.ts'
 import type { ExportRule } from '../../services/exports/rules.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'

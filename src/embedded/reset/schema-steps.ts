@@ -9,5 +9,5 @@ import type { ResetTarget } from './reset-target.ts'
 export async function retireSchemaIds({ nodes }: ResetTarget): Promise<void> {
   const topics = [...nodes.newest.cluster.metadata.topics]
   if (topics.some(({ name }) => isSharedTopic(name)))
-    await nodes.onRegistry(registry => registry.prepareReset!())
+    await nodes.onRegistry(registry => registry.prepareReset())
 }

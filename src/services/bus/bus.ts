@@ -6,8 +6,10 @@
  * who has created a subscription or a mirror.
  */
 
+import { implement } from '../contract.ts'
 import type { Service } from '../service.ts'
 import { BusApi } from './api.ts'
+import { EventBus } from './contract.ts'
 import { Bus, type BusHost } from './core/context.ts'
 import { registerDeliveryMetrics } from './core/delivery-memory.ts'
 import { serveBroker } from './core/remote.ts'
@@ -20,8 +22,8 @@ import { withOpenApiRoute } from './openapi.ts'
 import { openProxy, PROXY_ROUTES } from './proxy/proxy.ts'
 import { registerPushMetrics } from './push/metrics.ts'
 import { BUS_ROUTES, REMOTES, WORKER_KINDS } from './routes.ts'
+import { snapshotParticipantOf } from './snapshot-participant.ts'
 import { WorkerSupervisors } from './state/worker-supervisor.ts'
-import { subscriptionStatesOf } from './subscription-states.ts'
 
 const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 
@@ -43,8 +45,8 @@ export function open(host: BusHost): Service {
     serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(WorkerSupervisors).open(log, WORKER_KINDS),
     needsLogin: () => host.auth.needsLogin,
-    eventsFor: (principal, signal) => api.accessFor(principal, signal),
-    subscriptionStates: subscriptionStatesOf(bus),
+    contracts: [implement(EventBus, ({ principal, signal }) => api.accessFor(principal, signal))],
+    snapshotParticipant: snapshotParticipantOf(bus),
     health: () => bus.health(),
     reset: () => bus.reset(),
     close: () => bus.close(),

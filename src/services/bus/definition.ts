@@ -20,6 +20,7 @@ export const eventBus = {
     contents: 'events',
     clients: 'events over HTTP',
   },
-  topics: [stateTopic],
+  state: stateTopic,
+  joinsSnapshots: true,
   load: () => import('./bus.ts'),
 } satisfies ServiceDefinition

@@ -3,6 +3,7 @@ import type { ServiceTopic } from '../service.ts'
 
 /** The subscriptions and the mirrors. The leader of a partition runs those that have their records in it. */
 export const stateTopic = {
+  kind: 'internal topic',
   name: '__push_state',
   placement: 'some brokers',
   create: (_config, _hosts, brokers) => ({

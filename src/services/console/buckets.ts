@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { Buckets } from '../objects/contract.ts'
 import { LISTING, pageOf } from './listing.ts'
 import { type ConsoleCall, Download, route } from './route.ts'
 
@@ -52,7 +53,7 @@ export const bucketRoutes = {
 }
 
 function open(call: ConsoleCall) {
-  return call.host.objects(call)
+  return call.host.use(Buckets, call)
 }
 
 function unlessAway(error: unknown): undefined {

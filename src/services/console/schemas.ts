@@ -7,7 +7,7 @@ import { HttpError } from '../../base/http/http.ts'
 import { urlPath } from '../../base/http/url-path.ts'
 import { SCHEMA_TYPES } from '../../schemas/formats.ts'
 import { nonNegativeInteger } from '../api/input.ts'
-import type { SchemaAccess } from '../schema-access.ts'
+import { type SchemaAccess, SchemaRegistry } from '../registry/contract.ts'
 import { LISTING, pageOf } from './listing.ts'
 import { type ConsoleCall, route } from './route.ts'
 
@@ -154,8 +154,8 @@ export const consoleSchemaRoutes = {
   }),
 }
 
-function open({ host, principal, signal }: ConsoleCall): Promise<SchemaAccess> {
-  return host.schemas(principal, signal)
+function open(call: ConsoleCall): Promise<SchemaAccess> {
+  return call.host.use(SchemaRegistry, call)
 }
 
 async function reading(call: ConsoleCall) {

@@ -6,7 +6,12 @@ import * as v from 'valibot'
 import { HttpError } from '../../base/http/http.ts'
 import { urlPath } from '../../base/http/url-path.ts'
 import { apiError } from '../api/failure.ts'
-import type { DescribedAttempt, DescribedSubscription, ListedMirror } from '../bus-access.ts'
+import {
+  type DescribedAttempt,
+  type DescribedSubscription,
+  EventBus,
+  type ListedMirror,
+} from '../bus/contract.ts'
 import { LISTING, pageOf } from './listing.ts'
 import { type ConsoleCall, route } from './route.ts'
 
@@ -95,7 +100,7 @@ async function ask<Result = void>(
   path: string,
   body?: object,
 ): Promise<Result> {
-  const bus = await call.host.events(call.principal, call.signal)
+  const bus = await call.host.use(EventBus, call)
   return bus.request(method, path, body)
 }
 

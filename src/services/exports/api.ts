@@ -3,19 +3,22 @@
  * on `loggerhead.http.port`, which keeps other web sites away.
  */
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
-import { type BlobMachine, CommandError } from '../../blob-log/blob-log.ts'
+import { type BlobLogs, type BlobMachine, CommandError } from '../../blob-log/blob-log.ts'
 import { apiError } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
+import { implement } from '../contract.ts'
 import { jsonResponse } from '../router.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { Exports } from './contract.ts'
 import { ExportAdmin, type ExportContext, type ExportKind } from './export-admin.ts'
 import { exportRoutesOf } from './routes.ts'
 
-export async function serveAdminApi<Machine extends BlobMachine>(
+export function serveAdminApi<Machine extends BlobMachine>(
   host: ServiceHost,
   kind: ExportKind<Machine>,
-): Promise<Required<Pick<Service, 'routes' | 'http' | 'exportsFor'>>> {
-  const context = { host, kind, logs: await host.blobLogs() } as ExportContext
+  logs: BlobLogs<Machine>,
+): Required<Pick<Service, 'routes' | 'http' | 'contracts'>> {
+  const context = { host, kind, logs } as ExportContext
   const label = kind.noun.replace(' ', '_')
   const sizes = (field: 'logBytes' | 'liveBytes') => () =>
     Array.from(context.logs.usages(), usage => ({ labels: { [label]: usage.name }, value: usage[field] }))
@@ -40,7 +43,9 @@ export async function serveAdminApi<Machine extends BlobMachine>(
     },
   })
   return {
-    exportsFor: (principal, request) => new ExportAdmin(context, principal, request),
+    contracts: [
+      implement(Exports[kind.service], caller => new ExportAdmin(context, caller.principal, caller.request)),
+    ],
     routes: pipeline.routes,
     http: request => pipeline.serve(request),
   }

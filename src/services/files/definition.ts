@@ -1,6 +1,7 @@
 /** File systems: shared folders that are served over NFSv3, with a blob log for each. */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
+import { fileSystemLogs } from './topics.ts'
 
 export const files = {
   name: 'files',
@@ -14,6 +15,6 @@ export const files = {
     clients: 'file systems',
   },
   httpPaths: /^\/files(?:\/|$)/,
-  blobLog: { prefix: '__files.', noun: 'file system' },
+  state: fileSystemLogs,
   load: () => import('./files.ts'),
 } satisfies ServiceDefinition

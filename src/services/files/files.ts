@@ -6,13 +6,15 @@ import { runFileSystemJobs } from './leader-jobs.ts'
 import { openNfs } from './nfs/server.ts'
 import type { settings } from './settings.ts'
 import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
+import { fileSystemLogs } from './topics.ts'
 
 export const blobMachine: FileSystemMachine = fileSystemMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<FileSystemMachine>> {
+  const logs = await host.open(fileSystemLogs)
   return {
-    ...(await serveAdminApi(host, fileSystemKind)),
-    tcp: openNfs(host, await host.blobLogs<FileSystemMachine>()),
+    ...serveAdminApi(host, fileSystemKind, logs),
+    tcp: openNfs(host, logs),
     leadBlobLog: leadership => runFileSystemJobs(leadership, host.clock),
   }
 }

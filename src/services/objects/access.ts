@@ -1,7 +1,7 @@
 /** Implements `ObjectAccess` and `BucketControl`: the object store for the console and for tests. */
 import { CommandError } from '../../blob-log/blob-log.ts'
 import { apiError } from '../api/failure.ts'
-import type { BucketControl, ObjectAccess, ObjectCaller } from '../object-access.ts'
+import type { BucketControl, ObjectAccess, ObjectCaller } from './contract.ts'
 import { keyLookupFor } from './s3/auth/access-keys.ts'
 import { allows } from './s3/auth/rights.ts'
 import type { BucketRight, S3Context } from './s3/operation.ts'

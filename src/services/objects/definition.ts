@@ -4,6 +4,7 @@
  */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
+import { bucketLogs } from './topics.ts'
 
 export const objectStore = {
   name: 'objects',
@@ -22,6 +23,6 @@ export const objectStore = {
       body: '<Error><Code>ServiceUnavailable</Code><Message>The object store has failed.</Message></Error>',
     },
   },
-  blobLog: { prefix: '__bucket.', noun: 'bucket' },
+  state: bucketLogs,
   load: () => import('./objects.ts'),
 } satisfies ServiceDefinition

@@ -3,8 +3,10 @@
 import { OwnerQuota } from '../../base/owner-quota.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { runLeaderJob, sweepJob } from '../../blob-log/leader-job.ts'
+import { implement } from '../contract.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { accessFor, controlOf } from './access.ts'
+import { Buckets, UncheckedBuckets } from './contract.ts'
 import { warnOfOwnEndpoint } from './own-endpoint.ts'
 import { needsKeys } from './s3/auth/access-keys.ts'
 import { S3Server } from './s3/server.ts'
@@ -13,11 +15,12 @@ import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
 import { abandonedBlobJob, bucketDeletionJob, lifecycleJob, untilClosed } from './store/leader-jobs.ts'
 import { openRelays } from './store/relay.ts'
+import { bucketLogs } from './topics.ts'
 
 export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
-  const buckets = await host.blobLogs<BucketMachine>()
+  const buckets = await host.open(bucketLogs)
   const context = {
     host,
     buckets,
@@ -32,8 +35,10 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   return {
     http: request => server.respond(request),
     needsLogin: () => needsKeys(host),
-    objectsFor: caller => accessFor(context, caller),
-    bucketControl: controlOf(context),
+    contracts: [
+      implement(Buckets, caller => accessFor(context, caller)),
+      implement(UncheckedBuckets, () => controlOf(context)),
+    ],
     leadBlobLog(leadership) {
       for (const job of [...jobs, relayFor(leadership)])
         runLeaderJob(untilClosed(job), leadership, host.clock)

@@ -2,9 +2,9 @@
  * A schema registry with the REST API of Confluent's, and with its records in the topic `_schemas`.
  * docs/internals/schema-registry.md follows a request through its parts.
  */
-import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
+import { schemasTopic } from './topics.ts'
 
 export const registry = {
   name: 'registry',
@@ -22,10 +22,7 @@ export const registry = {
       body: '{"error_code":503,"message":"the schema registry has failed"}',
     },
   },
-  sharedTopic: {
-    name: SCHEMAS_TOPIC,
-    configs: SCHEMAS_TOPIC_CONFIGS,
-  },
+  state: schemasTopic,
   checksRecords: true,
   load: () => import('./registry.ts'),
 } satisfies ServiceDefinition

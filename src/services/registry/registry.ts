@@ -10,9 +10,11 @@
 
 import { clockValue } from '../../base/counter-jump.ts'
 import type { HealthCheck } from '../../base/health-check.ts'
+import { implement } from '../contract.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
+import { SchemaRegistry, UncheckedRegistry } from './contract.ts'
 import { REGISTRY_ROUTES, registryApi } from './http/api.ts'
 import { BodyLimiter } from './http/body-limiter.ts'
 import { RegistryRights } from './http/rights.ts'
@@ -21,6 +23,7 @@ import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
 import { REGISTRY_LIMITS, type RegistryError, type RegistryLimits } from './state/errors.ts'
 import { findByTag, resolveStored } from './state/queries.ts'
+import { schemasTopic } from './topics.ts'
 
 /** Ids that are further ahead of the clock come from an import, and waiting does not help. */
 const LEAD_SECONDS_MAX = 7 * 86_400
@@ -32,7 +35,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
   ) as RegistryLimits
   const analyzer = new ThreadedAnalyzer({ limits, clock, openThread })
   const store = new SchemaStore({
-    log: await host.sharedLog(),
+    log: await host.open(schemasTopic),
     clock,
     logger,
     pastTopics: host.testing.pastTopics,
@@ -58,25 +61,24 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
       responses.set(status, (responses.get(status) ?? 0) + 1)
       if (error) onError(error)
     }),
-    schemasFor: (principal, signal) =>
-      new RegistryAccess({
-        clock,
-        parts,
-        analyzer,
-        rights: new RegistryRights(host.auth, principal),
-        signal,
-        onError,
+    contracts: [
+      implement(SchemaRegistry, ({ principal, signal }) => {
+        const rights = new RegistryRights(host.auth, principal)
+        return new RegistryAccess({ clock, parts, analyzer, rights, signal, onError })
       }),
+      implement(UncheckedRegistry, () => ({
+        findSchema: (id, subject) =>
+          store.read(view => {
+            const schema = findByTag(view.state, id, subject)?.schema
+            return schema && analyzer.sourceOf(resolveStored(view, schema))
+          }),
+        prepareReset: () => store.prepareReset(),
+      })),
+    ],
     routes: REGISTRY_ROUTES,
     needsLogin: () => host.auth.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
-    findSchema: (id, subject) =>
-      store.read(view => {
-        const schema = findByTag(view.state, id, subject)?.schema
-        return schema && analyzer.sourceOf(resolveStored(view, schema))
-      }),
-    prepareReset: () => store.prepareReset(),
     async reset() {
       // Otherwise this broker would find the old ids until it hears of the deletion.
       if (store.state.end > 0) await store.sync()

@@ -1,6 +1,7 @@
 /** Volumes: replicated disks that are served over NBD, with a blob log for each. */
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
+import { volumeLogs } from './topics.ts'
 
 export const volumes = {
   name: 'volumes',
@@ -14,6 +15,6 @@ export const volumes = {
     clients: 'volumes',
   },
   httpPaths: /^\/volumes(?:\/|$)/,
-  blobLog: { prefix: '__volume.', noun: 'volume' },
+  state: volumeLogs,
   load: () => import('./volumes.ts'),
 } satisfies ServiceDefinition

@@ -6,13 +6,15 @@ import { volumeKind } from './kind.ts'
 import { serveNbd } from './nbd/server.ts'
 import type { settings } from './settings.ts'
 import { type VolumeMachine, volumeMachine } from './state/machine.ts'
+import { volumeLogs } from './topics.ts'
 
 export const blobMachine: VolumeMachine = volumeMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<VolumeMachine>> {
+  const logs = await host.open(volumeLogs)
   return {
-    ...serveNbd(host, await host.blobLogs<VolumeMachine>()),
-    ...(await serveAdminApi(host, volumeKind)),
+    ...serveNbd(host, logs),
+    ...serveAdminApi(host, volumeKind, logs),
     leadBlobLog: leadership => runLeaderJob(sweepJob, leadership, host.clock),
   }
 }

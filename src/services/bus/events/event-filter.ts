@@ -10,7 +10,7 @@
 import * as v from 'valibot'
 import type { Thread } from '../../../base/thread.ts'
 import { matchTask } from '../../../client/records/tasks.ts'
-import type { FilterCondition } from '../../bus-access.ts'
+import type { FilterCondition } from '../contract.ts'
 
 export type EventCondition = FilterCondition
 

@@ -9,7 +9,7 @@ import { DEFAULT_SCHEMA_LIMITS, type SchemaType } from '../../../schemas/format.
 import { type KeyedSource, nameRecord } from '../../../schemas/tasks.ts'
 import { findSchemaTag, type RecordPart, SCHEMA_HEADERS } from '../../../schemas/wire-format.ts'
 import { apiFailureOf } from '../../api/failure.ts'
-import type { SchemaAccess } from '../../schema-access.ts'
+import { type SchemaAccess, SchemaRegistry } from '../../registry/contract.ts'
 import type { Bus } from '../core/context.ts'
 import { type ProxyCall, proxyError } from './call.ts'
 import type { BufferedRecord } from './consumer-prefetcher.ts'
@@ -65,7 +65,7 @@ export async function findSchema(
   const { bus, principal, request } = call
   if ([choice.text, choice.id, choice.version].filter(one => one !== undefined).length > 1)
     throw proxyError('INVALID_REQUEST', `${part}: a schema, its id and its version exclude each other`)
-  const registry = await bus.host.schemas(principal, request.signal)
+  const registry = await bus.host.use(SchemaRegistry, { principal, signal: request.signal })
   try {
     const subject = choice.subject ?? (await subjectOf(call, registry, part, choice))
     const { id, version, ruleSet } = await findVersion(registry, subject, choice)
@@ -117,7 +117,7 @@ export async function decodeWithSchemas(
     }
     records.push({ key: record.key, value: record.value, headers })
   }
-  const registry = await bus.host.schemas(principal, bus.signal)
+  const registry = await bus.host.use(SchemaRegistry, { principal, signal: bus.signal })
   const schemas = []
   for (const part of PARTS) {
     const found = await registry.findSources([...ids[part]], `${topic}-${part}`)

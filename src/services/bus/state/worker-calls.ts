@@ -94,7 +94,7 @@ export function workerList<Kind extends BusWorker, Input extends object, Row>(
 
 async function countPartitions({ host }: Bus, creates: boolean): Promise<number> {
   const create = () =>
-    host.machineOf(stateTopic).catch(error => {
+    host.open(stateTopic).catch(error => {
       if (!(error instanceof KafkaError && error.error === 'REPLICA_NOT_AVAILABLE')) throw error
     })
   // The controller may be changing, as it does just after the start of a cluster.
@@ -105,7 +105,7 @@ async function countPartitions({ host }: Bus, creates: boolean): Promise<number>
 async function ownerOf({ host }: Bus, partition: number): Promise<WorkerSupervisor> {
   if (host.leaderOf(stateTopic.name, partition) !== host.membership.nodeId)
     throw new KafkaError('NOT_COORDINATOR')
-  return host.machineOf(stateTopic as ServiceTopic<WorkerSupervisor>, partition)
+  return host.open(stateTopic as ServiceTopic<WorkerSupervisor>, partition)
 }
 
 async function callLeader<Input extends { partition: number }, Output extends object>(

@@ -15,6 +15,7 @@ import { AclOperation } from '../../../security/acl.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { accessDeniedOf, onTopic } from '../../api/rights.ts'
+import { SchemaRegistry } from '../../registry/contract.ts'
 import { httpStatusOfError } from '../../router.ts'
 import { type ConsoleCall, route } from '../route.ts'
 import { RECORD_ADDRESS, type RecordAddress, requireRecord, topicInput } from './record-address.ts'
@@ -201,7 +202,7 @@ async function contentsOf(
   if (given === undefined) return original?.[part] ?? null
   if (given?.as !== 'schema') return given && bytesOf(given)
   if (original && given.subject === undefined) return original[part]
-  const schemas = await call.host.schemas(call.principal, call.signal)
+  const schemas = await call.host.use(SchemaRegistry, call)
   return schemas.fromJson(given.subject ?? `${input.topic}-${part}`, given.text, given.message)
 }
 

@@ -31,6 +31,7 @@ import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
 import { lengthOf, type SchemaLookup } from '../../../schemas/tasks.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
+import { SchemaRegistry } from '../../registry/contract.ts'
 import type { ConsoleCall, ConsoleHost } from '../route.ts'
 
 /** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
@@ -299,7 +300,7 @@ export class TopicScanner {
     for (const [part, some] of Map.groupBy(names, name => name.part)) {
       const ids = some.map(({ id }) => id)
       const find = async () =>
-        (await host.schemas(principal, signal)).findSources(ids, `${this.topic}-${part}`)
+        (await host.use(SchemaRegistry, { principal, signal })).findSources(ids, `${this.topic}-${part}`)
       const late = () => apiError(503, 'UNAVAILABLE', 'the schema registry does not answer')
       const lookups = await withTimeout(host.clock, OFFSETS_TIMEOUT_MS, find(), late, 'console').catch(
         error => {

@@ -35,7 +35,7 @@ import { VirtualClock, type VirtualClockOptions } from './virtual-clock.ts'
 /** Loads the modules of services and of their state machines in advance, for the same reason. */
 export async function preload(services: Services): Promise<void> {
   await Promise.all(
-    services.flatMap(service => [service, ...(service.topics ?? [])]).map(one => one.load?.()),
+    services.flatMap(({ load, state }) => [load(), state?.kind === 'internal topic' && state.load?.()]),
   )
 }
 

@@ -1,9 +1,19 @@
-/**
- * Defines what operators see of volumes and file systems, in the JSON API and through `ServiceHost.exports`.
- * The console must not import their services.
- */
-import type { BlobUsage } from '../blob-log/blob-log.ts'
-import type { ExportRule } from './exports/rules.ts'
+/** Defines what operators see of volumes and file systems, in the JSON API and in the console. */
+
+import type { HttpRequest } from '../../base/http/http.ts'
+import type { BlobUsage } from '../../blob-log/blob-log.ts'
+import { type ContractCaller, contract } from '../contract.ts'
+import type { ExportRule } from './rules.ts'
+
+/** The contract of each kind of exports, by the name of its port. */
+export const Exports = {
+  volumes: contract<ExportAccess, ExportCaller>('volumes'),
+  files: contract<ExportAccess, ExportCaller>('files'),
+}
+
+export interface ExportCaller extends ContractCaller {
+  readonly request: Pick<HttpRequest, 'header'>
+}
 
 /** The facts that the state machine knows. Each kind has some of them. */
 export interface ExportState {

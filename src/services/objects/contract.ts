@@ -1,11 +1,14 @@
 /**
- * Defines how the console and the helpers for tests use the object store; see `ServiceHost.objects`. They
- * must not import it.
+ * Defines how the console and the helpers for tests use the object store.
  *
  * Invariant: `ObjectAccess` shows a caller no more than the S3 port would. It rejects with an `HttpError`.
  */
-import type { HttpRequest } from '../base/http/http.ts'
-import type { Principal } from '../security/authorizer.ts'
+import type { HttpRequest } from '../../base/http/http.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import { contract, uncheckedContract } from '../contract.ts'
+
+export const Buckets = contract<ObjectAccess, ObjectCaller>('s3')
+export const UncheckedBuckets = uncheckedContract<BucketControl>('s3')
 
 /** A caller as `host.auth.authenticate` has returned it, and its request. */
 export interface ObjectCaller {

@@ -1,9 +1,12 @@
 /**
- * Defines how the console and the helpers for tests use the event bus; see `ServiceHost.events`. They must
- * not import the bus, so its JSON is described here too. A test compares these types with the bus's schemas.
+ * Defines how the console and the helpers for tests use the event bus. They may import nothing else of it,
+ * so its JSON is described here too. A test compares these types with the bus's schemas.
  *
  * Invariant: each call has the caller's rights and the bus's limits, as if it had come to the bus's port.
  */
+import { type CancellableCaller, contract } from '../contract.ts'
+
+export const EventBus = contract<BusAccess, CancellableCaller>('events')
 
 export interface BusAccess {
   /**

@@ -1,12 +1,18 @@
 /**
- * Defines how a service uses the schema registry for one of its callers; see `ServiceHost.schemas`.
+ * Defines how other services and the helpers for tests use the schema registry.
  *
- * Invariants:
+ * Invariants of `SchemaAccess`:
  * - Each call has the caller's rights and the registry's limits, as if it had come to the registry's port.
  * - Only a change creates the topic `_schemas`.
  * - No schema and no payload is parsed on the event loop.
  */
-import type { SchemaLookup } from '../schemas/tasks.ts'
+
+import type { SchemaSource } from '../../schemas/format.ts'
+import type { SchemaLookup } from '../../schemas/tasks.ts'
+import { type CancellableCaller, contract, uncheckedContract } from '../contract.ts'
+
+export const SchemaRegistry = contract<SchemaAccess, CancellableCaller>('schemas')
+export const UncheckedRegistry = uncheckedContract<RegistryControl>('schemas')
 
 /** Its methods reject with an `HttpError` that has `{"error":"SUBJECT_NOT_FOUND","message":"…"}`. */
 export interface SchemaAccess {
@@ -24,4 +30,12 @@ export interface SchemaAccess {
    * `message` names the message. The default is the first one.
    */
   fromJson(subject: string, json: string, message?: string): Promise<Buffer>
+}
+
+/** The registry, for the program that embeds a broker. It needs no rights. */
+export interface RegistryControl {
+  /** Returns the schema with an id or a GUID. */
+  findSchema(id: number | string, subject: string): Promise<SchemaSource | undefined>
+  /** Writes to `host.testing.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
+  prepareReset(): Promise<void>
 }

@@ -8,7 +8,7 @@ import { listMirrors } from './mirror/mirror-routes.ts'
 import { restoreSubscription, saveSubscriptions } from './push/routes.ts'
 import { subscriptionSnapshotSchema } from './push/subscription-snapshot.ts'
 
-export function subscriptionStatesOf(bus: Bus): NonNullable<Service['subscriptionStates']> {
+export function snapshotParticipantOf(bus: Bus): NonNullable<Service['snapshotParticipant']> {
   return {
     async save(withSecrets) {
       const subscriptions = await saveSubscriptions.call(bus, { withSecrets })
