@@ -1,11 +1,11 @@
 /**
- * Upgrades a cluster of an old commit to this build while clients write, and lets a new broker join it. The
- * services that came later must refuse their work until the feature level is raised. So must those of a
- * single broker, which also keeps all its state.
+ * Starts this build on folders that an old commit has written, and that a later one has raised to feature
+ * level 20. They still hold records of the old level. All their state must be there, the services that came
+ * later must work, and a new broker must be able to join.
  *
- * In the old cluster, all four brokers vote. `UPGRADE_FROM` names another commit from before feature level
- * 10. The test needs the history of the repository, and installs the dependencies of that commit.
- * The last test begins with the last commit that has no share groups.
+ * In the old cluster, all four brokers vote. `UPGRADE_FROM` names another commit of feature level 8 or 9.
+ * The store refuses to replay transactions of lower levels. The test needs the history of the repository, and
+ * installs the dependencies of both commits.
  */
 import { mkdtemp, rm, symlink, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,6 @@ import { fileURLToPath } from 'node:url'
 import { S3 } from '@aws-sdk/client-s3'
 import kafkajs from 'kafkajs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { work } from '../../src/queue.ts'
 import { ConsumerMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
@@ -38,10 +37,9 @@ import { checkOut } from '../support/check-out.ts'
 import { producers, type Writing } from './producers.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
-const COMMIT = process.env.UPGRADE_FROM || '1202bfde'
-const BEFORE_SHARE_GROUPS = '92d1afa2'
-/** The keys of the APIs that clients of share groups use, and of those between their parts. */
-const SHARE_APIS = [76, 77, 78, 79, 83, 84, 85, 86, 87, 90, 91, 92]
+const COMMIT = process.env.UPGRADE_FROM || '1e6fe43e'
+/** A commit that supports the feature levels from 1 to 20. */
+const BRIDGE = '6d82b2ea'
 const OLD_IDS = [1, 2, 3, 4]
 const NEW_ID = 5
 /** Time for which a client of the store tries one broker after another. */
@@ -101,13 +99,18 @@ const root = await mkdtemp(join(tmpdir(), 'loggerhead-upgrade-'))
 const builds = new Map<string, Promise<void>>()
 afterAll(() => rm(root, { recursive: true, force: true }))
 
-/** Prepares a broker that runs an old commit, or this build with all services after `upgrade`. */
-async function createNode(commit: string, archive: string, { settings, ...options }: BrokerOptions) {
+/** Returns a folder with the sources of a commit. */
+async function buildOf(commit: string): Promise<string> {
   if (!builds.has(commit)) builds.set(commit, checkOut(commit, join(root, commit)))
   await builds.get(commit)
+  return join(root, commit)
+}
+
+/** Prepares a broker that runs the old commit, or a later build with all services after `install`. */
+async function createNode(archive: string, { settings, ...options }: BrokerOptions) {
   const folder = await mkdtemp(join(root, 'node-'))
   const sources = join(folder, 'build')
-  await symlink(join(root, commit), sources)
+  await symlink(await buildOf(COMMIT), sources)
   const freeUrl = async () => `http://127.0.0.1:${await freePort()}`
   const [kv, registry, events, s3, http] = await Promise.all(Array.from({ length: 5 }, freeUrl))
   // An old build ignores the settings that it does not know.
@@ -149,9 +152,9 @@ async function createNode(commit: string, archive: string, { settings, ...option
     urls: { kv: kv!, s3: s3!, archive: `file://${archive}` },
     loggerhead: (line: string, input = '') =>
       runOrThrow(brokerNode(), [program, ...line.split(' ')], { env, input }),
-    async upgrade() {
+    async install(build: string) {
       await unlink(sources)
-      await symlink(repository, sources)
+      await symlink(build, sources)
     },
   })
 }
@@ -159,18 +162,18 @@ async function createNode(commit: string, archive: string, { settings, ...option
 type Node = Awaited<ReturnType<typeof createNode>>
 
 /** Starts the brokers of an old commit, and prepares a new one that knows a single seed. */
-async function startOld(commit: string) {
+async function startOld() {
   const archive = await mkdtemp(join(root, 'archive-'))
   const controllerPorts = await Promise.all(OLD_IDS.map(() => freePort()))
   const settings = { 'min.insync.replicas': '2' }
   const seed = { 'controller.quorum.bootstrap.servers': `127.0.0.1:${controllerPorts.at(-1)}` }
   const old = await Promise.all(
-    OLD_IDS.map(nodeId => createNode(commit, archive, { settings, member: { nodeId, controllerPorts } })),
+    OLD_IDS.map(nodeId => createNode(archive, { settings, member: { nodeId, controllerPorts } })),
   )
-  const added = await createNode(commit, archive, {
+  const added = await createNode(archive, {
     settings: { ...settings, ...seed, 'node.id': `${NEW_ID}` },
   })
-  await added.upgrade()
+  await added.install(repository)
   const nodes = [...old, added]
   const cluster = {
     kind: 'loggerhead',
@@ -179,14 +182,16 @@ async function startOld(commit: string) {
     node: nodeId => nodes[nodeId - 1]!,
     remove: async () => {},
   } satisfies Cluster
-  const replace = async (nodeId: number) => {
-    expect(await cluster.node(nodeId).stop()).toBe(0)
-    await cluster.node(nodeId).upgrade()
-    await cluster.node(nodeId).start()
+  // These builds cannot talk to each other, so all brokers stop first.
+  const replaceAll = async (build: string) => {
+    for (const node of old) expect(await node.stop()).toBe(0)
+    for (const node of old) await node.install(build)
+    await Promise.all(old.map(node => node.start()))
+    for (const topic of ['events', '__kv']) await whenInSync(cluster, topic)
   }
   await Promise.all(old.map(node => node.start()))
   await createTopic(cluster, 'events', { partitions: 10 })
-  return { cluster, urls: nodes.map(({ urls }) => urls.kv), loggerhead: nodes[0]!.loggerhead, replace }
+  return { cluster, urls: nodes.map(({ urls }) => urls.kv), loggerhead: nodes[0]!.loggerhead, replaceAll }
 }
 
 /** One use of each service that came after the old commit. The topic `events` must have records. */
@@ -227,14 +232,7 @@ const LATER_SERVICES: Record<string, (node: Node) => Promise<unknown>> = {
   certificates: ({ loggerhead }) => loggerhead('certificate authority'),
 }
 
-/** Requires that each later service says what to do, and works after that is done. */
-async function raiseLevel(node: Node): Promise<void> {
-  for (const [name, use] of Object.entries(LATER_SERVICES)) {
-    // The broker does not advertise the API, so the client words this error.
-    const remedy = name === 'consumer groups' ? 'does not serve' : 'loggerhead cluster upgrade'
-    await expect.soft(use(node), name).rejects.toThrow(remedy)
-  }
-  await node.loggerhead('cluster upgrade --yes')
+async function useLaterServices(node: Node): Promise<void> {
   for (const use of Object.values(LATER_SERVICES)) await use(node)
 }
 
@@ -245,7 +243,7 @@ test.each(['stop', 'kill'] as const)(
     const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
     const settings = { 'authorizer.class.name': authorizer, 'super.users': 'User:ANONYMOUS;User:ann' }
     const env = { ETCDCTL_USER: 'ann:secret' }
-    const node = await createNode(COMMIT, await mkdtemp(join(root, 'archive-')), { settings, env })
+    const node = await createNode(await mkdtemp(join(root, 'archive-')), { settings, env })
     const { loggerhead, urls } = node
     const login = { authorization: `Basic ${base64(env.ETCDCTL_USER)}` }
     const askStore = (path: string, message: object) => callStore(urls.kv, path, message, login)
@@ -293,11 +291,17 @@ test.each(['stop', 'kill'] as const)(
     const before = await look()
 
     await node[end]()
-    await node.upgrade()
+    await node.install(repository)
+    await expect(node.start()).rejects.toThrow('loggerhead cluster upgrade')
+    await node.install(await buildOf(BRIDGE))
+    await node.start()
+    await loggerhead('cluster upgrade --yes')
+    await node[end]()
+    await node.install(repository)
     await node.start()
     expect(await look()).toEqual(before)
     await open.commit()
-    await raiseLevel(node)
+    await useLaterServices(node)
     await node.kill()
     await node.start()
     expect((await kcatRead(node.bootstrap, 'events')).map(({ payload }) => payload)).toEqual([
@@ -310,12 +314,21 @@ test.each(['stop', 'kill'] as const)(
   },
 )
 
-test(`a cluster of ${COMMIT} is upgraded while clients write, keeps three voters, and grows by a seed`, {
+test(`a cluster of ${COMMIT} keeps its data, and grows by a seed while clients write`, {
   timeout: 900_000,
 }, async () => {
-  const { cluster, urls, loggerhead, replace } = await startOld(COMMIT)
+  const { cluster, urls, loggerhead, replaceAll } = await startOld()
   const untilMembers = (members: string) =>
     expect.poll(() => countMembers(cluster.node(1)), { timeout: 60_000 }).toBe(members)
+
+  await createTopic(cluster, 'early')
+  await loggerhead('produce early', 'old\n')
+  await until('a put', () => callStore(urls[0]!, 'kv/put', { key: base64('old') }).catch(() => false))
+  await replaceAll(await buildOf(BRIDGE))
+  await untilMembers('4 vote, 0 observe')
+  await loggerhead('cluster upgrade --yes')
+  await untilMembers('3 vote, 1 observe')
+  await replaceAll(repository)
 
   const writers = [await producers.kafkajs!(cluster.bootstrap, 'events'), startPutting(urls.slice(0, -1))]
   onTestFinished(async () => void (await Promise.all(writers.map(writer => writer.stop()))))
@@ -323,16 +336,8 @@ test(`a cluster of ${COMMIT} is upgraded while clients write, keeps three voters
     const counts = writers.map(({ count }) => count)
     return until('both clients to write', () => writers.every(({ count }, at) => count > counts[at]! + 20))
   }
-  for (const nodeId of OLD_IDS) {
-    await whenWritten()
-    await replace(nodeId)
-    for (const topic of ['events', '__kv']) await whenInSync(cluster, topic)
-  }
-  await untilMembers('4 vote, 0 observe')
-
-  await raiseLevel(cluster.node(2))
-  await untilMembers('3 vote, 1 observe')
   await whenWritten()
+  await useLaterServices(cluster.node(2))
   await cluster.node(NEW_ID).start()
   await untilMembers('3 vote, 2 observe')
   await loggerhead('config set broker default loggerhead.balance=all loggerhead.balance.delay.ms=1000')
@@ -345,46 +350,11 @@ test(`a cluster of ${COMMIT} is upgraded while clients write, keeps three voters
   expect([...records!.errors, ...puts!.errors]).toEqual([])
   const read = (await kcatRead(cluster.bootstrap, 'events')).map(({ payload }) => payload)
   expect(read.sort()).toEqual(records!.acknowledged.toSorted())
+  expect(await kcatRead(cluster.bootstrap, 'early')).toMatchObject([{ payload: 'old' }])
   for (const url of urls) {
+    expect((await callStore(url, 'kv/range', { key: base64('old') })).kvs).toHaveLength(1)
     const { kvs = [] } = await callStore(url, 'kv/range', { key: base64('key-'), range_end: base64('key.') })
     expect(kvs.map(({ key }) => key).sort()).toEqual(puts!.acknowledged.toSorted())
   }
   console.log(`${read.length} records and ${puts!.acknowledged.length} puts were written meanwhile`)
-})
-
-test(`a cluster of ${BEFORE_SHARE_GROUPS} offers share groups only after its feature level is raised`, {
-  timeout: 900_000,
-}, async () => {
-  const { cluster, loggerhead, replace } = await startOld(BEFORE_SHARE_GROUPS)
-  const writer = await producers.kafkajs!(cluster.bootstrap, 'events')
-  onTestFinished(async () => void (await writer.stop()))
-  const done = new Set<string>()
-  const options = {
-    brokers: cluster.bootstrap.split(','),
-    group: 'mailer',
-    topics: ['events'],
-    concurrency: 50,
-  }
-  const startWorker = () => work({ ...options, from: 'start' }, job => done.add(String(job.value)))
-  const shareApisOf = async (nodeId: number) => {
-    const { apiKeys } = await ask(cluster.node(nodeId), ApiVersions, 0, {})
-    return apiKeys.filter(({ apiKey }) => SHARE_APIS.includes(apiKey)).length
-  }
-  for (const nodeId of OLD_IDS) {
-    await replace(nodeId)
-    await whenInSync(cluster, 'events')
-    expect(await shareApisOf(nodeId)).toBe(0)
-    await expect(startWorker()).rejects.toMatchObject({ error: 'UNSUPPORTED_VERSION' })
-  }
-
-  await loggerhead('cluster upgrade --yes')
-  for (const nodeId of OLD_IDS)
-    await expect.poll(() => shareApisOf(nodeId), { timeout: 60_000 }).toBe(SHARE_APIS.length)
-  await using _worker = await startWorker()
-  const { acknowledged, errors } = await writer.stop()
-  expect(errors).toEqual([])
-  expect(acknowledged).not.toEqual([])
-  await expect.poll(() => [...done].sort(), { timeout: 120_000 }).toEqual(acknowledged.toSorted())
-  for (const { replicaNodes } of await partitionsOf(cluster.node(1), '__share_group_state'))
-    expect(replicaNodes).toHaveLength(3)
 })

@@ -2,9 +2,7 @@
  * Moves consumer groups and streams groups from Apache Kafka to Loggerhead and back. Their members never join
  * again: they only send their next heartbeat to the other broker.
  */
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readFile } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { GroupMembership } from '../../src/client/group-membership.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
@@ -16,13 +14,9 @@ import {
   StreamsMember,
   testClientFor,
 } from '../../test/support/clients/heartbeat-member.ts'
-import { brokerNode, startBroker } from '../../test/support/harness/broker.ts'
-import { runOrThrow } from '../../test/support/harness/process.ts'
+import { startBroker } from '../../test/support/harness/broker.ts'
 import { cliFor } from '../cli/command.ts'
-import { checkOut } from '../support/check-out.ts'
 
-/** The last commit whose brokers skip the records of these groups. */
-const OLD_COMMIT = '8dedac2a'
 const ORDERS = ['orders']
 const OFFSETS = [{ topic: 'orders', partition: 1, offset: 7 }]
 
@@ -62,10 +56,9 @@ async function share(first: HeartbeatMember, second: HeartbeatMember): Promise<v
   await first.heartbeat()
 }
 
-async function startOurs(folder: string, sources?: string) {
+async function startOurs(folder: string) {
   const ours = await startBroker('loggerhead', {
     settings: { 'log.dirs': folder },
-    ...(sources && { sources }),
   })
   onTestFinished(() => ours.remove())
   return { ours, client: testClientFor(ours.bootstrap) }
@@ -164,28 +157,4 @@ test('groups keep their members in an import, and Kafka loads all that has happe
     .toEqual(comparable(changed))
   await moveTo(after, [ann, eve, sam, max])
   expect(await readFile(kafka.logFile, 'utf8')).not.toMatch(/ERROR.*(?:GroupCoordinator|Replaying)/)
-})
-
-test(`a folder that ${OLD_COMMIT} has imported and served has its groups after an upgrade`, {
-  timeout: 480_000,
-}, async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'loggerhead-import-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  const sources = join(folder, 'old')
-  await checkOut(OLD_COMMIT, sources)
-  const { kafka, client: before, members } = await startKafkaWithGroups()
-  const imported = await describeAll(before)
-  await kafka.stop()
-  await runOrThrow(brokerNode(), [join(sources, 'bin/loggerhead.js'), 'import', kafka.logFolder])
-  const old = await startOurs(kafka.logFolder, sources)
-  // Both partitions of the groups are loaded then, so their engines have passed the records.
-  for (const group of ['billing', 'counts', 'patterns', 'sums']) await fetchCommitted(old.client, group)
-  expect(await listGroups(old.client)).toEqual([])
-  await old.ours.stop()
-
-  const { ours } = await startOurs(kafka.logFolder)
-  expect(await cliFor(ours.bootstrap)(['cluster', 'upgrade', '--yes'])).toMatchObject({ code: 0 })
-  const upgraded = testClientFor(ours.bootstrap)
-  await expect.poll(() => describeAll(upgraded), { timeout: 20_000 }).toEqual(imported)
-  await moveTo(upgraded, Object.values(members))
 })
