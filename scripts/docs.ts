@@ -3,6 +3,7 @@
  * the table of settings, and the API reference from the docstrings. `npm run docs` writes these pages and the
  * dashboards for Grafana, and a test checks that they are up to date.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { KafkaHandler } from '../src/broker/dispatch/handler.ts'
@@ -10,6 +11,7 @@ import { handlers } from '../src/broker/handlers/index.ts'
 import { rightOf } from '../src/broker/requests/rights.ts'
 import { ACCEPTED_LOSS } from '../src/cluster/partitions/loss-record.ts'
 import { apis } from '../src/protocol/messages/index.ts'
+import { isOwnApi } from '../src/protocol/schema.ts'
 import { AclOperation } from '../src/security/acl.ts'
 import { allSettings } from '../src/services/catalogue.ts'
 import { OPERATIONS } from '../src/services/objects/s3/operations/index.ts'
@@ -74,6 +76,9 @@ function apisPage(served: readonly KafkaHandler[]): string {
       ? `| ${key} | ${name} | ${kafka} | ${range(entry.versions)} | ${cell(rightText(name))} | ${cell(entry.notes)} |`
       : `| ${key} | ${name} | ${kafka} | – | | not supported, not advertised |`
   })
+  const ownRows = served
+    .filter(({ api }) => isOwnApi(api))
+    .map(({ api, notes }) => `| ${api.name} | ${api.key} | ${cell(rightText(api.name))} | ${cell(notes)} |`)
   return `${generated}# APIs
 
 Kafka 4.4 has ${rows.length} APIs for clients. Loggerhead supports ${forClients.filter(({ key }) => byKey.has(key)).length} of them. ApiVersions does not advertise the others, so clients
@@ -84,6 +89,15 @@ A user needs the rights in this table if the cluster has [access rules](../guide
 | Key | API | Kafka 4.4 | Loggerhead | Rights | Notes |
 | ---: | --- | --- | --- | --- | --- |
 ${rows.join('\n')}
+
+## Loggerhead's own APIs
+
+The command uses these on the same listeners, for operations that Kafka lacks. ApiVersions lists them only if the request has the tagged field
+\`includeOwnApis\`, so other clients never see them. A proxy that parses Kafka's protocol must let them pass.
+
+| API | Key | Rights | Used by |
+| --- | ---: | --- | --- |
+${ownRows.join('\n')}
 `
 }
 

@@ -356,7 +356,9 @@ describe('a cluster', () => {
         await cluster.pause(5_000)
         await cluster.start(2)
         await cluster.client.refresh(null)
-        await electLeaders(cluster.client, ElectionType.UNCLEAN_OR_EMPTY, [{ topic: 'single', partition: 0 }])
+        await electLeaders(cluster.client, ElectionType.UNCLEAN, [{ topic: 'single', partition: 0 }], {
+          allowEmpty: true,
+        })
         await cluster.pause(1_000)
         const { highWatermark, leaderEpoch } = cluster.brokers
           .get(2)!

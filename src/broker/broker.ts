@@ -536,7 +536,7 @@ function contextOf(
     certificates,
     logLevels,
     audit,
-    apis: () => advertisedApis(handlers, context),
+    apis: includeOwn => advertisedApis(handlers, context, includeOwn),
     cluster,
     users,
     signedLogins,

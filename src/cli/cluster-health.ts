@@ -6,9 +6,10 @@
  * A partition below min.insync.replicas refuses producers with acks=all. A follower lags if its broker can be
  * reached, but it has not caught up with the leader for some time.
  */
+
 import { pause } from '../base/clock.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
-import { problemsOn, sizesOn } from '../client/admin/log-dirs.ts'
+import { sizesOn } from '../client/admin/log-dirs.ts'
 import { listReassignments } from '../client/admin/reassignments.ts'
 import {
   type ClusterMemberView,
@@ -19,6 +20,7 @@ import {
   type ClusterNode,
   listNodes,
   nodesSeenBy,
+  problemsOn,
   type QuorumView,
   readQuorum,
 } from '../client/cluster-nodes.ts'
@@ -28,7 +30,7 @@ import type { KafkaClient } from '../client/kafka-client.ts'
 import { type TopicPartition, topicPartitionKey } from '../client/topic-partition.ts'
 import type { ConflictingNode } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { NodeProblems } from '../protocol/messages/describe-log-dirs.ts'
+import type { NodeProblems } from '../protocol/messages/describe-health.ts'
 import { locateBrokers } from './balance/brokers.ts'
 import { type FailureTolerance, failureToleranceOf } from './failure-tolerance.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'

@@ -21,7 +21,14 @@ import { encodeRequest, readResponseHeader } from '../protocol/header.ts'
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { SaslHandshake } from '../protocol/messages/sasl-handshake.ts'
 import { RESPONSE_LIMITS, Reader } from '../protocol/reader.ts'
-import type { AnyApi, Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
+import {
+  type AnyApi,
+  type Api,
+  type Decoded,
+  type Encodable,
+  type Fields,
+  isOwnApi,
+} from '../protocol/schema.ts'
 import { ConnectionError } from './connection-error.ts'
 import { type ClientLogin, findMechanisms, logIn, type SendRequest } from './login.ts'
 
@@ -140,7 +147,8 @@ export class BrokerConnection {
     const version = this.#ranges.versionFor(api)
     if (version !== undefined) return version
     const broker = formatAddress(this.address)
-    throw new KafkaError('UNSUPPORTED_VERSION', `the broker at ${broker} does not serve ${api.name}`)
+    const remedy = isOwnApi(api) ? ': this needs a current version of Loggerhead' : ''
+    throw new KafkaError('UNSUPPORTED_VERSION', `the broker at ${broker} does not serve ${api.name}${remedy}`)
   }
 
   /** Sends a request, and returns its response. */
@@ -290,7 +298,7 @@ export class BrokerConnection {
    */
   async #askVersions() {
     const [, latest] = ApiVersions.versions
-    const frame = await this.#exchange(ApiVersions, latest, SOFTWARE)
+    const frame = await this.#exchange(ApiVersions, latest, { ...SOFTWARE, includeOwnApis: true })
     const isRefused =
       frame.length >= CORRELATION_ID_BYTES + 2 &&
       frame.readInt16BE(CORRELATION_ID_BYTES) === ErrorCode.UNSUPPORTED_VERSION

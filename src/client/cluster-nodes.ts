@@ -5,9 +5,11 @@
  * Metadata responses name only the brokers that work. DescribeCluster names the others too, since Kafka 4.0.
  * In older clusters they are known only from the replicas that they have.
  */
+
 import { KafkaError } from '../protocol/errors.ts'
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
+import { DescribeHealth, type NodeProblems } from '../protocol/messages/describe-health.ts'
 import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import { UnregisterBroker } from '../protocol/messages/unregister-broker.ts'
@@ -73,6 +75,18 @@ export async function nodesSeenBy(
     if (error instanceof ConnectionError) return undefined
     throw error
   }
+}
+
+/**
+ * Returns the problems of a broker, followed by those of the controllers for which it reports. Apache Kafka
+ * reports none. Throws CLUSTER_AUTHORIZATION_FAILED without the right to describe the cluster.
+ */
+export async function problemsOn(client: KafkaClient, nodeId: number): Promise<NodeProblems[]> {
+  const connection = await client.toBroker(nodeId)
+  if (!connection.supports(DescribeHealth)) return []
+  const { errorCode, nodes } = await connection.request(DescribeHealth, {})
+  requireSuccess(errorCode)
+  return [...nodes]
 }
 
 /** Lets the cluster forget a broker. Returns the error, if any. */

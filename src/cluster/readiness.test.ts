@@ -279,7 +279,9 @@ test.each<[string, number[], (world: Story) => Promise<unknown>]>([
     'the partition begins again',
     [3],
     ({ cluster }) =>
-      electLeaders(cluster.client, ElectionType.UNCLEAN_OR_EMPTY, [{ topic: 't', partition: 0 }]),
+      electLeaders(cluster.client, ElectionType.UNCLEAN, [{ topic: 't', partition: 0 }], {
+        allowEmpty: true,
+      }),
   ],
   [
     'the partition is recovered',

@@ -34,6 +34,9 @@ export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
  */
 export const OWN_TAGS = 10_000
 
+/** The first key of the APIs that only Loggerhead has. It is far from those of Kafka and of its forks. */
+export const OWN_API_KEYS = 27_000
+
 export type FieldKind =
   | 'int8'
   | 'int16'
@@ -301,6 +304,11 @@ export function api<Request extends Fields, Response extends Fields, Name extend
     request: message(`${name}Request`, { ...common, fields: spec.request }),
     response: message(`${name}Response`, { ...common, fields: spec.response }),
   }
+}
+
+/** Returns whether only Loggerhead has this API. ApiVersions lists it only if the client asks for that. */
+export function isOwnApi({ key }: AnyApi): boolean {
+  return key >= OWN_API_KEYS
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: `Api<Fields, Fields>` does not accept every API

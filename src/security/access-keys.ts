@@ -2,16 +2,8 @@
  * Describes the access keys of the S3 API. A signature needs a secret that both sides know, so the verifier
  * of a password is of no use. All brokers derive a key's secret from its id and
  * `delegation.token.secret.key`. A key is no login for Kafka, and does not expire.
- *
- * Kafka's requests for delegation tokens create, list and delete keys, so no port and no API is added:
- *
- *     CreateDelegationToken     the owner has the type `AccessKey`; the HMAC of the response is the secret
- *     DescribeDelegationToken   the first owner has that type; the response has no secrets
- *     ExpireDelegationToken     the HMAC is the text `AccessKey:ID`
  */
 import { hmac } from './hashes.ts'
-
-export const ACCESS_KEY_TYPE = 'AccessKey'
 
 export interface AccessKey {
   readonly user: string

@@ -9,10 +9,12 @@ import { createLogger } from '../../src/base/json-logger.ts'
 import { type LogFields, silentLogger } from '../../src/base/logger.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { isAudited } from '../../src/broker/requests/audited-requests.ts'
+import { createAccessKey, deleteAccessKey } from '../../src/client/admin/access-keys.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { commitOffsets, deleteOffsets } from '../../src/client/group-offsets.ts'
 import { deleteTopics, trimPartitions } from '../../src/client/topics.ts'
 import { ConfigResourceCode } from '../../src/cluster/metadata/metadata-image.ts'
+import { AdoptPartitions } from '../../src/protocol/messages/adopt-partitions.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { NfsClient } from '../support/clients/nfs-client.ts'
@@ -140,6 +142,24 @@ test('the deletion of objects, keys, schemas and files is logged', async () => {
     'uid 0@10.0.0.7 REMOVE shared f in inode 1',
     'ANONYMOUS@client DELETE /files/:name name=shared',
   ])
+})
+
+test('an adoption and the deletion of an access key are logged', async () => {
+  const { lines, logger } = auditLines()
+  const story = async ({ cluster }: ConsoleFixture) => {
+    await cluster.createTopic('t', [[1]])
+    await cluster.produce('t', ['a'])
+    const topics = [{ topic: 't', partitions: [0, 1] }]
+    await cluster.ask(1, AdoptPartitions, { topics, validateOnly: true })
+    await cluster.ask(1, AdoptPartitions, { topics, isForced: true })
+    const { accessKeyId } = await createAccessKey(cluster.client)
+    await deleteAccessKey(cluster.client, accessKeyId)
+    expect(lines).toEqual([
+      'ANONYMOUS@client AdoptPartitions t partition 0 force=true discard=false',
+      `ANONYMOUS@client DeleteAccessKey ${accessKeyId}`,
+    ])
+  }
+  await ConsoleFixture.play(story, { logger })
 })
 
 test('the deletion of a subscription is logged', async () => {

@@ -3,6 +3,7 @@
  *
  * @module-tag system
  */
+
 import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { createAccessKey, listAccessKeys } from '../../src/client/admin/access-keys.ts'
@@ -11,6 +12,7 @@ import { listUsers, revokeUsers } from '../../src/client/admin/users.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { ClientLogin } from '../../src/client/login.ts'
 import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { CreateAccessKey } from '../../src/protocol/messages/create-access-key.ts'
 import { CreateDelegationToken } from '../../src/protocol/messages/create-delegation-token.ts'
 import { unsignedJwt } from '../support/fakes/users.ts'
 import { BUS_PORT, BusClient } from '../support/fixtures/bus-fixture.ts'
@@ -172,13 +174,7 @@ test('a controller that lacks a JAAS user refuses its key, which goes on working
       informed = cluster.nodes.find(nodeId => nodeId !== controllerId)!
       await cluster.brokers.get(informed)!.close()
       await cluster.start(informed)
-      const owner = { ownerPrincipalType: 'AccessKey', ownerPrincipalName: 'jaas' }
-      const created = await cluster.ask(informed, CreateDelegationToken, {
-        ...owner,
-        renewers: [],
-        maxLifetimeMs: -1,
-      })
-      const key = { accessKeyId: created.tokenId, secretAccessKey: String(created.hmac) }
+      const key = await cluster.ask(informed, CreateAccessKey, { user: 'jaas' })
       await cluster.pause(2_000)
       expect(await signer(s3, fixture, key, controllerId)('GET /')).toBe(403)
       expect(await signer(s3, fixture, key, informed)('GET /')).toBe(200)

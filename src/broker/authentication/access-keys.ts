@@ -1,5 +1,5 @@
 /**
- * Creates, lists, deletes and finds the access keys of the S3 API; see `security/access-keys`.
+ * Creates, deletes and finds the access keys of the S3 API; see `security/access-keys`.
  *
  * Invariants:
  * - A client that may not alter the cluster sees and deletes only its own keys. It creates one only if the
@@ -8,14 +8,12 @@
  */
 
 import { KafkaError } from '../../protocol/errors.ts'
-import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'
+import { type AccessKey, secretOfKey } from '../../security/access-keys.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { admissionPolicyOf } from './admission.ts'
-import type { IssuedToken } from './delegation-token-issuer.ts'
-import { USER_TYPE } from './token-requests.ts'
 import type { Users } from './users.ts'
 
 type BrokerWithUsers = BrokerCore & { readonly users: Users }
@@ -27,6 +25,8 @@ const KEYS_MAX = 10_000
 const USER_KEYS_MAX = 100
 const NAME_LENGTH_MAX = 1_024
 const SETTING = 'delegation.token.secret.key'
+const NO_SECRET = `with logins or access rules, keys need a secret: set ${SETTING} on all nodes`
+const NO_KEY = 'there is no such access key that this user may delete'
 
 export function findAccessKey(broker: BrokerWithUsers, accessKeyId: string) {
   const key = broker.cluster.metadata.accessKeys.get(accessKeyId)
@@ -43,11 +43,7 @@ export function mayCreateKey(caller: Caller, user: string): boolean {
   return isOwn || mayAlterCluster(caller)
 }
 
-export async function createAccessKey(
-  caller: Caller,
-  user: string,
-  isJaasUser: boolean,
-): Promise<IssuedToken> {
+export async function issueAccessKey(caller: Caller, user: string, isJaasUser: boolean) {
   const { cluster, config, clock, random } = caller.broker
   const { accessKeys } = cluster.metadata
   const id = `LH${random.bytes(9).toString('hex').toUpperCase()}`
@@ -62,14 +58,18 @@ export async function createAccessKey(
   const requireRight = () => mayCreateKey(caller, user) || requireClusterRight(caller, AclOperation.ALTER)
   requireRight()
   if (user.length > NAME_LENGTH_MAX) throw new KafkaError('INVALID_REQUEST')
-  if (!secret) throw new KafkaError('DELEGATION_TOKEN_AUTH_DISABLED')
+  if (!secret) throw new KafkaError('DELEGATION_TOKEN_AUTH_DISABLED', NO_SECRET)
   await cluster.admin.changeAccess(() => {
     // The user may have been deleted while this change has waited for its turn.
     if (cluster.metadata.credentials.isRevoked(caller.session))
       throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
     requireRight()
     const own = [...accessKeys.values()].filter(other => other.user === user)
-    if (accessKeys.size >= KEYS_MAX || own.length >= USER_KEYS_MAX) throw new KafkaError('POLICY_VIOLATION')
+    if (accessKeys.size >= KEYS_MAX || own.length >= USER_KEYS_MAX)
+      throw new KafkaError(
+        'POLICY_VIOLATION',
+        'the user or the cluster has too many access keys: delete some',
+      )
     return { changes: [{ type: 'accessKey', accessKeyId: id, value: key }], result: undefined }
   })
   log(caller, 'an access key was created', id, key)
@@ -79,20 +79,7 @@ export async function createAccessKey(
       { event: 'access-key-in-metadata', accessKeyId: id },
       `a backup reveals the secret of this access key: to prevent that, set ${SETTING} on all nodes, and replace the key`,
     )
-  return { ...asToken(id, key), secret: Buffer.from(secret) }
-}
-
-export function listAccessKeys(caller: Caller): IssuedToken[] {
-  if (!mayUseKeys(caller)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
-  return Array.from(caller.broker.cluster.metadata.accessKeys)
-    .filter(([id]) => mayDeleteKey(caller, id))
-    .map(([id, key]) => asToken(id, key))
-}
-
-/** Returns the id in the HMAC of a request that deletes a key, or undefined if the request is for a token. */
-export function keyIdIn(hmac: Buffer): string | undefined {
-  const text = hmac.toString('latin1', 0, NAME_LENGTH_MAX)
-  return text.startsWith(`${ACCESS_KEY_TYPE}:`) ? text.slice(ACCESS_KEY_TYPE.length + 1) : undefined
+  return { accessKeyId: id, secretAccessKey: secret, user }
 }
 
 export function mayDeleteKey(caller: Caller, accessKeyId: string): boolean {
@@ -100,19 +87,19 @@ export function mayDeleteKey(caller: Caller, accessKeyId: string): boolean {
   return mayUseKeys(caller) && (isOwn || mayAlterCluster(caller))
 }
 
-export async function deleteAccessKey(caller: Caller, accessKeyId: string): Promise<void> {
+export async function revokeAccessKey(caller: Caller, accessKeyId: string): Promise<void> {
   const { admin, metadata } = caller.broker.cluster
-  if (!mayDeleteKey(caller, accessKeyId)) throw new KafkaError('DELEGATION_TOKEN_NOT_FOUND')
+  if (!mayDeleteKey(caller, accessKeyId)) throw new KafkaError('DELEGATION_TOKEN_NOT_FOUND', NO_KEY)
   const key = await admin.changeAccess(() => {
     const result = metadata.accessKeys.get(accessKeyId)
-    if (!result) throw new KafkaError('DELEGATION_TOKEN_NOT_FOUND')
+    if (!result) throw new KafkaError('DELEGATION_TOKEN_NOT_FOUND', NO_KEY)
     return { changes: [{ type: 'accessKey', accessKeyId, value: null }], result }
   })
   log(caller, 'an access key was deleted', accessKeyId, key)
 }
 
 /** A stolen token, which expires, must not become a key, which does not. A service may have taken one too. */
-function mayUseKeys({ session }: Caller): boolean {
+export function mayUseKeys({ session }: Caller): boolean {
   return !session.login?.isByToken && session.listenerName !== SERVICE_LISTENER
 }
 
@@ -120,12 +107,6 @@ function secretOf(broker: BrokerWithUsers, accessKeyId: string, { seed }: Access
   if (seed) return admissionPolicyOf(broker).isProtected ? undefined : secretOfKey(accessKeyId, seed)
   const master = broker.config.value(SETTING)
   return master ? secretOfKey(accessKeyId, Buffer.from(master)) : undefined
-}
-
-function asToken(tokenId: string, { user, createdAt }: AccessKey): IssuedToken {
-  const owner = `${USER_TYPE}:${user}`
-  const token = { owner, requester: owner, renewers: [], issuedAt: createdAt, expiresAt: -1, endsAt: -1 }
-  return { tokenId, token, secret: Buffer.alloc(0) }
 }
 
 function log({ broker, session }: Caller, text: string, accessKeyId: string, { user }: AccessKey): void {

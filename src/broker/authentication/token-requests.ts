@@ -1,10 +1,12 @@
 /** Has the rules that all requests about delegation tokens share. */
 
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { sourceOfUser } from '../../security/credentials.ts'
 import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
 import { ANONYMOUS, type ClientSession } from '../requests/session.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import type { Users } from './users.ts'
 
 /** The only type of principals. */
 export const USER_TYPE = 'User'
@@ -31,6 +33,20 @@ export function isTokenRequestAllowed({
   listenerName,
 }: Pick<ClientSession, 'user' | 'login' | 'listenerName'>): boolean {
   return user !== ANONYMOUS && !login?.isByToken && listenerName !== SERVICE_LISTENER
+}
+
+/**
+ * Returns whether the owner of a new token or access key, by default the client, is a JAAS user. A node that
+ * is only a controller has none, so the forwarding broker declares it in the request. A client that does so
+ * itself only restricts what it gets.
+ */
+export function isJaasOwner(
+  { broker, session }: { broker: { users: Users }; session: ClientSession },
+  owner: string | null,
+  isDeclared = false,
+): boolean {
+  if (owner && owner !== session.user) return isDeclared || broker.users.sourceOf(owner) === 'jaas'
+  return session.userId !== undefined && sourceOfUser(session.userId) === 'jaas'
 }
 
 /** Changes the expiry of a token, and returns the response with the new one. */

@@ -9,9 +9,9 @@ import { certificatePath, certificateText } from '../../../test/support/fixtures
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { createBroker } from '../../index.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
+import { RevokeUsers } from '../../protocol/messages/revoke-users.ts'
 
 const ca = certificateText('authority.pem')
 const alice = certificateText('alice.pem')
@@ -55,12 +55,7 @@ test("revoking a certificate's user closes its connections, and it can connect a
   const broker = await open('RULE:^.*CN=(.*?)$/$1/')
   const dial = () => RawClient.connect(broker.port, '127.0.0.1', { ca, cert: alice, key: alice })
   const before = await dial()
-  for (const name of ['bob', 'alice'])
-    await before.request(AlterUserScramCredentials, 0, {
-      deletions: [],
-      upsertions: [],
-      revocations: [{ name }],
-    })
+  for (const name of ['bob', 'alice']) await before.request(RevokeUsers, 0, { users: [name] })
   await expect(createTopic(before)).rejects.toThrow()
   const after = await dial()
   expect(await createTopic(after)).toBe(ErrorCode.NONE)

@@ -12,7 +12,7 @@ import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
 import type { ApiVersion } from '../../protocol/messages/api-versions.ts'
-import type { NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
+import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
@@ -47,7 +47,7 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly certificates: Pick<Certificates, 'renewer' | 'all' | 'byListener' | 'byPort' | 'lend' | 'run'>
   readonly logLevels: LogLevels
   /** Returns the APIs that ApiVersions currently lists. */
-  readonly apis: () => readonly ApiVersion[]
+  readonly apis: (includeOwn?: boolean) => readonly ApiVersion[]
   readonly tokens: DelegationTokenIssuer
   readonly users: Users
   readonly signedLogins: SignedLogins

@@ -14,6 +14,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { encodeResponse, readRequestHeader } from '../../protocol/header.ts'
 import { type ApiVersion, ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { type DecodeLimits, Reader } from '../../protocol/reader.ts'
+import { isOwnApi } from '../../protocol/schema.ts'
 import { refuseAll } from '../requests/refuse-all.ts'
 import type { AnyBody, HeldMemory } from '../requests/request-context.ts'
 import type { ClientSession } from '../requests/session.ts'
@@ -29,7 +30,6 @@ class RefusedRequest extends Error {
 /** An encoded response, or null if the client expects none. */
 export type EncodedResponse = Buffer[] | null
 
-const API_KEYS_MAX = 100
 /** Strings are decoded into the heap in one turn. The longest names of 30,000 topics have less than half. */
 const TEXT_BYTES_MAX = 16 << 20
 /** The largest such fields are the assignments of a group, for which Kafka has 1 MiB by default. */
@@ -61,9 +61,10 @@ export interface RequestDispatcher {
 export class Dispatcher implements RequestDispatcher {
   readonly #broker: BrokerContext
   readonly #decodeLimits: DecodeLimits
-  readonly #handlers: (KafkaHandler | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
-  readonly #traffic: (ApiTraffic | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
-  readonly #flexibleSince: (number | undefined)[] = new Array(API_KEYS_MAX).fill(undefined)
+  // These arrays are sparse, and indexed by API key.
+  readonly #handlers: (KafkaHandler | undefined)[] = []
+  readonly #traffic: ApiTraffic[] = []
+  readonly #flexibleSince: (number | undefined)[] = []
 
   constructor(broker: BrokerContext, handlers: readonly KafkaHandler[]) {
     this.#broker = broker
@@ -86,7 +87,7 @@ export class Dispatcher implements RequestDispatcher {
   }
 
   get traffic(): ApiTraffic[] {
-    return this.#traffic.filter(one => one !== undefined)
+    return Object.values(this.#traffic)
   }
 
   record(handler: KafkaHandler | undefined, ms: number): void {
@@ -149,9 +150,13 @@ export class Dispatcher implements RequestDispatcher {
 }
 
 /** Returns the APIs that ApiVersions currently lists, in the order of their keys. */
-export function advertisedApis(handlers: readonly KafkaHandler[], broker: BrokerContext): ApiVersion[] {
+export function advertisedApis(
+  handlers: readonly KafkaHandler[],
+  broker: BrokerContext,
+  includeOwn = false,
+): ApiVersion[] {
   return handlers
-    .filter(({ isAdvertised }) => isAdvertised(broker))
+    .filter(({ api, isAdvertised }) => isAdvertised(broker) && (includeOwn || !isOwnApi(api)))
     .map(({ api, versions }) => ({ apiKey: api.key, minVersion: versions[0], maxVersion: versions[1] }))
     .sort((a, b) => a.apiKey - b.apiKey)
 }

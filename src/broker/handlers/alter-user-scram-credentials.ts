@@ -1,75 +1,13 @@
 /** AlterUserScramCredentials: sets and deletes the passwords of users. They can log in with them at once. */
 
-import {
-  alterCredentials,
-  type CredentialAlterations,
-} from '../../cluster/controller/credential-alteration.ts'
-import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
-import { AclOperation } from '../../security/acl.ts'
-import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { alterUsers } from '../authentication/user-alterations.ts'
 import { handler } from '../dispatch/handler.ts'
-import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
-import { budgetOf } from '../requests/metered-request.ts'
-import { ANONYMOUS } from '../requests/session.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
+import { mayAlterCluster } from '../requests/access.ts'
 
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   versions: [0, 0],
   isForController: (_, context) => mayAlterCluster(context),
   notes: 'A deleted user loses its open connections with their next request.',
-  async handle(request, context) {
-    const deletions = Map.groupBy(request.deletions, ({ name }) => name)
-    const upsertions = Map.groupBy(request.upsertions, ({ name }) => name)
-    const revocations = Map.groupBy(request.revocations ?? [], ({ name }) => name)
-    const alterationsOf = (users: string[]) => ({
-      deletions: users.flatMap(user => deletions.get(user) ?? []),
-      upsertions: users.flatMap(user => upsertions.get(user) ?? []),
-      revocations: users.flatMap(user => revocations.get(user) ?? []),
-    })
-    const users = new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])
-    // The caller comes last, because all parts after its own deletion would be refused.
-    if (users.delete(context.session.user)) users.add(context.session.user)
-    return {
-      results: await budgetOf(context).answerInParts([...users], part => alter(alterationsOf(part), context)),
-    }
-  },
+  handle: alterUsers,
 })
-
-async function alter(request: CredentialAlterations, { broker, session }: HandlerContext) {
-  const { cluster, random, logger } = broker
-  const { revocations = [] } = request
-  const revoked = new Set(revocations.map(({ name }) => name))
-  try {
-    // The response has an error for each user, and no place for one about the whole request.
-    requireClusterRight({ broker, session }, AclOperation.ALTER)
-    // Without access rules, a stranger could make himself `root` of the key-value store.
-    const { isEnabled } = cluster.metadata.storeAccess
-    if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
-      throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'the key-value store has logins, so log in first')
-    const altered = await cluster.admin.changeAccess(() => {
-      const { credentials } = cluster.metadata
-      // A request that has waited behind its user's deletion must not undo it.
-      if (credentials.isRevoked(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
-      return alterCredentials(credentials, request, random)
-    })
-    for (const { user } of altered.filter(({ error }) => !error)) {
-      const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
-      logger.info(
-        fields,
-        revoked.has(user) ? 'a user was revoked' : 'the password of a user was set or deleted',
-      )
-    }
-    return altered.map(({ user, error }) => ({
-      user,
-      errorCode: error?.code ?? 0,
-      errorMessage: error?.message ?? null,
-    }))
-  } catch (error) {
-    const users = new Set(
-      [...request.deletions, ...request.upsertions, ...revocations].map(({ name }) => name),
-    )
-    const outcome = wireErrorOf(error, broker)
-    return Array.from(users, user => ({ user, ...outcome }))
-  }
-}

@@ -6,10 +6,12 @@ import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { apis } from '../../protocol/messages/index.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { Reader } from '../../protocol/reader.ts'
+import { isOwnApi } from '../../protocol/schema.ts'
 import { handlers } from './index.ts'
 
 /** Two APIs are listed only while a client metrics subscription exists, and one is for brokers only. */
 const UNLISTED_APIS = 3
+const kafkaHandlers = handlers.filter(({ api }) => !isOwnApi(api))
 
 test('returns the served APIs in every version', async () => {
   const { client } = await startLiveBroker()
@@ -17,13 +19,20 @@ test('returns the served APIs in every version', async () => {
     const body = { clientSoftwareName: 'test', clientSoftwareVersion: '1.0' }
     const answer = await client.request(ApiVersions, version, body)
     expect(answer.errorCode).toBe(0)
-    expect(answer.apiKeys).toHaveLength(handlers.length - UNLISTED_APIS)
+    expect(answer.apiKeys).toHaveLength(kafkaHandlers.length - UNLISTED_APIS)
     expect(answer.apiKeys.find(one => one.apiKey === 0)).toEqual({ apiKey: 0, minVersion: 0, maxVersion: 13 })
   }
 })
 
+test("lists Loggerhead's own APIs to a client that asks for them, each with a key of its own", async () => {
+  const { client } = await startLiveBroker()
+  const body = { clientSoftwareName: 'test', clientSoftwareVersion: '1.0', includeOwnApis: true }
+  const { apiKeys } = await client.request(ApiVersions, 3, body)
+  expect(new Set(apiKeys.map(({ apiKey }) => apiKey)).size).toBe(handlers.length - UNLISTED_APIS)
+})
+
 test('serves every advertised API at every version that Kafka 4.4 accepts', () => {
-  for (const { api, versions } of handlers) {
+  for (const { api, versions } of kafkaHandlers) {
     const [first, last] = apis.find(one => one.key === api.key)!.versions
     const newest = api.name === 'InitProducerId' ? 5 : last // Kafka 4.4 refuses InitProducerId v6 as unstable
     expect([api.name, versions[1]]).toEqual([api.name, newest])
@@ -41,7 +50,7 @@ test('answers a request in an unknown version in version 0, with error 35 and th
   client.send(frame)
   const answer = decodeFrom(new Reader(await bytes), ApiVersions.response, 0)
   expect(answer.errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION)
-  expect(answer.apiKeys).toHaveLength(handlers.length - UNLISTED_APIS)
+  expect(answer.apiKeys).toHaveLength(kafkaHandlers.length - UNLISTED_APIS)
 })
 
 test('the response header never has tagged fields', async () => {

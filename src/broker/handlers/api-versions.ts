@@ -36,7 +36,7 @@ export const apiVersions: KafkaHandler = handler(ApiVersions, {
     }
     return {
       errorCode: ErrorCode.NONE,
-      apiKeys: broker.apis(),
+      apiKeys: broker.apis(request.includeOwnApis),
       ...describeFeatures(broker.cluster),
     }
   },

@@ -1,16 +1,11 @@
-/**
- * CreateDelegationToken: creates a token with which others can log in as the client, or as another user. It
- * also creates the access keys of the S3 API; see `security/access-keys`.
- */
+/** CreateDelegationToken: creates a token with which others can log in as the client, or as another user. */
 
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
 import type { Decoded } from '../../protocol/schema.ts'
-import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { AclOperation, ResourceType } from '../../security/acl.ts'
-import { sourceOfUser } from '../../security/credentials.ts'
-import { createAccessKey, mayCreateKey } from '../authentication/access-keys.ts'
 import {
+  isJaasOwner,
   isTokenRequestAllowed,
   principalOf,
   splitPrincipal,
@@ -27,16 +22,13 @@ type Request = Decoded<typeof CreateDelegationToken.request.fields>
 export const createDelegationToken = handler(CreateDelegationToken, {
   versions: [1, 3],
   isForController: (request, context) => {
-    if (request.ownerPrincipalType === ACCESS_KEY_TYPE)
-      return mayCreateKey(context, request.ownerPrincipalName || context.session.user)
     const owner = ownerOf(request, context.session)
     const isOwn = owner === principalOf(context.session)
     const hasRight = isOwn || isAllowed(context, AclOperation.CREATE_TOKENS, ResourceType.USER, owner)
     return hasRight && isTokenRequestAllowed(context.session)
   },
   async beforeForward(request, context) {
-    // A node that is only a controller has no JAAS users.
-    request.isOwnerJaasUser = isOwnerJaasUser(request, context)
+    request.isOwnerJaasUser = isJaasOwner(context, request.ownerPrincipalName, request.isOwnerJaasUser)
   },
   notes:
     'Needs delegation.token.secret.key. A client that has logged in with a token cannot create another one.',
@@ -47,10 +39,7 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     const [tokenRequesterPrincipalType, tokenRequesterPrincipalName] = splitPrincipal(principalOf(session))
     const people = { principalType, principalName, tokenRequesterPrincipalType, tokenRequesterPrincipalName }
     try {
-      const issued =
-        request.ownerPrincipalType === ACCESS_KEY_TYPE
-          ? await createAccessKey(context, principalName, isOwnerJaasUser(request, context))
-          : await createToken(request, owner, context)
+      const issued = await createToken(request, owner, context)
       const { issuedAt, expiresAt, endsAt } = issued.token
       return {
         errorCode: 0,
@@ -79,20 +68,10 @@ function createToken(request: Request, owner: string, context: HandlerContext) {
   if ([splitPrincipal(owner)[0], ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
     throw new KafkaError('INVALID_PRINCIPAL_TYPE')
   const names = renewers.map(renewer => `${USER_TYPE}:${renewer.principalName}`)
-  const jaasUsers = isOwnerJaasUser(request, context) ? [splitPrincipal(owner)[1]] : []
-  if (owner !== requester && isJaasSession(context.session)) jaasUsers.push(user)
+  const isJaas = isJaasOwner(context, request.ownerPrincipalName, request.isOwnerJaasUser)
+  const jaasUsers = isJaas ? [splitPrincipal(owner)[1]] : []
+  if (owner !== requester && isJaasOwner(context, user)) jaasUsers.push(user)
   return context.broker.tokens.create({ owner, requester, renewers: names, jaasUsers }, maxLifetimeMs, userId)
-}
-
-function isJaasSession({ userId }: ClientSession): boolean {
-  return userId !== undefined && sourceOfUser(userId) === 'jaas'
-}
-
-/** A client that sets the field of the request itself only restricts its own token. */
-function isOwnerJaasUser(request: Request, { broker, session }: HandlerContext): boolean {
-  const owner = request.ownerPrincipalName || session.user
-  if (owner === session.user) return isJaasSession(session)
-  return request.isOwnerJaasUser || broker.users.sourceOf(owner) === 'jaas'
 }
 
 function ownerOf(request: Request, session: ClientSession): string {

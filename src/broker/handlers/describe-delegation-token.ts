@@ -5,11 +5,9 @@
 
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DescribeDelegationToken } from '../../protocol/messages/describe-delegation-token.ts'
-import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { AclOperation, ResourceType } from '../../security/acl.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import { isRenewer } from '../../security/token-terms.ts'
-import { listAccessKeys } from '../authentication/access-keys.ts'
 import type { IssuedToken } from '../authentication/delegation-token-issuer.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal } from '../authentication/token-requests.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
@@ -24,8 +22,6 @@ export const describeDelegationToken = handler(DescribeDelegationToken, {
     const { broker, session } = context
     const wanted = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)
     try {
-      if (owners?.[0]?.principalType === ACCESS_KEY_TYPE)
-        return { errorCode: ErrorCode.NONE, tokens: listAccessKeys(context).map(describe) }
       if (!isTokenRequestAllowed(session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
       const tokens = broker.tokens
         .list()

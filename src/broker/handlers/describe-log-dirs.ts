@@ -28,13 +28,7 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const isWanted = wantedBy(topics)
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
-    if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
-    // Only `cluster health` wants the problems, and it asks for no topic.
-    if (topics?.length !== 0) return { results }
-    const warnings = broker.health()
-    const asked = controllersFor(broker.cluster).map(broker.problemsOf)
-    if (asked.length === 0) return { results, warnings }
-    return Promise.all(asked).then(controllers => ({ results, warnings, controllers }))
+    return keysTimeoutMs > 0 ? withKeys(results, keysTimeoutMs, broker, session) : { results }
   },
 })
 
@@ -47,12 +41,6 @@ type Described = Result['topics'][number]['partitions'][number]
 
 /** The descriptions of replicas, by log directory and topic. */
 type Replicas = Map<string, Map<string, Described[]>>
-
-/** Returns the running nodes that are only controllers. Only the first broker reports for them. */
-function controllersFor({ nodeId, nodes, metadata, quorum }: Cluster): number[] {
-  if (nodes.some(other => other.nodeId < nodeId)) return []
-  return [...metadata.registrations.keys()].filter(id => !metadata.brokers.has(id) && quorum?.gossip.isUp(id))
-}
 
 function wantedBy(topics: Topics): (topic: string, partition: number) => boolean {
   if (topics === null) return () => true
@@ -105,7 +93,7 @@ function describe(
 ): Result {
   const { root: logDir, isOffline } = directory
   if (isOffline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
-  const { availableBytes = -1, totalBytes = -1, isRefusing = false } = space.find(logDir) ?? {}
+  const { availableBytes = -1, totalBytes = -1 } = space.find(logDir) ?? {}
   return {
     errorCode: ErrorCode.NONE,
     logDir,
@@ -113,7 +101,6 @@ function describe(
     totalBytes: knownBytes(totalBytes),
     usableBytes: knownBytes(availableBytes),
     isCordoned: cluster.isCordoned(directory),
-    isFull: isRefusing,
   }
 }
 

@@ -44,16 +44,16 @@ test('a request for all partitions omits those that need no election', async () 
   expect(answer.replicaElectionResults).toEqual([{ topic: 't', partitionResult: [] }])
 })
 
-test('refuses an unknown election type for the whole request', async () => {
+test.each([7, 100, 101])('refuses the unknown election type %i for the whole request', async electionType => {
   const { client } = await startLiveBroker()
   await createTopic(client, 't')
   const answer = await client.request(ElectLeaders, 2, {
-    electionType: 7,
+    electionType,
     topicPartitions: [{ topic: 't', partitions: [0] }],
   })
   expect(answer.errorCode).toBe(INVALID_REQUEST)
   expect(answer.replicaElectionResults[0]!.partitionResult).toEqual([
-    { partitionId: 0, errorCode: INVALID_REQUEST, errorMessage: 'Unknown election type 7' },
+    { partitionId: 0, errorCode: INVALID_REQUEST, errorMessage: `Unknown election type ${electionType}` },
   ])
 })
 

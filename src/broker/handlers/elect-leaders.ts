@@ -4,53 +4,32 @@
  *
  * An unclean election (type 1) is for a partition that has lost a majority of its replicas for good. The
  * best copy then goes on alone, and may lack acknowledged records. If a majority can be reached, it elects a
- * leader that has all of them. Type 100 is our own: it also begins a partition again that has no copy left.
- *
- * Types 101 to 104 are our own too. The leader of a tiered partition takes over from the leader in another
- * cluster that has last written to the bucket (`tiering/leader/adoption`). Without partitions, they only
- * check that the client sees all topics that may need this.
- *
- * With the tagged field `subscription`, the cluster takes over a push subscription of a lost one instead.
+ * leader that has all of them. With `allowEmpty`, a partition that has no copy left begins again.
  *
  * If a client requests an election for all partitions (null), the response omits those that need none, as in
  * Kafka.
  */
 
-import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { AclOperation } from '../../security/acl.ts'
-import type { AdoptionOptions } from '../../tiering/leader/adoption.ts'
-import type { BrokerContext, HandlerContext } from '../dispatch/broker-context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isGrantedOnTopic } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
-const { PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY } = ElectionType
-const ADOPTIONS: Readonly<Record<number, AdoptionOptions>> = {
-  [ElectionType.ADOPT]: { isForced: false, discards: false },
-  [ElectionType.ADOPT_BY_FORCE]: { isForced: true, discards: false },
-  [ElectionType.DISCARD]: { isForced: false, discards: true },
-  [ElectionType.DISCARD_BY_FORCE]: { isForced: true, discards: true },
-}
-const CONCURRENT_ADOPTIONS = 16
+const { PREFERRED, UNCLEAN } = ElectionType
 
 export const electLeaders = handler(ElectLeaders, {
   versions: [0, 2],
   notes:
     'An unclean election lets the best remaining copy go on alone after a majority was lost. There is none if a majority can be reached.',
-  isForController: ({ electionType }) => electionType === UNCLEAN || electionType === UNCLEAN_OR_EMPTY,
-  async handle({ electionType, topicPartitions, subscription }, context) {
+  isForController: ({ electionType }) => electionType === UNCLEAN,
+  async handle({ electionType, topicPartitions, allowEmpty }, context) {
     const { broker } = context
-    if (subscription) return { replicaElectionResults: [], ...(await takeOver(subscription, broker)) }
-    const adoption = ADOPTIONS[electionType]
-    if (adoption)
-      return topicPartitions?.length ? adoptAll(topicPartitions, adoption, broker) : checkVisibility(context)
-    if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].some(type => type === electionType)) {
+    if (electionType !== PREFERRED && electionType !== UNCLEAN) {
       const errorMessage = `Unknown election type ${electionType}`
       const refusal = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
       return { errorCode: refusal.errorCode, ...answer(topicPartitions ?? [], () => refusal) }
@@ -71,9 +50,7 @@ export const electLeaders = handler(ElectLeaders, {
     if (electionType === PREFERRED) await cluster.restoreLeaders(elections)
     else
       await budget.startEach(elections, election =>
-        cluster.assignments
-          .recover(...election, electionType === UNCLEAN_OR_EMPTY)
-          .catch(error => failures.set(election, error)),
+        cluster.assignments.recover(...election, allowEmpty).catch(error => failures.set(election, error)),
       )
     const results = due.map(one => {
       const failure = failures.get(one as Election)
@@ -100,46 +77,6 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
     await turnBudget.pause()
   }
   return topics
-}
-
-async function checkVisibility(context: HandlerContext) {
-  const { cluster, internalTopics, turnBudget } = context.broker
-  for (const { name } of [...cluster.metadata.topics]) {
-    if (!internalTopics.find(name) && !isGrantedOnTopic(context, AclOperation.DESCRIBE, name))
-      return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, replicaElectionResults: [] }
-    await turnBudget.pause()
-  }
-  return { replicaElectionResults: [] }
-}
-
-async function adoptAll(topics: Topics, options: AdoptionOptions, broker: BrokerContext) {
-  const results: WireError[] = []
-  const wanted = topics.flatMap(({ topic, partitions }) => partitions.map(index => ({ topic, index })))
-  await forEachConcurrently(CONCURRENT_ADOPTIONS, wanted.entries(), async ([at, { topic, index }]) => {
-    try {
-      const partition = broker.cluster.partitions.require(topic, index)
-      partition.replica.requireServing()
-      const errorMessage = (await broker.remote?.tiers.adopt(partition, options)) ?? null
-      results[at] = { errorCode: ErrorCode.NONE, errorMessage }
-    } catch (error) {
-      const failure =
-        error instanceof KafkaError ? error : new KafkaError('KAFKA_STORAGE_ERROR', String(error))
-      results[at] = wireErrorOf(failure, broker)
-    }
-    await broker.turnBudget.pause()
-  })
-  let next = 0
-  return answer(topics, () => results[next++]!)
-}
-
-async function takeOver(subscription: string, broker: BrokerContext) {
-  try {
-    if (!broker.subscriptions) throw new KafkaError('INVALID_REQUEST', 'this broker has no event bus')
-    return { outcome: await broker.subscriptions.restore(subscription) }
-  } catch (error) {
-    const { errorCode, errorMessage } = wireErrorOf(error, broker)
-    return { errorCode, outcome: errorMessage ?? '' }
-  }
 }
 
 function answer(topics: Topics, nextResult: () => WireError) {

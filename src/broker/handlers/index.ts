@@ -2,10 +2,12 @@
  * Lists all request handlers. The response of ApiVersions, `docs/reference/apis.md` and several tests are
  * derived from this list.
  */
+
 import type { KafkaHandler } from '../dispatch/handler.ts'
 import { addOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'
+import { adoptPartitions } from './adopt-partitions.ts'
 import { alterClientQuotas } from './alter-client-quotas.ts'
 import { alterConfigs } from './alter-configs.ts'
 import { alterPartitionReassignments } from './alter-partition-reassignments.ts'
@@ -16,10 +18,12 @@ import { apiVersions } from './api-versions.ts'
 import { assignReplicasToDirs } from './assign-replicas-to-dirs.ts'
 import { consumerGroupDescribe } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
+import { createAccessKey } from './create-access-key.ts'
 import { createAcls } from './create-acls.ts'
 import { createDelegationToken } from './create-delegation-token.ts'
 import { createPartitions } from './create-partitions.ts'
 import { createTopics } from './create-topics.ts'
+import { deleteAccessKey } from './delete-access-key.ts'
 import { deleteAcls } from './delete-acls.ts'
 import { deleteGroups } from './delete-groups.ts'
 import { deleteRecords } from './delete-records.ts'
@@ -32,6 +36,7 @@ import { describeCluster } from './describe-cluster.ts'
 import { describeConfigs } from './describe-configs.ts'
 import { describeDelegationToken } from './describe-delegation-token.ts'
 import { describeGroups } from './describe-groups.ts'
+import { describeHealth } from './describe-health.ts'
 import { describeLogDirs } from './describe-log-dirs.ts'
 import { describeProducers } from './describe-producers.ts'
 import { describeQuorum } from './describe-quorum.ts'
@@ -51,6 +56,7 @@ import { initProducerId } from './init-producer-id.ts'
 import { initializeShareGroupState } from './initialize-share-group-state.ts'
 import { joinGroup } from './join-group.ts'
 import { leaveGroup } from './leave-group.ts'
+import { listAccessKeys } from './list-access-keys.ts'
 import { listConfigResources } from './list-config-resources.ts'
 import { listGroups } from './list-groups.ts'
 import { listOffsets } from './list-offsets.ts'
@@ -67,6 +73,8 @@ import { readShareGroupState } from './read-share-group-state.ts'
 import { readShareGroupStateSummary } from './read-share-group-state-summary.ts'
 import { removeRaftVoter } from './remove-raft-voter.ts'
 import { renewDelegationToken } from './renew-delegation-token.ts'
+import { restoreSubscription } from './restore-subscription.ts'
+import { revokeUsers } from './revoke-users.ts'
 import { saslAuthenticate } from './sasl-authenticate.ts'
 import { saslHandshake } from './sasl-handshake.ts'
 import { shareAcknowledge } from './share-acknowledge.ts'
@@ -166,4 +174,12 @@ export const handlers: readonly KafkaHandler[] = [
   removeRaftVoter,
   unregisterBroker,
   unregisterController,
+  // Only Loggerhead has the rest.
+  adoptPartitions,
+  restoreSubscription,
+  describeHealth,
+  createAccessKey,
+  listAccessKeys,
+  deleteAccessKey,
+  revokeUsers,
 ]

@@ -2,8 +2,10 @@
  * The faults that users of the console have set on this broker. These are the only views that change
  * something, so each broker decides for itself whether it allows them.
  */
+
 import { isError } from '../../base/built-ins.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
+import { isOwnApi } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { ApiName } from '../faults/api-name.ts'
 import type { FaultEffect, FaultOptions, LiveFault } from '../faults/fault.ts'
@@ -49,7 +51,8 @@ export function faults(parts: ViewContext) {
 
 export function faultChoices() {
   const errors = Object.keys(ErrorCode).filter(name => name !== 'NONE') as ErrorName[]
-  return { apis: handlers.map(({ api }) => api.name as ApiName).sort(), errors: errors.sort() }
+  const apis = handlers.flatMap(({ api }) => (isOwnApi(api) ? [] : (api.name as ApiName)))
+  return { apis: apis.sort(), errors: errors.sort() }
 }
 
 export function addFault(parts: ViewContext, input: { id: string; spec: FaultSpec; lifetimeMs: number }) {

@@ -11,7 +11,7 @@
 import { logBug } from '../../base/logger.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
+import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
 import type { IntrospectionView, ViewContext } from './introspection-view.ts'
 import type { VIEWS } from './views.ts'
 

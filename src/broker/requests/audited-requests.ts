@@ -5,12 +5,15 @@
 
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdoptPartitions } from '../../protocol/messages/adopt-partitions.ts'
+import type { DeleteAccessKey } from '../../protocol/messages/delete-access-key.ts'
 import type * as apis from '../../protocol/messages/index.ts'
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { AuditEntry } from '../../security/audit-log.ts'
 import { isSecretSetting } from '../../settings/load.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
 
+type Apis = typeof apis & { AdoptPartitions: typeof AdoptPartitions; DeleteAccessKey: typeof DeleteAccessKey }
 type Effect = Omit<AuditEntry, 'action'>
 type Describe<Of> = Of extends AnyApi ? (request: RequestOf<Of>, response: ResponseOf<Of>) => Effect[] : never
 type Outcome = { readonly errorCode?: number | undefined }
@@ -18,7 +21,7 @@ type Outcome = { readonly errorCode?: number | undefined }
 /** A change that has timed out may still happen. */
 const isDone = ({ errorCode }: Outcome) => !errorCode || errorCode === ErrorCode.REQUEST_TIMED_OUT
 
-const AUDITED: { [Name in keyof typeof apis]?: Describe<(typeof apis)[Name]> } = {
+const AUDITED: { [Name in keyof Apis]?: Describe<Apis[Name]> } = {
   DeleteTopics: (_, { responses }) =>
     responses
       .filter(isDone)
@@ -49,11 +52,16 @@ const AUDITED: { [Name in keyof typeof apis]?: Describe<(typeof apis)[Name]> } =
     responses.flatMap(({ name, partitions }) =>
       ofParts(name, partitions, one => `partition ${one.partitionIndex}`),
     ),
-  // Type 0 elects preferred leaders. All others may give up records.
-  ElectLeaders: ({ electionType }, { replicaElectionResults }) =>
+  // Type 0 elects preferred leaders. An unclean election may give up records.
+  ElectLeaders: ({ electionType, allowEmpty }, { replicaElectionResults }) =>
     (electionType === 0 ? [] : replicaElectionResults).flatMap(({ topic, partitionResult }) =>
-      ofParts(topic, partitionResult, one => `partition ${one.partitionId} by type ${electionType}`),
+      ofParts(topic, partitionResult, part => `partition ${part.partitionId} allowEmpty=${allowEmpty}`),
     ),
+  AdoptPartitions: ({ isForced, discards }, { topics }) =>
+    topics.flatMap(({ topic, partitions }) =>
+      ofParts(topic, partitions, part => `partition ${part.partition} force=${isForced} discard=${discards}`),
+    ),
+  DeleteAccessKey: ({ accessKeyId }) => [{ target: accessKeyId }],
   WriteTxnMarkers: (_, { markers }) =>
     markers.flatMap(({ producerId, topics }) =>
       topics.flatMap(({ name, partitions }) =>

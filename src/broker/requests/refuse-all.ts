@@ -27,10 +27,8 @@ export function refuseAll(
   { errorCode, errorMessage }: { readonly errorCode: number; readonly errorMessage: string | null },
 ): AnyBody {
   if (api.name === 'AlterUserScramCredentials') {
-    // Three lists name the users. Without a result for each, a client would see no error.
-    const changes = [request.deletions, request.upsertions, request.revocations ?? []].flat() as {
-      name: string
-    }[]
+    // Two lists name the users. Without a result for each, a client would see no error.
+    const changes = [request.deletions, request.upsertions].flat() as { name: string }[]
     // A set would take quadratic time for the names that `oversized-strings` refuses.
     const users = changes.map(({ name }) => name).sort()
     const distinct = users.filter((user, at) => user !== users[at - 1])

@@ -5,6 +5,7 @@
  * Invariant: each function only adds what the cluster lacks. So it can run again. It replaces only a position
  * that is behind the saved one, which a client has stored while its topic was still empty.
  */
+
 import { jumpFrom } from '../../base/counter-jump.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { createAcls } from '../../client/admin/acls.ts'
@@ -21,7 +22,7 @@ import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-o
 import { topicPartitionKey } from '../../client/topic-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { RestoreSubscription } from '../../protocol/messages/restore-subscription.ts'
 import { parseFields, registryRecords, registryValues } from '../../services/registry/state/records.ts'
 import type {
   ClusterSnapshot,
@@ -168,11 +169,9 @@ export async function restoreSubscriptions(
       continue
     }
     const subscription = JSON.stringify({ ...saved, positions: positions.fit(name, saved.positions) })
-    const { errorCode, outcome } = await client.ask(ElectLeaders, { topicPartitions: [], subscription })
-    const error = errorOf(errorCode, outcome || null)
-    report[error || !outcome ? 'problems' : 'restored'].push(
-      `the subscription ${name}: ${error?.message ?? (outcome || 'the brokers are too old for it')}`,
-    )
+    const { errorCode, errorMessage, outcome } = await client.ask(RestoreSubscription, { subscription })
+    const error = errorOf(errorCode, errorMessage)
+    report[error ? 'problems' : 'restored'].push(`the subscription ${name}: ${error?.message ?? outcome}`)
   }
 }
 

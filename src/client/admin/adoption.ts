@@ -1,7 +1,7 @@
 /** Lets a cluster that runs on a copy take over the bucket of its original. Only Loggerhead can. */
 
 import { KafkaError } from '../../protocol/errors.ts'
-import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { AdoptPartitions } from '../../protocol/messages/adopt-partitions.ts'
 import type { BrokerConnection } from '../broker-connection.ts'
 import { partitionsOf } from '../cluster-view.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
@@ -25,8 +25,7 @@ export interface AdoptionResult extends TopicPartition {
  * consumers would then pass the records of the bucket.
  */
 export async function requireAdoptionRights(client: KafkaClient): Promise<void> {
-  const request = { electionType: ElectionType.ADOPT, topicPartitions: [] }
-  const { errorCode } = await client.ask(ElectLeaders, request)
+  const { errorCode } = await client.ask(AdoptPartitions, { topics: [], validateOnly: true })
   requireSuccess(errorCode, 'an adoption needs ALTER on the cluster, and DESCRIBE on all topics')
 }
 
@@ -47,15 +46,12 @@ export async function adoptBucket(
   const topics = await client.refresh(null)
   const tiered = await findTiered(client, topics)
   const partitions = partitionsOf(topics.filter(one => tiered.has(one.name) || !(discards || one.isInternal)))
-  const { ADOPT, ADOPT_BY_FORCE, DISCARD, DISCARD_BY_FORCE } = ElectionType
-  const [careful, forced] = discards ? [DISCARD, DISCARD_BY_FORCE] : [ADOPT, ADOPT_BY_FORCE]
-  const electionType = isForced ? forced : careful
   const adopted: AdoptionResult[] = []
   for (let done = 0; done < partitions.length; done += PARTITIONS_PER_REQUEST) {
     onProgress(done, partitions.length)
     const some = partitions.slice(done, done + PARTITIONS_PER_REQUEST)
     const outcomes = await sendToLeaders(client, some, (connection, led) =>
-      ask(connection, electionType, led),
+      ask(connection, led, { isForced, discards }),
     )
     for (const [at, { topic, partition }] of some.entries()) {
       const outcome = outcomes[at]!
@@ -79,16 +75,17 @@ async function findTiered(client: KafkaClient, topics: readonly { name: string }
   return tiered
 }
 
-async function ask(connection: BrokerConnection, electionType: number, led: readonly TopicPartition[]) {
-  const topicPartitions = numbersByTopic(led).map(([topic, partitions]) => ({ topic, partitions }))
-  const response = await connection.request(ElectLeaders, { electionType, topicPartitions })
+async function ask(
+  connection: BrokerConnection,
+  led: readonly TopicPartition[],
+  options: { isForced: boolean; discards: boolean },
+) {
+  const topics = numbersByTopic(led).map(([topic, partitions]) => ({ topic, partitions }))
+  const response = await connection.request(AdoptPartitions, { topics, ...options })
   requireSuccess(response.errorCode)
   const outcomes = new Map<string, LeaderOutcome<string>>()
-  for (const { topic, partitionResult } of response.replicaElectionResults)
-    for (const { partitionId: partition, errorCode, errorMessage } of partitionResult)
-      outcomes.set(
-        topicPartitionKey({ topic, partition }),
-        errorOf(errorCode, errorMessage) ?? errorMessage ?? '',
-      )
+  for (const { topic, partitions } of response.topics)
+    for (const { partition, errorCode, errorMessage, outcome } of partitions)
+      outcomes.set(topicPartitionKey({ topic, partition }), errorOf(errorCode, errorMessage) ?? outcome)
   return outcomes
 }

@@ -14,6 +14,7 @@ export async function electLeaders(
   client: KafkaClient,
   electionType: (typeof ElectionType)[keyof typeof ElectionType],
   partitions: readonly TopicPartition[] | null,
+  { allowEmpty = false } = {},
 ): Promise<PartitionOutcome[]> {
   const controller = await client.toController()
   const topicPartitions =
@@ -21,6 +22,7 @@ export async function electLeaders(
   const answer = await controller.request(ElectLeaders, {
     electionType,
     topicPartitions,
+    allowEmpty,
     timeoutMs: client.timeoutMs,
   })
   requireSuccess(answer.errorCode)

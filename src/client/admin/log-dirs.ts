@@ -5,7 +5,7 @@
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
-import { DescribeLogDirs, type NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
+import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
@@ -81,22 +81,6 @@ export async function sizesOn(
   const answer = await connection.request(DescribeLogDirs, { topics, keysTimeoutMs: 0 })
   requireSuccess(answer.errorCode)
   return sizesOf(answer.results.flatMap(directory => directory.topics))
-}
-
-/**
- * Returns the full log directories and the warnings of a broker, followed by the problems of the controllers
- * for which it reports. Throws CLUSTER_AUTHORIZATION_FAILED without the right to describe the cluster.
- */
-export async function problemsOn(client: KafkaClient, nodeId: number): Promise<NodeProblems[]> {
-  const connection = await client.toBroker(nodeId)
-  if (!connection.supports(DescribeLogDirs)) return []
-  const { errorCode, results, warnings, controllers } = await connection.request(DescribeLogDirs, {
-    topics: [],
-    keysTimeoutMs: 0,
-  })
-  requireSuccess(errorCode)
-  const full = results.flatMap(({ logDir, isFull }) => (isFull ? logDir : []))
-  return [{ nodeId, warnings, full, twins: [] }, ...controllers]
 }
 
 /** A log directory of a broker. */

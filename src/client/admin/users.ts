@@ -1,9 +1,11 @@
 /** Creates, lists and deletes users who log in with a password. */
+
 import type { Random } from '../../base/random.ts'
-import { KafkaError } from '../../protocol/errors.ts'
+import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
-import type { EncodableRequestOf } from '../../protocol/schema.ts'
+import { RevokeUsers } from '../../protocol/messages/revoke-users.ts'
+import type { DecodedResponseOf, EncodableRequestOf } from '../../protocol/schema.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
@@ -78,8 +80,9 @@ export async function deleteUsers(client: KafkaClient, users: readonly Described
  * Ends everything that was derived from the logins of users of any kind, and returns the errors by name. It
  * takes one request, because the client's own user may be among them.
  */
-export function revokeUsers(client: KafkaClient, names: readonly string[]): Promise<UserErrors> {
-  return alter(client, { deletions: [], upsertions: [], revocations: names.map(name => ({ name })) })
+export async function revokeUsers(client: KafkaClient, names: readonly string[]): Promise<UserErrors> {
+  const controller = await client.toController()
+  return errorsOf(await controller.request(RevokeUsers, { users: names }))
 }
 
 /** Kafka refuses a request that changes two passwords of one user. */
@@ -88,10 +91,10 @@ async function alter(
   request: EncodableRequestOf<typeof AlterUserScramCredentials>,
 ): Promise<UserErrors> {
   const controller = await client.toController()
-  const { results } = await controller.request(AlterUserScramCredentials, request)
-  // Apache Kafka ignores our own fields.
-  if (results.length === 0)
-    throw new KafkaError('UNSUPPORTED_VERSION', 'only Loggerhead supports this change')
+  return errorsOf(await controller.request(AlterUserScramCredentials, request))
+}
+
+function errorsOf({ results }: DecodedResponseOf<typeof RevokeUsers>): UserErrors {
   const errors: UserErrors = new Map()
   for (const { user, errorCode, errorMessage } of results) {
     const error = errorOf(errorCode, errorMessage)

@@ -26,10 +26,11 @@ import { followRecovery } from '../membership/recover-quorum.ts'
 const LOGS = ['t-0', '__cluster_metadata-0', '__consumer_offsets-0', '__kv-0']
 const SEGMENT = '00000000000000000000.log'
 
-async function recover({ cluster }: OperatedCluster, topic: string, mayBeEmpty = false) {
-  const type = mayBeEmpty ? ElectionType.UNCLEAN_OR_EMPTY : ElectionType.UNCLEAN
+async function recover({ cluster }: OperatedCluster, topic: string, allowEmpty = false) {
   await cluster.client.refresh(null)
-  return (await electLeaders(cluster.client, type, [{ topic, partition: 0 }]))[0]!.error?.error
+  const partitions = [{ topic, partition: 0 }]
+  const [result] = await electLeaders(cluster.client, ElectionType.UNCLEAN, partitions, { allowEmpty })
+  return result!.error?.error
 }
 
 async function foldersOf(world: OperatedCluster, id: number, suffix: string): Promise<string[]> {

@@ -18,8 +18,6 @@ export const AlterUserScramCredentials = api(51, 'AlterUserScramCredentials', {
       /** Our own: the stored key and the server key, in place of a password that nobody knows any more. */
       keys: bytes.nullable().default(null).tagged(OWN_TAGS),
     }),
-    /** Our own: users of any kind who lose everything that was derived from their logins. */
-    revocations: arrayOf({ name: string }).default([]).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),

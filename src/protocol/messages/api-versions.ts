@@ -12,7 +12,7 @@
  * If the broker does not support the version of the request, it sends a v0 response with the error
  * UNSUPPORTED_VERSION. The header of the response has version 0 in all versions.
  */
-import { api, arrayOf, bool, int16, int32, int64, type ResponseOf, string } from '../schema.ts'
+import { api, arrayOf, bool, int16, int32, int64, OWN_TAGS, type ResponseOf, string } from '../schema.ts'
 
 export const ApiVersions = api(18, 'ApiVersions', {
   versions: [0, 5],
@@ -22,6 +22,8 @@ export const ApiVersions = api(18, 'ApiVersions', {
     clientSoftwareVersion: string.since(3).default(''),
     clusterId: string.since(5).nullable().default(null),
     nodeId: int32.since(5).default(-1),
+    /** Our own: whether the response also lists the APIs that only Loggerhead has. */
+    includeOwnApis: bool.since(3).tagged(OWN_TAGS),
   },
   response: {
     errorCode: int16,

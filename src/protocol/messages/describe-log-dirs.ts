@@ -8,14 +8,6 @@
  */
 import { api, arrayOf, bool, bytes, int16, int32, int64, OWN_TAGS, string, struct } from '../schema.ts'
 
-/** What is wrong with a node: its health checks with a reason, its full log directories, and its twins. */
-export interface NodeProblems {
-  readonly nodeId: number
-  readonly warnings: readonly Record<'name' | 'reason', string>[]
-  readonly full: readonly string[]
-  readonly twins: readonly { readonly nodeId: number; readonly clusterUuid: string | null }[]
-}
-
 export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
   versions: [1, 5],
   flexibleSince: 2,
@@ -49,23 +41,6 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
       totalBytes: int64.since(4).default(-1),
       usableBytes: int64.since(4).default(-1),
       isCordoned: bool.since(5).default(false),
-      /** Whether the broker refuses producers, because the disk has less free space than its reserve. */
-      isFull: bool.since(2).tagged(OWN_TAGS),
     }),
-    /** The health checks of this broker that have a reason. */
-    warnings: arrayOf({ name: string, reason: string })
-      .default([])
-      .since(2)
-      .tagged(OWN_TAGS + 1),
-    /** The problems of the nodes that are only controllers. One broker of a cluster reports them. */
-    controllers: arrayOf({
-      nodeId: int32,
-      warnings: arrayOf({ name: string, reason: string }),
-      full: arrayOf(string),
-      twins: arrayOf({ nodeId: int32, clusterUuid: string.nullable() }),
-    })
-      .default([])
-      .since(2)
-      .tagged(OWN_TAGS + 2),
   },
 })

@@ -1,4 +1,5 @@
 /** Attacks with streams that are not Kafka frames, and with requests that only brokers may send. */
+
 import { connect } from 'node:net'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
@@ -6,6 +7,7 @@ import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { ApiVersions } from '../../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { apis } from '../../../src/protocol/messages/index.ts'
+import { OWN_API_KEYS } from '../../../src/protocol/schema.ts'
 import { PlausibleValues, WholeValues } from '../../support/fixtures/plausible-values.ts'
 import { formOf, framed, number } from '../../support/fixtures/wire-form.ts'
 import { sleep, until } from '../../support/harness/process.ts'
@@ -115,6 +117,7 @@ function unknownRequests({ random }: Target): [string, Buffer][] {
     255,
     256,
     ...Array.from({ length: 99 }, (_, i) => i),
+    ...Array.from({ length: 16 }, (_, i) => OWN_API_KEYS + i),
   ]) {
     const handler = served.get(key)
     const versions = handler ? [-1, handler.versions[1] + 1, 32_767] : [0, 1]

@@ -38,7 +38,7 @@ const VALUES: readonly (readonly [RegExp, (index: number, api: string) => unknow
   [/\.principal$/, index => `User:user-${index}`],
   [/\.principalType$/, () => 'User'],
   [/\.host$/, () => '*'],
-  [/(principal|entity)Name$|Scram.*\.name$/, index => `user-${index}`],
+  [/(principal|entity)Name$|Scram.*\.name$|^RevokeUsers\.users$|AccessKey\.user$/, index => `user-${index}`],
   [/entityType$/, () => 'user'],
   [/ops\.key$/, () => 'producer_byte_rate'],
   [/ops\.value$/, () => 1e9],
@@ -68,7 +68,7 @@ const VALUES: readonly (readonly [RegExp, (index: number, api: string) => unknow
 
 /** Arrays that would narrow a request, or make it invalid, and those that must be null. */
 const EMPTY =
-  /Filters?$|configurationKeys$|forgotten|acknowledgementBatches$|^CreateTopics.*assignments$|(deletions|revocations)$|Tasks$|Heartbeat\.topicPartitions$|subtopologies\.(?!sourceTopics|nodes)\w+$/
+  /Filters?$|configurationKeys$|forgotten|acknowledgementBatches$|^CreateTopics.*assignments$|deletions$|Tasks$|Heartbeat\.topicPartitions$|subtopologies\.(?!sourceTopics|nodes)\w+$/
 const NULL = /^CreatePartitions.*assignments$|\.task\w*Offsets$|\.(cursor|keys)$/
 
 const groupTypeOf = (api: string) => /Share|Consumer|Streams/.exec(api)?.[0].toLowerCase() ?? 'classic'

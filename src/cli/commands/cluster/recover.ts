@@ -73,7 +73,7 @@ interface StuckPartition extends TopicPartition {
 }
 
 const NO_COPY =
-  'A partition of which no copy is left cannot go on. Start one of its brokers, or cut a damaged copy with loggerhead repair. Otherwise, add --empty: it then begins again without records.'
+  'A partition of which no copy is left cannot go on. Start one of its brokers, or cut a damaged copy with loggerhead repair. Otherwise, add --empty, which Apache Kafka ignores: it then begins again without records.'
 
 async function recover(client: KafkaClient, terminal: Terminal, options: RecoverOptions): Promise<void> {
   const stuck = await findStuck(client)
@@ -95,8 +95,7 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
   }
   const question = `Let ${partitionsText(recoverable.length)} go on without the lost replicas?`
   if (!(await isConfirmed(terminal, options, notes, question))) return
-  const type = options.empty ? ElectionType.UNCLEAN_OR_EMPTY : ElectionType.UNCLEAN
-  const results = await electLeaders(client, type, recoverable)
+  const results = await electLeaders(client, ElectionType.UNCLEAN, recoverable, { allowEmpty: options.empty })
   const failures = results.filter(({ error }) => error && error.error !== 'ELECTION_NOT_NEEDED')
   for (const { topic, partition, error } of failures)
     terminal.note(`${topic}-${partition} has no leader: ${kafkaText(error!)}`)
