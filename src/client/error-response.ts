@@ -23,3 +23,12 @@ export function requireSuccess(code: number, message?: string | null): void {
   const error = errorOf(code, message)
   if (error) throw error
 }
+
+/** Returns whether a response has this error, at its top or in an entry of any list. */
+export function hasErrorCode(response: object, code: number): boolean {
+  return Object.entries(response).some(([name, value]) =>
+    Array.isArray(value)
+      ? value.some(entry => hasErrorCode(entry, code))
+      : name === 'errorCode' && value === code,
+  )
+}

@@ -10,14 +10,14 @@ import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
 import type { Decompressor } from '../protocol/decompressor.ts'
-import { KafkaError } from '../protocol/errors.ts'
+import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
 import { BrokerConnection, type ClientWorld, type RequestOptions } from './broker-connection.ts'
 import { type BrokerNode, ClusterView, type KnownTopic } from './cluster-view.ts'
 import { ConnectionError } from './connection-error.ts'
-import { errorOf, requireSuccess, topicErrorOf } from './error-response.ts'
+import { errorOf, hasErrorCode, requireSuccess, topicErrorOf } from './error-response.ts'
 import type { ClientLogin } from './login.ts'
 import { Backoff, isTemporary, retrying } from './retry.ts'
 
@@ -158,6 +158,25 @@ export class KafkaClient {
     options?: RequestOptions,
   ): Promise<Decoded<Response>> {
     return this.retry(async () => (await this.toAny()).request(api, body, options))
+  }
+
+  /**
+   * Sends a request to the controller, and repeats it until the timeout while the controller is changing. The
+   * request must be idempotent: a controller that loses its majority may report NOT_CONTROLLER for a change
+   * that it has made.
+   */
+  async askController<Request extends Fields, Response extends Fields>(
+    api: Api<Request, Response>,
+    body: Encodable<Request>,
+  ): Promise<Decoded<Response>> {
+    for (const pauses = this.pauses(); ; await this.refresh([])) {
+      try {
+        const response = await (await this.toController()).request(api, body)
+        if (!hasErrorCode(response, ErrorCode.NOT_CONTROLLER) || !(await pauses.next())) return response
+      } catch (error) {
+        if (!isTemporary(error) || !(await pauses.next())) throw error
+      }
+    }
   }
 
   /**

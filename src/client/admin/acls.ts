@@ -14,8 +14,7 @@ export async function createAcls(
   client: KafkaClient,
   acls: readonly Acl[],
 ): Promise<(KafkaError | undefined)[]> {
-  const controller = await client.toController()
-  const { results } = await controller.request(CreateAcls, {
+  const { results } = await client.askController(CreateAcls, {
     creations: acls.map(({ patternType, permission, ...acl }) => ({
       ...acl,
       resourcePatternType: patternType,

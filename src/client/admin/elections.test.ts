@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { pause } from '../../base/clock.ts'
+import { refuseAll } from '../../broker/requests/refuse-all.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { electLeaders } from './elections.ts'
+import { alterQuotas } from './quotas.ts'
+import { listReassignments } from './reassignments.ts'
 
 test('an unclean election succeeds although the survivor needs seconds to take over', () =>
   SimulatedCluster.play(async cluster => {
@@ -16,4 +20,30 @@ test('an unclean election succeeds although the survivor needs seconds to take o
     const place = { topic: 't', partition: 0 }
     expect(await electLeaders(cluster.client, ElectionType.UNCLEAN, [place])).toEqual([place])
     expect(cluster.leadersOf('t', 2)).toEqual([2])
+  }))
+
+/** Lets the brokers answer NOT_CONTROLLER to the next requests of an API. */
+function refuseNext({ brokers }: SimulatedCluster, name: string, times: number): void {
+  const error = { errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: null }
+  let refused = 0
+  for (const broker of brokers.values())
+    broker.context.interceptor = {
+      serve: ({ api, request, context, handle }) =>
+        api.name === name && refused++ < times ? refuseAll(api, request, context, error) : handle(request),
+    }
+}
+
+test('idempotent requests outlast a change of the controller, but not the timeout', () =>
+  SimulatedCluster.play(async cluster => {
+    const { client } = cluster
+    refuseNext(cluster, 'ElectLeaders', 3)
+    expect(await electLeaders(client, ElectionType.UNCLEAN, null)).toEqual([])
+    // This response has the error only in its entries.
+    refuseNext(cluster, 'AlterClientQuotas', 3)
+    const quotas = new Map([['producer_byte_rate', 1_000]])
+    expect(await alterQuotas(client, [{ type: 'user', name: 'ann' }], quotas)).toBeUndefined()
+    cluster.hosts.get(client.view.controllerId)!.kill()
+    expect(await listReassignments(client)).toEqual([])
+    refuseNext(cluster, 'ListPartitionReassignments', Infinity)
+    await expect(listReassignments(client)).rejects.toMatchObject({ error: 'NOT_CONTROLLER' })
   }))

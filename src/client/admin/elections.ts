@@ -16,10 +16,9 @@ export async function electLeaders(
   partitions: readonly TopicPartition[] | null,
   { allowEmpty = false } = {},
 ): Promise<PartitionOutcome[]> {
-  const controller = await client.toController()
   const topicPartitions =
     partitions && numbersByTopic(partitions).map(([topic, partitions]) => ({ topic, partitions }))
-  const answer = await controller.request(ElectLeaders, {
+  const answer = await client.askController(ElectLeaders, {
     electionType,
     topicPartitions,
     allowEmpty,

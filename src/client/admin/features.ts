@@ -36,8 +36,7 @@ export async function raiseFeature(
   level: number,
   { validateOnly = false }: { validateOnly?: boolean } = {},
 ): Promise<void> {
-  const controller = await client.toController()
   const featureUpdates = [{ feature, maxVersionLevel: level }]
-  const answer = await controller.request(UpdateFeatures, { featureUpdates, validateOnly })
+  const answer = await client.askController(UpdateFeatures, { featureUpdates, validateOnly })
   requireSuccess(answer.errorCode, answer.errorMessage)
 }

@@ -59,8 +59,7 @@ export async function alterQuotas(
   values: ReadonlyMap<string, number | undefined>,
   { validateOnly = false }: { validateOnly?: boolean } = {},
 ): Promise<KafkaError | undefined> {
-  const controller = await client.toController()
-  const answer = await controller.request(AlterClientQuotas, {
+  const answer = await client.askController(AlterClientQuotas, {
     entries: [
       {
         entity: entity.map(({ type, name }) => ({ entityType: type, entityName: name })),

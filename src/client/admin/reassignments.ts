@@ -25,7 +25,6 @@ export async function reassignPartitions(
   client: KafkaClient,
   moves: readonly Reassignment[],
 ): Promise<PartitionOutcome[]> {
-  const controller = await client.toController()
   const topics = [...Map.groupBy(moves, ({ topic }) => topic)].map(([name, some]) => ({
     name,
     partitions: some.map(({ partition, nodes }) => ({
@@ -34,7 +33,7 @@ export async function reassignPartitions(
     })),
   }))
   const request = { topics, timeoutMs: client.timeoutMs }
-  const answer = await controller.request(AlterPartitionReassignments, request)
+  const answer = await client.askController(AlterPartitionReassignments, request)
   const refusal = errorOf(answer.errorCode, answer.errorMessage)
   if (refusal) throw refusal
   return answer.responses.flatMap(({ name, partitions }) =>
@@ -48,9 +47,8 @@ export async function reassignPartitions(
 
 /** Returns all partitions that are moving. */
 export async function listReassignments(client: KafkaClient): Promise<MovingPartition[]> {
-  const controller = await client.toController()
   const request = { topics: null, timeoutMs: client.timeoutMs }
-  const answer = await controller.request(ListPartitionReassignments, request)
+  const answer = await client.askController(ListPartitionReassignments, request)
   const refusal = errorOf(answer.errorCode, answer.errorMessage)
   if (refusal) throw refusal
   return answer.topics.flatMap(({ name, partitions }) =>
@@ -84,8 +82,7 @@ export async function readPlacements(
       (await listReassignments(client)).map(one => [topicPartitionKey(one), targetOf(one)]),
     )
     // Another broker may not have replayed the end of a move yet.
-    const controller = await client.toController()
-    const answer = await controller.request(Metadata, {
+    const answer = await client.askController(Metadata, {
       topics: null,
       allowAutoTopicCreation: false,
       includeServiceLogs: true,
