@@ -23,6 +23,12 @@ function start(options: BackgroundTaskOptions, outcomes: (Error | number | undef
   return { clock, tasks, task, starts, lines, broken }
 }
 
+async function samplesOf(tasks: BackgroundTasks): Promise<string[]> {
+  const metrics = new MetricRegistry()
+  tasks.registerMetrics(metrics)
+  return (await metrics.text()).match(/^loggerhead_task.*/gm) ?? []
+}
+
 const full = new Error('the disk is full')
 
 test('the pause begins when a run ends, and a run may choose it', async () => {
@@ -86,6 +92,17 @@ test.each([
   expect([starts, lines, clock.timers]).toEqual([expected, [], 0])
 })
 
+test('a run in which parts have failed is no success', async () => {
+  const { clock, tasks, lines } = start({ signal: AbortSignal.abort() })
+  tasks.start('sweep', { everyMs: 1_000 }, task => {
+    if (clock.mono() === 2_000) task.countFailure()
+    if (clock.mono() === 3_000) task.reportFailure(full)
+  })
+  await clock.advance(3_000)
+  expect(lines).toEqual(['warn task-failed'])
+  expect((await samplesOf(tasks)).map(line => line.split(' ')[1])).toEqual(['2', '1'])
+})
+
 test('a task whose signal is already aborted never runs', () => {
   expect(start({ signal: AbortSignal.abort() }).clock.timers).toBe(0)
 })
@@ -93,10 +110,8 @@ test('a task whose signal is already aborted never runs', () => {
 test('tasks of the same name share one series of failures, and one of the last success', async () => {
   const { clock, tasks } = start({ everyMs: 1_000 }, [full, undefined, full])
   tasks.start('sweep', { everyMs: 2_500 }, () => Promise.reject<undefined>(full))
-  const metrics = new MetricRegistry()
-  tasks.registerMetrics(metrics)
   await clock.advance(3_000)
-  expect((await metrics.text()).match(/^loggerhead_task.*/gm)).toEqual([
+  expect(await samplesOf(tasks)).toEqual([
     'loggerhead_task_failures_total{task="sweep"} 3',
     'loggerhead_task_last_success_timestamp_seconds{task="sweep"} 2',
   ])

@@ -7,10 +7,12 @@
  * - An `InvariantError` stops the broker, even if it comes after the task was stopped. No other error ends a
  *   task.
  */
+
 import { InvariantError } from './assert.ts'
 import { type BackoffRange, backoffMs } from './backoff.ts'
 import { isError } from './built-ins.ts'
 import type { Clock, Timer } from './clock.ts'
+import { onAbort } from './connection-fault.ts'
 import { type Logger, logBug } from './logger.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -24,18 +26,22 @@ export interface BackgroundTaskOptions {
   readonly backoff?: BackoffRange
   /** Stops the task. */
   readonly signal?: AbortSignal
-  /** Reports a failure in place of the event `task-failed`. `failures` counts those in a row. */
+  /** Reports a failure in place of the event `task-failed`. `failures` counts failed runs in a row. */
   readonly onFailure?: (error: unknown, failures: number) => void
 }
 
 /** One run of a task. It may return the milliseconds until the next one, which override `everyMs`. */
-type Work = () => number | undefined | Promise<number | undefined> | Promise<void> | void
+type Work = (task: BackgroundTask) => number | undefined | Promise<number | undefined> | Promise<void> | void
 
 export interface BackgroundTask {
   /** Long runs check this between their steps. */
   readonly isStopped: boolean
   /** Asks for a run after `delayMs`, or else after `everyMs`. It never postpones a run that is due sooner. */
   schedule(delayMs?: number): void
+  /** Treats the error of one part of the work like that of a run, but lets the other parts go on. */
+  reportFailure(error: unknown): void
+  /** Only counts such a failure, for a caller that has dealt with the error. */
+  countFailure(): void
   /** Does not wait for a run in progress, whose failure no longer counts. */
   stop(): void
 }
@@ -81,6 +87,7 @@ export class BackgroundTasks {
     let dueAt = Infinity
     let isRunning = false
     let failures = 0
+    let hasFailed = false
 
     const schedule = (delayMs = periodMs() ?? 0) => {
       if (task.isStopped || clock.mono() + delayMs >= dueAt) return
@@ -91,46 +98,60 @@ export class BackgroundTasks {
     const stop = () => {
       task.isStopped = true
       timer?.cancel()
-      signal?.removeEventListener('abort', stop)
+      stopListening?.()
+    }
+    const countFailure = () => {
+      if (task.isStopped) return
+      hasFailed = true
+      stats.failures++
+    }
+    const reportFailure = (error: unknown) => {
+      if (error instanceof InvariantError) {
+        stop()
+        this.#onBroken(error)
+      }
+      if (task.isStopped) return
+      countFailure()
+      if (isError(error) && BUGS.has(error.name)) logBug(this.#logger, `the task ${name}`, error)
+      else if (!onFailure) this.#logFailure(name, error, failures + 1)
+      onFailure?.(error, failures + 1)
     }
     const run = async () => {
       isRunning = true
       dueAt = Infinity
       let pauseMs: number
       try {
-        pauseMs = (await work()) ?? periodMs() ?? Infinity
-        failures = 0
-        stats.lastSuccessSeconds = clock.wall() / 1_000
+        pauseMs = (await work(task)) ?? periodMs() ?? Infinity
       } catch (error) {
-        if (error instanceof InvariantError) return this.#onBroken(error)
-        if (task.isStopped) return
+        reportFailure(error)
         pauseMs = backoff
           ? backoffMs(failures, backoff)
           : (periodMs() ?? backoffMs(failures, DEFAULT_BACKOFF))
-        failures++
-        stats.failures++
-        if (isError(error) && BUGS.has(error.name)) logBug(this.#logger, `the task ${name}`, error)
-        else if (!onFailure) this.#logFailure(name, error, failures)
-        onFailure?.(error, failures)
       }
+      if (task.isStopped) return
+      failures = hasFailed ? failures + 1 : 0
+      if (!hasFailed) stats.lastSuccessSeconds = clock.wall() / 1_000
+      hasFailed = false
       const requestedMs = dueAt - clock.mono()
       isRunning = false
       dueAt = Infinity
       schedule(Math.max(0, Math.min(pauseMs, requestedMs)))
     }
 
-    const task = { isStopped: signal?.aborted ?? false, schedule, stop }
-    signal?.addEventListener('abort', stop)
+    const task = { isStopped: signal?.aborted ?? false, schedule, reportFailure, countFailure, stop }
+    const stopListening = signal && onAbort(signal, stop)
     return task
   }
 
   registerMetrics(metrics: Metrics): void {
-    metrics.counter('loggerhead_task_failures_total', 'Runs of a background task that have failed.', () =>
-      Array.from(this.#stats, ([task, { failures }]) => ({ labels: { task }, value: failures })),
+    metrics.counter(
+      'loggerhead_task_failures_total',
+      'Failures of a background task, or of a part of its work.',
+      () => Array.from(this.#stats, ([task, { failures }]) => ({ labels: { task }, value: failures })),
     )
     metrics.gauge(
       'loggerhead_task_last_success_timestamp_seconds',
-      'When a background task last completed a run, or 0 if it has not yet. Some run only when they have work.',
+      'When a background task last ran without a failure, or 0. Some tasks run only when they have work.',
       () =>
         Array.from(this.#stats, ([task, stats]) => ({ labels: { task }, value: stats.lastSuccessSeconds })),
     )

@@ -11,6 +11,7 @@
  * - Writes and reads are linearizable, also those that end with a `CommandError`.
  * - A view never changes, and the log keeps its data for as long as it is open.
  */
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { Logger } from '../base/logger.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -177,6 +178,7 @@ export interface BlobLogs<Machine extends BlobMachine> {
 export interface BlobLeadership<Machine extends BlobMachine> {
   readonly log: BlobLog<Machine>
   readonly logger: Logger
+  readonly tasks: BackgroundTasks
   /** Aborted when the leadership ends. */
   readonly signal: AbortSignal
   /** Calls `notify` with the key of each value that a command puts from now on, when that is committed. */

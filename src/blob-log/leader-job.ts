@@ -2,12 +2,9 @@
  * Runs the background work of a blob log's leader. A job keeps its progress in the log, so a new leader goes
  * on where the last one has stopped. A log without work has no timer.
  */
-import type { Clock, Timer } from '../base/clock.ts'
 import type { BlobLeadership, BlobLog, BlobMachine, BlobTransaction } from './blob-log.ts'
 import { hasLetter } from './records.ts'
 
-const RETRY_MS = 1_000
-const RETRY_MS_MAX = 30_000
 const SWEEP_DELAY_MS = 50
 
 /** One kind of background work. It runs when the leadership begins. */
@@ -36,40 +33,12 @@ export const sweepJob: LeaderJob<SweptMachine> = {
 export function runLeaderJob<Machine extends BlobMachine>(
   job: LeaderJob<Machine>,
   leadership: BlobLeadership<Machine>,
-  clock: Clock,
 ): void {
-  const { log, signal, logger } = leadership
-  let timer: Timer | undefined
-  let dueAt = Infinity
-  let isRunning = false
-  let retryMs = RETRY_MS
-  const arm = () => {
-    timer?.cancel()
-    if (isRunning || signal.aborted || dueAt === Infinity) return
-    timer = clock.after(Math.max(0, dueAt - clock.mono()), () => void run(), 'blob-upkeep')
+  const { log, tasks, signal, logger } = leadership
+  const onFailure = (error: unknown) => {
+    const fields = { event: 'blob-upkeep-failed', topic: log.topic, error: String(error) }
+    logger.limited(`upkeep ${job.name}`, fields, `${job.name} of ${log.topic} will be tried again`)
   }
-  const schedule = (delayMs: number | undefined) => {
-    if (delayMs === undefined || clock.mono() + delayMs >= dueAt) return
-    dueAt = clock.mono() + delayMs
-    arm()
-  }
-  const run = async () => {
-    isRunning = true
-    dueAt = Infinity
-    try {
-      schedule(await job.run(log, signal))
-      retryMs = RETRY_MS
-    } catch (error) {
-      if (signal.aborted) return
-      const fields = { event: 'blob-upkeep-failed', topic: log.topic, error: String(error) }
-      logger.limited(`upkeep ${job.name}`, fields, `${job.name} of ${log.topic} will be tried again`)
-      schedule(retryMs)
-      retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
-    }
-    isRunning = false
-    arm()
-  }
-  leadership.watch(key => schedule(job.delayAfter(key)))
-  signal.addEventListener('abort', arm)
-  schedule(0)
+  const task = tasks.start('blob-upkeep', { signal, onFailure }, () => job.run(log, signal))
+  leadership.watch(key => task.schedule(job.delayAfter(key) ?? Infinity))
 }

@@ -240,18 +240,19 @@ export async function startBroker(options: BrokerStartOptions): Promise<Broker> 
   const problem = idleUsers ?? validateObjectStorePath(options.config, path => options.disk.absolute(path))
   if (problem) throw new ConfigError([problem])
   const { promise: failed, resolve: reportFailure } = Promise.withResolvers<Error>()
-  const certificates = await Certificates.open(options)
   const { config, clock, logger } = options
+  const losses = new RecentLosses(logger, clock)
+  const tasks = new BackgroundTasks(clock, losses.logger, error => reportBroken(start, error))
+  const certificates = await Certificates.open({ ...options, tasks })
   const limitHits = new LimitHits(options.extensions?.limits)
   const descriptors = descriptorsOf(options, () => start.directories)
   const tlsMemoryBytes = () =>
     certificates.hasTlsClients && !config.isGiven('max.connections') ? options.host.memoryBytesMax : Infinity
-  const losses = new RecentLosses(logger, clock)
   const start: Start = {
     ...options,
     logger: losses.logger,
     losses,
-    tasks: new BackgroundTasks(clock, losses.logger, error => reportBroken(start, error)),
+    tasks,
     certificates,
     stops: [() => certificates.close()],
     reportFailure,
@@ -380,6 +381,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     askController({ cluster, clock }, api, version, { ...INTERNAL_PRINCIPAL, user }, null, request)
   const cluster: Cluster = await Cluster.open({
     clock,
+    tasks: start.tasks,
     random,
     logger,
     levels: start.levels,
@@ -427,7 +429,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     producers,
     certificates,
   })
-  await housekeeping.start()
+  await housekeeping.start(start.tasks)
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, protection, askAsBroker)
   const { credentials } = metadata
@@ -480,7 +482,7 @@ function openStateMachines(
   internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
-  const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
+  const shared = { config, clock, tasks: start.tasks, random, logger, limitHits, cluster, internalTopics }
   const store = new LazyKvNode({ ...shared, agreement, directories, space, users, signedLogins })
   stops.push(() => store.close())
   start.backups!.store = store

@@ -27,6 +27,7 @@ export function openCoordinators(parts: CoordinatorParts) {
   const confirmMetadata = () => whenMetadataIsCurrent(parts)
   const shareGroups = openShareGroups({ ...parts, confirmMetadata })
   const groups = new GroupCoordinator({
+    tasks: parts.tasks,
     // `__consumer_offsets` keeps the number of partitions with which it was created, even if the setting is
     // changed later.
     partitions: () =>

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { certificatePath, certificateText } from '../../test/support/fixtures/certificates.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { replaceFile } from '../base/disk.ts'
@@ -33,12 +34,14 @@ function open(settings: Record<string, string> = {}) {
       ...settings,
     },
   })
+  const clock = new ManualClock()
   return Certificates.open({
     config,
     random: new NodeRandom(),
     network,
     disk: new MemoryDisk(),
-    clock: new ManualClock(),
+    clock,
+    tasks: strictTasks(clock),
     ...loggedLines(),
   })
 }
@@ -108,6 +111,7 @@ async function openStore(store: Buffer, settings: Record<string, string> = {}, t
     config,
     disk,
     clock,
+    tasks: strictTasks(clock),
     logger,
     network,
     random: new NodeRandom(),

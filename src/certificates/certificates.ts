@@ -1,5 +1,6 @@
 /** Keeps the certificates of all listeners and ports with TLS, from the start of the broker to its end. */
 
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import { LOCAL_HOSTS } from '../base/ip-address.ts'
 import type { Logger } from '../base/logger.ts'
@@ -34,6 +35,7 @@ import {
 
 export interface CertificatesOptions
   extends Pick<World, 'disk' | 'clock' | 'random' | 'network' | 'openDns'> {
+  readonly tasks: BackgroundTasks
   readonly config: Config
   readonly logger: Logger
   readonly host?: Pick<HostProcess, 'machineName'>
@@ -141,9 +143,9 @@ export class Certificates {
     const managed = this.#managedOf(name, EARLY_PORTS.includes(name))
     // Clients log in here with a password. So they show a certificate only if the settings with the prefix
     // demand it, as for a listener with logins.
-    const { disk, clock, logger } = this.#options
+    const { disk, clock, tasks, logger } = this.#options
     const tls = await ListenerTls.open(
-      { settings: this.#config, disk, clock, logger, managed },
+      { settings: this.#config, disk, clock, tasks, logger, managed },
       name,
       'SASL_SSL',
     )

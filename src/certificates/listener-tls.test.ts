@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { certificatePath } from '../../test/support/fixtures/certificates.ts'
 import { replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
@@ -23,7 +24,13 @@ async function openFiles(overrides: Record<string, string> = {}) {
   await put(TRUST, 'authority.pem')
   const clock = new ManualClock()
   const config = loadConfig({ overrides: { 'ssl.keystore.location': STORE, ...overrides } })
-  return { disk, put, clock, config, options: { disk, clock, settings: config, ...loggedLines() } }
+  return {
+    disk,
+    put,
+    clock,
+    config,
+    options: { disk, clock, tasks: strictTasks(clock), settings: config, ...loggedLines() },
+  }
 }
 
 async function open(overrides: Record<string, string> = {}, protocol?: SecurityProtocol) {

@@ -12,7 +12,8 @@
  * A certificate that renews itself was checked by `certificate-renewer`. Until the first one arrives, the
  * listener uses its key store if it has one, and otherwise refuses handshakes.
  */
-import type { Clock, Timer } from '../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import type { Clock } from '../base/clock.ts'
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
@@ -57,6 +58,7 @@ export interface ListenerTlsOptions {
   readonly settings: ListenerSettings
   readonly disk: Disk
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: Logger
   /** The certificate must be valid for one of these hosts, if there are any. */
   readonly hosts?: readonly string[]
@@ -92,7 +94,7 @@ export class ListenerTls implements TlsServer {
   #problem = ''
   /** The faults of the certificate in use that were logged last. */
   #warned = ''
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   #rules: { text: string; parsed: PrincipalRules } | undefined
 
   private constructor(
@@ -121,7 +123,7 @@ export class ListenerTls implements TlsServer {
     await tls.#requireValidRequest(loaded, settings)
     tls.#source = source
     tls.#warnOfFaults()
-    tls.#rereadLater()
+    tls.#task = options.tasks.start('certificate-reload', { everyMs: REREAD_MS }, () => tls.reread())
     return tls
   }
 
@@ -212,8 +214,7 @@ export class ListenerTls implements TlsServer {
   }
 
   close(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
+    this.#task?.stop()
   }
 
   async #renew(): Promise<void> {
@@ -271,14 +272,6 @@ export class ListenerTls implements TlsServer {
       this.#options.logger.warn(fields, `new connections to the listener ${listener} may fail: ${reason}`)
     }
     this.#warned = reason
-  }
-
-  #rereadLater(): void {
-    const again = async () => {
-      await this.reread()
-      if (this.#timer) this.#rereadLater()
-    }
-    this.#timer = this.#options.clock.after(REREAD_MS, () => void again(), 'certificates')
   }
 }
 

@@ -96,7 +96,7 @@ export class Cluster {
   readonly onConfigsChanged = new Subscribers<[resourceType: number, resourceName: string]>()
 
   private constructor(options: OpenClusterOptions) {
-    const { metadata, directories, clock, random, logger } = options
+    const { metadata, directories, clock, tasks, random, logger } = options
     const { nodeId } = options.controller
     this.#options = options
     this.nodeId = nodeId
@@ -113,8 +113,7 @@ export class Cluster {
     const disks = quorum && new DiskHealthMonitor({ nodeId, metadata, directories, quorum, clock, logger })
     this.diskMonitor = disks
     this.#preferredLeaders =
-      replicas && disks && new PreferredLeaders({ nodeId, metadata, replicas, disks, clock, returnMs })
-    this.#preferredLeaders?.start()
+      replicas && disks && new PreferredLeaders({ nodeId, metadata, replicas, disks, clock, tasks, returnMs })
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)
@@ -126,7 +125,7 @@ export class Cluster {
     this.partitions = partitions
     this.tierRecords = new TierRecords({ metadata, peers: this.peers, clock, log: () => this.#log })
     partitions.tierRecords = this.tierRecords
-    this.gapRecorder = new GapRecorder(metadata, this.tierRecords, clock, logger)
+    this.gapRecorder = new GapRecorder(metadata, this.tierRecords, tasks, logger)
     partitions.gapRecorder = this.gapRecorder
     this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
     this.lostReplicas =
@@ -446,7 +445,7 @@ export class Cluster {
   }
 
   #createQuorum(peerMetadata: PeerMetadata): Quorum | undefined {
-    const { quorum, clusterId, directories, clock, random, logger, onFailure, balance } = this.#options
+    const { quorum, clusterId, directories, clock, tasks, random, logger, onFailure, balance } = this.#options
     if (!quorum) return undefined
     const { nodeId, metadata } = this
     return new Quorum({
@@ -455,6 +454,7 @@ export class Cluster {
       clusterId,
       directories,
       clock,
+      tasks,
       random,
       logger,
       peerMetadata,
@@ -494,7 +494,7 @@ export class Cluster {
   }
 
   #createAssignments(): ReplicaAssignments {
-    const { everywhereTopics = [], chosenVoters = () => [], balance, clock, logger } = this.#options
+    const { everywhereTopics = [], chosenVoters = () => [], balance, clock, tasks, logger } = this.#options
     const { nodeId, metadata, partitions, quorum } = this
     return new ReplicaAssignments({
       nodeId,
@@ -506,6 +506,7 @@ export class Cluster {
       chosenVoters,
       balance,
       clock,
+      tasks,
       logger,
       firstLeaders: this.#firstLeaders,
       placement: () => this.#placement(),

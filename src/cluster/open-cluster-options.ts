@@ -1,4 +1,5 @@
 /** The parts and the settings with which a `Cluster` is opened. */
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
@@ -22,6 +23,7 @@ export interface OpenClusterOptions {
   metadata: MetadataImage
   clusterId: ClusterId
   clock: Clock
+  tasks: BackgroundTasks
   random: Random
   logger: Logger
   controller: ControllerSettings
@@ -39,6 +41,7 @@ export interface OpenClusterOptions {
         | 'nodeId'
         | 'clusterId'
         | 'clock'
+        | 'tasks'
         | 'random'
         | 'logger'
         | 'levels'

@@ -57,7 +57,7 @@ export interface StartingNode {
  */
 export async function startNode(node: StartingNode): Promise<void> {
   const { options, quorum, partitions } = node
-  const { directories, metadata, controller, metadataLog, clock, random, logger, onFailure } = options
+  const { directories, metadata, controller, metadataLog, clock, tasks, random, logger, onFailure } = options
   const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
   const isNew = !holder.holds(METADATA_LOG)
   const opened: OpenMetadata = await openMetadata({
@@ -68,6 +68,7 @@ export async function startNode(node: StartingNode): Promise<void> {
     metadataLog,
     quorum,
     clock,
+    tasks,
     random,
     logger,
     onFailure,

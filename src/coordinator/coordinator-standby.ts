@@ -5,7 +5,8 @@
  * the engine, as a coordinator does. If this broker becomes the coordinator, only the records of the last
  * seconds are left to be read.
  */
-import type { Clock, Timer } from '../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import type { Clock } from '../base/clock.ts'
 import type { PartitionState, StateKind } from '../storage/state/partition-state.ts'
 import type { StateEngine } from '../storage/state/state-engine.ts'
 import { type AppliedStore, applyLog } from './apply-log.ts'
@@ -28,6 +29,7 @@ interface Followed {
 export interface CoordinatorStandbyOptions {
   readonly kind: StateKind
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: CoordinatorLogger
   readonly openStore: (state: PartitionState) => Promise<AppliedStore>
 }
@@ -35,10 +37,11 @@ export interface CoordinatorStandbyOptions {
 export class CoordinatorStandby {
   readonly #options: CoordinatorStandbyOptions
   readonly #followed = new Map<number, Followed>()
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
 
   constructor(options: CoordinatorStandbyOptions) {
     this.#options = options
+    this.#task = options.tasks.create('coordinator-standby', {}, () => this.#runRound())
   }
 
   /** Begins to follow a partition that another broker leads. */
@@ -46,7 +49,7 @@ export class CoordinatorStandby {
     if (this.#followed.has(partitionIndex)) return
     const followed = { log, engine, store: undefined, appliedEnd: -1, work: Promise.resolve(), isOver: false }
     this.#followed.set(partitionIndex, followed)
-    this.#schedule()
+    this.#task.schedule(ROUND_MS)
   }
 
   /** Stops following a partition. Resolves when nothing uses its state any more. */
@@ -60,13 +63,9 @@ export class CoordinatorStandby {
   }
 
   close(): void {
-    this.#timer?.cancel()
+    this.#task.stop()
     for (const followed of this.#followed.values()) followed.isOver = true
     this.#followed.clear()
-  }
-
-  #schedule(): void {
-    this.#timer ??= this.#options.clock.after(ROUND_MS, () => void this.#runRound(), 'standby')
   }
 
   async #runRound(): Promise<void> {
@@ -75,14 +74,14 @@ export class CoordinatorStandby {
       if (followed.log.endOffset === followed.appliedEnd) continue
       followed.work = this.#apply(partitionIndex, followed).catch(error => {
         followed.store = undefined // it is opened again in the next round
+        this.#task.countFailure()
         const fields = { partition: partitionIndex, err: error }
         const text = `the ${kind} of another broker cannot be followed at the moment`
         logger.limited(`standby ${kind}`, fields, text)
       })
       await followed.work
     }
-    this.#timer = undefined
-    if (this.#followed.size > 0) this.#schedule()
+    if (this.#followed.size > 0) this.#task.schedule(ROUND_MS)
   }
 
   async #apply(partitionIndex: number, followed: Followed): Promise<void> {

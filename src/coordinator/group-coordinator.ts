@@ -9,7 +9,8 @@
  * share groups (KIP-932) and streams groups (KIP-1071), the coordinator does.
  */
 
-import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import { type Clock, pause, TurnBudget } from '../base/clock.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
@@ -110,6 +111,7 @@ export interface GroupCoordinatorOptions {
   /** Returns the number of partitions of `__consumer_offsets`, even before the topic exists. */
   partitions: () => number
   clock: Clock
+  tasks: BackgroundTasks
   /** Clock for the expiry of committed offsets. */
   time: RetentionClock
   random: Random
@@ -133,14 +135,13 @@ export class GroupCoordinator {
   readonly #settings: GroupSettings
   readonly #runtime: CoordinatorRuntime<GroupPartition>
   readonly #logger: CoordinatorLogger
-  #expiryTimer: Timer | null = null
+  readonly #expiry: BackgroundTask
   /** The topics for the next pass of `onTopicDeleted`, and the promise of the last pass. */
   readonly #deletedTopics: DeletedTopic[] = []
   #forgetting = Promise.resolve()
-  #isClosed = false
 
   constructor(options: GroupCoordinatorOptions) {
-    const { clock, logger, random } = options
+    const { clock, tasks, logger, random } = options
     const settings = { ...GROUP_SETTINGS, ...options.settings }
     this.#partitions = options.partitions
     this.#clock = clock
@@ -162,18 +163,19 @@ export class GroupCoordinator {
     const world = { clock, topics: options.topics, settings, memory: this.memory, regexTime }
     this.#runtime = new CoordinatorRuntime({
       kind: 'groups',
+      tasks,
       clock,
       logger,
       openStore: GroupStore.open,
       open: context => openGroupPartition(context, world, parts),
     })
-    this.#scheduleExpiry()
+    const everyMs = settings.offsetsRetentionCheckIntervalMs
+    this.#expiry = tasks.start('offset-expiry', { everyMs }, () => this.expireOffsets())
   }
 
   /** Stops all coordinators. Waiting members get NOT_COORDINATOR. */
   close(): void {
-    this.#isClosed = true
-    this.#expiryTimer?.cancel()
+    this.#expiry.stop()
     this.#runtime.close()
   }
 
@@ -542,20 +544,9 @@ export class GroupCoordinator {
     try {
       await run()
     } catch (error) {
+      this.#expiry.countFailure()
       this.#logger.limited(failure, { groups: partition.size, err: error }, failure)
     }
-  }
-
-  #scheduleExpiry(): void {
-    const again = async () => {
-      await this.expireOffsets()
-      if (!this.#isClosed) this.#scheduleExpiry()
-    }
-    this.#expiryTimer = this.#clock.after(
-      this.#settings.offsetsRetentionCheckIntervalMs,
-      () => void again(),
-      'offset expiry',
-    )
   }
 }
 

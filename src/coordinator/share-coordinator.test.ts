@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
 import { openStateEngine } from '../../test/support/fakes/state-engine.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { readRecordKey, shareStateRecords } from '../protocol/internal/coordinator-records.ts'
 import { ShareCoordinator } from './share-coordinator.ts'
@@ -22,7 +23,13 @@ async function open(log = new MemoryCoordinatorLog(), updatesPerSnapshot = 500) 
     },
   }
   const logger = { info() {}, warn() {}, limited() {} }
-  const coordinator = new ShareCoordinator({ partitions: () => 1, clock, logger, world })
+  const coordinator = new ShareCoordinator({
+    partitions: () => 1,
+    clock,
+    tasks: strictTasks(clock),
+    logger,
+    world,
+  })
   await coordinator.runtime.lead(0, log, openStateEngine(clock))
   const serve = coordinator.serve.bind(coordinator)
   /** Accepts one offset above a start offset. */

@@ -6,6 +6,7 @@
  *
  * A share partition is a partition as one group sees it. The hash of its name chooses its coordinator.
  */
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { Clock } from '../base/clock.ts'
 import { errorName, KafkaError } from '../protocol/errors.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
@@ -23,6 +24,7 @@ export interface ShareCoordinatorOptions {
   /** Returns the number of partitions of `__share_group_state`, even before the topic exists. */
   readonly partitions: () => number
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: CoordinatorLogger
   readonly world: ShareStateWorld
 }
@@ -32,10 +34,11 @@ export class ShareCoordinator {
   readonly #options: ShareCoordinatorOptions
 
   constructor(options: ShareCoordinatorOptions) {
-    const { clock, logger, world } = options
+    const { clock, tasks, logger, world } = options
     this.#options = options
     this.runtime = new CoordinatorRuntime({
       kind: 'shares',
+      tasks,
       clock,
       logger,
       openStore: ShareStateStore.open,

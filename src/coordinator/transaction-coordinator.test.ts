@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
 import { openStateEngine } from '../../test/support/fakes/state-engine.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { TransactionCoordinator } from './transaction-coordinator.ts'
@@ -31,6 +32,7 @@ async function open() {
     partitions: () => 1,
     groupPartition: () => 0,
     clock,
+    tasks: strictTasks(clock),
     time: new RetentionClock(clock),
     logger,
     world,

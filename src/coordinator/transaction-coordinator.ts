@@ -6,7 +6,8 @@
  * the form that each API and version requires. The transactions themselves are in `transactions/`.
  */
 
-import type { Clock, Timer } from '../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import type { Clock } from '../base/clock.ts'
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
 import { isFairShare, type QuotaOwner } from '../base/owner-quota.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
@@ -56,6 +57,7 @@ export interface TransactionCoordinatorOptions {
   /** Returns the partition of `__consumer_offsets` in which a group has its offsets. */
   readonly groupPartition: (groupId: string) => number
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   /** Clock for the expiry of transactional ids. */
   readonly time: RetentionClock
   readonly logger: CoordinatorLogger
@@ -70,26 +72,28 @@ type TopicResult = NonNullable<ResponseOf<typeof AddPartitionsToTxn>['resultsByT
 export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
   readonly #runtime: CoordinatorRuntime<TransactionPartition>
-  #expiryTimer: Timer | undefined
-  #isClosed = false
+  readonly #expiry: BackgroundTask
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
-    const { clock, logger } = options
+    const { clock, tasks, logger } = options
     const world = { ...options.world, requireRoom: this.#requireRoom.bind(this) }
     this.#runtime = new CoordinatorRuntime({
       kind: 'transactions',
+      tasks,
       clock,
       logger,
       openStore: TransactionStore.open,
       open: context => openTransactionPartition(context, world),
     })
-    this.#expireLater()
+    const everyMs = options.settings.expirationCheckMs
+    const onFailure = (err: unknown) =>
+      logger.limited('expiry', { err }, 'unused transactional ids could not be removed')
+    this.#expiry = tasks.start('transactional-id-expiry', { everyMs, onFailure }, () => this.#expire())
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#expiryTimer?.cancel()
+    this.#expiry.stop()
     this.#runtime.close()
   }
 
@@ -310,22 +314,11 @@ export class TransactionCoordinator {
     return this.#runtime.require(this.coordinatorPartition(transactionalId))
   }
 
-  #expireLater(): void {
-    const { clock, settings } = this.#options
-    const run = async () => {
-      await this.#expire()
-      if (!this.#isClosed) this.#expireLater()
-    }
-    this.#expiryTimer = clock.after(settings.expirationCheckMs, () => void run(), 'transactional id expiry')
-  }
-
   async #expire(): Promise<void> {
-    const { time, settings, logger } = this.#options
+    const { time, settings } = this.#options
     time.read()
     for (const partition of [...this.#runtime.coordinators()]) {
-      await partition.expire(time.ageOf, settings.expirationMs()).catch(error => {
-        logger.limited('expiry', { err: error }, 'unused transactional ids could not be removed')
-      })
+      await partition.expire(time.ageOf, settings.expirationMs()).catch(this.#expiry.reportFailure)
     }
   }
 }

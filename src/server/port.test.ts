@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { admitAll } from '../../test/support/fakes/admit-all.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { certificateText } from '../../test/support/fixtures/certificates.ts'
 import type { HttpRequest, ServeOptions } from '../base/http/http.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
@@ -55,6 +56,7 @@ async function open(
     ...nodeWorld(),
     disk: context.disk,
     clock: context.clock,
+    tasks: strictTasks(context.clock),
     config,
     logger: context.logger,
   })

@@ -63,6 +63,7 @@ export function serviceHostOf(
     },
     unchecked: uncheckedAccessTo(broker),
     logger: context.logger,
+    tasks: context.tasks,
     turnBudget: new TurnQueue(context.clock),
     recordLimitHit: setting => context.limitHits.record<string>(setting),
     leaderOf(name, partition) {

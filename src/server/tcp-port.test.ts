@@ -4,6 +4,7 @@ import { buffer } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../test/support/fakes/strict-tasks.ts'
 import { certificateText } from '../../test/support/fixtures/certificates.ts'
 import type { Clock } from '../base/clock.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
@@ -46,6 +47,7 @@ async function open(network: Network, clock: Clock, tcp: TcpHandler, settings = 
     ...nodeWorld(),
     disk: context.disk,
     clock: context.clock,
+    tasks: strictTasks(context.clock),
     config,
     logger: context.logger,
   })

@@ -9,6 +9,7 @@
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
 
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { TurnBudget } from '../base/clock.ts'
 import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
@@ -178,6 +179,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** The name in the service's definition. */
   readonly name: string
   readonly metrics: Metrics
+  /** Runs periodic work. The service stops its tasks when it closes. */
+  readonly tasks: BackgroundTasks
   readonly membership: ServiceMembership
   readonly auth: HostAuth
   readonly topics: HostTopics

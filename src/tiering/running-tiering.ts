@@ -68,7 +68,16 @@ export class RunningTiering {
     this.store = store
     this.traffic = store.traffic
     const parts = { cluster, store, openSource, quota }
-    this.tiers = new ArchiverScheduler({ ...parts, settings, clock, time, turns, random, logger })
+    this.tiers = new ArchiverScheduler({
+      ...parts,
+      settings,
+      clock,
+      tasks: context.tasks,
+      time,
+      turns,
+      random,
+      logger,
+    })
     this.tiers.whyReadOnly = () => {
       if (cluster.hasOthers && metadata.findBroker(cluster.nodeId)?.lacksStore) return LACKS_OBJECT_STORE
       return context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined

@@ -151,5 +151,5 @@ test('docs/reference/metrics.md lists all metrics (otherwise run: npm run docs)'
     ),
     ...[...node.values()].filter(({ name }) => !busy.has(name)),
   ]
-  await expect(metricsPage(metrics)).toMatchFileSnapshot('../docs/reference/metrics.md')
+  await expect(metricsPage(metrics)).toMatchFileSnapshot('../../docs/reference/metrics.md')
 })

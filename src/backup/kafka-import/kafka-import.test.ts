@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
@@ -108,6 +109,7 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
     Cluster.open({
       ...world,
       clock,
+      tasks: strictTasks(clock),
       directories,
       metadata: new MetadataImage(),
       clusterId: new ClusterId(a!.identity.clusterId),

@@ -72,7 +72,7 @@ export class BlobLogHost {
 
   /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
   async open(replicated: ReplicatedLog, owner: BlobOwner): Promise<StateMachine> {
-    const { machines, space, cleaner, clock, logger, turnBudget } = this.#context
+    const { machines, space, cleaner, clock, tasks, logger, turnBudget } = this.#context
     const log = replicated as PartitionReplicatedLog
     const { partition } = log
     const { topicId, topic: name } = partition
@@ -115,6 +115,7 @@ export class BlobLogHost {
       client,
       owner,
       clock,
+      tasks,
       logger,
       freeBytes,
       source,

@@ -1,5 +1,6 @@
 /** Defines the parts of a broker that its blob logs use. */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock, TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -22,6 +23,7 @@ export interface BlobNodeContext {
   readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
   readonly turnBudget: TurnBudget
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly time: RetentionClock
   readonly random: Random
   readonly logger: Logger

@@ -2,6 +2,7 @@
  * A replica of a blob log as the broker sees it. It answers calls, keeps the views that other brokers have
  * opened, and tells the service for how long this broker leads.
  */
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -33,6 +34,7 @@ export interface HostedBlobReplicaOptions {
   readonly owner: BlobOwner
   readonly clock: Clock
   readonly logger: Logger
+  readonly tasks: BackgroundTasks
   readonly freeBytes: () => number
   readonly source: RefillSource
   readonly onClose: () => Promise<void>
@@ -61,13 +63,13 @@ export class HostedBlobReplica implements StateMachine {
   }
 
   lead(): void {
-    const { owner, logger, clock } = this.#options
+    const { owner, logger, tasks } = this.#options
     this.follow()
     this.#leadership = new AbortController()
     const { signal } = this.#leadership
     const watch = (notify: (key: Buffer) => void) => onAbort(signal, this.replica.onPut.subscribe(notify))
-    const leadership = { log: this.client, logger, signal, watch }
-    runLeaderJob(receiptExpiryJob as LeaderJob<BlobMachine>, leadership, clock)
+    const leadership = { log: this.client, logger, tasks, signal, watch }
+    runLeaderJob(receiptExpiryJob as LeaderJob<BlobMachine>, leadership)
     owner.leadBlobLog?.(leadership)
   }
 

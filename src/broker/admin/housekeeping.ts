@@ -3,6 +3,7 @@
  * compaction, the checks of free disk space, the scrubber, and the repair of damaged segments.
  */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
@@ -25,7 +26,7 @@ export interface Housekeeping {
   readonly scrubber: Scrubber
   readonly repairs: SegmentRepairs
   /** Begins to delete data. The partitions must have their current settings. */
-  start(): Promise<void>
+  start(tasks: BackgroundTasks): Promise<void>
   close(): Promise<void>
 }
 
@@ -87,12 +88,12 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     space,
     retention,
     cleaner,
-    async start() {
+    async start(tasks) {
       space.onFull.subscribe(() => void retention.run({ urgent: true }))
-      await space.start()
-      diskMonitor?.start(root => space.refusalOf(root) !== undefined)
-      retention.start(config.value('loggerhead.retention.initial.delay.ms'))
-      if (config.value('log.cleaner.enable')) cleaner.start()
+      await space.start(tasks)
+      diskMonitor?.start(tasks, root => space.refusalOf(root) !== undefined)
+      retention.start(tasks, config.value('loggerhead.retention.initial.delay.ms'))
+      if (config.value('log.cleaner.enable')) cleaner.start(tasks)
     },
     async close() {
       space.close()

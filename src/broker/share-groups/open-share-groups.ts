@@ -3,6 +3,7 @@
  * has a timer, a topic or a file before a client uses a share group.
  */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -27,6 +28,7 @@ import { withNotices } from './state-notices.ts'
 
 export interface ShareGroupParts {
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly host: HostProcess
   readonly logger: Logger
   readonly limitHits: LimitHits
@@ -49,6 +51,7 @@ export function openShareGroups(parts: ShareGroupParts) {
   const { clock, logger, cluster, settings, internalTopics } = parts
   const { metadata } = cluster
   const coordinator = new ShareCoordinator({
+    tasks: parts.tasks,
     partitions: () =>
       metadata.findTopic(SHARE_STATE_TOPIC)?.partitions.length ??
       settings.value('share.coordinator.state.topic.num.partitions'),

@@ -85,7 +85,7 @@ export class HangingTransactions {
         .map(({ partition, producer, leaderEpoch }) =>
           participants.abortHanging(partition, producer, leaderEpoch),
         )
-        .map(abort => this.#inTime(abort).catch(error => this.#recordFailure(error)))
+        .map(abort => this.#inTime(abort).catch(this.#task.reportFailure))
       await Promise.all(aborts)
     }
   }
@@ -136,7 +136,7 @@ export class HangingTransactions {
 
   /** Logs a defect. Errors of the protocol are normal while leaders change, and the next search follows. */
   #recordFailure(error: unknown): void {
-    if (error instanceof KafkaError || this.#task.isStopped) return
+    if (error instanceof KafkaError) return
     this.#options.logger.limited(
       'hanging search',
       { err: error },

@@ -38,6 +38,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
   const { metadata } = cluster
   const participants = new TransactionParticipants({ cluster, clock, groups, logger, confirmMetadata })
   const transactions = new TransactionCoordinator({
+    tasks: parts.tasks,
     partitions: () =>
       metadata.findTopic(TRANSACTION_TOPIC)?.partitions.length ??
       config.value('transaction.state.log.num.partitions'),

@@ -8,6 +8,7 @@
  *
  * The first worker answers all other paths, such as those of the console.
  */
+import { BackgroundTasks } from '../../base/background-tasks.ts'
 import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
@@ -36,7 +37,10 @@ export function openWorkersPort(
   const admit = () => () => {}
   const limiter = { admitFromReserve: admit, fitReserve: (wanted: number) => wanted, admitTo: () => admit }
   const hostNames = hostNamesOf(config, [])
-  const certificates = new Certificates({ ...world, config, logger })
+  const tasks = new BackgroundTasks(world.clock, logger, error => {
+    throw error
+  })
+  const certificates = new Certificates({ ...world, tasks, config, logger })
   onIdentity.subscribe(identity => void certificates.borrow(identity))
   return openHealthPort(
     { ...world, config, logger, limiter, certificates, hostNames, metrics: routes },

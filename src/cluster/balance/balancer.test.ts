@@ -2,8 +2,10 @@
  * Tests what the balancer decides, on real metadata. The test plays the leaders of the partitions, so it can
  * hold moves up. `balancing.test.ts` has whole brokers.
  */
+
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
@@ -60,6 +62,7 @@ class World {
     this.balancer = new Balancer({
       metadata,
       clock,
+      tasks: strictTasks(clock),
       logger: silentLogger,
       settings: () => ({ ...SETTINGS, ...settings }),
       isController: () => this.isController,

@@ -16,7 +16,8 @@
  * - No move takes a tiered partition from the last of its brokers that has the remote store.
  * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { EventRing } from '../../base/collections/event-ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
@@ -54,6 +55,7 @@ import type { PlanSteps } from './replica-layout.ts'
 export interface BalancerOptions {
   metadata: MetadataImage
   clock: Clock
+  tasks: BackgroundTasks
   logger: Logger
   settings: () => BalanceSettings
   isController: () => boolean
@@ -114,8 +116,7 @@ export class Balancer {
   #restsUntil = -Infinity
   /** The state for which the last plan was made, unless that plan has found something to do. */
   #settled: string | undefined
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
   /** Totals since the start, for metrics. */
   readonly counters = { plans: 0, moves: 0 }
   /** The last moves that this broker has begun as the controller. */
@@ -123,6 +124,7 @@ export class Balancer {
 
   constructor(options: BalancerOptions) {
     this.#options = options
+    this.#task = options.tasks.create('balancer', { everyMs: IDLE_MS }, () => this.#work())
     this.begun = new EventRing(REMEMBERED_MOVES, options.clock)
   }
 
@@ -143,7 +145,7 @@ export class Balancer {
   }
 
   start(): void {
-    this.#continueIn(IDLE_MS)
+    this.#task.schedule()
   }
 
   /** Drops the plan, and lets the delay begin again. */
@@ -156,14 +158,7 @@ export class Balancer {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #continueIn(ms: number): void {
-    if (this.#isClosed) return
-    const next = () => void this.#work().then(pauseMs => this.#continueIn(pauseMs))
-    this.#timer = this.#options.clock.after(ms, next, 'balancer')
+    this.#task.stop()
   }
 
   /** Does a bounded amount of work, and returns the time until the next. */
@@ -190,7 +185,10 @@ export class Balancer {
     if (mustRetreat || this.#waiting.size > 0) {
       const decide = () => (mustRetreat ? this.#retreat(byId) : this.#beginMoves(goal, traffic!, byId))
       // If this broker is no longer the controller, the next one continues.
-      await change(decide).catch(() => this.postpone())
+      await change(decide).catch(error => {
+        this.postpone()
+        this.#task.reportFailure(error)
+      })
       return MOVING_MS
     }
     if (traffic) this.#considerPlan(goal, seen.length > goal.brokers.length)

@@ -6,7 +6,8 @@
  *
  * Invariant: while the disks of this broker are healthy, it looks at no partition.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
@@ -49,7 +50,7 @@ export class DiskHealthMonitor {
   readonly #rounds = new Map<LogDirectory, number>()
   /** Since when each group that this broker leads has had a successor with a better disk. */
   #dueSince = new Map<string, number>()
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
 
   constructor(options: DiskHealthMonitorOptions) {
     this.#options = options
@@ -61,14 +62,17 @@ export class DiskHealthMonitor {
   }
 
   /** Begins to watch. `isFull` returns whether the broker refuses producers in a log directory. */
-  start(isFull: (root: string) => boolean): void {
-    this.#measure(isFull)
-    this.#handOver()
-    this.#timer = this.#options.clock.after(CHECK_MS, () => this.start(isFull), 'disk-watch')
+  start(tasks: BackgroundTasks, isFull: (root: string) => boolean): void {
+    const check = () => {
+      this.#measure(isFull)
+      this.#handOver()
+    }
+    check()
+    this.#task = tasks.start('disk-health', { everyMs: CHECK_MS }, check)
   }
 
   close(): void {
-    this.#timer?.cancel()
+    this.#task?.stop()
   }
 
   /** Returns whether the disk of a broker is good enough to take a group over from its present leader. */

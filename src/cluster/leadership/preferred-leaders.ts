@@ -5,7 +5,8 @@
  * broker is back. Partitions return when a client asks for it, and when their preferred leader has been in
  * sync for some time. A broker that keeps failing thus gets none. Nor does one whose disk is full or slow.
  */
-import { type Clock, pause, type Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import { type Clock, pause } from '../../base/clock.ts'
 import type { LeaderClaim } from '../links/leader-table.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import { type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
@@ -18,6 +19,7 @@ export interface PreferredLeadersOptions {
   replicas: Replicas
   disks: Pick<DiskHealthMonitor, 'mayTakeOver'>
   clock: Clock
+  tasks: BackgroundTasks
   /** Returns how long a preferred leader must be in sync, or null if only clients ask for returns. */
   returnMs: () => number | null
 }
@@ -35,27 +37,16 @@ export class PreferredLeaders {
   readonly #options: PreferredLeadersOptions
   /** Since when the preferred leader of each partition that this broker leads for it has been in sync. */
   #inSyncSince = new Map<string, number>()
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
 
   constructor(options: PreferredLeadersOptions) {
     this.#options = options
-  }
-
-  /** Begins to return the partitions that this broker leads in place of others. */
-  start(): void {
-    const { clock, returnMs } = this.#options
-    const check = async () => {
-      await this.restore(this.#findDue())
-      if (!this.#isClosed) this.start()
-    }
-    const intervalMs = Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, returnMs() ?? Infinity))
-    this.#timer = clock.after(intervalMs, () => void check(), 'preferred-leaders')
+    const everyMs = () => Math.min(CHECK_MS_MAX, Math.max(CHECK_MS_MIN, options.returnMs() ?? Infinity))
+    this.#task = options.tasks.start('preferred-leaders', { everyMs }, () => this.restore(this.#findDue()))
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
   /**
@@ -64,7 +55,7 @@ export class PreferredLeaders {
    */
   async restore(claims: readonly LeaderClaim[]): Promise<void> {
     const due = this.#findDisplaced(claims)
-    for (let at = 0; at < due.length && !this.#isClosed; at += BATCH) {
+    for (let at = 0; at < due.length && !this.#task.isStopped; at += BATCH) {
       const batch = due.slice(at, at + BATCH)
       for (const [preferred, some] of Map.groupBy(batch, one => one.preferred)) {
         const wanted = some.map(({ claim }) => claim)
@@ -103,7 +94,7 @@ export class PreferredLeaders {
     const deadline = clock.mono() + BATCH_MS + 4 * replicas.roundTripMs
     const isLed = ({ claim, preferred }: (typeof batch)[number]) =>
       replicas.leaders.find(claim.group)?.nodeId === preferred
-    while (!batch.every(isLed) && clock.mono() < deadline && !this.#isClosed)
+    while (!batch.every(isLed) && clock.mono() < deadline && !this.#task.isStopped)
       await pause(clock, STEP_MS, 'await-preferred-leader')
   }
 

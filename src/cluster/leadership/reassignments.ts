@@ -7,7 +7,8 @@
  * Each broker watches the partitions that it leads itself. A report can be lost or come late: it names a
  * version of the voters, has no effect if that is no longer the newest, and is repeated.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { mustTransferLeadership } from '../controller/reassignment.ts'
@@ -26,6 +27,7 @@ export interface ReassignmentsOptions {
   partitions: Partitions
   quorum: Quorum
   clock: Clock
+  tasks: BackgroundTasks
   /** Records the next steps. Called on the controller. */
   advance: (leaderId: number, ready: readonly ReadyPartition[]) => Promise<void>
 }
@@ -34,12 +36,12 @@ const INTERVAL_MS = 100
 
 export class Reassignments {
   readonly #options: ReassignmentsOptions
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
   #isAdvancing = false
-  #isClosed = false
 
   constructor(options: ReassignmentsOptions) {
     this.#options = options
+    this.#task = options.tasks.create('reassignments', {}, () => this.#check())
   }
 
   /** Number of partitions that this broker leads, and that are moving. */
@@ -53,9 +55,7 @@ export class Reassignments {
 
   /** Watches the partitions that are moving, until none is left. Called when the metadata has changed. */
   watch(): void {
-    const { metadata, clock } = this.#options
-    if (this.#timer || this.#isClosed || metadata.counts.moving.size === 0) return
-    this.#timer = clock.after(INTERVAL_MS, () => this.#check(), 'reassignments')
+    if (this.#options.metadata.counts.moving.size > 0) this.#task.schedule(INTERVAL_MS)
   }
 
   /** Takes in what another broker says of the partitions that it leads. */
@@ -64,12 +64,10 @@ export class Reassignments {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
   #check(): void {
-    this.#timer = undefined
     const { nodeId, quorum, metadata } = this.#options
     const ready = [...metadata.counts.moving].flatMap(([topicId, open]) => {
       const topic = metadata.findTopicById(topicId)!

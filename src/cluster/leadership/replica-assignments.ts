@@ -4,6 +4,7 @@
  * The `ReplicaController` and the `Balancer` decide, `Reassignments` and `MetadataVoters` carry out what
  * takes time, and `follow` adapts the replicas of this broker. A broker without others has nothing to change.
  */
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -49,6 +50,7 @@ export interface ReplicaAssignmentsOptions {
   chosenVoters: () => readonly string[]
   balance: () => BalanceSettings
   clock: Clock
+  tasks: BackgroundTasks
   logger: Logger
   /** Returns the brokers that can get replicas. */
   placement: () => Placement

@@ -9,7 +9,8 @@
  *
  * Only the controller does this. It judges nodes by its own links, and never by gossip.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Placement } from '../controller/controller.ts'
 import { chooseVoters, followMembers, followVoters, type VoterCandidate } from '../controller/observers.ts'
 import { mustTransferLeadership, nextReassignmentStep, replaceLost } from '../controller/reassignment.ts'
@@ -51,6 +52,7 @@ export interface MetadataVotersOptions {
   balance: () => { readonly rebuildMs: number }
   placement: () => Placement
   clock: Clock
+  tasks: BackgroundTasks
   /** Appends a change to the metadata log. Rejects if this broker is not the controller. */
   change: (decide: () => readonly MetadataChange[]) => Promise<void>
 }
@@ -67,12 +69,12 @@ export class MetadataVoters {
   readonly #options: MetadataVotersOptions
   /** Since when this controller has missed each node. */
   readonly #awaySince = new Map<number, number>()
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
 
   constructor(options: MetadataVotersOptions) {
     this.#options = options
-    this.#check()
+    this.#task = options.tasks.create('metadata-voters', { everyMs: INTERVAL_MS }, () => this.#check())
+    this.#task.schedule(0)
   }
 
   /** The replicas of the metadata log. */
@@ -134,24 +136,15 @@ export class MetadataVoters {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
-  #check(): void {
-    const { clock, replica, change } = this.#options
-    if (this.#isClosed) return
-    const again = () => {
-      this.#timer = clock.after(INTERVAL_MS, () => this.#check(), 'metadata-voters')
-    }
+  async #check(): Promise<void> {
+    const { replica, change } = this.#options
     if (!replica.isServing) this.#awaySince.clear()
     else this.#handOver()
-    if (!replica.isServing || this.#changes().length === 0) {
-      again()
-      return
-    }
     // If this broker is no longer the controller, the next one continues.
-    change(() => this.#changes()).then(again, again)
+    if (replica.isServing && this.#changes().length > 0) await change(() => this.#changes())
   }
 
   /** Lets another voter lead if the controller is the last one that has to leave. */

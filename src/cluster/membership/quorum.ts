@@ -4,6 +4,7 @@
  * It opens the links, lets the replicas of this broker talk to those of others, founds the cluster or joins
  * it, and carries the calls between brokers. The controller is the broker that leads the metadata log.
  */
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
@@ -73,6 +74,7 @@ export interface QuorumOptions
   levels: () => PeerLevels
   network: Network
   clock: Clock
+  tasks: BackgroundTasks
   random: Random
   logger: Logger
   pool: BufferPool

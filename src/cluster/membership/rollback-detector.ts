@@ -22,7 +22,8 @@
  *
  * What a broker has heard is in memory, and in the file `peer-positions` (`docs/formats/peer-positions.md`).
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { readIfExists, replaceFile } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Subscribers } from '../../base/subscribers.ts'
@@ -41,6 +42,7 @@ export interface RollbackDetectorOptions {
   /** Random id of this process. */
   processId: string
   clock: Clock
+  tasks: BackgroundTasks
   logger: Logger
   /** Returns the brokers that have introduced themselves. */
   receivers: () => Iterable<number>
@@ -73,7 +75,7 @@ export class RollbackDetector {
   /** Number of writes that must be durable before any broker is told. */
   #unstored = 0
   #intervals = 0
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   /** Called when a directory has gone back. Its replicas must leave their groups before the call returns. */
   readonly onRollback = new Subscribers<[directory: LogDirectory]>()
 
@@ -108,7 +110,7 @@ export class RollbackDetector {
       this.#unstored--
       this.tell()
     })
-    this.#tellLater()
+    this.#task = this.#options.tasks.start('journal-positions', { everyMs: INTERVAL_MS }, () => this.#round())
   }
 
   /** Returns what belongs into the introduction to a broker. */
@@ -179,7 +181,7 @@ export class RollbackDetector {
   }
 
   async close(): Promise<void> {
-    this.#timer?.cancel()
+    this.#task?.stop()
     if (this.#heard.size > 0) this.#save()
     await this.#saving
   }
@@ -192,14 +194,10 @@ export class RollbackDetector {
     rollback.generation = Math.max(next, Math.floor(this.#options.clock.wall()))
   }
 
-  #tellLater(): void {
-    const run = () => {
-      for (const directory of this.#options.directories) this.#advance(directory)
-      if (!this.#isSaved && !this.#holder!.isOffline) this.#save()
-      this.tell(++this.#intervals % INTERVALS_FOR_ALL === 0 && this.#options.isVoter())
-      this.#tellLater()
-    }
-    this.#timer = this.#options.clock.after(INTERVAL_MS, run, 'positions')
+  #round(): void {
+    for (const directory of this.#options.directories) this.#advance(directory)
+    if (!this.#isSaved && !this.#holder!.isOffline) this.#save()
+    this.tell(++this.#intervals % INTERVALS_FOR_ALL === 0 && this.#options.isVoter())
   }
 
   /** Lets a journal go on whose directory has stored only large appends, which bypass it. */

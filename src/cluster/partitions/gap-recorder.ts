@@ -9,7 +9,7 @@
  *   recorded here, and the controller refuses a gap that was measured before one.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Logger } from '../../base/logger.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -30,17 +30,15 @@ const MARKERS_MAX = 100
 export class GapRecorder {
   readonly #metadata: MetadataImage
   readonly #records: TierRecords
-  readonly #clock: Clock
   readonly #logger: Logger
   readonly #due = new Set<Partition>()
-  /** Set from the planning of a pass to its end. */
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
   #isOpen = false
 
-  constructor(metadata: MetadataImage, records: TierRecords, clock: Clock, logger: Logger) {
+  constructor(metadata: MetadataImage, records: TierRecords, tasks: BackgroundTasks, logger: Logger) {
     this.#metadata = metadata
     this.#records = records
-    this.#clock = clock
+    this.#task = tasks.create('gap-recorder', {}, () => this.#pass())
     this.#logger = logger
   }
 
@@ -52,7 +50,7 @@ export class GapRecorder {
 
   close(): void {
     this.#isOpen = false
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
   /** Records the gaps of a partition soon, if it has new ones. */
@@ -83,8 +81,7 @@ export class GapRecorder {
   }
 
   #schedule(delayMs: number): void {
-    if (this.#isOpen && this.#due.size > 0)
-      this.#timer ??= this.#clock.after(delayMs, () => void this.#pass(), 'record-gaps')
+    if (this.#isOpen && this.#due.size > 0) this.#task.schedule(delayMs)
   }
 
   async #pass(): Promise<void> {
@@ -96,6 +93,7 @@ export class GapRecorder {
         if (partition.tier?.heldAt !== undefined) return
         await this.record(partition).catch(error => {
           again.push(partition)
+          this.#task.countFailure()
           const { folder } = partition.log
           const text = `the jump in the offsets of ${folder} counts as lag until it can be recorded: ${String(error)}`
           this.#logger.limited('record gaps', { event: 'jump-unrecorded', partition: folder }, text)
@@ -103,7 +101,6 @@ export class GapRecorder {
       })
     }
     for (const partition of again) this.#due.add(partition)
-    this.#timer = undefined
     this.#schedule(RETRY_MS)
   }
 }

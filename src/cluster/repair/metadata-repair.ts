@@ -15,7 +15,8 @@
  *   after a recovery, the lost copy is renamed and kept for good.
  * - The new name is durable before the old copy goes, so an empty log never votes under the old name.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -42,6 +43,7 @@ export interface MetadataRepairOptions {
   quorum: Quorum
   metadata: MetadataImage
   clock: Clock
+  tasks: BackgroundTasks
   random: Random
   logger: Logger
   /** Continues with an empty log, whose replica has the new name. */
@@ -62,13 +64,18 @@ export class MetadataRepair {
   #isDamaged = false
   /** Whether this process has replayed a copy that has gone back. */
   #hasGoneBack = false
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
   /** Number of checks in a row at which only the controller was in sync. */
   #loneChecks = 0
-  #isClosed = false
 
   constructor(options: MetadataRepairOptions) {
     this.#options = options
+    const backoff = { minMs: INTERVAL_MS, maxMs: INTERVAL_MS }
+    this.#task = options.tasks.create('metadata-repair', { backoff }, async () => {
+      // A request from the time of the last run must not replace the new log.
+      if (!this.isLost && !this.#isDamaged) return undefined
+      return (await this.#replace()) ? undefined : INTERVAL_MS
+    })
     options.quorum.onIntroduced.subscribe(nodeId => this.#findRemoval(nodeId))
     options.quorum.replicas.onGap.subscribe(replica => {
       options.quorum.replicas.remove(replica)
@@ -136,7 +143,7 @@ export class MetadataRepair {
     const { place } = this.#options.metadata
     this.#replica = replica
     if (this.#hasGoneBack && place) replica.gaplessFrom = place.offset + 1
-    if (this.isLost) this.#checkLater()
+    if (this.isLost) this.#task.schedule(INTERVAL_MS)
   }
 
   /** Notices if the cluster has removed this broker, according to the introduction of another one. */
@@ -157,7 +164,7 @@ export class MetadataRepair {
     if (!this.#isSole(voters.members)) {
       this.#hasGoneBack = true
       this.#lose(log, 'it is an older copy')
-      this.#checkLater()
+      this.#task.schedule(INTERVAL_MS)
       return
     }
     // This broker has led the copy alone. With the same voters, the next start would do so again.
@@ -179,12 +186,11 @@ export class MetadataRepair {
   /** Has a log replaced in which a read has found damage. It votes until the others are a majority. */
   replaceDamaged(): void {
     this.#isDamaged = true
-    this.#checkLater()
+    this.#task.schedule(INTERVAL_MS)
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
   #isSole(members: readonly string[]): boolean {
@@ -201,16 +207,6 @@ export class MetadataRepair {
       { event: 'metadata-lost', directory: holder.root, reason },
       `this node cannot use its copy of the metadata: ${reason}. It gets a new one as soon as the other nodes have a controller. If too few nodes have a whole copy, see loggerhead cluster recover --help`,
     )
-  }
-
-  #checkLater(): void {
-    if (this.#timer || this.#isClosed) return
-    const check = async () => {
-      const isDone = await this.#replace().catch(() => false) // perhaps the disk is full
-      this.#timer = undefined
-      if (!isDone) this.#checkLater()
-    }
-    this.#timer = this.#options.clock.after(INTERVAL_MS, () => void check(), 'metadata-repair')
   }
 
   /** Begins with an empty log, if the others can fill it. Returns whether it has. */
@@ -232,7 +228,7 @@ export class MetadataRepair {
     const next = await holder.openLog(METADATA_LOG, METADATA_TOPIC, log.settings)
     this.#nextId = undefined
     this.#isDamaged = false
-    if (!this.#isClosed) onNewLog(next)
+    if (!this.#task.isStopped) onNewLog(next)
     return true
   }
 }

@@ -1,4 +1,5 @@
 /** Opens this broker's replica of the metadata log at the start, and replays it. */
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -25,6 +26,7 @@ export interface MetadataStartOptions {
   quorum: Quorum | undefined
   metadata: MetadataImage
   clock: Clock
+  tasks: BackgroundTasks
   random: Random
   logger: Logger
   replay: ApplyMetadata

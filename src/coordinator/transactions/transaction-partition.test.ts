@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../../../test/support/fakes/memory-coordinator-log.ts'
 import { changedEngine, openStateEngine } from '../../../test/support/fakes/state-engine.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
@@ -48,6 +49,7 @@ function prepare({ log = new MemoryCoordinatorLog(), clock = new ManualClock(), 
   const runtime = new CoordinatorRuntime({
     kind: 'transactions',
     clock,
+    tasks: strictTasks(clock),
     logger,
     openStore: TransactionStore.open,
     open: context => openTransactionPartition(context, world),

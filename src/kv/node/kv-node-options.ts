@@ -1,5 +1,6 @@
 /** The parts of a broker that its key-value store uses. */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -20,6 +21,7 @@ export interface KvNodeOptions {
   internalTopics: InternalTopics
   directories: readonly LogDirectory[]
   clock: Clock
+  tasks: BackgroundTasks
   random: Random
   logger: Logger
   limitHits: LimitHits

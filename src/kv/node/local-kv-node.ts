@@ -7,6 +7,7 @@
  * again.
  */
 
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { isError } from '../../base/built-ins.ts'
 import { pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -64,7 +65,7 @@ export class LocalKvNode implements KvNode {
   #opening: Promise<OpenStore> | undefined
   /** The replica on which the store was opened last. */
   #partition: Partition | undefined
-  #syncs: Timer | undefined
+  #syncs: BackgroundTask | undefined
   /** Why the engine must not be used again. */
   #damage: Error | undefined
   /** Exists after a failure, until the store is opened again. */
@@ -162,7 +163,7 @@ export class LocalKvNode implements KvNode {
   /** Closes the store, if it is open. */
   async #end(): Promise<void> {
     const open = await this.#opening?.catch(() => undefined)
-    this.#syncs?.cancel()
+    this.#syncs?.stop()
     open?.space.close()
     open?.compaction?.close()
     await open?.store.close()
@@ -241,7 +242,7 @@ export class LocalKvNode implements KvNode {
       }
       const onFailed = (error: Error) => this.#recordFailure(error, partition)
       const region = await RegionReplica.open({ ...options, onFailed }, signal)
-      this.#syncLater(engine)
+      this.#startSyncs(engine)
       const space = this.#watchSpace(region, partition)
       const regions = this.#openRegions({
         root: region,
@@ -264,6 +265,7 @@ export class LocalKvNode implements KvNode {
       return { replica, store, engine, log, partition, space, compaction }
     } catch (error) {
       if (isError(error)) this.#recordFailure(error, partition)
+      this.#syncs?.stop()
       log.close()
       await engine.close().catch(() => {}) // it may be the engine that has failed
       throw error
@@ -273,7 +275,10 @@ export class LocalKvNode implements KvNode {
   #compactByItself({ compactable: store }: KvStore): AutoCompaction | undefined {
     const { config, agreement, clock } = this.#options
     const retention = () => agreement.all.map(kvRetentionOf).reduce(longerRetention)
-    return kvRetentionOf(config) && new AutoCompaction({ store, clock, retention, holds: this.holds })
+    return (
+      kvRetentionOf(config) &&
+      new AutoCompaction({ store, clock, tasks: this.#options.tasks, retention, holds: this.holds })
+    )
   }
 
   #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares'>): Regions {
@@ -297,6 +302,7 @@ export class LocalKvNode implements KvNode {
       region,
       limits: this.#limits,
       clock,
+      tasks: this.#options.tasks,
       memberId: BigInt(memberIdOf(cluster.nodeId)),
       isDiskFull: () => space.refusalOf(log.root) !== undefined,
       onDiskFull: () => limitHits.record('loggerhead.disk.reserve.bytes'),
@@ -332,16 +338,12 @@ export class LocalKvNode implements KvNode {
   }
 
   /** Makes the state durable now and then, so that a start after a crash has less to repeat. */
-  #syncLater(engine: KeyValueEngine): void {
-    if (this.#closing.signal.aborted) return
-    const { clock } = this.#options
-    const sync = async () => {
+  #startSyncs(engine: KeyValueEngine): void {
+    const { clock, tasks } = this.#options
+    this.#syncs = tasks.start('kv-sync', { everyMs: SYNC_MS, signal: this.#closing.signal }, async () => {
       const began = clock.mono()
-      await engine.sync().catch(() => {}) // if the disk is full, the next attempt may succeed
-      this.activity.syncSeconds.observe((clock.mono() - began) / 1_000)
-      this.#syncLater(engine)
-    }
-    this.#syncs = clock.after(SYNC_MS, () => void sync(), 'kv-sync')
+      await engine.sync().finally(() => this.activity.syncSeconds.observe((clock.mono() - began) / 1_000))
+    })
   }
 }
 

@@ -6,6 +6,7 @@
  * idle region costs no files and no cache. Each log can rebuild its part.
  */
 
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -64,11 +65,12 @@ export class RegionReplicas {
   readonly #restarts = new Set<Timer>()
   /** The regions take turns. Otherwise each would spend its budget in every turn of the event loop. */
   readonly #turns: TurnQueue
-  #syncs: Timer | undefined
+  readonly #syncs: BackgroundTask
   #isClosed = false
 
   constructor(options: RegionReplicasOptions) {
     this.#options = options
+    this.#syncs = options.tasks.create('kv-region-sync', { everyMs: SYNC_MS }, () => this.#sync())
     this.#turns = new TurnQueue(options.clock)
     for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.lead(partition)
   }
@@ -122,7 +124,7 @@ export class RegionReplicas {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#syncs?.cancel()
+    this.#syncs.stop()
     for (const timer of this.#restarts) timer.cancel()
     for (const index of [...this.#replicas.keys()]) this.leave(index)
     for (const root of [...this.#engines.keys()]) this.#closeEngine(root)
@@ -182,17 +184,14 @@ export class RegionReplicas {
       this.#damaged.delete(root)
     }
     const kind = config.value('loggerhead.offsets.engine') as EngineKind
-    this.#syncs ??= this.#syncLater()
+    this.#syncs.schedule()
     return openEngine(kind, { disk, clock, folder, memoryBytes: config.value('loggerhead.kv.memory.bytes') })
   }
 
   /** Makes the state durable now and then, so that a start after a crash has less to repeat. */
-  #syncLater(): Timer | undefined {
-    const sync = async () => {
-      await Promise.allSettled(Array.from(this.#engines.values(), async engine => (await engine).sync()))
-      this.#syncs = this.#syncLater()
-    }
-    return this.#isClosed ? undefined : this.#options.clock.after(SYNC_MS, () => void sync(), 'kv-sync')
+  async #sync(): Promise<void> {
+    const syncs = Array.from(this.#engines.values(), async engine => (await engine).sync())
+    await Promise.all(syncs.map(sync => sync.catch(this.#syncs.reportFailure)))
   }
 
   /** Opens a replica again after a while. If the engine has failed, so do all replicas that share it. */

@@ -5,6 +5,7 @@
  * A region is compacted some seconds after the store. So a read or a watch that is under way when a client
  * compacts still finds its revisions, as it does in a store with one log.
  */
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { type Clock, pause } from '../../base/clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
@@ -20,10 +21,6 @@ export interface RegionMaintenanceOptions extends RegionRepairOptions {
   readonly clock: Clock
 }
 
-const DECISIONS_MS = 1_000
-const LEASES_MS = 100
-const COMPACTION_MS = 5_000
-const REPAIR_MS = 1_000
 const AT_ONCE = 100
 
 export class RegionMaintenance {
@@ -37,16 +34,6 @@ export class RegionMaintenance {
 
   constructor(options: RegionMaintenanceOptions) {
     this.#options = options
-  }
-
-  /** The rounds of work, each with the time between two of them. */
-  get rounds(): readonly (readonly [ms: number, run: () => Promise<void>])[] {
-    return [
-      [DECISIONS_MS, () => this.#finishDecisions()],
-      [LEASES_MS, () => this.#endLeases()],
-      [REPAIR_MS, () => repairRegions(this.#options)],
-      [COMPACTION_MS, () => this.#followCompaction()],
-    ]
   }
 
   /** Compacts all regions now. With `waits`, resolves when they have removed their old versions. */
@@ -70,7 +57,11 @@ export class RegionMaintenance {
     })
   }
 
-  async #followCompaction(): Promise<void> {
+  repair(): Promise<void> {
+    return repairRegions(this.#options)
+  }
+
+  async followCompaction(): Promise<void> {
     const { compactedRevision } = this.#options.root.machine.shard!
     const due = Math.min(this.#lastCompacted, compactedRevision)
     this.#lastCompacted = compactedRevision
@@ -78,21 +69,21 @@ export class RegionMaintenance {
   }
 
   /** Finishes the decisions that the last round has seen too. Their coordinators have had time enough. */
-  async #finishDecisions(): Promise<void> {
+  async finishDecisions(task: BackgroundTask): Promise<void> {
     const seen = new Set<number>()
     await this.#scan(ALL_DECISIONS, (_, value) => {
       const decision = decodeStored(TxnDecision, value)
       seen.add(decision.id)
       if (this.#lastDecisions.has(decision.id))
-        this.#begin(`decision ${decision.id}`, () => this.#options.commits.finish(decision))
+        this.#begin(task, `decision ${decision.id}`, () => this.#options.commits.finish(decision))
     })
     this.#lastDecisions = seen
   }
 
-  #endLeases(): Promise<void> {
+  endLeases(task: BackgroundTask): Promise<void> {
     return this.#scan(ALL_ENDING_LEASES, async key => {
       const lease = leaseOfKey(key)
-      this.#begin(`lease ${lease}`, () => this.#options.transactions.endLease(lease))
+      this.#begin(task, `lease ${lease}`, () => this.#options.transactions.endLease(lease))
       if (this.#running.size >= AT_ONCE)
         await pause(this.#options.clock, this.#running.size / AT_ONCE, 'kv-janitor')
     })
@@ -108,11 +99,11 @@ export class RegionMaintenance {
     })
   }
 
-  #begin(name: string, work: () => Promise<unknown>): void {
+  #begin(task: BackgroundTask, name: string, work: () => Promise<unknown>): void {
     if (this.#running.has(name)) return
     this.#running.add(name)
     void work()
-      .catch(() => {}) // a later round tries again
+      .catch(task.reportFailure) // a later round tries again
       .finally(() => this.#running.delete(name))
   }
 }

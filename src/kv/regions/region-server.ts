@@ -5,7 +5,8 @@
  * Timers here affect only speed. A region without clients and without locks has none, and sends nothing.
  */
 
-import { type Clock, type Timer, waitAtMost } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import {
@@ -52,6 +53,7 @@ export interface RegionServerOptions {
   readonly commits: TwoPhaseCommitter
   readonly network: RegionNetwork
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly random: Random
   /** Returns whether the region may grow by some bytes. */
   readonly hasRoom: (bytes: number) => boolean
@@ -84,8 +86,8 @@ export class RegionServer {
   /** The times at which this replica has first seen each lock, by its id. */
   #seenAt = new Map<number, number>()
   readonly #settling = new Set<number>()
-  #settleTimer: Timer | undefined
-  #reportTimer: Timer | undefined
+  readonly #lockCheck: BackgroundTask
+  readonly #reporting: BackgroundTask
   readonly #polls = new Set<() => void>()
   #isMetering = false
   #isClosed = false
@@ -94,6 +96,8 @@ export class RegionServer {
     const { id, region, log, commits, clock, random } = options
     const { machine } = region
     this.#options = options
+    this.#lockCheck = options.tasks.create('kv-stale-locks', {}, () => this.#settleOld())
+    this.#reporting = options.tasks.create('kv-region-report', {}, () => this.#report())
     this.region = region
     const leadership = new RegionLeadership(region, log)
     this.#oracle = new TimestampOracle(region, leadership)
@@ -259,8 +263,7 @@ export class RegionServer {
     this.#watchMeter()
     this.#queue.recordProgress()
     for (const check of this.#polls) check()
-    if (shard.locks.length > 0 && !this.#isClosed)
-      this.#settleTimer ??= this.#options.clock.after(SETTLE_MS, () => this.#settleOld(), 'kv-settle')
+    if (shard.locks.length > 0) this.#lockCheck.schedule(SETTLE_MS)
   }
 
   #settleOld(): void {
@@ -276,7 +279,6 @@ export class RegionServer {
     const isOurs = this.region.machine.shard?.generation === this.#options.commits.router.generation
     if (this.region.isLeading && isOurs)
       for (const lock of locks) if (isLeft(lock)) void this.#settle(lock.id)
-    this.#settleTimer = undefined
     this.#progress()
   }
 
@@ -294,23 +296,21 @@ export class RegionServer {
   }
 
   #planReport(): void {
-    const { reports, clock, commits } = this.#options
-    if (!reports || this.#reportTimer || this.#isClosed || !this.#meter.hasNews || !this.region.isLeading)
-      return
-    const send = async () =>
-      commits.router.call(ROOT_REGION, { report: { ...this.#meter.takeLoad(), ...(await this.#describe()) } })
-    const report = async () => {
-      await send().catch(() => {}) // the next report has the same size
-      this.#reportTimer = undefined
-      this.#planReport()
-    }
-    this.#reportTimer = clock.after(REPORT_MS, () => void report(), 'kv-report')
+    if (this.#options.reports && this.#meter.hasNews && this.region.isLeading)
+      this.#reporting.schedule(REPORT_MS)
+  }
+
+  async #report(): Promise<void> {
+    if (!this.region.isLeading) return
+    const report = { ...this.#meter.takeLoad(), ...(await this.#describe()) }
+    await this.#options.commits.router.call(ROOT_REGION, { report })
+    this.#planReport()
   }
 
   #close(): void {
     this.#isClosed = true
-    this.#settleTimer?.cancel()
-    this.#reportTimer?.cancel()
+    this.#lockCheck.stop()
+    this.#reporting.stop()
     for (const check of this.#polls) check()
   }
 }

@@ -4,7 +4,7 @@
  *
  *     KvStore ─► Transactions, RoutedView ─► Router ─► RegionServer (the leader) ─► Stamper ─► log ─► Machine
  */
-import type { Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
 import { resolvedRevisionOf } from '../machine/locks.ts'
@@ -25,6 +25,7 @@ import { SplitMergePolicy } from './split-merge-policy.ts'
 import { TwoPhaseCommitter } from './two-phase-committer.ts'
 
 export interface RegionsOptions extends Omit<RegionOperationsOptions, 'commits'> {
+  readonly tasks: BackgroundTasks
   readonly rootLog: RegionLog
   readonly rootHasRoom: RegionServerOptions['hasRoom']
   readonly rootShares?: RegionServerOptions['shares']
@@ -33,6 +34,10 @@ export interface RegionsOptions extends Omit<RegionOperationsOptions, 'commits'>
 }
 
 const POLICY_MS = 1_000
+const DECISIONS_MS = 1_000
+const LEASES_MS = 100
+const REPAIR_MS = 1_000
+const COMPACTION_MS = 5_000
 const COMPARE_MS = 15_000
 
 export class Regions {
@@ -44,7 +49,7 @@ export class Regions {
   readonly #janitor: RegionMaintenance
   readonly #servers = new Map<number, RegionServer>()
   #policy = new SplitMergePolicy()
-  readonly #timers = new Set<Timer>()
+  readonly #closing = new AbortController()
   #hasRounds = false
   /** The regions that differed from the map at the last comparison, and those that did at the last two. */
   #differing = { once: [] as number[], twice: [] as number[] }
@@ -67,7 +72,10 @@ export class Regions {
     })
     root.observe({ onProgress: () => this.#startRounds(), onClosed: () => this.#close() })
     this.#startRounds()
-    if (options.isAutomatic) this.#every(POLICY_MS, () => this.#followPolicy())
+    if (options.isAutomatic)
+      options.tasks.start('kv-region-policy', { everyMs: POLICY_MS, signal: this.#closing.signal }, () =>
+        this.#followPolicy(),
+      )
   }
 
   /** Whether the store has been split, as far as this broker has applied the root. */
@@ -190,8 +198,11 @@ export class Regions {
     this.router.map().catch(() => {}) // for `lastMap`
     if (this.#hasRounds) return
     this.#hasRounds = true
-    for (const [ms, run] of this.#janitor.rounds) this.#every(ms, async () => this.isSplit && run())
-    this.#every(COMPARE_MS, async () => this.isSplit && this.#compareWithMap())
+    this.#every('kv-region-decisions', DECISIONS_MS, task => this.#janitor.finishDecisions(task))
+    this.#every('kv-region-leases', LEASES_MS, task => this.#janitor.endLeases(task))
+    this.#every('kv-region-repair', REPAIR_MS, () => this.#janitor.repair())
+    this.#every('kv-region-compaction', COMPACTION_MS, () => this.#janitor.followCompaction())
+    this.#every('kv-region-map-check', COMPARE_MS, () => this.#compareWithMap())
   }
 
   /** A hand-over lets a region differ for a moment, so only a second finding counts. */
@@ -201,23 +212,20 @@ export class Regions {
     this.#differing = { once, twice: once.filter(id => this.#differing.once.includes(id)) }
   }
 
-  /** Runs some work again and again, whenever this broker leads the root. */
-  #every(ms: number, run: () => Promise<unknown>): void {
-    if (this.router.isClosed) return
-    const { clock } = this.#options
-    const round = async () => {
-      this.#timers.delete(timer)
-      if (this.#options.root.isLeading)
-        await run().catch(() => {}) // the next round tries again
-      else this.#policy = new SplitMergePolicy()
-      this.#every(ms, run)
-    }
-    const timer = clock.after(ms, () => void round(), 'kv-regions')
-    this.#timers.add(timer)
+  /** Runs some work again and again, whenever this broker leads the root of a split store. */
+  #every(name: `kv-region-${string}`, everyMs: number, run: (task: BackgroundTask) => Promise<void>): void {
+    const { tasks, root } = this.#options
+    tasks.start(name, { everyMs, signal: this.#closing.signal }, async task => {
+      if (root.isLeading && this.isSplit) await run(task)
+    })
   }
 
   async #followPolicy(): Promise<void> {
-    const { clock, logger } = this.#options
+    const { root, clock, logger } = this.#options
+    if (!root.isLeading) {
+      this.#policy = new SplitMergePolicy()
+      return
+    }
     const { pieces } = await this.router.map()
     // A leader reports only news, so a new leader of the root asks for the rest.
     const unknown = pieces.filter(({ region }) => !this.#policy.knows(region))
@@ -240,6 +248,6 @@ export class Regions {
 
   #close(): void {
     this.router.isClosed = true
-    for (const timer of this.#timers) timer.cancel()
+    this.#closing.abort()
   }
 }

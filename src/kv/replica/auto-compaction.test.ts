@@ -1,10 +1,12 @@
 /**
  * @module-tag system
  */
+
 import { afterEach, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { storeOf } from '../../../test/support/fakes/memory-region.ts'
 import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
@@ -34,7 +36,10 @@ async function start(retention: HistoryRetention) {
   })
   const store = storeOf(region, clock).compactable
   const holds = new HistoryHolds(clock, () => HOUR_MS)
-  open.push(new AutoCompaction({ store, clock, retention: () => retention, holds }), region)
+  open.push(
+    new AutoCompaction({ store, clock, tasks: strictTasks(clock), retention: () => retention, holds }),
+    region,
+  )
   await clock.advance(MINUTE_MS / 2)
   /** Returns the compacted revision after a number of minutes. */
   const after = async (minutes: number) => {

@@ -6,7 +6,8 @@
  *
  * Every replica notes the revisions, so that a new leader can continue. Only the leader compacts.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { parseDurationMs } from '../go-duration.ts'
 import type { HistoryHolds } from './history-holds.ts'
 
@@ -24,6 +25,7 @@ export interface Compactable {
 export interface AutoCompactionOptions {
   store: Compactable
   clock: Clock
+  tasks: BackgroundTasks
   /** Returns undefined while everything stays. */
   retention: () => HistoryRetention | undefined
   holds: HistoryHolds
@@ -61,23 +63,18 @@ export class AutoCompaction {
   /** Revisions at the times of the last rounds, the oldest first. */
   #notes: { readonly at: number; readonly revision: number }[] = []
   #lastAt: number
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
 
   constructor(options: AutoCompactionOptions) {
     this.#options = options
     this.#lastAt = options.clock.mono()
     this.#record()
-    this.#schedule()
+    const everyMs = () => roundMsOf(options.retention())
+    this.#task = options.tasks.start('kv-compaction', { everyMs }, () => this.#round())
   }
 
   close(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
-  }
-
-  #schedule(): void {
-    const { clock, retention } = this.#options
-    this.#timer = clock.after(roundMsOf(retention()), () => void this.#round(), 'kv-compaction')
+    this.#task.stop()
   }
 
   async #round(): Promise<void> {
@@ -85,14 +82,9 @@ export class AutoCompaction {
     this.#record()
     const revision = holds.limit(this.#findRevision())
     if (store.isLeading && revision > store.compactedRevision) {
-      try {
-        await store.compact(revision)
-        this.#lastAt = clock.mono()
-      } catch {
-        // The next round tries again.
-      }
+      await store.compact(revision)
+      this.#lastAt = clock.mono()
     }
-    if (this.#timer) this.#schedule()
   }
 
   #record(): void {

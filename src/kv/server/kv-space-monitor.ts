@@ -7,7 +7,8 @@
  * Only the disk of the leader counts. Without the others, the store goes on as long as a majority has room.
  */
 
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
 import type { KvLimits } from '../limits.ts'
 import { AlarmType, isOutOfSpace } from '../machine/alarms.ts'
@@ -19,6 +20,7 @@ export interface KvSpaceMonitorOptions {
   region: RegionReplica
   limits: KvLimits
   clock: Clock
+  tasks: BackgroundTasks
   /** The number of this node in alarms. */
   memberId: bigint
   /** Returns whether the disk has only its reserve left. */
@@ -32,14 +34,13 @@ const ROUND_MS = 1_000
 export class KvSpaceMonitor {
   readonly #options: KvSpaceMonitorOptions
   readonly #size: KvSize
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
   #isRaising = false
-  #isClosed = false
 
   constructor(options: KvSpaceMonitorOptions) {
     this.#options = options
     this.#size = new KvSize(options.region, options.clock, options.limits.max.quota)
-    this.#schedule()
+    this.#task = options.tasks.start('kv-space', { everyMs: ROUND_MS }, () => this.#round())
   }
 
   /** Size of the store, as its quota counts it. */
@@ -76,18 +77,11 @@ export class KvSpaceMonitor {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #schedule(): void {
-    if (this.#isClosed) return
-    this.#timer = this.#options.clock.after(ROUND_MS, () => this.#round(), 'kv-space')
+    this.#task.stop()
   }
 
   /** Keeps the temporary alarms in step with the disk of the leader. */
   #round(): void {
-    this.#schedule()
     const { region, memberId, isDiskFull } = this.#options
     if (!region.isLeading) return
     const { alarms } = region.machine

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryFileSystem } from '../../../test/support/fakes/memory-file-system.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { runFileSystemJobs } from './leader-jobs.ts'
 import type { FileSystem } from './state/machine.ts'
@@ -19,7 +20,10 @@ function lead(files: MemoryFileSystem): ManualClock {
     }
   }
   const { signal } = new AbortController()
-  runFileSystemJobs({ log: files as unknown as FileSystem, logger: silentLogger, signal, watch }, clock)
+  runFileSystemJobs(
+    { log: files as unknown as FileSystem, logger: silentLogger, tasks: strictTasks(clock), signal, watch },
+    clock,
+  )
   return clock
 }
 

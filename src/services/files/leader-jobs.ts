@@ -12,8 +12,8 @@ import type { FileSystem, FileSystemMachine } from './state/machine.ts'
 const ANSWER_MS = 5 * 60_000
 
 export function runFileSystemJobs(leadership: BlobLeadership<FileSystemMachine>, clock: Clock): void {
-  runLeaderJob(sweepJob, leadership, clock)
-  runLeaderJob(expiry(clock), leadership, clock)
+  runLeaderJob(sweepJob, leadership)
+  runLeaderJob(expiry(clock), leadership)
 }
 
 /** Each run deletes the answers before the offset that the last run has noted. */

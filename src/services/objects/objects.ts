@@ -40,8 +40,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
       implement(UncheckedBuckets, () => controlOf(context)),
     ],
     leadBlobLog(leadership) {
-      for (const job of [...jobs, relayFor(leadership)])
-        runLeaderJob(untilClosed(job), leadership, host.clock)
+      for (const job of [...jobs, relayFor(leadership)]) runLeaderJob(untilClosed(job), leadership)
     },
   }
 }

@@ -37,6 +37,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
   const store = new SchemaStore({
     log: await host.open(schemasTopic),
     clock,
+    tasks: host.tasks,
     logger,
     pastTopics: host.testing.pastTopics,
     limits,

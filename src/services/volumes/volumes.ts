@@ -15,6 +15,6 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   return {
     ...serveNbd(host, logs),
     ...serveAdminApi(host, volumeKind, logs),
-    leadBlobLog: leadership => runLeaderJob(sweepJob, leadership, host.clock),
+    leadBlobLog: leadership => runLeaderJob(sweepJob, leadership),
   }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import { type OneLog, openOneLog, ROOT } from '../../../test/support/fixtures/one-log.ts'
 import type { DiskSpace as Space } from '../../base/disk.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
@@ -154,7 +155,7 @@ test('records can be deleted on a full disk', async () => {
 test('free space is checked every second, so writes resume soon', async () => {
   const { one, space, free, answers } = await watch()
   await free(0)
-  await space.start()
+  await space.start(strictTasks(one.clock))
   await one.clock.advance(1_000)
   expect(space.refusalOf(ROOT)).toBeDefined()
   answers(10 * GIB)
@@ -167,7 +168,7 @@ test('free space is checked every second, so writes resume soon', async () => {
 test('onFull is repeated every five seconds until free space is above the reserve', async () => {
   const { one, space, calls, free } = await watch()
   await free(0)
-  await space.start()
+  await space.start(strictTasks(one.clock))
   expect(calls).toEqual(['reserve'])
   for (let second = 0; second < 11; second++) await one.clock.advance(1_000)
   expect(calls).toHaveLength(3)

@@ -19,7 +19,8 @@
  * So the broker also counts the bytes that producers write, and runs an additional check whenever they have
  * written a sixteenth of the reserve.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Subscribers } from '../../base/subscribers.ts'
@@ -92,7 +93,7 @@ export class DiskSpaceMonitor {
   readonly onFull = new Subscribers<[root: string]>()
   readonly #options: DiskSpaceMonitorOptions
   readonly #states = new Map<string, State>()
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   #polling: Promise<void> | undefined
   #throttleMs = 0
   #isClosed = false
@@ -121,14 +122,14 @@ export class DiskSpaceMonitor {
   }
 
   /** Checks the free space of every directory, and then starts the regular checks. */
-  async start(): Promise<void> {
+  async start(tasks: BackgroundTasks): Promise<void> {
     await this.poll()
-    this.#schedule()
+    if (!this.#isClosed) this.#task = tasks.start('disk-space', { everyMs: POLL_MS }, () => this.poll())
   }
 
   close(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task?.stop()
   }
 
   /** Returns the reserve of a disk with this size. */
@@ -195,16 +196,11 @@ export class DiskSpaceMonitor {
         if (this.#isClosed) return
         this.#update(state, availableBytes, totalBytes)
       } catch (error) {
+        this.#task?.countFailure()
         if (!state.isUnknown && !this.#isClosed) this.#reportUnknown(state, error)
       }
     }
     this.#throttleMs = Math.max(0, ...Array.from(this.#states.values(), throttleMsOf))
-  }
-
-  #schedule(): void {
-    if (this.#isClosed) return
-    const { clock } = this.#options
-    this.#timer = clock.after(POLL_MS, () => void this.poll().then(() => this.#schedule()), 'disk-space')
   }
 
   #update(state: State, availableBytes: number, totalBytes: number): void {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import {
   append,
   cleanerOf,
@@ -395,7 +396,7 @@ test('appends continue while a log is cleaned', async () => {
 test('the cleaner starts its own rounds, and rests between them', async () => {
   const one = await openTyped()
   const cleaner = cleanerOf(one)
-  cleaner.start()
+  cleaner.start(strictTasks(one.clock))
   await one.clock.advance(14_999)
   expect(one.log.cleanedTo).toBe(0)
   await one.clock.advance(1)

@@ -13,7 +13,8 @@
  * - The cleaner works for `SLICE_MS` milliseconds at a time, and then rests twice as long. It therefore never
  *   takes more than a third of the event loop's time.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
@@ -113,7 +114,7 @@ export class LogCleaner {
   readonly #failedOn = new WeakSet<LogSegment>()
   readonly #rolledAt = new WeakMap<PartitionLog, number>()
   readonly #firstTimestamps = new WeakMap<LogSegment, number>()
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   #running: Promise<boolean> | undefined
   #isClosed = false
   #endRest = () => {}
@@ -127,15 +128,15 @@ export class LogCleaner {
     this.keyBytesMax = options.keyBytesMax
   }
 
-  start(): void {
-    this.#schedule()
+  start(tasks: BackgroundTasks): void {
+    this.#task = tasks.start('log-cleaner', { everyMs: () => Math.max(1, this.backoffMs) }, async () => {
+      while (await this.run());
+    })
   }
 
   /** Begins the next round now, if the cleaner is started and waits for it. */
   wake(): void {
-    if (!this.#timer || this.#isClosed) return
-    this.#timer.cancel()
-    void this.#runAll()
+    if (!this.#running) this.#task?.schedule(0)
   }
 
   /**
@@ -152,19 +153,9 @@ export class LogCleaner {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task?.stop()
     this.#endRest() // its timer does not keep the process alive
     await this.#running?.catch(() => {})
-  }
-
-  #schedule(): void {
-    this.#timer = this.#options.clock.after(Math.max(1, this.backoffMs), () => void this.#runAll(), 'cleaner')
-  }
-
-  async #runAll(): Promise<void> {
-    this.#timer = undefined
-    while (!this.#isClosed && (await this.run()));
-    if (!this.#isClosed) this.#schedule()
   }
 
   async #runOnce(): Promise<boolean> {
@@ -355,6 +346,7 @@ export class LogCleaner {
   #report(log: PartitionLog, directory: LogDirectory, error: unknown): undefined {
     const isExpected = error instanceof CleaningStoppedError || log.isClosed || this.#isClosed
     if (isExpected || directory.isOffline) return
+    this.#task?.countFailure()
     const damaged = log.damagedSegments.report(error)
     const mayPass = damaged ? !this.#failedOn.has(damaged) : isPassing(error)
     if (damaged) this.#failedOn.add(damaged)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import {
   append,
   FOLDER,
@@ -90,7 +91,7 @@ test('removes files after file.delete.delay.ms, or at once when the disk is near
 test('runs at its interval, and stops when it is closed', async () => {
   const one = await openHourly({ retentionMs: HOUR })
   const keeper = keeperOf(one)
-  keeper.start(30_000)
+  keeper.start(strictTasks(one.clock), 30_000)
   await one.clock.advance(29_999)
   expect(one.log.startOffset).toBe(0)
   await one.clock.advance(1)

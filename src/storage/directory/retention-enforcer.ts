@@ -11,6 +11,7 @@
  *
  * If the broker stops before step 3 ends, the first round after the next start deletes the remaining files.
  */
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { hasCode, removeIfExists } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -50,7 +51,7 @@ export class RetentionEnforcer {
   readonly #firstSeen = new WeakMap<LogSegment, number>()
   readonly #removals = new Set<{ timer: Timer; paths: readonly string[] }>()
   readonly #swept = new WeakSet<PartitionLog>()
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   /** When the next round begins, on the monotonic clock. */
   #nextRoundAt = 0
   #running: Promise<void> | undefined
@@ -63,8 +64,14 @@ export class RetentionEnforcer {
   }
 
   /** Begins the rounds. The first one waits for `initialDelayMs`, but not for more than one interval. */
-  start(initialDelayMs: number): void {
-    this.#schedule(Math.min(initialDelayMs, this.#options.intervalMs))
+  start(tasks: BackgroundTasks, initialDelayMs: number): void {
+    const { clock, intervalMs } = this.#options
+    this.#task = tasks.start('retention', { everyMs: intervalMs }, async () => {
+      await this.run()
+      this.#nextRoundAt = clock.mono() + intervalMs
+    })
+    this.#task.schedule(initialDelayMs)
+    this.#nextRoundAt = clock.mono() + Math.min(initialDelayMs, intervalMs)
   }
 
   /**
@@ -96,24 +103,10 @@ export class RetentionEnforcer {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task?.stop()
     for (const { timer } of this.#removals) timer.cancel()
     this.#removals.clear()
     await this.#running?.catch(() => {})
-  }
-
-  #schedule(delayMs: number): void {
-    const { clock, intervalMs } = this.#options
-    this.#nextRoundAt = clock.mono() + delayMs
-    this.#timer = clock.after(
-      delayMs,
-      () => {
-        void this.run().then(() => {
-          if (!this.#isClosed) this.#schedule(intervalMs)
-        })
-      },
-      'retention',
-    )
   }
 
   async #runOnce(urgent: boolean): Promise<void> {
@@ -242,6 +235,7 @@ export class RetentionEnforcer {
 
   #report(directory: LogDirectory, error: unknown, log?: PartitionLog): void {
     if (this.#isClosed || directory.isOffline) return
+    this.#task?.countFailure()
     const { root } = directory
     const fields = {
       event: 'retention-failed',

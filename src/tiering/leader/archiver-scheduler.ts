@@ -7,8 +7,8 @@
  * - Total retention does not wait for rounds, so it goes on while the store hangs.
  * - After a failure, a partition waits twice as long as before, up to a minute.
  */
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import type { Timer } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionTier } from '../../cluster/partitions/partition-tier.ts'
@@ -67,15 +67,16 @@ export class ArchiverScheduler {
   readonly #led = new Map<Partition, Led>()
   readonly #purges: RemotePurger
   readonly #purging = new Task()
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
 
   constructor(context: TierContext) {
     this.#context = context
     this.#sources = new SourceStores(context.openSource)
     this.#slots = new RoundSlots(context.clock)
     this.#purges = new RemotePurger(context, () => !this.whyReadOnly())
-    this.#schedule(0)
+    const everyMs = () => context.settings.taskIntervalMs
+    this.#task = context.tasks.create('tiering', { everyMs }, () => this.#tick())
+    this.#task.schedule(0)
   }
 
   /** The present problems, each with what it concerns: a partition, or the purges. */
@@ -131,17 +132,10 @@ export class ArchiverScheduler {
 
   /** Begins no further work. Work under way fails when the store and the logs are closed. */
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task.stop()
     this.#slots.close()
     this.#context.quota.close()
     this.#sources.keepOnly([])
-  }
-
-  #schedule(delayMs: number): void {
-    const { clock, settings } = this.#context
-    const next = () => this.#isClosed || this.#schedule(settings.taskIntervalMs)
-    this.#timer = clock.after(delayMs, () => void this.#tick().then(next), 'tiering')
   }
 
   async #tick(): Promise<void> {
@@ -190,7 +184,7 @@ export class ArchiverScheduler {
     const { clock, settings } = this.#context
     const beganAt = clock.mono()
     await this.#takeOvers.run(async () => {
-      if (!this.#isClosed && isCurrent(partition, led))
+      if (!this.#task.isStopped && isCurrent(partition, led))
         await takeOverManifest(partition, this.archiveOf(partition), clock)
     })
     // The look that is nearest to the end of the interval is the next one.
@@ -214,7 +208,7 @@ export class ArchiverScheduler {
       void this.#attempt(led.rewriting, partition.log.folder, () => led.rewriter.run())
     if (!isDue) return
     void this.#attempt(led.running, partition.log.folder, async () => {
-      for (let hasMore = true; hasMore && !this.#isClosed && isCurrent(partition, led); ) {
+      for (let hasMore = true; hasMore && !this.#task.isStopped && isCurrent(partition, led); ) {
         const { endOffset } = led.tier.record
         await this.#runRound(partition, led)
         led.running.problem = undefined
@@ -226,7 +220,8 @@ export class ArchiverScheduler {
 
   async #runRound(partition: Partition, led: Led, edit?: EditManifest): Promise<void> {
     await this.#slots.run(async together => {
-      if (this.#isClosed || !isCurrent(partition, led) || this.whyReadOnly()) throw new SupersededError()
+      if (this.#task.isStopped || !isCurrent(partition, led) || this.whyReadOnly())
+        throw new SupersededError()
       await led.round.run(together, edit)
     })
     this.counters.rounds++
@@ -234,7 +229,7 @@ export class ArchiverScheduler {
 
   async #attempt(task: Task, subject: string, work: () => Promise<void>): Promise<void> {
     const { clock, logger, settings } = this.#context
-    if (this.#isClosed || task.isRunning || clock.mono() < task.retryAt) return
+    if (this.#task.isStopped || task.isRunning || clock.mono() < task.retryAt) return
     task.isRunning = true
     try {
       await work()
@@ -243,8 +238,9 @@ export class ArchiverScheduler {
     } catch (error) {
       const range = { minMs: settings.taskIntervalMs, maxMs: BACK_OFF_MS_MAX }
       task.retryAt = clock.mono() + backoffMs(task.failures++, range)
-      if (this.#isClosed || isOvertaken(error)) return
+      if (this.#task.isStopped || isOvertaken(error)) return
       this.counters.failures++
+      this.#task.countFailure()
       task.problem = (error as Error).message
       const fields = { event: 'remote-failed', subject, error: task.problem }
       logger.limited(

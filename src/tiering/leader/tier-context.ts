@@ -1,4 +1,5 @@
 /** The parts and the settings that all work on the bucket shares. */
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock, TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
@@ -42,6 +43,7 @@ export interface TierContext {
   readonly openSource: (url: string) => ObjectStore
   readonly settings: TieringSettings
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly time: RetentionClock
   readonly turns: TurnBudget
   readonly random: Random

@@ -8,6 +8,7 @@ import type { StateEngine } from '../../../src/storage/state/state-engine.ts'
 import { ManualClock } from '../fakes/manual-clock.ts'
 import { MemoryCoordinatorLog } from '../fakes/memory-coordinator-log.ts'
 import { openStateEngine } from '../fakes/state-engine.ts'
+import { strictTasks } from '../fakes/strict-tasks.ts'
 import { TestTopics } from '../fakes/test-topics.ts'
 import { subscription } from '../harness/group-script.ts'
 
@@ -50,6 +51,7 @@ export async function openCoordinator(
   const coordinator = new GroupCoordinator({
     partitions: () => partitions,
     clock,
+    tasks: strictTasks(clock),
     time: new RetentionClock(clock),
     random: new SeededRandom(seed),
     logger,

@@ -1,4 +1,5 @@
 /** A replica of the key-value store in memory, whose commands are committed at once. */
+
 import { silentLogger } from '../../../src/base/logger.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { KvError } from '../../../src/kv/errors.ts'
@@ -11,6 +12,7 @@ import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
 import { storeLimits } from './store-limits.ts'
+import { strictTasks } from './strict-tasks.ts'
 
 export async function openMemoryRegion(
   options: Partial<RegionReplicaOptions> = {},
@@ -43,7 +45,7 @@ export function storeOf(
     regions,
     limits,
     clock,
-    space: new KvSpaceMonitor({ region, limits, clock, memberId: 1n, ...disk }),
+    space: new KvSpaceMonitor({ region, limits, clock, tasks: strictTasks(clock), memberId: 1n, ...disk }),
   })
 }
 
@@ -57,6 +59,7 @@ function neverSplit(region: RegionReplica, clock: ManualClock): Regions {
     rootHasRoom: () => true,
     network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, ...place },
     clock,
+    tasks: strictTasks(clock),
     random: new SeededRandom(1),
     logger: silentLogger,
     isAutomatic: false,

@@ -2,6 +2,7 @@
  * A key-value store of three regions in memory, on one broker. A test can hold back or lose any request to a
  * region, and any response. The regions begin at "", "g" and "p", and have the ids 0, 1 and 2.
  */
+
 import { silentLogger } from '../../../src/base/logger.ts'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { decodeCommand, type KvCommand } from '../../../src/kv/machine/command.ts'
@@ -12,6 +13,7 @@ import { decodeStored } from '../../../src/protocol/protobuf/protobuf-message.ts
 import { ManualClock } from './manual-clock.ts'
 import { openMemoryRegion, storeOf } from './memory-region.ts'
 import { MemoryRegionLog } from './memory-region-log.ts'
+import { strictTasks } from './strict-tasks.ts'
 
 export interface SentRequest extends RegionRequest {
   readonly region: number
@@ -106,6 +108,7 @@ export class MemoryRegions {
       rootHasRoom: () => true,
       network: { nodeId: 1, call, create: nothing, move: nothing, isAlive: () => true, ...place },
       clock,
+      tasks: strictTasks(clock),
       random: new SeededRandom(1),
       logger: silentLogger,
       isAutomatic: false,

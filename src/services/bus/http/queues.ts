@@ -10,7 +10,7 @@
  */
 
 import * as v from 'valibot'
-import type { Timer } from '../../../base/clock.ts'
+import type { BackgroundTask } from '../../../base/background-tasks.ts'
 import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
@@ -77,10 +77,11 @@ export class QueueMembers {
   /** The members by their user, group and topics. */
   readonly #members = new Map<string, QueueMember>()
   readonly #leaving = new Set<Promise<void>>()
-  #timer: Timer | undefined
+  readonly #expiry: BackgroundTask
 
   constructor(bus: Bus) {
     this.#bus = bus
+    this.#expiry = bus.host.tasks.create('queue-member-expiry', {}, () => this.#expire())
     const help = 'Members of share groups that this broker runs for pull queues over HTTP.'
     bus.host.metrics.gauge('loggerhead_events_queue_members', help, () => this.#members.size)
   }
@@ -123,8 +124,7 @@ export class QueueMembers {
 
   async close(): Promise<void> {
     for (const key of this.#members.keys()) this.#retire(key)
-    this.#timer?.cancel()
-    this.#timer = undefined
+    this.#expiry.stop()
     await Promise.all(this.#leaving)
   }
 
@@ -139,7 +139,7 @@ export class QueueMembers {
     const start = { group, topics: demand.topics, from, allowCreate: false }
     const member = new QueueMember(client, principal.user, start, this.#bus.part(DeliveryMemory))
     this.#members.set(key, member)
-    this.#expireLater()
+    this.#expiry.schedule(IDLE_MS / 6)
     return member
   }
 
@@ -157,15 +157,11 @@ export class QueueMembers {
     }
   }
 
-  #expireLater(): void {
+  #expire(): void {
     const { clock } = this.#bus.host
-    const expire = () => {
-      this.#timer = undefined
-      for (const [key, { isIdle, usedMs }] of this.#members)
-        if (isIdle && clock.mono() - usedMs >= IDLE_MS) this.#retire(key)
-      if (this.#members.size > 0) this.#expireLater()
-    }
-    this.#timer ??= clock.after(IDLE_MS / 6, expire, 'queue-members')
+    for (const [key, { isIdle, usedMs }] of this.#members)
+      if (isIdle && clock.mono() - usedMs >= IDLE_MS) this.#retire(key)
+    if (this.#members.size > 0) this.#expiry.schedule(IDLE_MS / 6)
   }
 
   #retire(key: string): void {

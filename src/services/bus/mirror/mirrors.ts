@@ -5,7 +5,7 @@
  * brokers, again and again, from which revision its mirrors need the history.
  */
 
-import type { Timer } from '../../../base/clock.ts'
+import type { BackgroundTask } from '../../../base/background-tasks.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { createTopics, waitForMetadata } from '../../../client/topics.ts'
@@ -135,10 +135,11 @@ export const holdHistory = remoteMethod(
 /** The limit, the metrics and the hold that all mirrors of this broker share. */
 export class Mirrors {
   readonly #bus: Bus
-  #timer: Timer | undefined
+  readonly #task: BackgroundTask
 
   constructor(bus: Bus) {
     this.#bus = bus
+    this.#task = bus.host.tasks.create('mirror-hold', {}, () => this.#hold())
     const gauge = (name: string, help: string, read: (mirror: Mirror) => number) =>
       bus.host.metrics.gauge(`loggerhead_events_mirror_${name}`, help, () =>
         this.#all.map(mirror => ({ labels: { mirror: mirror.definition.name }, value: read(mirror) })),
@@ -160,11 +161,11 @@ export class Mirrors {
   }
 
   holdLater(delayMs: number): void {
-    this.#timer ??= this.#bus.host.clock.after(delayMs, () => this.#hold(), 'mirror-hold')
+    this.#task.schedule(delayMs)
   }
 
   close(): void {
-    this.#timer?.cancel()
+    this.#task.stop()
   }
 
   get #all(): Mirror[] {
@@ -173,13 +174,12 @@ export class Mirrors {
   }
 
   #hold(): void {
-    this.#timer = undefined
     const { membership } = this.#bus.host
     const revisions = this.#all.map(({ heldRevision }) => heldRevision)
     if (revisions.length === 0) return
     const hold = { owner: membership.nodeId, revision: Math.min(...revisions) }
     for (const { nodeId } of membership.members())
-      callBroker(this.#bus, nodeId, holdHistory, hold, HOLD_EVERY_MS).catch(() => {}) // the next round repeats it
+      callBroker(this.#bus, nodeId, holdHistory, hold, HOLD_EVERY_MS).catch(this.#task.countFailure) // the next round repeats it
     this.holdLater(HOLD_EVERY_MS)
   }
 }

@@ -119,7 +119,7 @@ class Relay implements BucketJob {
     }
     const job = new TopicRelay(this.#host, topic, stop)
     const watch = (wake: (key: Buffer) => void) => void this.#topics.set(topic, { wake, stop })
-    runLeaderJob(untilClosed(job), { ...this.#leadership, signal: ending.signal, watch }, this.#host.clock)
+    runLeaderJob(untilClosed(job), { ...this.#leadership, signal: ending.signal, watch })
   }
 
   async #dropUnwanted(bucket: BucketLog): Promise<void> {

@@ -10,7 +10,8 @@
  * - A copy has missed no tombstone of a record that it has. A gap in the offsets may hide one. So a copy
  *   takes gaps only while it is built, and from one edition of the log. Any other gap makes it stale.
  */
-import { type Clock, nextTurn, pause, type Timer, TurnBudget, withTimeout } from '../../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../../base/background-tasks.ts'
+import { type Clock, nextTurn, pause, TurnBudget, withTimeout } from '../../../base/clock.ts'
 import { FifoQueue } from '../../../base/fifo-queue.ts'
 import type { Logger } from '../../../base/logger.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
@@ -66,6 +67,7 @@ export class StateReplica {
 export interface RegistryFollowerOptions {
   readonly log: SharedLog
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: Logger
   readonly pastTopics: PastTopics
 }
@@ -78,7 +80,7 @@ export class RegistryFollower {
   /** The question to the leader that is under way, and the one for which later callers wait. */
   #asking: Promise<StateReplica> | undefined
   #next: Promise<StateReplica> | undefined
-  #timer: Timer | undefined
+  #task: BackgroundTask | undefined
   #isClosed = false
 
   constructor(options: RegistryFollowerOptions) {
@@ -101,18 +103,17 @@ export class RegistryFollower {
 
   /** Reads what this broker's own replica has, which needs no leader, and begins to poll. */
   async start(afterPoll: () => void): Promise<void> {
-    const { log, clock } = this.#options
+    const { log, tasks } = this.#options
     const { topicId, localEnd } = log
     // If this fails, the first request tries again, and gets the error.
     if (topicId !== undefined && localEnd > 0)
       await this.#catchUp({ topicId, offset: localEnd }).catch(() => {})
-    const poll = async () => {
-      if ((log.topicId ?? this.#copy.topicId) !== undefined) await this.sync().catch(() => {})
-      if (this.#isClosed) return
-      afterPoll()
-      this.#timer = clock.after(POLL_MS, poll, 'follow-schemas')
-    }
-    this.#timer = clock.after(0, poll, 'follow-schemas')
+    if (this.#isClosed) return
+    this.#task = tasks.create('schema-follower', { everyMs: POLL_MS }, async task => {
+      if ((log.topicId ?? this.#copy.topicId) !== undefined) await this.sync().catch(task.reportFailure)
+      if (!task.isStopped) afterPoll()
+    })
+    this.#task.schedule(0)
   }
 
   /** Resolves with a copy that has all that was committed before the call. Callers share their questions. */
@@ -146,7 +147,7 @@ export class RegistryFollower {
 
   close(): void {
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task?.stop()
   }
 
   async #ask(): Promise<StateReplica> {

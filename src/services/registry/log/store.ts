@@ -1,5 +1,6 @@
 /** The reads and writes that the registry offers to its API and to the check of records. */
 
+import type { BackgroundTasks } from '../../../base/background-tasks.ts'
 import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
@@ -16,6 +17,7 @@ import { DECISION_MS, RegistryWriter } from './registry-writer.ts'
 export interface SchemaStoreOptions extends Omit<RegistryView, 'state'> {
   readonly log: SharedLog
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: Logger
   readonly pastTopics: PastTopics
   analyzerUntil(deadlineMs: number, signal?: AbortSignal): SchemaAnalyzer
@@ -37,8 +39,8 @@ export class SchemaStore {
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
-    const { log, clock, logger, pastTopics } = options
-    const follower = new RegistryFollower({ log, clock, logger, pastTopics })
+    const { log, clock, tasks, logger, pastTopics } = options
+    const follower = new RegistryFollower({ log, clock, tasks, logger, pastTopics })
     this.#options = options
     this.#follower = follower
     this.#turns = new TurnBudget(clock)
