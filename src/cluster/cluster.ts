@@ -503,6 +503,7 @@ export class Cluster {
       quorum,
       everywhereTopics,
       growingTopics: this.#options.growingTopics ?? [],
+      mayGrowWithVoters: this.#options.mayGrowWithVoters ?? (() => false),
       chosenVoters,
       balance,
       clock,

@@ -71,6 +71,8 @@ export interface OpenClusterOptions {
   everywhereTopics?: readonly string[]
   /** The names of the topics that get five replicas when five nodes vote. */
   growingTopics?: readonly string[]
+  /** Returns whether a topic would be among them with suitable settings. It may have grown in the past. */
+  mayGrowWithVoters?: (topic: string) => boolean
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters?: () => readonly string[]
   /** The names of internal topics. */

@@ -54,10 +54,16 @@ export function findBlobLog(topic: string, services: Services = SERVICES) {
 }
 
 /** Returns whether a topic is an internal one of which every broker has a replica. */
-export function isOnEveryBroker(topic: string, services: Services = SERVICES): boolean {
-  const topics = [
-    ...BROKER_TOPICS,
-    ...services.flatMap(({ state }) => (state?.kind === 'internal topic' ? state : [])),
-  ]
-  return topics.some(({ name, placement }) => name === topic && placement === 'every broker')
+export function isOnEveryBroker(topic: string): boolean {
+  return placementOf(topic) === 'every broker'
+}
+
+/** Returns whether the cluster may give a topic five replicas by itself; see `growsWithVoters`. */
+export function mayGrowWithVoters(topic: string): boolean {
+  return placementOf(topic) === 'some brokers' || isSharedTopic(topic) || findBlobLog(topic) !== undefined
+}
+
+function placementOf(topic: string, services: Services = SERVICES) {
+  const ofServices = services.flatMap(({ state }) => (state?.kind === 'internal topic' ? state : []))
+  return [...BROKER_TOPICS, ...ofServices].find(({ name }) => name === topic)?.placement
 }

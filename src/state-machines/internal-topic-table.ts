@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts'
 import { reservedNameOf } from '../cluster/controller/placement.ts'
 import type { OpenClusterOptions } from '../cluster/open-cluster-options.ts'
-import { mayGrowWithVoters, SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
+import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import { BROKER_TOPICS, growsLikeOffsets } from './broker-topics.ts'
 import type { InternalTopic } from './internal-topic.ts'
@@ -31,13 +31,16 @@ export function findInternalTopic(table: InternalTopicTable, name: string): Inte
 export function clusterTopicsOf(
   table: InternalTopicTable,
   config: Config,
-): Pick<OpenClusterOptions, 'everywhereTopics' | 'growingTopics' | 'reservedTopics'> {
+): Pick<OpenClusterOptions, 'everywhereTopics' | 'growingTopics' | 'mayGrowWithVoters' | 'reservedTopics'> {
   const topics = [...table.values()]
+  const mayGrowWithVoters = (name: string) =>
+    name === SCHEMAS_TOPIC || findInternalTopic(table, name)?.placement === 'some brokers'
   return {
     everywhereTopics: topics.filter(({ placement }) => placement === 'every broker').map(({ name }) => name),
     growingTopics: [...table.keys(), SCHEMAS_TOPIC].filter(
       name => mayGrowWithVoters(name) && (table.get(name)?.growsWithVoters ?? growsLikeOffsets)(config),
     ),
+    mayGrowWithVoters,
     reservedTopics: new Set(topics.map(({ name }) => name)),
   }
 }

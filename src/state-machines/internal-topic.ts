@@ -55,7 +55,7 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
   create?(config: Config, hosts: number, brokers: number): TopicShape
   /**
    * Returns whether the topic gets five replicas when five nodes vote, whatever it was created with. Only
-   * those of `mayGrowWithVoters` are asked. The default is `growsLikeOffsets`.
+   * those on `some brokers` are asked. The default is `growsLikeOffsets`.
    */
   growsWithVoters?(config: Config): boolean
   /**

@@ -6,10 +6,10 @@ import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
-import { mayGrowWithVoters } from '../../src/protocol/internal/topic-names.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { stateTopic } from '../../src/services/bus/topics.ts'
+import { mayGrowWithVoters } from '../../src/services/catalogue.ts'
 import { SERVICES } from '../../src/services/index.ts'
 import type { ServiceDefinition } from '../../src/services/service.ts'
 import { runOnTerminal } from '../support/clients/command-line.ts'
@@ -126,9 +126,10 @@ test('only the logs for which an operator has asked keep three replicas, and all
     { brokers: 5, settings: { 'default.replication.factor': 3 } },
   ))
 
-test('clients know that the blob logs of every service may have grown', () => {
+test('clients know which internal topics and blob logs may have grown', () => {
   const names = SERVICES.flatMap(({ state }: ServiceDefinition) =>
     state?.kind === 'blob logs' ? `${state.prefix}name` : [],
   )
-  expect([...names, '__mine', 'orders'].filter(mayGrowWithVoters)).toEqual(names)
+  names.push('__consumer_offsets', '__kv_regions', '__push_state', '_schemas')
+  expect([...names, '__kv', '__mine', 'orders'].filter(mayGrowWithVoters)).toEqual(names)
 })

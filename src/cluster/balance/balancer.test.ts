@@ -67,6 +67,7 @@ class World {
       settings: () => ({ ...SETTINGS, ...settings }),
       isController: () => this.isController,
       isEverywhere: topic => topic === 'everywhere',
+      mayGrowWithVoters: () => false,
       leastFactors: () => new Map([['growing', 5]]),
       placement: () => ({ brokers: [...metadata.brokers.keys()].map(seen), directoryOn }),
       isUp: nodeId => this.reachedByOthers.has(nodeId),

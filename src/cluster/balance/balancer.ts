@@ -63,6 +63,7 @@ export interface BalancerOptions {
   isEverywhere: (topic: string) => boolean
   /** Returns the numbers of replicas that some topics need at least, by their reserved names. */
   leastFactors: () => ReadonlyMap<string, number>
+  mayGrowWithVoters: (topic: string) => boolean
   placement: () => Placement
   /** Returns whether any broker reaches another one. `placement` says whether this one does. */
   isUp: (nodeId: number) => boolean
@@ -340,7 +341,8 @@ export class Balancer {
     const image = topic.partitions[partition]
     if (!image || targetNodesOf(image).join() !== from.join()) return false
     const drained = drainedOf(metadata).filter(id => from.includes(id)).length
-    if (to.length < Math.max(from.length - drained, replicasToKeep(topic.name, from.length))) return false
+    const least = replicasToKeep(from.length, this.#options.mayGrowWithVoters(topic.name))
+    if (to.length < Math.max(from.length - drained, least)) return false
     if (image.placedBy === PlacedBy.PERSON && drained === 0) return false
     const inSync = inSyncOf(topic, partition)
     // A repair is needed most when replicas are missing. Other moves wait until the partition is well.

@@ -11,7 +11,6 @@
  * If several brokers are away, and they are over a fifth of the cluster, none counts as away for a long time.
  * They probably share a cause that somebody can mend, and their replicas could fill the remaining disks.
  */
-import { mayGrowWithVoters } from '../../protocol/internal/topic-names.ts'
 import type { PlaceableBroker } from '../controller/placement.ts'
 import { isReassigning, type TopicImage, targetNodesOf } from '../metadata/metadata-image.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
@@ -89,8 +88,8 @@ export function* placedPartitionsOf(
  * Returns how many of its replicas a partition must keep when brokers are drained. The topics of the
  * coordinators and services grow to five with the cluster, so they must also shrink with it.
  */
-export function replicasToKeep(topic: string, replicas: number): number {
-  return mayGrowWithVoters(topic) ? Math.min(3, replicas) : replicas
+export function replicasToKeep(replicas: number, mayGrowWithVoters: boolean): number {
+  return mayGrowWithVoters ? Math.min(3, replicas) : replicas
 }
 
 /**

@@ -46,6 +46,7 @@ export interface ReplicaAssignmentsOptions {
   everywhereTopics: readonly string[]
   /** The names of the topics that get five replicas when five nodes vote. */
   growingTopics: readonly string[]
+  mayGrowWithVoters: (topic: string) => boolean
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters: () => readonly string[]
   balance: () => BalanceSettings

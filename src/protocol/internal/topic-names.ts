@@ -19,14 +19,6 @@ export const SCHEMAS_TOPIC = '_schemas'
  */
 export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
-/** Returns whether the cluster may give a topic five replicas by itself; see `growsWithVoters`. */
-export function mayGrowWithVoters(topic: string): boolean {
-  return (
-    [GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_STATE_TOPIC, SCHEMAS_TOPIC].includes(topic) ||
-    /^__(push_state|kv_regions|(bucket|volume|files)\..*)$/.test(topic)
-  )
-}
-
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */
 export function isSystemTopic(topic: string): boolean {
   return topic.startsWith('__') || topic === SCHEMAS_TOPIC

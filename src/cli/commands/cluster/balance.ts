@@ -14,9 +14,8 @@ import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../..
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { copiesOf, type PartitionMove, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import type { LayoutBroker, PlacedPartition } from '../../../cluster/balance/replica-layout.ts'
-import { mayGrowWithVoters } from '../../../protocol/internal/topic-names.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
-import { isOnEveryBroker } from '../../../services/catalogue.ts'
+import { isOnEveryBroker, mayGrowWithVoters } from '../../../services/catalogue.ts'
 import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
 import { executeMoves, type MovesResult } from '../../balance/execute-moves.ts'
 import { planSummaryLines, summaryOf } from '../../balance/summary.ts'
@@ -228,7 +227,9 @@ function requireEnough(
   const all = count === 1 ? 'there is only 1 broker' : `there are only ${count} brokers`
   if (factor !== undefined && factor > count)
     throw new UsageError(`--replicas ${factor}: ${all} that can have partitions`)
-  const large = partitions.find(({ topic, replicas }) => replicasToKeep(topic, replicas.length) > count)
+  const large = partitions.find(
+    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > count,
+  )
   if (factor === undefined && large)
     throw new UsageError(
       `topic ${large.topic} has ${large.replicas.length} replicas, but only ${count} brokers are left: add --replicas ${count}`,

@@ -16,7 +16,7 @@ import { isTemporary } from '../../../client/retry.ts'
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { BROKER_LISTS } from '../../../cluster/metadata/metadata-image.ts'
-import { isOnEveryBroker } from '../../../services/catalogue.ts'
+import { isOnEveryBroker, mayGrowWithVoters } from '../../../services/catalogue.ts'
 import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
 import { LeaderlessMonitor } from '../../balance/leaderless-monitor.ts'
 import { probeNodes, readControllers } from '../../cluster-health.ts'
@@ -133,7 +133,7 @@ export async function removeBrokers(
 async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise<number> {
   const { partitions, brokers } = await readRest(client, ids, 'remove')
   const large = partitions.find(
-    ({ topic, replicas }) => replicasToKeep(topic, replicas.length) > brokers.length,
+    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > brokers.length,
   )
   if (large)
     throw new InputError(
@@ -223,7 +223,7 @@ async function drain(
 ): Promise<void> {
   const { partitions, brokers } = await readRest(client, ids, 'drain')
   const large = partitions.find(
-    ({ topic, replicas }) => replicasToKeep(topic, replicas.length) > brokers.length,
+    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > brokers.length,
   )
   if (large && !options.fewerReplicas)
     throw new InputError(
