@@ -36,7 +36,7 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'a stream of the console outlives its login',
     file: API,
-    text: '        await authenticateConsole(caller.request, this.#host)\n',
+    text: '        await authenticateConsole(caller.request, this.#host.auth)\n',
   },
   {
     breaks: 'the console changes things in read-only mode',

@@ -12,7 +12,7 @@
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { type Routes, routeFinder } from '../router.ts'
-import type { Caller, ServiceHost } from '../service.ts'
+import type { Caller, HostAuth, ServiceHost } from '../service.ts'
 import { apiError, apiFailureOf, responseToFailure } from './failure.ts'
 import { checkInput, readJsonBody, readQuery } from './input.ts'
 import { requireRouteRight } from './rights.ts'
@@ -40,7 +40,7 @@ export interface JsonApi<Route extends ApiRoute> {
   /** Whether methods other than GET send their `input` as a JSON object, and not in the URL. */
   readonly hasInputInBody?: boolean
   /** Replaces `host.auth.authenticate`, for an API with sessions. */
-  authenticate?(request: HttpRequest, host: ServiceHost): Promise<Caller>
+  authenticate?(request: HttpRequest, auth: HostAuth): Promise<Caller>
   /** Runs the route's handler, and turns its output into a response. */
   respond(authorized: AuthorizedRequest<Route>): Promise<HttpResponse>
 }
@@ -118,7 +118,7 @@ export class RoutePipeline<Route extends ApiRoute> {
   #authenticate(route: Route, request: HttpRequest): Promise<Principal> | Caller {
     if (route.right === 'public') return { user: '', host: request.clientHost, proof: 'none' }
     const authenticate = route.authenticate ?? this.#api.authenticate
-    if (authenticate) return authenticate(request, this.#host)
+    if (authenticate) return authenticate(request, this.#host.auth)
     return this.#host.auth.authenticate(request, this.#api.port === 'http' ? 'http' : undefined)
   }
 }

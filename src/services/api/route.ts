@@ -5,7 +5,7 @@
 import type * as v from 'valibot'
 import type { HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import type { RequiredRight, ServiceHost } from '../service.ts'
+import type { HostAuth, RequiredRight, ServiceHost } from '../service.ts'
 import type { ApiFailure } from './failure.ts'
 
 /**
@@ -65,7 +65,7 @@ export interface ApiRoute<
   /** Returns whether this broker has the route. Default: true. */
   exists?(host: ServiceHost): boolean
   /** Replaces the API's authentication, for a route that also accepts a ticket. */
-  authenticate?(request: HttpRequest, host: ServiceHost): Promise<Principal>
+  authenticate?(request: HttpRequest, auth: HostAuth): Promise<Principal>
   /** Returns the response for a client that would misread the usual one to a failure. */
   respondToFailure?(
     failure: ApiFailure & { status: number },

@@ -128,7 +128,7 @@ export class ConsoleApi {
     let checkedAt = clock.mono()
     for await (const item of items) {
       if (route.right !== 'public' && clock.mono() - checkedAt >= RECHECK_MS) {
-        await authenticateConsole(caller.request, this.#host)
+        await authenticateConsole(caller.request, this.#host.auth)
         checkedAt = clock.mono()
       }
       this.#authorize(route, input, caller.principal)

@@ -3,14 +3,14 @@
  * exchanges the password for the token of a session, and never keeps the password.
  */
 import * as v from 'valibot'
-import type { Caller } from '../service.ts'
-import { type ConsoleCall, type ConsoleHost, route } from './route.ts'
+import type { Caller, HostAuth } from '../service.ts'
+import { type ConsoleCall, route } from './route.ts'
 
 const SESSION_MS = 8 * 3_600_000
 
 /** Returns the caller. Throws an `HttpError` with status 401, 403 or 429. */
-export function authenticateConsole(request: ConsoleCall['request'], host: ConsoleHost): Promise<Caller> {
-  return host.auth.sessions.authenticate(request, SESSION_MS)
+export function authenticateConsole(request: ConsoleCall['request'], auth: HostAuth): Promise<Caller> {
+  return auth.sessions.authenticate(request, SESSION_MS)
 }
 
 export const sessionRoutes = {

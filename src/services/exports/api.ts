@@ -30,11 +30,11 @@ export function serveAdminApi<Machine extends BlobMachine>(
   const pipeline = new RoutePipeline(host, {
     routes: exportRoutesOf(context),
     port: 'http',
-    async authenticate(request) {
-      const caller = await host.auth.authenticate(request, 'http')
+    async authenticate(request, auth) {
+      const caller = await auth.authenticate(request, 'http')
       // Without logins, the address of the export's own port may be its only protection.
       if (caller.proof === 'none' && !isLoopbackIp(canonicalIp(caller.host) ?? ''))
-        host.auth.requireReach(kind.service, caller)
+        auth.requireReach(kind.service, caller)
       return caller
     },
     async respond({ route, input, call, body }) {

@@ -12,7 +12,7 @@ import { apiError } from '../../api/failure.ts'
 import { integerBetween, topicName } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { jsonResponse } from '../../router.ts'
-import type { ServiceHost } from '../../service.ts'
+import type { HostAuth, ServiceHost } from '../../service.ts'
 import { route } from '../core/route.ts'
 import { filtersSchema } from '../events/event-filter.ts'
 import { parseEventId } from '../events/stream-position.ts'
@@ -53,7 +53,7 @@ export const streamRoutes = {
       const stream = new SseStream(call, {
         topic,
         conditions,
-        authenticate: () => authenticate(request, host),
+        authenticate: () => authenticate(request, host.auth),
       })
       const leave = bus.part(SseStreams).admit(call.principal)
       try {
@@ -106,11 +106,11 @@ export const streamRoutes = {
   }),
 }
 
-function authenticate(request: HttpRequest, host: ServiceHost) {
+function authenticate(request: HttpRequest, auth: HostAuth) {
   const ticket = queryOf(request.url).get('ticket')
-  if (ticket === null) return host.auth.authenticate(request)
+  if (ticket === null) return auth.authenticate(request)
   const topic = decodeURIComponent(pathOf(request.url).split('/').at(-2)!)
-  return host.auth.sessions.redeemTicket(ticket, topic, request.clientHost)
+  return auth.sessions.redeemTicket(ticket, topic, request.clientHost)
 }
 
 function startOf(lastEventId: string | undefined, from: string): StreamStart {

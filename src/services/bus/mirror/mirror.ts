@@ -95,7 +95,7 @@ export class Mirror {
     const kv = await host.unchecked.kv()
     const check = () => {
       this.#stop.signal.throwIfAborted()
-      requireMirrorRights(this.definition, host, kv.authorizer)
+      requireMirrorRights(this.definition, host.auth, kv.authorizer)
     }
     check()
     const { store } = await kv.open()

@@ -62,7 +62,7 @@ class MirrorWorker implements BusWorker {
     const { host } = this.#bus
     const present = this.mirror?.definition
     const definition = { ...wanted, id: present?.id ?? newUuid(host.random) }
-    requireMirrorRights(definition, host, (await host.unchecked.kv()).authorizer)
+    requireMirrorRights(definition, host.auth, (await host.unchecked.kv()).authorizer)
     if (present && (present.prefix !== wanted.prefix || present.topic !== wanted.topic)) {
       const message = `the mirror ${wanted.name} exists with another prefix or topic: delete it first`
       throw apiError(409, 'MIRROR_EXISTS', message)

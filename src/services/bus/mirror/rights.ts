@@ -10,8 +10,7 @@ import { contains } from '../../../kv/mvcc/spans.ts'
 import { AclOperation, ResourceType } from '../../../security/acl.ts'
 import { apiError } from '../../api/failure.ts'
 import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
-import type { Caller } from '../../service.ts'
-import type { BusHost } from '../core/context.ts'
+import type { Caller, HostAuth } from '../../service.ts'
 import type { BusCall } from '../core/route.ts'
 import { type MirrorDefinition, mirrorGroupOf, spanOfMirror } from './definition.ts'
 
@@ -33,9 +32,13 @@ export async function kvUserOf({ host, principal, request }: BusCall): Promise<s
 }
 
 /** Throws a refusal that names the first right which the creator lacks. */
-export function requireMirrorRights(mirror: MirrorDefinition, host: BusHost, authorizer: KvAuthorizer): void {
+export function requireMirrorRights(
+  mirror: MirrorDefinition,
+  auth: HostAuth,
+  authorizer: KvAuthorizer,
+): void {
   const { name, topic, creator: principal, storeUser, storeUserId = '' } = mirror
-  if (!host.auth.canLogIn(principal))
+  if (!auth.canLogIn(principal))
     throw apiError(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
   const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: mirrorGroupOf(name) }
   const rights = [
@@ -44,11 +47,11 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: BusHost, aut
     onGroup(mirrorGroupOf(name), AclOperation.READ),
     { operation: AclOperation.WRITE, resource: transactions },
   ]
-  requireRights(rights, { host, principal })
-  host.auth.requireReach('kv', principal)
+  requireRights(rights, { host: { auth }, principal })
+  auth.requireReach('kv', principal)
   if (authorizer.isOpenTo(principal.host) || (principal.proof === 'certificate' && authorizer.sharesKeys))
     return
-  if (storeUser === undefined || host.auth.userIdOf(storeUser) !== storeUserId) {
+  if (storeUser === undefined || auth.userIdOf(storeUser) !== storeUserId) {
     const message = 'the key-value store demands a login: create the mirror as one of its users'
     throw apiError(403, 'STORE_LOGIN_REQUIRED', message)
   }
