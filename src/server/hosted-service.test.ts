@@ -6,7 +6,9 @@ import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { stateTopic } from '../services/bus/topics.ts'
 import { allSettings } from '../services/catalogue.ts'
+import { implement, uncheckedContract } from '../services/contract.ts'
 import { endpoints } from '../services/endpoints.ts'
 import { objectStore } from '../services/objects/definition.ts'
 import type { PortDescription } from '../services/port.ts'
@@ -72,6 +74,26 @@ test('an object store that cannot be opened answers with an error of S3', async 
   const response = await get()
   expect([response.status, response.headers.get('content-type')]).toEqual([503, 'application/xml'])
   expect(await response.text()).toContain('<Code>ServiceUnavailable</Code>')
+})
+
+test('only the program that embeds the broker gets a contract that checks no rights', async () => {
+  const Secret = uncheckedContract<string>('sample')
+  let host!: ServiceHost
+  const { served } = await start(given => {
+    host = given
+    return { contracts: [implement(Secret, () => 'secret')] }
+  })
+  expect(await served.use(Secret, undefined)).toBe('secret')
+  const caller = { principal: { user: 'ann', host: '127.0.0.1' } }
+  // @ts-expect-error The compiler refuses it too.
+  await expect(host.use(Secret, caller)).rejects.toThrow('checks no rights')
+  await expect(host.use({ port: 'sample', checksRights: true }, caller)).rejects.toThrow('does not implement')
+})
+
+test('a service cannot open the state of another', async () => {
+  const { get, health } = await start(host => host.open(stateTopic).then(() => ({})))
+  await get()
+  expect(await (await health()).text()).toContain('only the state of its own definition')
 })
 
 test('a check of a service can make the broker unready', async () => {

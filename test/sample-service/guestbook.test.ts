@@ -139,7 +139,7 @@ test('its setting takes effect, is described to clients, and is checked at the s
   ).rejects.toThrow(`${name}=0 (createBroker): must be`)
 })
 
-test.each(['settings', 'definition', 'guestbook', 'topics', 'counts'])(
+test.each(['settings', 'definition', 'guestbook', 'topics', 'counts', 'contract'])(
   'the docs show %s.ts as it is',
   name => {
     const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8')

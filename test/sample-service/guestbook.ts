@@ -6,8 +6,10 @@
  */
 import type { HttpRequest, HttpResponse } from '../../src/base/http/http.ts'
 import { Producer } from '../../src/client/producer.ts'
+import { implement } from '../../src/services/contract.ts'
 import { jsonResponse, router } from '../../src/services/router.ts'
 import type { Service, ServiceHost } from '../../src/services/service.ts'
+import { Guestbook } from './contract.ts'
 import type { settings } from './settings.ts'
 import { countsTopic } from './topics.ts'
 
@@ -33,10 +35,15 @@ export function open(host: ServiceHost<typeof settings>): Service {
     return { status: 204 }
   }
 
+  const countOf = async (user: string) => (await host.open(countsTopic)).of(user)
+
   async function readCount(request: HttpRequest): Promise<HttpResponse> {
     const { user } = await host.auth.authenticate(request)
-    return jsonResponse(200, { user, count: await (await host.open(countsTopic)).of(user) })
+    return jsonResponse(200, { user, count: await countOf(user) })
   }
 
-  return { http: router({ 'POST /entries': addEntry, 'GET /count': readCount }) }
+  return {
+    http: router({ 'POST /entries': addEntry, 'GET /count': readCount }),
+    contracts: [implement(Guestbook, ({ principal }) => ({ count: () => countOf(principal.user) }))],
+  }
 }
