@@ -24,13 +24,17 @@ import { writeLicenses } from './licenses.mjs'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const libraries = Object.keys({ ...dependencies, ...peerDependencies })
+const belongsTo = (names, id) => names.some(name => id === name || id.startsWith(`${name}/`))
+
+/** These libraries have only ES modules, so the CommonJS files contain converted copies of them. */
+const esmOnly = ['@peculiar']
 
 const options = {
   cwd: root,
   platform: 'node',
   // The S3 library is copied into the build. Only from its ES modules can the unused parts be left out.
   resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
-  external: id => libraries.some(name => id === name || id.startsWith(`${name}/`)),
+  external: id => belongsTo(libraries, id),
   // A busy machine must not fail the build with a warning that the plugin was slow.
   checks: { bundlerTimings: false },
   // A warning points at a mistake in the sources, such as an import on demand that cannot save anything.
@@ -154,10 +158,10 @@ const lazyBuiltins = {
     }),
 }
 
-/** asn1js has only ES modules, so the CommonJS files load a converted copy of it. */
+/** asn1js has only ES modules too. Its copy is a file of its own, because it is loaded by its name. */
 const withAsn1Copy = {
   name: 'with-asn1-copy',
-  renderChunk: code => code.replace('("asn1js")', '("./asn1js.cjs")'),
+  renderChunk: code => code.replaceAll('("asn1js")', '("./asn1js.cjs")'),
 }
 
 /** The package contains the S3 library twice. Its functions and classes keep their names for stack traces. */
@@ -191,6 +195,7 @@ export async function bundle(folder) {
   }
   const commonjs = {
     input: sourcesOf([...required, 'node-version']),
+    external: id => options.external(id) && !belongsTo(esmOnly, id),
     output: {
       dir: join(folder, 'commonjs'),
       format: 'cjs',
@@ -228,7 +233,7 @@ async function bundleAlone(name, folder) {
   })
 }
 
-function bundlePackage({ input, output }) {
+function bundlePackage({ output, ...inputs }) {
   let ofStore
   let ofEngines
   let ofQueue
@@ -241,13 +246,13 @@ function bundlePackage({ input, output }) {
   let ofCaller
   return build({
     ...options,
-    input,
+    ...inputs,
     output: {
       ...output,
       ...lean,
       codeSplitting: {
         groups: [
-          { name: 's3-library', test: /[\\/]node_modules[\\/]/ },
+          { name: 's3-library', test: /[\\/]node_modules[\\/](?!@peculiar)/ },
           // `loggerhead` exports these classes. In a larger file, they would slow down its import.
           { name: 'errors', test: id => errors.includes(id) },
           {

@@ -45,7 +45,7 @@ export function networkOf(text: string): string {
 }
 
 /** Returns the 4 or 16 bytes of a canonical address. */
-export function bytesOfIp(address: string): number[] {
+function bytesOfIp(address: string): number[] {
   if (!address.includes(':')) return address.split('.').map(Number)
   const groups = groupsOf(address).map(group => Number.parseInt(group, 16))
   return groups.flatMap(group => [group >> 8, group & 0xff])

@@ -1,20 +1,13 @@
 /**
  * Makes certificates for TLS (X.509 v3, RFC 5280) and signing requests, with ECDSA and SHA-256. Node can read
  * certificates, but not make them. The keys and the signature come from the caller.
+ *
+ * The libraries take 100 ms to load. They are imported statically, so that no handshake waits for them.
  */
-import { bytesOfIp, canonicalIp } from '../ip-address.ts'
-import {
-  bitString,
-  boolean,
-  integer,
-  objectId,
-  octetString,
-  sequence,
-  set,
-  tagged,
-  text,
-  time,
-} from './der-writer.ts'
+import { Attributes, CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr'
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema'
+import * as x509 from '@peculiar/asn1-x509'
+import { canonicalIp } from '../ip-address.ts'
 
 /** A key, as certificates describe it. */
 export interface NamedKey {
@@ -49,113 +42,112 @@ export interface CertificateRequest {
   readonly end: number
 }
 
-export const Oid = {
-  COMMON_NAME: '2.5.4.3',
-  SUBJECT_KEY: '2.5.29.14',
-  KEY_USAGE: '2.5.29.15',
-  HOSTS: '2.5.29.17',
-  BASIC_CONSTRAINTS: '2.5.29.19',
-  AUTHORITY_KEY: '2.5.29.35',
-  EXTENDED_USAGE: '2.5.29.37',
-  SERVER: '1.3.6.1.5.5.7.3.1',
-  CLIENT: '1.3.6.1.5.5.7.3.2',
-  ACME_IDENTIFIER: '1.3.6.1.5.5.7.1.31',
-  EXTENSION_REQUEST: '1.2.840.113549.1.9.14',
-  ECDSA_WITH_SHA256: '1.2.840.10045.4.3.2',
-} as const
-
-/** Tags of the parts of a certificate that are marked by their place. */
-const VERSION_TAG = 0xa0
-const ATTRIBUTES_TAG = 0xa0
-export const EXTENSIONS_TAG = 0xa3
-export const KEY_ID_TAG = 0x80
-const HOST_NAME_TAG = 0x82
-const HOST_ADDRESS_TAG = 0x87
-
-const VERSION_3 = 2
+const COMMON_NAME = '2.5.4.3'
+const ACME_IDENTIFIER = '1.3.6.1.5.5.7.1.31'
+const EXTENSION_REQUEST = '1.2.840.113549.1.9.14'
+const ECDSA_WITH_SHA256 = new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' })
 const COMMON_NAME_LENGTH_MAX = 64
-/** The bits for signing data, and for signing certificates and lists of revoked ones. */
-const SIGNS_DATA = { bits: 0b1000_0000, unused: 7 }
-const SIGNS_CERTIFICATES = { bits: 0b0000_0110, unused: 1 }
+
+type Sign = (bytes: Buffer) => Buffer
 
 /** Returns a certificate in the PEM format. `sign` signs bytes with the key of the issuer. */
-export function makeCertificate(request: CertificateRequest, sign: (bytes: Buffer) => Buffer): string {
+export function makeCertificate(request: CertificateRequest, sign: Sign): string {
   const { subject, issuer, serial, begin, end } = request
-  const algorithm = sequence(objectId(Oid.ECDSA_WITH_SHA256))
-  const body = sequence(
-    tagged(VERSION_TAG, integer(Buffer.from([VERSION_3]))),
-    integer(serial),
-    algorithm,
-    nameOf(issuer),
-    sequence(time(begin), time(end)),
-    nameOf(subject),
-    subject.publicKey,
-    tagged(EXTENSIONS_TAG, sequence(...extensionsOf(request))),
-  )
-  return toPem('CERTIFICATE', sequence(body, algorithm, bitString(sign(body))))
+  const body = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: positiveInteger(serial),
+    signature: ECDSA_WITH_SHA256,
+    issuer: nameOf(issuer.name),
+    validity: new x509.Validity({ notBefore: new Date(begin), notAfter: new Date(end) }),
+    subject: nameOf(subject.name),
+    subjectPublicKeyInfo: AsnConvert.parse(subject.publicKey, x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(extensionsOf(request)),
+  })
+  const certificate = new x509.Certificate({
+    tbsCertificate: body,
+    signatureAlgorithm: ECDSA_WITH_SHA256,
+    signatureValue: signatureOf(body, sign),
+  })
+  const lines = encode(certificate)
+    .toString('base64')
+    .replace(/.{1,64}/g, '$&\n')
+  return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`
 }
 
 /**
  * Returns a signing request (RFC 2986), encoded as DER. Its subject is the first name that fits. Without one,
  * some authorities refuse the request, and others make a certificate that Java refuses.
  */
-export function makeSigningRequest(
-  publicKey: Buffer,
-  hosts: readonly string[],
-  sign: (bytes: Buffer) => Buffer,
-): Buffer {
-  const extensions = sequence(extension(Oid.HOSTS, sequence(...hosts.map(hostOf))))
-  const attributes = tagged(ATTRIBUTES_TAG, sequence(objectId(Oid.EXTENSION_REQUEST), set(extensions)))
+export function makeSigningRequest(publicKey: Buffer, hosts: readonly string[], sign: Sign): Buffer {
+  const extensions = AsnConvert.serialize(new x509.Extensions([hostsExtension(hosts)]))
   const name = hosts.find(host => host.length <= COMMON_NAME_LENGTH_MAX && !canonicalIp(host))
-  const body = sequence(
-    integer(Buffer.from([0])),
-    name ? nameOf({ name }) : sequence(),
-    publicKey,
-    attributes,
+  const body = new CertificationRequestInfo({
+    subject: name ? nameOf(name) : new x509.Name(),
+    subjectPKInfo: AsnConvert.parse(publicKey, x509.SubjectPublicKeyInfo),
+    attributes: new Attributes([new x509.Attribute({ type: EXTENSION_REQUEST, values: [extensions] })]),
+  })
+  return encode(
+    new CertificationRequest({
+      certificationRequestInfo: body,
+      signatureAlgorithm: ECDSA_WITH_SHA256,
+      signature: signatureOf(body, sign),
+    }),
   )
-  return sequence(body, sequence(objectId(Oid.ECDSA_WITH_SHA256)), bitString(sign(body)))
 }
 
-/** Returns bytes in the PEM format. */
-function toPem(label: string, bytes: Buffer): string {
-  const lines = bytes.toString('base64').match(/.{1,64}/g) ?? []
-  return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`
+function encode(value: object): Buffer {
+  return Buffer.from(AsnConvert.serialize(value))
 }
 
-function nameOf({ name }: Pick<NamedKey, 'name'>): Buffer {
-  return sequence(set(sequence(objectId(Oid.COMMON_NAME), text(name))))
+function signatureOf(body: object, sign: Sign): ArrayBuffer {
+  return Uint8Array.from(sign(encode(body))).buffer
 }
 
-function extensionsOf({ subject, issuer, hosts, acmeDigest }: CertificateRequest): Buffer[] {
-  const isAuthority = hosts === undefined
-  const { bits, unused } = isAuthority ? SIGNS_CERTIFICATES : SIGNS_DATA
+/** The library writes the bytes as they are. In DER, a high first bit is a sign, and padding is forbidden. */
+function positiveInteger(bytes: Buffer): ArrayBuffer {
+  const digits = [0, ...bytes]
+  while (digits.length > 1 && digits[0] === 0 && digits[1]! < 0x80) digits.shift()
+  return Uint8Array.from(digits).buffer
+}
+
+function nameOf(commonName: string): x509.Name {
+  const value = new x509.AttributeValue({ utf8String: commonName })
+  const attribute = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value })
+  return new x509.Name([new x509.RelativeDistinguishedName([attribute])])
+}
+
+function extensionsOf({ subject, issuer, hosts, acmeDigest }: CertificateRequest): x509.Extension[] {
+  const { digitalSignature, keyCertSign, cRLSign } = x509.KeyUsageFlags
+  const keyIdentifier = new x509.KeyIdentifier(issuer.keyId)
   const keys = [
-    extension(Oid.SUBJECT_KEY, octetString(subject.keyId)),
-    extension(Oid.AUTHORITY_KEY, sequence(tagged(KEY_ID_TAG, issuer.keyId))),
-    criticalExtension(Oid.KEY_USAGE, bitString(Buffer.from([bits]), unused)),
+    extension(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(subject.keyId)),
+    extension(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier })),
+    critical(x509.id_ce_keyUsage, new x509.KeyUsage(hosts ? digitalSignature : keyCertSign | cRLSign)),
   ]
-  if (isAuthority) return [...keys, criticalExtension(Oid.BASIC_CONSTRAINTS, sequence(boolean(true)))]
+  if (!hosts) return [...keys, critical(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true }))]
+  // The brokers of a cluster also show their certificate as clients of each other.
+  const purposes = new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth])
   return [
     ...keys,
-    // The brokers of a cluster also show their certificate as clients of each other.
-    extension(Oid.EXTENDED_USAGE, sequence(objectId(Oid.SERVER), objectId(Oid.CLIENT))),
-    extension(Oid.HOSTS, sequence(...hosts.map(hostOf))),
-    ...(acmeDigest ? [criticalExtension(Oid.ACME_IDENTIFIER, octetString(acmeDigest))] : []),
+    extension(x509.id_ce_extKeyUsage, purposes),
+    hostsExtension(hosts),
+    ...(acmeDigest ? [critical(ACME_IDENTIFIER, new OctetString(acmeDigest))] : []),
   ]
 }
 
-function extension(id: string, value: Buffer): Buffer {
-  return sequence(objectId(id), octetString(value))
+function hostsExtension(hosts: readonly string[]): x509.Extension {
+  const names = hosts.map(host => {
+    const address = canonicalIp(host)
+    return new x509.GeneralName(address ? { iPAddress: address } : { dNSName: host })
+  })
+  return extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names))
+}
+
+function extension(id: string, value: object): x509.Extension {
+  return new x509.Extension({ extnID: id, extnValue: new OctetString(encode(value)) })
 }
 
 /** Returns an extension that programs must not ignore. */
-function criticalExtension(id: string, value: Buffer): Buffer {
-  return sequence(objectId(id), boolean(true), octetString(value))
-}
-
-function hostOf(host: string): Buffer {
-  const address = canonicalIp(host)
-  return address === undefined
-    ? tagged(HOST_NAME_TAG, Buffer.from(host, 'latin1'))
-    : tagged(HOST_ADDRESS_TAG, Buffer.from(bytesOfIp(address)))
+function critical(id: string, value: object): x509.Extension {
+  return new x509.Extension({ ...extension(id, value), critical: true })
 }

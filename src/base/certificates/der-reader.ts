@@ -2,8 +2,9 @@
  * Reads ASN.1, the binary form of certificates and key stores (ITU-T X.690), with asn1js. Like OpenSSL and
  * Java, it accepts BER as well as DER. Throws a `DerError` for anything else.
  */
-import { createRequire } from 'node:module'
+
 import type * as Asn1 from 'asn1js'
+import { lazyLibrary } from '../lazy-library.ts'
 
 export class DerError extends Error {
   override name = 'DerError'
@@ -19,32 +20,12 @@ export interface DerValue {
   readonly parts: readonly DerValue[] | undefined
 }
 
-export const DerTag = {
-  BOOLEAN: 0x01,
-  INTEGER: 0x02,
-  BIT_STRING: 0x03,
-  OCTET_STRING: 0x04,
-  OBJECT_ID: 0x06,
-  UTF8_STRING: 0x0c,
-  UTC_TIME: 0x17,
-  GENERALIZED_TIME: 0x18,
-  SEQUENCE: 0x30,
-  SET: 0x31,
-  /** A part that is marked by its place: the first one. */
-  CONTEXT_0: 0xa0,
-} as const
-
 /** Number of nested values that input from a client may have. A certificate has about a hundred. */
 const VALUES_MAX = 10_000
 const END_OF_CONTENTS_BYTES = 2
 
-let library: typeof Asn1 | undefined
-
 /** Loads the parser, which takes 40 ms. */
-export function loadAsn1(): typeof Asn1 {
-  library ??= createRequire(import.meta.url)('asn1js') as typeof Asn1
-  return library
-}
+export const loadAsn1 = lazyLibrary<typeof Asn1>('asn1js')
 
 /** Returns the first value in the bytes. */
 export function readDer(bytes: Buffer, valuesMax = VALUES_MAX): DerValue {
@@ -65,6 +46,13 @@ function toValue({ idBlock, lenBlock, valueBlock, valueBeforeDecodeView: view }:
   const { value } = valueBlock as { value?: unknown }
   const parts = idBlock.isConstructed && Array.isArray(value) ? value.map(toValue) : undefined
   return { tag: encoded[0]!, content, encoded, parts }
+}
+
+/** Returns a value with its tag and its length, in DER. */
+export function encodeDer(tag: number, ...content: readonly Buffer[]): Buffer {
+  const { OctetString } = loadAsn1()
+  // Values of all types have the same frame, but for the tag in the first byte.
+  return Buffer.from(new OctetString({ valueHex: Buffer.concat(content) }).toBER()).fill(tag, 0, 1)
 }
 
 /** Returns the values that a sequence or a set consists of. */

@@ -5,8 +5,9 @@
  * Only the names of RFC 2253 are used. Any other part, such as an email address, has its number and its
  * bytes: `1.2.840.113549.1.9.1=#1611…`.
  */
-import { DerTag, type DerValue, objectIdOf, partsOf, readDer } from './der-reader.ts'
-import { tagged } from './der-writer.ts'
+import { type DerValue, encodeDer, objectIdOf, partsOf, readDer } from './der-reader.ts'
+
+const VERSION_TAG = 0xa0
 
 const keywords: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
@@ -35,7 +36,7 @@ export function subjectNameOf(certificate: Buffer): string {
   const fields = partsOf(partsOf(readDer(certificate))[0]!)
   // The version comes first, unless it is 1. The subject follows the serial number, the algorithm, the issuer
   // and the dates.
-  const subject = fields[fields[0]!.tag === DerTag.CONTEXT_0 ? 5 : 4]!
+  const subject = fields[fields[0]!.tag === VERSION_TAG ? 5 : 4]!
   return partsOf(subject)
     .reverse()
     .map(set => partsOf(set).map(textOf).join('+'))
@@ -52,7 +53,7 @@ function textOf(part: DerValue): string {
 }
 
 function toDer({ tag, content, parts }: DerValue): Buffer {
-  return tagged(tag, parts ? Buffer.concat(parts.map(toDer)) : content)
+  return encodeDer(tag, parts ? Buffer.concat(parts.map(toDer)) : content)
 }
 
 function escaped(text: string): string {

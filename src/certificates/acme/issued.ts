@@ -1,7 +1,7 @@
 /** Checks a certificate that an authority has sent, and reads what its renewal needs. */
 import { X509Certificate } from 'node:crypto'
-import { EXTENSIONS_TAG, KEY_ID_TAG, Oid } from '../../base/certificates/certificate.ts'
-import { DerTag, objectIdOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
+import { AsnConvert } from '@peculiar/asn1-schema'
+import { AuthorityKeyIdentifier, Certificate, id_ce_authorityKeyIdentifier } from '@peculiar/asn1-x509'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { validateCertificateUse } from '../../security/key-store/certificate-validation.ts'
 import { certificatesIn, parseIdentity } from '../../security/key-store/key-store.ts'
@@ -46,11 +46,13 @@ export function validityOf(chain: string): Validity {
 
 /** Returns the id by which ARI knows a certificate, if it can have one (RFC 9773, section 4.1). */
 export function renewalIdOf(chain: string): string | undefined {
-  const fields = partsOf(partsOf(readDer(new X509Certificate(chain).raw))[0]!)
-  const serial = fields.find(({ tag }) => tag === DerTag.INTEGER)!
-  const list = fields.find(({ tag }) => tag === EXTENSIONS_TAG)
-  const extensions = list ? partsOf(partsOf(list)[0]!).map(partsOf) : []
-  const value = extensions.find(([id]) => objectIdOf(id!) === Oid.AUTHORITY_KEY)?.at(-1)
-  const keyId = value && partsOf(readDer(value.content)).find(({ tag }) => tag === KEY_ID_TAG)
-  return keyId && `${keyId.content.toString('base64url')}.${serial.content.toString('base64url')}`
+  const { serialNumber, extensions } = AsnConvert.parse(
+    new X509Certificate(chain).raw,
+    Certificate,
+  ).tbsCertificate
+  const extension = extensions?.find(({ extnID }) => extnID === id_ce_authorityKeyIdentifier)
+  const keyId = extension && AsnConvert.parse(extension.extnValue, AuthorityKeyIdentifier).keyIdentifier
+  return (
+    keyId && [keyId.buffer, serialNumber].map(bytes => Buffer.from(bytes).toString('base64url')).join('.')
+  )
 }

@@ -24,7 +24,6 @@ import { type ConfigOptions, configFrom, withSettings } from '../config-options.
 import { cliFailureOf } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
-import { keepCertificates, localCertificatesOf, localTlsSettings, logTrust } from '../local-tls.ts'
 import {
   type LogOptions,
   logNotices,
@@ -129,16 +128,17 @@ export async function startCluster(
   terminal.exit(refusal.exitCode)
 }
 
-function announce(
+async function announce(
   places: ReadyAddresses,
   start: { options: ClusterOptions; config: Config; log: StartLog; lifecycle: Lifecycle },
   { command }: Terminal,
 ): Promise<void> {
   const { options, config, log, lifecycle } = start
-  const text = readyText(places, config, command, options.tls ? localCertificatesOf(config) : undefined)
+  const localTls = options.tls ? await import('../local-tls.ts') : undefined
+  const text = readyText(places, config, command, localTls?.localCertificatesOf(config))
   return lifecycle.ready({ ...places, text }, log.logger, () => {
     log.logger.info({ event: 'ready', ...(!log.isPretty && readyFields(places)) }, text)
-    if (options.tls) logTrust(places.listeners[0]!, config, log)
+    localTls?.logTrust(places.listeners[0]!, config, log)
   })
 }
 
@@ -148,7 +148,8 @@ async function prepare(options: ClusterOptions, topology: ClusterTopology, world
   const { host: _host, port: _port, ...others } = options
   const first = withSettings(others, topology.clusterSettings(1), `--${kind}`)
   const plain = await configFrom(first)
-  const tls = options.tls ? localTlsSettings(plain, isWhole) : {}
+  const localTls = options.tls ? await import('../local-tls.ts') : undefined
+  const tls = localTls?.localTlsSettings(plain, isWhole) ?? {}
   const config = await configFrom(withSettings(first, tls, '--tls'))
   const folder = config.logDirs[0]!
   // These checks come before the folder is made. Otherwise a start that fails would leave the folder of a
@@ -160,7 +161,7 @@ async function prepare(options: ClusterOptions, topology: ClusterTopology, world
   const identity = await openClusterFolder(world, folder, topology, clusterId, config.logDirs)
   const log = await openLog(options, config)
   const { logger } = log
-  if (options.tls) await keepCertificates(config, world.clock, logger)
+  await localTls?.keepCertificates(config, world.clock, logger)
   // Workers on a single host are one broker to their user, so warnings about small clusters do not apply.
   logNotices(topology.userConfig ?? config, logger, { hasLocalNodes: isWhole })
   const needsSecret = isWhole && !config.value('loggerhead.cluster.secret')

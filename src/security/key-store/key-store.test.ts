@@ -1,10 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { indefinite } from '../../../test/support/fixtures/ber.ts'
+import { indefinite, objectId, octetString, sequence } from '../../../test/support/fixtures/ber.ts'
 import { certificatePath, certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { type DerValue, partsOf, readDer } from '../../base/certificates/der-reader.ts'
-import { objectId, octetString, sequence } from '../../base/certificates/der-writer.ts'
 import { parseAuthorities, parseIdentity, readAuthorities, readIdentity } from './key-store.ts'
 
 const read = (name: string) => readFileSync(certificatePath(name))
