@@ -316,7 +316,8 @@ describe('the world outside is handed in:', () => {
     { what: 'node:fs/promises', in: [/^src\/base\/node\//] },
     { what: 'node:net', in: [/^src\/base\/node\//] },
     { what: 'node:tls', in: [/^src\/base\/node\//] },
-    { what: 'node:http', in: [/^src\/base\/node\//] },
+    // The client speaks over a stream that it is given.
+    { what: 'node:http', in: [/^src\/base\/(?:node\/|http\/http-round-trip\.ts$)/] },
     { what: 'node:https', in: [/^src\/base\/node\//] },
     // A stream around a `Connection` reaches only the network that was handed in.
     { what: 'node:stream', in: [/^src\/base\/(?:node\/|connection-stream\.ts$)/] },
@@ -360,8 +361,6 @@ describe('the world outside is handed in:', () => {
       what: 'node:module',
       in: [
         /^src\/base\/(?:crc32c|lazy-library|linear-pattern)\.ts$/,
-        // The parser of ASN.1 is loaded for the first key store or client certificate.
-        /^src\/base\/certificates\/der-reader\.ts$/,
         // The validator of JSON Schema is loaded for the first payload.
         /^src\/schemas\/json\/validator\.ts$/,
         // Only Windows needs a library to start programs.

@@ -1,8 +1,16 @@
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { MemorySink, SINK_IP } from '../../../test/support/fakes/memory-sink.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
 import { pause } from '../clock.ts'
-import { HttpClient, type OutgoingRequest } from './http-client.ts'
+import { NodeClock } from '../node/node-clock.ts'
+import { NodeNetwork } from '../node/node-network.ts'
+import { HttpClient } from './http-client.ts'
+import type { OutgoingRequest } from './http-round-trip.ts'
 
 const TIMEOUT_MS = 1_000
 
@@ -108,3 +116,68 @@ test('closing ends the requests in flight, also those that still connect, and le
     await pause(clock, 100)
     expect([sink.connections.size, clock.timers]).toEqual([0, 0])
   }))
+
+test('an idle connection on which the server sends bytes is closed', () =>
+  play(async ({ clock, sink, client, send }) => {
+    await send()
+    for (const connection of sink.connections) connection.send([Buffer.from('HTTP/1.1 408 Timeout\r\n\r\n')])
+    await pause(clock, 100)
+    expect([client.connections, sink.connections.size, await send()]).toEqual([0, 0, 200])
+  }))
+
+describe.each(['http', 'https'])('on real sockets with %s', scheme => {
+  async function serve(respond: RequestListener) {
+    const pem = certificateText('server.pem')
+    const server =
+      scheme === 'http' ? createServer(respond) : createTlsServer({ key: pem, cert: pem }, respond)
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const context = {
+      authorities: certificateText('authority.pem'),
+      versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' },
+    } as const
+    const tls = { context: () => context, checksName: true }
+    const client = new HttpClient({
+      network: new NodeNetwork(),
+      clock: new NodeClock(),
+      tls,
+      bodyBytesMax: 1e7,
+    })
+    onTestFinished(() => {
+      client.close()
+      server.close().closeAllConnections()
+    })
+    const url = new URL(`${scheme}://localhost:${(server.address() as AddressInfo).port}/`)
+    const send = (body: OutgoingRequest['body']) =>
+      client.send({ method: 'POST', url, headers: [], body }, 20_000)
+    return { server, client, send }
+  }
+
+  test('large and streamed bodies share a connection, which is replaced when the server closes it', async () => {
+    const { server, send } = await serve((request, response) => request.pipe(response))
+    let connections = 0
+    server.on('connection', () => connections++)
+    const bytes = Buffer.alloc(2e6, 'abcdefg')
+    async function* pieces() {
+      yield* [bytes.subarray(0, 1e6), bytes.subarray(1e6)]
+    }
+    for (const body of [bytes, { length: bytes.length, pieces }, bytes])
+      expect((await send(body)).body.equals(bytes)).toBe(true)
+    expect(connections).toBe(1)
+    server.closeAllConnections()
+    expect([String((await send(Buffer.from('a'))).body), connections]).toEqual(['a', 2])
+  })
+
+  test('an early response ends a streamed body and its connection', async () => {
+    const { client, send } = await serve((_, response) => response.writeHead(413).end())
+    const ended = Promise.withResolvers<void>()
+    async function* pieces() {
+      try {
+        for (;;) yield Buffer.alloc(1e6)
+      } finally {
+        ended.resolve()
+      }
+    }
+    expect([(await send({ length: 1e12, pieces })).status, client.connections]).toEqual([413, 0])
+    await ended.promise
+  })
+})

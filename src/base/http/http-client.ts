@@ -9,36 +9,11 @@
  * - No redirect is followed, so a secret reaches only the server for which it is meant.
  */
 import type { Clock, Timer } from '../clock.ts'
-import {
-  type Address,
-  addressOfUrl,
-  type Connection,
-  type ConnectionEvents,
-  type Network,
-} from '../network.ts'
+import { ConnectionStream } from '../connection-stream.ts'
+import { type Address, addressOfUrl, type Connection, type Network } from '../network.ts'
 import type { TlsClient, TlsContext } from '../tls.ts'
 import { isHeaderName } from './http.ts'
-import { type IncomingResponse, ResponseParser } from './response-parser.ts'
-
-/** A body whose pieces are made only as fast as the server reads them. It may be made twice. */
-export interface StreamedBody {
-  readonly length: number
-  pieces(): AsyncIterable<Uint8Array>
-}
-
-export interface OutgoingRequest {
-  /** Any but HEAD and CONNECT, whose responses follow other rules. */
-  readonly method: string
-  /** It has the scheme `http:` or `https:`. */
-  readonly url: URL
-  /** Path and query in place of those of the URL. They are sent as they are, also with a segment `..`. */
-  readonly path?: string
-  /** All but `host` and `content-length`. */
-  readonly headers: readonly (readonly [name: string, value: string])[]
-  readonly body: Uint8Array | StreamedBody
-  /** Called when the request goes to a connection. If it fails before that, no server has seen it. */
-  readonly onWrite?: () => void
-}
+import { httpRoundTrip, type IncomingResponse, type OutgoingRequest } from './http-round-trip.ts'
 
 export interface HttpClientOptions {
   readonly network: Pick<Network, 'connect' | 'lookUp'>
@@ -57,7 +32,6 @@ export interface HttpClientOptions {
 const IDLE_MS = 4_000
 /** Age after which a connection is not used again, so that a busy client too follows a changed name. */
 const AGE_MS_MAX = 60_000
-const NO_BODY = new Uint8Array(0)
 const USUAL_CONTEXT: TlsContext = { versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' } }
 const USUAL_TLS: TlsClient = { context: () => USUAL_CONTEXT, checksName: true }
 
@@ -68,29 +42,20 @@ export function isValidHeader(name: string, value: string): boolean {
 
 /** A request in flight. */
 interface Exchange {
-  readonly url: URL
-  readonly head: Buffer
-  body: OutgoingRequest['body']
-  readonly onWrite: OutgoingRequest['onWrite']
   readonly deadlineMs: number
   readonly timer: Timer
-  readonly parser: ResponseParser
-  readonly outcome: PromiseWithResolvers<IncomingResponse>
+  readonly reject: (error: unknown) => void
   /** Ends the connection that is being opened, or that carries the request. */
   abort?: () => void
 }
 
 interface PooledConnection {
-  readonly connection: Connection
+  readonly stream: ConnectionStream
   readonly origin: string
   readonly openedMs: number
   /** The time at which its last response ended. */
   idleSinceMs?: number
-  exchange?: Exchange | undefined
-  /** Whether the server may have closed it before the request arrived: it was idle, and is still silent. */
-  mayBeStale?: boolean
-  /** The part of a streamed body that has not gone to the connection yet. */
-  unsentBytes?: number
+  state: 'idle' | 'waiting' | 'receiving'
 }
 
 export class HttpClient {
@@ -116,34 +81,16 @@ export class HttpClient {
    * more on a new one. So a server may get it twice.
    */
   async send(request: OutgoingRequest, timeoutMs: number): Promise<IncomingResponse> {
-    const { clock, bodyBytesMax } = this.#options
+    const { clock } = this.#options
     if (this.#isClosed) throw closedError()
+    checkHead(request)
+    const { promise, resolve, reject } = Promise.withResolvers<IncomingResponse>()
     const expire = () => this.#fail(exchange, errorOf('ETIMEDOUT', `no whole response in ${timeoutMs} ms`))
-    const exchange: Exchange = {
-      url: request.url,
-      head: headOf(request),
-      body: request.body,
-      onWrite: request.onWrite,
-      deadlineMs: clock.mono() + timeoutMs,
-      timer: clock.after(timeoutMs, expire, 'http-client'),
-      parser: new ResponseParser(bodyBytesMax),
-      outcome: Promise.withResolvers(),
-    }
+    const timer = clock.after(timeoutMs, expire, 'http-client')
+    const exchange: Exchange = { deadlineMs: clock.mono() + timeoutMs, timer, reject }
     this.#exchanges.add(exchange)
-    const { origin } = request.url
-    const index = this.#idle.findLastIndex(pooled => pooled.origin === origin)
-    if (index >= 0) this.#write(this.#idle.splice(index, 1)[0]!, exchange)
-    else {
-      // Otherwise the connections to earlier servers would add up beyond the caller's bound.
-      if (this.#idle[0]) this.#discard(this.#idle[0])
-      this.#open(exchange)
-    }
-    try {
-      return await exchange.outcome.promise
-    } finally {
-      // The callbacks of a connection that is kept refer to the exchange that has opened it.
-      exchange.body = NO_BODY
-    }
+    this.#run(request, exchange).then(resolve, error => this.#fail(exchange, error))
+    return promise
   }
 
   /** Closes all connections. The requests in flight reject with the code ECANCELED. */
@@ -151,39 +98,53 @@ export class HttpClient {
     this.#isClosed = true
     this.#sweeper?.cancel()
     for (const exchange of this.#exchanges) this.#fail(exchange, closedError())
-    for (const { connection } of this.#idle.splice(0)) connection.destroy()
+    for (const { stream } of this.#idle.splice(0)) stream.destroy()
   }
 
-  #open(exchange: Exchange): void {
-    this.#connect(exchange).catch(error => this.#fail(exchange, error))
+  async #run(request: OutgoingRequest, exchange: Exchange): Promise<IncomingResponse> {
+    const { url } = request
+    const kept = this.#idle.findLast(({ origin, stream }) => origin === url.origin && stream.readable)
+    if (kept) {
+      this.#idle.splice(this.#idle.indexOf(kept), 1)
+      try {
+        return await this.#roundTrip(kept, request, exchange)
+      } catch (error) {
+        // A server that has sent nothing may have closed the connection before the request arrived.
+        if (kept.state !== 'waiting' || !this.#exchanges.has(exchange)) throw error
+        this.#discard(kept)
+      }
+    } else if (this.#idle[0]) {
+      // Otherwise the connections to earlier servers would add up beyond the caller's bound.
+      this.#discard(this.#idle[0])
+    }
+    return this.#roundTrip(await this.#connect(url, exchange), request, exchange)
   }
 
   /** Tries the addresses in turn. Each gets an equal share of the time that is left. */
-  async #connect(exchange: Exchange): Promise<void> {
+  async #connect(url: URL, exchange: Exchange): Promise<PooledConnection> {
     const { network, clock, tls = USUAL_TLS, resolve = ({ host }) => network.lookUp(host) } = this.#options
-    const { origin, protocol } = exchange.url
-    const server = addressOfUrl(exchange.url)
+    const server = addressOfUrl(url)
     const ips = await resolve(server)
     const errors: unknown[] = []
     for (const [index, ip] of ips.entries()) {
-      if (!this.#exchanges.has(exchange)) return
+      if (!this.#exchanges.has(exchange)) break
       const attempt = new AbortController()
       const abort = () => attempt.abort(errorOf('ETIMEDOUT', 'the server accepts no connection'))
       const timer = clock.after((exchange.deadlineMs - clock.mono()) / (ips.length - index), abort, 'connect')
       exchange.abort = abort
       let pooled: PooledConnection | undefined
       const begin = (connection: Connection) => {
-        pooled = { connection, origin, openedMs: clock.mono() }
-        return this.#eventsOf(pooled)
+        pooled = this.#adopt(connection, url.origin)
+        return pooled.stream.events
       }
       try {
         await network.connect(
           { ...server, ip },
           begin,
           attempt.signal,
-          protocol === 'https:' ? tls : undefined,
+          url.protocol === 'https:' ? tls : undefined,
         )
-        return this.#exchanges.has(exchange) ? this.#write(pooled!, exchange) : pooled!.connection.destroy()
+        return pooled!
       } catch (error) {
         errors.push(error)
       } finally {
@@ -193,61 +154,41 @@ export class HttpClient {
     throw errors[0]
   }
 
-  #write(pooled: PooledConnection, exchange: Exchange): void {
-    pooled.exchange = exchange
-    pooled.mayBeStale = pooled.idleSinceMs !== undefined
+  #adopt(connection: Connection, origin: string): PooledConnection {
+    const stream = new ConnectionStream(connection)
+    const pooled: PooledConnection = { stream, origin, openedMs: this.#options.clock.mono(), state: 'idle' }
+    const discard = () => this.#discard(pooled)
+    stream.on('error', discard).on('close', discard)
+    stream.on('data', () => {
+      if (pooled.state === 'idle') discard()
+      else pooled.state = 'receiving'
+    })
+    // Node emits this only if the whole request was sent, so its rest cannot look like the next one.
+    stream.on('free', () => (pooled.state = 'idle'))
+    return pooled
+  }
+
+  async #roundTrip(
+    pooled: PooledConnection,
+    request: OutgoingRequest,
+    exchange: Exchange,
+  ): Promise<IncomingResponse> {
     exchange.abort = () => this.#discard(pooled)
-    exchange.onWrite?.()
-    const { head, body } = exchange
-    if (!('pieces' in body)) pooled.connection.send([head, body])
-    else this.#stream(pooled, exchange, body).catch(error => this.#fail(exchange, error))
-  }
-
-  async #stream(pooled: PooledConnection, exchange: Exchange, body: StreamedBody): Promise<void> {
-    pooled.unsentBytes = body.length
-    pooled.connection.send([exchange.head])
-    for await (const piece of body.pieces()) {
-      if (pooled.exchange !== exchange) return
-      pooled.unsentBytes -= piece.length
-      await new Promise<void>(resolve => pooled.connection.send([piece], resolve))
-    }
-  }
-
-  #eventsOf(pooled: PooledConnection): ConnectionEvents {
-    return {
-      data: bytes => {
-        const { exchange } = pooled
-        if (!exchange) return this.#discard(pooled)
-        pooled.mayBeStale = false
-        try {
-          const response = exchange.parser.push(bytes)
-          if (response) this.#succeed(pooled, exchange, response)
-        } catch (error) {
-          this.#fail(exchange, error)
-        }
-      },
-      drain() {},
-      close: reason => {
-        const { exchange } = pooled
-        this.#discard(pooled)
-        if (!exchange) return
-        const response = exchange.parser.end()
-        if (response) this.#succeed(pooled, exchange, response)
-        else if (pooled.mayBeStale) this.#open(exchange)
-        else this.#fail(exchange, reason ?? errorOf('ECONNRESET', 'the server has closed the connection'))
-      },
-    }
-  }
-
-  #succeed(pooled: PooledConnection, exchange: Exchange, response: IncomingResponse): void {
-    const now = this.#options.clock.mono()
+    if (!this.#exchanges.has(exchange)) exchange.abort()
+    if (pooled.stream.destroyed)
+      throw pooled.stream.errored ?? errorOf('ECONNRESET', 'the connection has closed')
+    pooled.state = 'waiting'
+    request.onWrite?.()
+    const response = await httpRoundTrip(pooled.stream, request, this.#options.bodyBytesMax)
     this.#exchanges.delete(exchange)
     exchange.timer.cancel()
-    exchange.outcome.resolve(response)
-    // A server may respond before it has read the request, whose rest would then look like the next one.
-    const isClean = exchange.parser.isReusable && pooled.connection.pendingBytes === 0 && !pooled.unsentBytes
-    if (isClean && now - pooled.openedMs < AGE_MS_MAX) {
-      pooled.exchange = undefined
+    this.#release(pooled)
+    return response
+  }
+
+  #release(pooled: PooledConnection): void {
+    const now = this.#options.clock.mono()
+    if (pooled.state === 'idle' && pooled.stream.readable && now - pooled.openedMs < AGE_MS_MAX) {
       pooled.idleSinceMs = now
       this.#idle.push(pooled)
       if (!this.#sweeper) this.#sweep()
@@ -258,13 +199,12 @@ export class HttpClient {
     if (!this.#exchanges.delete(exchange)) return
     exchange.timer.cancel()
     exchange.abort?.()
-    exchange.outcome.reject(error)
+    exchange.reject(error)
   }
 
   #discard(pooled: PooledConnection): void {
-    pooled.exchange = undefined
     this.#idle = this.#idle.filter(other => other !== pooled)
-    pooled.connection.destroy()
+    pooled.stream.destroy()
   }
 
   /** Closes the connections that have been idle for too long, and waits for the next such one. */
@@ -277,17 +217,12 @@ export class HttpClient {
   }
 }
 
-function headOf({ method, url, path = url.pathname + url.search, headers, body }: OutgoingRequest): Buffer {
+/** Node checks this too, but only when a connection is open. */
+function checkHead({ url, path = url.pathname + url.search, headers }: OutgoingRequest): void {
   if (/[^\x21-\x7e]/.test(path)) throw errorOf('EINVAL', 'the path has a character that must be escaped')
-  let head = `${method} ${path} HTTP/1.1\r\nhost: ${url.host}\r\n`
-  for (const [name, value] of headers) {
-    // The value may be a secret, so the error does not show it.
-    if (!isValidHeader(name, value))
-      throw errorOf('EINVAL', `the header ${JSON.stringify(name)} is not valid`)
-    head += `${name}: ${value}\r\n`
-  }
-  if (method !== 'GET') head += `content-length: ${body.length}\r\n`
-  return Buffer.from(`${head}\r\n`, 'latin1')
+  const invalid = headers.find(header => !isValidHeader(...header))
+  // The value may be a secret, so the error does not show it.
+  if (invalid) throw errorOf('EINVAL', `the header ${JSON.stringify(invalid[0])} is not valid`)
 }
 
 function closedError(): Error {

@@ -30,6 +30,13 @@ test('reads a document from a server', async () => {
   expect(await readDocument(`${url}/keys?a=1`, limits, authorities)).toBe('{"path":"/keys?a=1","text":"ö"}')
 })
 
+test('logs in with the user and the password of the address', async () => {
+  const url = await serve(({ headers }, response) => void response.end(headers.authorization))
+  expect(await readDocument(url.replace('//', '//ann:a%40b@'), limits, authorities)).toBe(
+    `Basic ${btoa('ann:a@b')}`,
+  )
+})
+
 test('refuses a server with an unknown certificate', async () => {
   const url = await serve((_, response) => void response.end('{}'))
   await expect(readDocument(url, limits)).rejects.toThrow('certificate')

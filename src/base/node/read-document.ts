@@ -2,11 +2,10 @@
  * Reads small documents from `https:` and `file:` addresses. Servers must have a certificate that this
  * process trusts, and answer with status 200. Redirects are not followed.
  */
-import type { IncomingMessage } from 'node:http'
 import { hasCode } from '../disk.ts'
 import type { DocumentLimits } from '../documents.ts'
-import { DIAL_OPTIONS } from './dns-cache.ts'
 import { nodeClock } from './node-clock.ts'
+import { NodeNetwork } from './node-network.ts'
 import { assetOf } from './threads/programs.ts'
 
 /** Reads a document. `authorities` are the certificates to trust in place of the usual ones, as PEM. */
@@ -15,13 +14,16 @@ export async function readDocument(
   limits: DocumentLimits,
   authorities?: string,
 ): Promise<string> {
-  const timeout = new AbortController()
-  const timer = nodeClock.after(limits.timeoutMs, () => timeout.abort())
-  try {
-    return await read(url, limits, timeout.signal, authorities)
-  } finally {
-    timer.cancel()
-  }
+  const address = new URL(url)
+  if (!/^(?:https|file):$/.test(address.protocol))
+    throw new Error('the address must begin with https:// or file://')
+  // One byte more shows that the document is too large.
+  const wider = { ...limits, bytesMax: limits.bytesMax + 1 }
+  const bytes = await (address.protocol === 'file:'
+    ? readStart(address, wider)
+    : download(address, wider, authorities))
+  if (bytes.length > limits.bytesMax) throw new Error(`the document is larger than ${limits.bytesMax} bytes`)
+  return bytes.toString('utf8')
 }
 
 /** Implements `World.readAsset`. The name has no folder. */
@@ -36,37 +38,27 @@ export async function readAsset(name: string): Promise<Buffer | undefined> {
   }
 }
 
-async function read(
-  url: string,
-  limits: DocumentLimits,
-  signal: AbortSignal,
-  authorities?: string,
-): Promise<string> {
-  const { protocol } = new URL(url)
-  if (protocol === 'file:') return textOf(await openFile(url, signal), limits)
-  if (protocol !== 'https:') throw new Error('the address must begin with https:// or file://')
-  const { get } = await import('node:https')
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(url, { signal, ca: authorities, agent: false, ...DIAL_OPTIONS }, resolve).once('error', reject)
+async function download(url: URL, limits: DocumentLimits, authorities?: string): Promise<Buffer> {
+  const { HttpClient } = await import('../http/http-client.ts')
+  const context = { authorities, versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' } } as const
+  const tls = { context: () => context, checksName: true }
+  const client = new HttpClient({
+    network: new NodeNetwork(),
+    clock: nodeClock,
+    tls,
+    bodyBytesMax: limits.bytesMax,
   })
-  if (response.statusCode === 200) return textOf(response, limits)
-  response.destroy()
-  throw new Error(`the server answered with status ${response.statusCode}`)
+  const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`)).toString('base64')
+  const headers = url.username || url.password ? [['authorization', `Basic ${login}`] as const] : []
+  const request = { method: 'GET', url, headers, body: Buffer.alloc(0) }
+  const { status, body } = await client.send(request, limits.timeoutMs).finally(() => client.close())
+  if (status !== 200) throw new Error(`the server answered with status ${status}`)
+  return body
 }
 
-async function openFile(url: string, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
+async function readStart(url: URL, { timeoutMs, bytesMax }: DocumentLimits): Promise<Buffer> {
   const { createReadStream } = await import('node:fs')
-  return createReadStream(new URL(url), { signal })
-}
-
-async function textOf(parts: AsyncIterable<Buffer>, { bytesMax }: DocumentLimits): Promise<string> {
-  const read: Buffer[] = []
-  let bytes = 0
-  // Leaving the loop early closes the file or the connection.
-  for await (const part of parts) {
-    bytes += part.length
-    if (bytes > bytesMax) throw new Error(`the document is larger than ${bytesMax} bytes`)
-    read.push(part)
-  }
-  return Buffer.concat(read).toString('utf8')
+  const file = createReadStream(url, { end: bytesMax - 1 })
+  const timer = nodeClock.after(timeoutMs, () => file.destroy(new Error(`no whole file in ${timeoutMs} ms`)))
+  return Buffer.concat(await file.toArray().finally(() => timer.cancel()))
 }

@@ -10,7 +10,7 @@ import { calculateJwkThumbprint, FlattenedSign, type JWK } from 'jose'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { HttpClient } from '../../base/http/http-client.ts'
-import type { IncomingResponse } from '../../base/http/response-parser.ts'
+import type { IncomingResponse } from '../../base/http/http-round-trip.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { TlsError } from '../../base/tls.ts'
 

@@ -9,7 +9,8 @@
  *   as a load balancer. So each request also has `WEBHOOK_HEADER`, which every HTTP port of a broker refuses.
  */
 import { waitAtMost } from '../../../base/clock.ts'
-import { HttpClient, type OutgoingRequest } from '../../../base/http/http-client.ts'
+import { HttpClient } from '../../../base/http/http-client.ts'
+import type { OutgoingRequest } from '../../../base/http/http-round-trip.ts'
 import { canonicalIp, isLoopbackIp } from '../../../base/ip-address.ts'
 import { type Address, addressOfUrl } from '../../../base/network.ts'
 import { WEBHOOK_HEADER } from '../../port.ts'
