@@ -57,6 +57,7 @@ export async function bundleConsole(folder) {
     writeFileSync(join(folder, name), text)
     writeFileSync(join(folder, `${name}.gz`), gzipSync(text, { level: 9 }))
   }
+  return { output }
 }
 
 /** Joins the general styles and, after them, those of the parts and the pages. */

@@ -16,10 +16,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
-import { minifySync } from 'rolldown/utils'
 import { bundleConsole } from './bundle-console.mjs'
+import { describeBundledPackages } from './bundled-packages.mjs'
 import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
-import { writeLicenses } from './licenses.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -27,13 +26,11 @@ const libraries = Object.keys({ ...dependencies, ...peerDependencies })
 const belongsTo = (names, id) => names.some(name => id === name || id.startsWith(`${name}/`))
 
 /** These libraries have only ES modules, so the CommonJS files contain converted copies of them. */
-const esmOnly = ['@peculiar']
+const esmOnly = ['@peculiar', 'jose']
 
 const options = {
   cwd: root,
   platform: 'node',
-  // The S3 library is copied into the build. Only from its ES modules can the unused parts be left out.
-  resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
   external: id => belongsTo(libraries, id),
   // A busy machine must not fail the build with a warning that the plugin was slow.
   checks: { bundlerTimings: false },
@@ -164,19 +161,6 @@ const withAsn1Copy = {
   renderChunk: code => code.replaceAll('("asn1js")', '("./asn1js.cjs")'),
 }
 
-/** The package contains the S3 library twice. Its functions and classes keep their names for stack traces. */
-const smallS3Library = {
-  name: 'small-s3-library',
-  generateBundle(_, files) {
-    const chunk = Object.values(files).find(({ name }) => name === 's3-library')
-    const mangle = { toplevel: false, keepNames: true }
-    const small = { compress: false, mangle, codegen: { removeWhitespace: true, asciiOnly: true } }
-    const { code, errors } = minifySync(chunk.fileName, chunk.code, small)
-    if (errors.length > 0) throw new Error(errors[0].message)
-    chunk.code = code
-  },
-}
-
 function bundleAsn1Copy(folder) {
   const output = { file: join(folder, 'commonjs', 'asn1js.cjs'), format: 'cjs', strict: true, ...lean }
   return build({ ...options, input: fileURLToPath(import.meta.resolve('asn1js')), output })
@@ -190,7 +174,7 @@ export async function bundle(folder) {
       format: 'esm',
       chunkFileNames: 'parts/[name].js',
       banner: firstInEntryPoints('import "./node-version.js";'),
-      plugins: [lazyBuiltins, smallS3Library],
+      plugins: [lazyBuiltins],
     },
   }
   const commonjs = {
@@ -208,25 +192,25 @@ export async function bundle(folder) {
       chunkFileNames: '[name].cjs',
       // jest supports `import()` only if Node runs with `--experimental-vm-modules`.
       dynamicImportInCjs: false,
-      plugins: [beyondModuleMocks, withAsn1Copy, smallS3Library],
+      plugins: [beyondModuleMocks, withAsn1Copy],
     },
   }
-  const [{ output }, asn1] = await Promise.all([
+  const builds = await Promise.all([
     bundlePackage(commonjs),
     bundleAsn1Copy(folder),
     bundlePackage(modules),
     ...standalonePrograms.map(name => bundleAlone(name, folder)),
     bundleConsole(join(folder, 'console')),
   ])
-  const ofConsole = ['preact', 'uplot'].map(name => join(root, 'node_modules', name))
-  const copied = [...output, ...asn1.output].flatMap(({ moduleIds = [] }) => moduleIds)
-  writeLicenses(folder, [...copied, ...ofConsole])
+  const copied = builds.flatMap(({ output }) => output).flatMap(({ moduleIds = [] }) => moduleIds)
+  describeBundledPackages(root, folder, copied)
+  const [{ output }] = builds
   for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
 }
 
-async function bundleAlone(name, folder) {
-  await build({
+function bundleAlone(name, folder) {
+  return build({
     ...options,
     input: sourcesOf([name]),
     output: { dir: folder, format: 'esm', codeSplitting: false, ...lean },
@@ -252,7 +236,6 @@ function bundlePackage({ output, ...inputs }) {
       ...lean,
       codeSplitting: {
         groups: [
-          { name: 's3-library', test: /[\\/]node_modules[\\/](?!@peculiar)/ },
           // `loggerhead` exports these classes. In a larger file, they would slow down its import.
           { name: 'errors', test: id => errors.includes(id) },
           {

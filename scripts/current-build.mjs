@@ -27,7 +27,7 @@ const recipe = [
   'scripts/bundle.mjs',
   'scripts/bundle-console.mjs',
   'scripts/entry-points.mjs',
-  'scripts/licenses.mjs',
+  'scripts/bundled-packages.mjs',
 ]
 
 /**

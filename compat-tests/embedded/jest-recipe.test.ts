@@ -184,6 +184,43 @@ test('a store opens its folder', async () => {
   await store.close()
 }, 30_000)`
 
+/** Source text of a test for the log, a webhook, an upload form, a new certificate and the AWS SDK. */
+const libraryTest = String.raw`
+test('the libraries that load on first use work', async () => {
+  const { createBroker } = require('loggerhead')
+  const { createServer, request } = process.getBuiltinModule('node:http')
+  const { once } = process.getBuiltinModule('node:events')
+  const broker = await createBroker({ events: true, buckets: ['uploads'], topics: ['t'], logLevel: 'error' })
+  disturb()
+  const sink = createServer((_, response) => response.end())
+  await once(sink.listen(0, '127.0.0.1'), 'listening')
+  await broker.subscribe('s', { topics: ['t'], sink: 'http://127.0.0.1:' + sink.address().port })
+  for (const value of 'ab') await Promise.all([once(sink, 'request'), broker.produce('t', { value })])
+
+  const { endpoint, credentials } = broker.s3
+  const part = name => ['--b', 'content-disposition: form-data; name=' + name, '', 'x']
+  const form = [...part('key'), ...part('file'), '--b--'].join('\r\n')
+  const headers = { 'content-type': 'multipart/form-data; boundary=b' }
+  const [response] = await once(request(endpoint + '/uploads', { method: 'POST', headers }).end(form), 'response')
+  expect(response.resume().statusCode).toBe(204)
+
+  const config = {
+    'remote.log.storage.system.enable': true,
+    'loggerhead.remote.url': 's3://uploads/tier',
+    'loggerhead.remote.endpoint': endpoint,
+    'loggerhead.remote.access.key.id': credentials.accessKeyId,
+    'loggerhead.remote.secret.access.key': credentials.secretAccessKey,
+  }
+  const tiered = await createBroker({ tls: true, config })
+  await tiered.createTopic('t', { config: { 'remote.storage.enable': true } })
+  await tiered.produce('t', { value: 'x' })
+  for (let listing = ''; !listing.includes('<Key>tier/'); )
+    listing = (await (await once(request(endpoint + '/uploads').end(), 'response'))[0].toArray()).join('')
+  await tiered.close()
+  await broker.close()
+  sink.close()
+}, 60_000)`
+
 test('nothing that jest fakes, mocks or resets stops a broker', async () => {
   const project = newProject({ jest: { fakeTimers: { enableGlobally: true, now: 0 } } })
   const disturbances = {
@@ -201,8 +238,8 @@ test('nothing that jest fakes, mocks or resets stops a broker', async () => {
       }, 30_000)`,
   }
   for (const [name, head] of Object.entries(disturbances))
-    writeFileSync(join(project, `${name}.test.js`), head + disturbedTests)
-  expect(await jest(project, [])).toEqual({ passed: 9, errors: [] })
+    writeFileSync(join(project, `${name}.test.js`), head + disturbedTests + libraryTest)
+  expect(await jest(project, [])).toEqual({ passed: 13, errors: [] })
 })
 
 // jest has installed the fake timers of sinon. Here they work on the real `process` and `node:timers`.

@@ -284,8 +284,6 @@ test('the package has no imports but its dependencies, and the face loads nothin
   for (const file of product) {
     // `src/vitest.ts` is the package's entry point for vitest, so it may import vitest.
     const allowed = [...Object.keys(dependencies), ...(file.path === 'src/vitest.ts' ? ['vitest'] : [])]
-    // The build copies the parts of this library that we use into the package (decision 0085).
-    if (file.path.startsWith('src/base/node/s3/')) allowed.push('@aws-sdk/client-s3')
     for (const { specifier, path, line, isTypeOnly } of file.imports) {
       const isOther = path === undefined && !specifier.startsWith('node:')
       if (isOther && !allowed.some(name => `${specifier}/`.startsWith(`${name}/`)))

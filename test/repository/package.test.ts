@@ -12,9 +12,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
-  statSync,
   symlinkSync,
-  unlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -87,18 +85,30 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
 })
 
-test('has less than 40 MB, with all that it depends on', () => {
-  // vitest is an optional peer, which npm does not install with the package.
-  const selector = '#loggerhead, #loggerhead > :not(#vitest), #loggerhead > :not(#vitest) *'
-  const query = execFileSync('npm', ['query', selector], {
-    cwd: installed,
-    encoding: 'utf8',
+test('has a bill of materials and the licences for all code that it has copied from other packages', () => {
+  const dist = join(installed, 'node_modules', 'loggerhead', 'dist')
+  const read = (name: string) => readFileSync(join(dist, name), 'utf8')
+  const copiedInto = (files: RegExp) =>
+    readdirSync(dist, { recursive: true, encoding: 'utf8' })
+      .filter(name => files.test(name))
+      .flatMap(name => read(name).match(/(?<=^\/\/ .*node_modules\/)(?:@[^/]+\/)?[^/]+/gm) ?? [])
+  // Node itself runs only the installed libraries, which `npm audit` sees.
+  expect(copiedInto(/\.js$/)).toEqual([])
+  // The console is minified, so its files do not name their sources.
+  const names = [...new Set([...copiedInto(/\.cjs$/), 'preact', 'uplot'])].sort()
+  const components = names.map(name => {
+    const { version, license } = JSON.parse(
+      readFileSync(join(root, 'node_modules', name, 'package.json'), 'utf8'),
+    )
+    expect(read('THIRD-PARTY-LICENSES.txt')).toContain(`== ${name} ${version} `)
+    const purl = `pkg:npm/${name.split('/').map(encodeURIComponent).join('/')}@${version}`
+    return { type: 'library', name, version, purl, licenses: [{ expression: license }] }
   })
-  const folders = (JSON.parse(query) as { path: string }[]).map(({ path }) => path)
-  expect(folders.length).toBeGreaterThan(Object.keys(packageJson.dependencies).length)
-  const entries = folders.flatMap(path => readdirSync(path, { recursive: true, withFileTypes: true }))
-  const files = new Set(entries.filter(entry => entry.isFile()).map(one => join(one.parentPath, one.name)))
-  expect([...files].reduce((bytes, path) => bytes + statSync(path).size, 0)).toBeLessThan(40e6)
+  expect(JSON.parse(read('bundled.cdx.json'))).toMatchObject({
+    bomFormat: 'CycloneDX',
+    metadata: { component: { name: 'loggerhead', version: packageJson.version } },
+    components,
+  })
 })
 
 /** Returns the text of each declaration file of the package. */
@@ -256,6 +266,16 @@ test('is CommonJS for loaders that cannot require ES modules', () => {
   expect(output).toContain('kept true\n')
 })
 
+test('no CommonJS file requires a library that has only ES modules', () => {
+  const cwd = join(installed, 'node_modules', 'loggerhead', 'dist', 'commonjs')
+  const script = `for (const name of fs.readdirSync('.')) if (name.endsWith('.cjs')) require('./' + name)`
+  const flags = ['--no-experimental-require-module', '-e', script]
+  expect(spawnSync(process.execPath, flags, { cwd, encoding: 'utf8' })).toMatchObject({
+    status: 0,
+    stderr: '',
+  })
+})
+
 test('reads a PKCS12 store in loaders that cannot require ES modules', () => {
   const config = {
     listeners: 'SSL://127.0.0.1:0',
@@ -395,12 +415,12 @@ test('a start loads no file with a service, the Kafka client or an engine', () =
   expect(classes.filter(name => code.includes(`var ${name} = class`))).toEqual(['Dispatcher'])
 })
 
-test('has the S3 library and its licence, but neither installs it nor loads it at a start', () => {
-  const hasLibrary = (name: string) => codeLoadedWith(name).includes('AWS4-HMAC-SHA256')
-  expect(['start.js', 'embedded.js', 's3-object-store.js'].map(hasLibrary)).toEqual([false, false, true])
-  expect(readdirSync(join(installed, 'node_modules'))).not.toContain('@aws-sdk')
-  const licenses = join(installed, 'node_modules', 'loggerhead', 'dist', 'THIRD-PARTY-LICENSES.txt')
-  expect(readFileSync(licenses, 'utf8')).toContain('@aws-sdk/client-s3')
+test.each([
+  ['@aws-sdk/client-s3', 's3-object-store.js'],
+  ['@peculiar/asn1-x509', 'local-tls.js'],
+])('a start does not load %s', (library, user) => {
+  const imports = (name: string) => codeLoadedWith(name).includes(`from "${library}"`)
+  expect(['start.js', 'start-cluster.js', 'embedded.js', user].filter(imports)).toEqual([user])
 })
 
 test('the code that a start keeps in memory is ASCII, has no docstrings, and imports nothing from Node', () => {
@@ -507,10 +527,6 @@ test('the programs of examples/ and the examples in docstrings have no type erro
     ['browser.d.ts', 'interface XMLHttpRequest {}'],
   ])
   for (const [name, code] of files) writeFileSync(join(installed, name), code)
-  // Another test shows that the package needs no SDK of Amazon.
-  const sdk = join(installed, 'node_modules', '@aws-sdk')
-  symlinkSync(join(root, 'node_modules', '@aws-sdk'), sdk)
-  onTestFinished(() => unlinkSync(sdk))
   expect(typeErrors('nodenext', [...files.keys()])).toBe('')
 })
 

@@ -136,8 +136,8 @@ function isLoopback(address: string): boolean {
 }
 
 /**
- * Checks that the broker installs few packages, that each dependency has a recorded reason, that a checksum
- * pins it, and that none runs a script when it is installed.
+ * Checks that each dependency has a recorded reason, that a checksum pins it, and that none runs a script
+ * when it is installed.
  */
 async function supplyChain(): Promise<string[]> {
   const read = (name: string) => JSON.parse(readFileSync(join(repository, name), 'utf8'))

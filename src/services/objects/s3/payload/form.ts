@@ -84,9 +84,7 @@ function createParser(contentType: string): BusboyInstance {
   throw s3Error('PreconditionFailed', 'A POST to a bucket must be multipart/form-data, with a boundary.')
 }
 
-/**
- * Yields the number of bytes parsed so far, after each piece. A piece ends exactly at the limit for fields.
- */
+/** Yields the number of bytes parsed so far, after each piece. A piece ends at the limit for fields. */
 async function* feed(parser: BusboyInstance, body: AsyncIterable<Buffer>): AsyncGenerator<number, undefined> {
   let bytes = 0
   for await (let rest of body)
