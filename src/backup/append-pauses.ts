@@ -12,13 +12,12 @@
  * A pause lasts for two round trips. It ends by itself if the broker that has asked for it fails.
  */
 import { type Clock, nextTurn, type Timer, withTimeout } from '../base/clock.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import type { Peers } from '../cluster/links/peers.ts'
 import type { MetadataLog } from '../cluster/metadata/metadata-log.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
-import { decode, encode } from '../protocol/codec.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { arrayOf, bool, int32, int64, message, string, struct } from '../protocol/schema.ts'
+import { type PeerMethod, peerMethod, schemaCodec } from '../protocol/peer-method.ts'
+import { arrayOf, int32, int64, string } from '../protocol/schema.ts'
 
 /** Longest time for which appends wait. */
 const PAUSE_MS_MAX = 1_000
@@ -26,24 +25,13 @@ const RESUME_MS_MAX = 3_000
 /** Number of partitions that are paused or resumed in one turn of the event loop. */
 const SLICE = 2_000
 
-const PauseRequest = message('PauseRequest', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: { pauseId: string, isResume: bool },
-})
-
-const PauseResponse = message('PauseResponse', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
-    /** The end of the metadata that the broker has replayed. */
-    metadataEnd: int64,
-    /**
-     * After a resume, the partitions that the broker has led during the whole pause. Their ends are
-     * committed.
-     */
-    ends: arrayOf(struct({ topicId: string, index: int32, startOffset: int64, endOffset: int64 })),
-  },
+/** Takes the id of a pause. Returns the end of the metadata that the broker has replayed. */
+const pauseMethod = peerMethod<string, number>('backup.pauseAppends')
+/** Returns the partitions that the broker has led during the whole pause. Their ends are committed. */
+const resumeMethod = peerMethod<string, { readonly ends: readonly PartitionEnd[] }>('backup.resumeAppends', {
+  output: schemaCodec({
+    ends: arrayOf({ topicId: string, index: int32, startOffset: int64, endOffset: int64 }),
+  }),
 })
 
 export interface PartitionEnd {
@@ -82,24 +70,20 @@ export async function findConsistentEnds(
   pauseId: string,
   atMoment: (metadataEnd: number) => Promise<void>,
 ): Promise<PartitionEnd[]> {
-  const askAll = async (nodeIds: readonly number[], isResume: boolean) => {
-    const asked = nodeIds.map(nodeId => ask(peers, nodeId, pauseId, isResume).catch(() => undefined))
+  const nodeIds = nodes.map(({ nodeId }) => nodeId)
+  const askAll = async <Output>(method: PeerMethod<string, Output>, timeoutMs: number) => {
+    const asked = nodeIds.map(nodeId =>
+      peers.call(nodeId, method, pauseId, { timeoutMs }).catch(() => undefined),
+    )
     return (await Promise.all(asked)).filter(answer => answer !== undefined)
   }
-  const nodeIds = nodes.map(({ nodeId }) => nodeId)
-  const paused = await askAll(nodeIds, false)
-  const moment = atMoment(Math.max(0, ...paused.map(({ metadataEnd }) => metadataEnd)))
+  const paused = await askAll(pauseMethod, PAUSE_MS_MAX)
+  const moment = atMoment(Math.max(0, ...paused))
   await moment.catch(() => {}) // the brokers resume in any case
   // A broker that has not answered may have paused only after the others have resumed.
-  const resumed = await askAll(nodeIds, true)
+  const resumed = await askAll(resumeMethod, RESUME_MS_MAX)
   await moment
   return paused.length === nodeIds.length ? resumed.flatMap(({ ends }) => ends) : []
-}
-
-async function ask(peers: Peers, nodeId: number, pauseId: string, isResume: boolean) {
-  const request = encode(PauseRequest, 0, { pauseId, isResume })
-  const timeoutMs = isResume ? RESUME_MS_MAX : PAUSE_MS_MAX
-  return decode(PauseResponse, 0, await peers.call(nodeId, PeerMethod.PAUSE_APPENDS, request, timeoutMs))
 }
 
 /** Pauses the appends of this broker when one calls `findConsistentEnds`. */
@@ -111,17 +95,12 @@ export class AppendPauses {
   constructor(node: PausingNode, clock: Clock) {
     this.#node = node
     this.#clock = clock
-    node.peers.handle(PeerMethod.PAUSE_APPENDS, ({ body }) => this.#serve(body))
+    node.peers.handle(pauseMethod, pauseId => this.#pause(pauseId).then(() => node.metadataLog.replayedEnd))
+    node.peers.handle(resumeMethod, async pauseId => ({ ends: await this.#resume(pauseId) }))
   }
 
   close(): void {
     for (const pauseId of this.#pauses.keys()) void this.#end(pauseId)
-  }
-
-  async #serve(request: Buffer): Promise<Buffer> {
-    const { pauseId, isResume } = decode(PauseRequest, 0, request)
-    const ends = isResume ? await this.#resume(pauseId) : await this.#pause(pauseId).then(() => [])
-    return encode(PauseResponse, 0, { metadataEnd: this.#node.metadataLog.replayedEnd, ends })
   }
 
   async #pause(pauseId: string): Promise<void> {

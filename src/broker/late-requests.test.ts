@@ -14,6 +14,7 @@ import {
 } from '../../test/support/fixtures/transaction-steps.ts'
 import { interceptCalls } from '../../test/support/harness/intercept-calls.ts'
 import { fetchCommitted } from '../client/group-offsets.ts'
+import { brokerRequestMethod } from '../cluster/inter-broker-client.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC, KV_TOPIC } from '../protocol/internal/topic-names.ts'
@@ -84,7 +85,7 @@ test('a marker for an earlier leader epoch is refused, even if it meets its dead
   SimulatedCluster.play(cluster =>
     playLateMarkers(cluster, async () => {
       const held: (() => Promise<Buffer>)[] = []
-      const end = interceptCalls(contextOf(cluster, 1).cluster.peers, PeerMethod.SERVE_BROKER, send => {
+      const end = interceptCalls(contextOf(cluster, 1).cluster.peers, brokerRequestMethod, send => {
         end()
         held.push(send)
         return Promise.reject(new KafkaError('REQUEST_TIMED_OUT'))
@@ -183,7 +184,7 @@ test('a write that finds a leader at the last moment expires before its client h
     const { clock } = cluster.client
     const electedAt = clock.mono() + 4_900
     let givesUpAt = 0
-    interceptCalls(peers, PeerMethod.CALL_KV_LEADER, async (_, timeoutMs) => {
+    interceptCalls(peers, PeerMethod.CALL_LEADER, async (_, timeoutMs) => {
       if (clock.mono() < electedAt) throw new KafkaError('NOT_COORDINATOR')
       givesUpAt = clock.mono() + timeoutMs
       return new Promise(() => {})

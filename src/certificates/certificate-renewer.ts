@@ -13,8 +13,8 @@ import { type Timer, waitAtMost } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { peerMethod } from '../protocol/peer-method.ts'
 import { type KeyStoreIdentity, parseIdentity } from '../security/key-store/key-store.ts'
 import { KeySealer, PassphraseError } from '../security/sealed-key.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
@@ -30,6 +30,8 @@ import {
 } from './certificate-records.ts'
 import type { AuthorityStatus, CertificateCommand, CertificateStatus } from './certificate-status.ts'
 import { ClusterAuthority } from './cluster-authority.ts'
+
+const commandMethod = peerMethod<CertificateCommand>('certificate-renewer.run')
 
 export interface CertificateRenewerOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
   readonly config: Config
@@ -99,10 +101,7 @@ export class CertificateRenewer {
     await this.#requireUnsealable().catch(error => {
       throw error instanceof PassphraseError ? new ConfigError([error.message]) : error
     })
-    cluster.peers.handle(PeerMethod.CHANGE_CERTIFICATES, async ({ body }) => {
-      await retryOnConflict(() => this.#serve(String(body) as CertificateCommand))
-      return Buffer.alloc(0)
-    })
+    cluster.peers.handle(commandMethod, command => retryOnConflict(() => this.#serve(command)))
     cluster.metadata.onCertificateChange.subscribe(() => clock.soon(() => void this.#tick()))
     await this.#tick()
     if (hasClients) await waitAtMost(clock, FOUNDING_MS, this.#hasAuthority.promise, 'authority')
@@ -115,14 +114,12 @@ export class CertificateRenewer {
     if (command === 'switch' && !this.authorities().some(({ role }) => role === 'next'))
       throw new KafkaError('INVALID_REQUEST', 'no rotation has begun: run loggerhead certificate rotate')
     if (command !== 'renew' || this.acme)
-      await cluster.peers
-        .callController(PeerMethod.CHANGE_CERTIFICATES, Buffer.from(command), CALL_MS)
-        .catch(error => {
-          if (!(error instanceof KafkaError)) throw error
-          // Only the code of an error travels between brokers.
-          const reason = error.detail ?? 'try again, and check that it has the same settings for certificates'
-          throw new KafkaError(error.error, `the request to the controller has failed: ${reason}`)
-        })
+      await cluster.peers.callController(commandMethod, command, { timeoutMs: CALL_MS }).catch(error => {
+        if (!(error instanceof KafkaError)) throw error
+        // A controller without such settings has no handler, and gives no reason.
+        const reason = error.detail ?? 'try again, and check that it has the same settings for certificates'
+        throw new KafkaError(error.error, `the request to the controller has failed: ${reason}`)
+      })
     await this.#follow(command === 'renew')
   }
 

@@ -17,6 +17,7 @@ import { ClusterAdmin } from './admin.ts'
 import { Controller, type Placement } from './controller/controller.ts'
 import { peerLevelsOf, requireSupportedLevel } from './controller/level-change.ts'
 import { directoriesOf } from './controller/placement.ts'
+import { LeaderRouter } from './leader-router.ts'
 import { DiskHealthMonitor } from './leadership/disk-health-monitor.ts'
 import { findLeadership, type PartitionLeadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
@@ -24,7 +25,6 @@ import { LeaderCounts } from './leadership/leader-counts.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
 import { ReplicaAssignments } from './leadership/replica-assignments.ts'
 import { ReplicationThrottle } from './leadership/replication-throttle.ts'
-import { PeerMethod } from './links/peer-methods.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
 import { BrokerRegistrar, type OwnRegistration } from './membership/broker-registrar.ts'
 import { canServe } from './membership/cluster-object-store.ts'
@@ -46,7 +46,7 @@ import { logIdentityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
 import { ReplicaMoves } from './partitions/replica-moves.ts'
 import { TierRecords } from './partitions/tier-records.ts'
-import { describeOwnCopy } from './repair/best-copy.ts'
+import { describeCopyMethod, describeOwnCopy } from './repair/best-copy.ts'
 import { copiedFolderWarning } from './repair/copied-cluster.ts'
 import { isLostIn, LostReplicas } from './repair/lost-replicas.ts'
 import type { MetadataRepair } from './repair/metadata-repair.ts'
@@ -62,6 +62,8 @@ export class Cluster {
   readonly partitions: Partitions
   /** The calls between brokers. A node that is alone can call itself. */
   readonly peers: Peers
+  /** The calls to whichever broker leads a partition, or is the controller. */
+  readonly leaders: LeaderRouter
   /** The requests that change the metadata. */
   readonly admin: ClusterAdmin
   readonly tierRecords: TierRecords
@@ -127,7 +129,16 @@ export class Cluster {
     partitions.tierRecords = this.tierRecords
     this.gapRecorder = new GapRecorder(metadata, this.tierRecords, tasks, logger)
     partitions.gapRecorder = this.gapRecorder
-    this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
+    this.peers.handle(describeCopyMethod, copy => describeOwnCopy(partitions, directories, copy))
+    this.leaders = new LeaderRouter({
+      nodeId,
+      peers: this.peers,
+      clock,
+      metadata,
+      partitions,
+      claims: replicas?.leaders,
+      isController: () => this.#opened !== undefined && this.isController,
+    })
     this.lostReplicas =
       quorum &&
       new LostReplicas({
@@ -328,6 +339,7 @@ export class Cluster {
   }
 
   async close(): Promise<void> {
+    this.leaders.close()
     this.#preferredLeaders?.close()
     this.assignments.close()
     this.gapRecorder.close()
@@ -439,7 +451,7 @@ export class Cluster {
   #peerMetadata(): PeerMetadata {
     return {
       controllerId: () => this.controllerId,
-      replayedEnd: () => this.#log.replayedEnd,
+      replayedEnd: () => this.#opened?.log.replayedEnd ?? -1,
       whenReplayed: end => this.#log.whenReplayed(end),
     }
   }

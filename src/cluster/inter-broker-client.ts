@@ -3,14 +3,17 @@
 import { decodeFrom } from '../protocol/codec.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import { encodeRequest, readResponseHeader } from '../protocol/header.ts'
+import { bytesCodec, peerMethod } from '../protocol/peer-method.ts'
 import { Reader } from '../protocol/reader.ts'
 import type { AnyApi, Api, DecodedResponseOf, Encodable, Fields, ResponseOf } from '../protocol/schema.ts'
 import type { Cluster } from './cluster.ts'
-import { PeerMethod } from './links/peer-methods.ts'
 import type { TopicImage } from './metadata/metadata-image.ts'
 
 export const LEADER_TIMEOUT_MS = 5_000
 const SIZE_BYTES = 4
+
+/** A broker's own request of Kafka's protocol, such as the markers of a transaction. */
+export const brokerRequestMethod = peerMethod('kafka.request', { input: bytesCodec, output: bytesCodec })
 
 /** A message whose API is known only at run time. */
 type AnyBody = Readonly<Record<string, unknown>>
@@ -44,7 +47,7 @@ export async function askBroker<Request extends Fields, Response extends Fields>
   request: Encodable<Request>,
 ): Promise<ResponseOf<Api<Request, Response>>> {
   const frame = requestFrameOf(api, version, null, request as AnyBody)
-  const answer = await peers.call(nodeId, PeerMethod.SERVE_BROKER, frame, timeoutMs)
+  const answer = await peers.call(nodeId, brokerRequestMethod, frame, { timeoutMs })
   return readResponse(api, version, answer) as ResponseOf<Api<Request, Response>>
 }
 

@@ -241,13 +241,13 @@ function serveCalls({ context: { cluster } }: Broker, services: readonly HostedS
     if (!service) throw new KafkaError('UNSUPPORTED_VERSION')
     return { service, request: body.subarray(end + 1) }
   }
-  cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async ({ body }) => {
+  cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async body => {
     const { service, request } = route(body, ({ state }) =>
       state?.kind === 'shared topic' ? state.name : undefined,
     )
     return (await service.sharedLog()).serve(request)
   })
-  cluster.peers.handle(PeerMethod.CALL_SERVICE, async ({ body }) => {
+  cluster.peers.handle(PeerMethod.CALL_SERVICE, async body => {
     const { service, request } = route(body, ({ name }) => name)
     return (await service.require()).serve!(request)
   })

@@ -75,7 +75,7 @@ export function serviceHostOf(
         nodeId,
         PeerMethod.CALL_SERVICE,
         Buffer.concat([Buffer.from(`${name}\0`), request]),
-        timeoutMs,
+        { timeoutMs },
       ),
   }
 }

@@ -1,5 +1,4 @@
 /** The internal topics of the broker itself. Services add theirs; see `StartOptions.extensions`. */
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import {
   GROUP_TOPIC,
   KV_REGIONS_TOPIC,
@@ -80,7 +79,6 @@ export const kvTopic: InternalTopic = {
   hasOwnCounters: true,
   hasReadLeases: true,
   tailBytesMax: 4 << 20, // each replica reads a command once, soon after it was written
-  peerMethod: PeerMethod.CALL_KV_LEADER,
   create: config => ({
     partitions: 1,
     configs: {

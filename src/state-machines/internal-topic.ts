@@ -2,7 +2,6 @@
  * Describes an internal topic: one that only its owner in the broker writes. Everything that treats such a
  * topic differently reads it from this description. docs/internals/internal-topics.md shows how to add one.
  */
-import type { PeerMethod } from '../cluster/links/peer-methods.ts'
 import type { Config } from '../settings/load.ts'
 import type { ReplicatedLog } from './replicated-log.ts'
 
@@ -69,6 +68,4 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
   readonly hasReadLeases?: boolean
   /** Size up to which the newest records stay in memory. */
   readonly tailBytesMax?: number
-  /** The call that reaches the leader. The default is `CALL_LEADER`. */
-  readonly peerMethod?: PeerMethod<false>
 }

@@ -68,7 +68,7 @@ export class InternalTopics {
     onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
       for (const index of partitions.keys()) this.#findFolderOwner(topic)?.leave?.({ topic, topicId, index })
     })
-    peers.handle(PeerMethod.CALL_LEADER, ({ body }) => {
+    peers.handle(PeerMethod.CALL_LEADER, body => {
       const topic = options.cluster.metadata.findTopicById(body.toString('base64url', 0, TOPIC_ID_BYTES))
       return this.#serve(topic?.name ?? '', body.readInt32BE(TOPIC_ID_BYTES), body.subarray(ADDRESS_BYTES))
     })
@@ -111,13 +111,12 @@ export class InternalTopics {
   }
 
   /** Names the one owner of a topic. This must happen in the turn in which this object was created. */
-  own({ name, peerMethod }: InternalTopic, owner: TopicOwner): void {
+  own({ name }: InternalTopic, owner: TopicOwner): void {
     assert(
       this.isInternal(name) && !this.#owners.has(name),
       `${name} must be in the table, and have one owner`,
     )
     this.#owners.set(name, owner)
-    if (peerMethod) this.#options.cluster.peers.handle(peerMethod, ({ body }) => this.#serve(name, 0, body))
   }
 
   /** Tells the owners about the partitions that this broker already has. */
@@ -219,9 +218,8 @@ export class InternalTopics {
     const topic = cluster.metadata.findTopicById(partition.topicId)
     const leader = topic && cluster.quorum?.replicas.leaders.find(logIdentityOf(topic, partition.index))
     if (!leader || leader.nodeId === cluster.nodeId) throw new KafkaError('NOT_COORDINATOR')
-    const own = this.find(topic.name)?.peerMethod
-    const bytes = Buffer.concat(own ? request : [addressOf(partition), ...request])
-    return cluster.peers.call(leader.nodeId, own ?? PeerMethod.CALL_LEADER, bytes, timeoutMs)
+    const bytes = Buffer.concat([addressOf(partition), ...request])
+    return cluster.peers.call(leader.nodeId, PeerMethod.CALL_LEADER, bytes, { timeoutMs })
   }
 
   async #serve(topic: string, index: number, request: Buffer): Promise<Buffer> {

@@ -252,11 +252,9 @@ export class PartitionSharedLog implements SharedLog {
   async #askController(): Promise<void> {
     const { cluster, clock } = this.#parts
     if (!cluster.hasOthers) return
-    const asking = cluster.peers.callController(
-      PeerMethod.CALL_SHARED_LOG,
-      this.#requestOf(KNOW_TOPICS),
-      TIMEOUT_MS,
-    )
+    const asking = cluster.peers.callController(PeerMethod.CALL_SHARED_LOG, this.#requestOf(KNOW_TOPICS), {
+      timeoutMs: TIMEOUT_MS,
+    })
     await withTimeout(clock, TIMEOUT_MS, asking, () => new KafkaError('REQUEST_TIMED_OUT'), 'know-topics')
   }
 
@@ -266,7 +264,7 @@ export class PartitionSharedLog implements SharedLog {
     const leaderId = this.tail ? cluster.nodeId : image ? cluster.leadershipOf(image, 0).leaderId : -1
     if (!image || leaderId < 0) throw new KafkaError('NOT_COORDINATOR')
     const request = this.#requestOf(kind, Buffer.from(image.topicId, 'base64url'), content)
-    return cluster.peers.call(leaderId, PeerMethod.CALL_SHARED_LOG, request, timeoutMs)
+    return cluster.peers.call(leaderId, PeerMethod.CALL_SHARED_LOG, request, { timeoutMs })
   }
 
   #requestOf(kind: number, ...content: Buffer[]): Buffer {

@@ -10,7 +10,6 @@ import { BufferPool } from '../../base/buffer-pool.ts'
 import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import type { PeerRequest } from '../../cluster/links/peers.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -152,7 +151,7 @@ export class BlobLogHost {
   }
 
   /** Answers the call of another broker. */
-  serve({ body }: PeerRequest): Promise<Buffer> {
+  serve(body: Buffer): Promise<Buffer> {
     const { head, value } = decodeBlobRequest(body)
     return encodeBlobResponse(this.#serve(head.topicId, head, value))
   }
@@ -229,7 +228,7 @@ export class BlobLogHost {
     const { peers, nodeId: ownId } = this.#context.cluster
     if (nodeId === ownId) return this.#serve(topicId, request, input)
     const body = encodeBlobRequest(topicId, request, input)
-    const send = () => peers.call(nodeId, PeerMethod.CALL_BLOB_LOG, body, CALL_TIMEOUT_MS)
+    const send = () => peers.call(nodeId, PeerMethod.CALL_BLOB_LOG, body, { timeoutMs: CALL_TIMEOUT_MS })
     return decodeBlobResponse(
       await this.#windows.run(nodeId, send, request.type === 'read' ? QUERY_BYTES : body.length),
     )

@@ -2,15 +2,15 @@
  * Writes the public keys of brokers and the logouts of users to the metadata, through the controller; see
  * `security/signed-login`. Both changes are idempotent, so a broker may repeat them.
  */
-import { type Clock, pause, withTimeout } from '../../base/clock.ts'
+import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import type { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
-import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { isFailoverError } from '../../protocol/call-error.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { peerMethod } from '../../protocol/peer-method.ts'
 import type { Logout } from '../../security/login-records.ts'
 import { SignedLogins } from '../../security/signed-login.ts'
 
@@ -19,36 +19,22 @@ type Request = { readonly publicKey: string } | { readonly account: string; read
 /** A login waits this long for the controller. Clients such as etcdctl give up after two seconds. */
 const PUBLISH_MS = 1_000
 const LOGOUT_MS = 5_000
-const RETRY_MS = 50
+
+const recordMethod = peerMethod<Request>('logins.record', { idempotency: 'idempotent' })
 
 export function openSignedLogins(
   cluster: Cluster,
   { clock, random, logger }: { clock: Clock; random: Random; logger: Logger },
 ): SignedLogins {
-  const { peers, metadata, admin } = cluster
-  peers.handle(PeerMethod.RECORD_LOGIN, ({ nodeId, body }) => {
-    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
-    return admin.changeAccess(() => ({
-      changes: decide(JSON.parse(String(body)), nodeId, metadata),
-      result: Buffer.alloc(0),
-    }))
-  })
+  const { leaders, metadata, admin } = cluster
+  leaders.handleAsController(recordMethod, (request, { nodeId }) =>
+    admin.changeAccess(() => ({ changes: decide(request, nodeId, metadata), result: undefined })),
+  )
 
-  async function record(request: Request, timeoutMs: number): Promise<void> {
-    const body = Buffer.from(JSON.stringify(request))
-    const deadline = clock.mono() + timeoutMs
+  function record(request: Request, timeoutMs: number): Promise<void> {
     const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller does not answer')
-    for (let leftMs = timeoutMs; leftMs > 0; leftMs = deadline - clock.mono()) {
-      try {
-        const call = peers.callController(PeerMethod.RECORD_LOGIN, body, timeoutMs)
-        await withTimeout(clock, leftMs, call, late, 'record-login')
-        return
-      } catch (error) {
-        if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER) throw error
-      }
-      await pause(clock, RETRY_MS, 'await-controller')
-    }
-    throw late()
+    const call = leaders.callController(recordMethod, request, { timeoutMs, searchMs: timeoutMs })
+    return withTimeout(clock, timeoutMs, call, late, 'record-login')
   }
 
   return new SignedLogins({
@@ -63,7 +49,7 @@ export function openSignedLogins(
       }),
     revoke: (account, logout) =>
       record({ account, logout }, LOGOUT_MS).catch(error => {
-        if (errorCodeOf(error) !== ErrorCode.REQUEST_TIMED_OUT) throw error
+        if (!isFailoverError(error)) throw error
         throw new KafkaError(
           'REQUEST_TIMED_OUT',
           'no controller responds, so the token may still be valid: log out again when the cluster is healthy',

@@ -1,16 +1,16 @@
 /** Serves requests that other brokers have passed on, or have sent on their own behalf. */
 
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
-import { KafkaError } from '../../protocol/errors.ts'
+import { brokerRequestMethod } from '../../cluster/inter-broker-client.ts'
+import { forwardMethod } from '../requests/forward.ts'
 import { ForwardedLoad } from '../requests/forwarded-load.ts'
 import type { BrokerCore, HeldMemory } from '../requests/request-context.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
-import { decodeSender } from '../requests/request-sender.ts'
+import { decodeSender, type PeerClient } from '../requests/request-sender.ts'
 import type { ClientSession, ClientSoftware } from '../requests/session.ts'
 import type { EncodedResponse } from './dispatch.ts'
 
 const SIZE_BYTES = 4
+const NO_CLIENT: PeerClient = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
 const nothing = () => {}
 
 interface RequestDispatcher {
@@ -28,14 +28,13 @@ export function serveOtherBrokers(
   dispatcher: RequestDispatcher,
 ): void {
   const load = new ForwardedLoad(clock)
-  cluster.peers.handle(PeerMethod.FORWARD, ({ body, client }) => {
-    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
-    const run = () => serve(dispatcher, body, client)
+  cluster.leaders.handleAsController(forwardMethod, ({ client, frame }) => {
+    const run = () => serve(dispatcher, frame, client)
     if (decodeSender(client).isInternal) return run()
-    const flow = flowOf(`API ${body.readUInt16BE(0)}`, client)
-    return load.run(flow, body.length, resources.scheduler.isOverrun(clock.mono()), run)
+    const flow = flowOf(`API ${frame.readUInt16BE(0)}`, client)
+    return load.run(flow, frame.length, resources.scheduler.isOverrun(clock.mono()), run)
   })
-  cluster.peers.handle(PeerMethod.SERVE_BROKER, ({ body }) => serveAsBroker(dispatcher, body))
+  cluster.peers.handle(brokerRequestMethod, frame => serveAsBroker(dispatcher, frame))
 }
 
 /** Serves a request that a broker makes on its own behalf. Both frames are without their size. */

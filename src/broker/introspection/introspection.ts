@@ -53,7 +53,7 @@ export class Introspection {
 
   constructor(parts: ViewContext) {
     this.#parts = parts
-    parts.context.cluster.peers.handle(PeerMethod.ASK_VIEW, ({ body }) => this.#serve(body))
+    parts.context.cluster.peers.handle(PeerMethod.ASK_VIEW, body => this.#serve(body))
   }
 
   /** Returns the answers of all registered nodes, this one included, in the order of their ids. */
@@ -98,7 +98,7 @@ export class Introspection {
       return late()
     }
     try {
-      return await peers.call(nodeId, PeerMethod.ASK_VIEW, question, timeoutMs)
+      return await peers.call(nodeId, PeerMethod.ASK_VIEW, question, { timeoutMs })
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
       if (error.error !== 'REQUEST_TIMED_OUT' || !quorum.isAlive(nodeId)) return down()
@@ -115,7 +115,10 @@ export class Introspection {
     this.#suspects.set(nodeId, suspect)
     while (suspect.isWanted) {
       suspect.isWanted = false
-      if (await peers.call(nodeId, PeerMethod.ASK_VIEW, ping, TIMEOUT_MS).catch(() => undefined)) break
+      if (
+        await peers.call(nodeId, PeerMethod.ASK_VIEW, ping, { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
+      )
+        break
     }
     this.#suspects.delete(nodeId)
   }

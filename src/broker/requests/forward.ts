@@ -8,14 +8,14 @@
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { readResponse, requestFrameOf } from '../../cluster/inter-broker-client.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import type { AnyApi } from '../../protocol/schema.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { bytesCodec, peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
+import { type AnyApi, bytes } from '../../protocol/schema.ts'
 import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
-import { encodeSender, type RequestSender } from './request-sender.ts'
+import { encodeSender, type PeerClient, peerClientField, type RequestSender } from './request-sender.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** Time to wait for an answer, if the request names none. */
@@ -23,6 +23,11 @@ const TIMEOUT_MS = 30_000
 /** Time to wait until the cluster has a controller. */
 const ELECTION_MS = 3_000
 const RETRY_MS = 20
+
+export const forwardMethod = peerMethod<{ client: PeerClient; frame: Buffer }, Buffer>('kafka.forward', {
+  input: schemaCodec({ client: peerClientField, frame: bytes }),
+  output: bytesCodec,
+})
 
 /** Sends a request to the controller, and returns its response. If that fails, returns an error response. */
 export async function forwardToController(
@@ -86,20 +91,17 @@ export async function askController(
   const timeoutMs = typeof request.timeoutMs === 'number' ? Math.max(request.timeoutMs, 1_000) : TIMEOUT_MS
   for (;;) {
     try {
-      const response = await cluster.peers.callController(PeerMethod.FORWARD, frame, timeoutMs, client)
+      const options = { timeoutMs, searchMs: beganMs + ELECTION_MS - clock.mono() }
+      const response = await cluster.leaders.callController(forwardMethod, { client, frame }, options)
       return readResponse(api, version, response)
     } catch (error) {
-      // After these two errors, the request was not carried out.
-      const code = errorCodeOf(error)
+      // A busy controller has not begun the request.
+      if (errorCodeOf(error) !== CONTROLLER_BUSY.code) throw error
       const waitedMs = clock.mono() - beganMs
-      if (code === CONTROLLER_BUSY.code) {
-        if (waitedMs >= timeoutMs) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
-        await pause(clock, Math.min(RETRY_MS + waitedMs / 2, BUSY_RETRY_MS_MAX), 'busy-controller')
-        // The client chooses the timeout, so its request could otherwise begin days after it has left.
-        if (sender.isClosed) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
-      } else if (code === ErrorCode.NOT_CONTROLLER && waitedMs < ELECTION_MS) {
-        await pause(clock, RETRY_MS, 'await-controller')
-      } else throw error
+      if (waitedMs >= timeoutMs) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
+      await pause(clock, Math.min(RETRY_MS + waitedMs / 2, BUSY_RETRY_MS_MAX), 'busy-controller')
+      // The client chooses the timeout, so its request could otherwise begin days after it has left.
+      if (sender.isClosed) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
     }
   }
 }

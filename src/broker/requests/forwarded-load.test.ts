@@ -99,7 +99,7 @@ test('each flow keeps a share of a busy controller, which shrinks to one small r
 test('a refused request is not sent again after its client has left', async () => {
   const clock = new ManualClock()
   const callController = vi.fn().mockRejectedValue(CONTROLLER_BUSY)
-  const asker = { clock, cluster: { peers: { callController } } } as unknown as ControllerCaller
+  const asker = { clock, cluster: { leaders: { callController } } } as unknown as ControllerCaller
   const session = { ...INTERNAL_PRINCIPAL, isClosed: false }
   const request = { topics: [], timeoutMs: 2 ** 31 - 1 }
   const outcome = askController(asker, CreateTopics, 5, session, null, request).catch(error => error.code)

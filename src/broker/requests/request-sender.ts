@@ -9,13 +9,25 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import type { PeerClient } from '../../cluster/links/peers.ts'
+import { int32, string, struct } from '../../protocol/schema.ts'
 import { ANONYMOUS, type ClientSession } from './session.ts'
 
 export type RequestSender = Pick<
   ClientSession,
   'user' | 'userId' | 'clientHost' | 'clientPort' | 'listenerName' | 'isInternal'
 >
+
+/** The client on whose behalf a broker calls another one. The calling broker has authenticated it. */
+export type PeerClient = Omit<RequestSender, 'userId' | 'isInternal'> & { readonly userId?: string | null }
+
+export const peerClientField = struct({
+  user: string,
+  /** The id of the user, if the cluster stores its password. */
+  userId: string.nullable().default(null),
+  clientHost: string,
+  clientPort: int32,
+  listenerName: string,
+})
 
 /** The sender of requests that a broker makes for itself. They count towards no quota. */
 export const INTERNAL_PRINCIPAL: RequestSender = {

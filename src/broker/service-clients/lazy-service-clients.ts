@@ -3,7 +3,6 @@
  * the only file of its folder that a start loads.
  */
 import type { KafkaClient } from '../../client/kafka-client.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
@@ -19,9 +18,7 @@ export class LazyServiceClients {
   constructor(context: BrokerContext, server: SocketServer) {
     this.#context = context
     this.#server = server
-    context.cluster.peers.handle(PeerMethod.SERVE_CLIENT, async request =>
-      (this.#clients ?? (await this.#load())).tunnels.serve(request),
-    )
+    context.cluster.peers.loadOnCall('service-clients', async () => this.#clients ?? this.#load())
   }
 
   async create(principal: Principal, options: ServiceClientOptions): Promise<KafkaClient> {

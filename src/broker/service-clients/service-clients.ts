@@ -37,7 +37,7 @@ export interface ServiceClientOptions {
 const RECHECK_MS = 1_000
 
 export class ServiceClients {
-  readonly tunnels: Tunnels
+  readonly #tunnels: Tunnels
   readonly #context: BrokerContext
   readonly #decompressor: Decompressor
   #isClosed = false
@@ -46,7 +46,7 @@ export class ServiceClients {
     const { cluster, clock, random } = context
     this.#context = context
     this.#decompressor = new Decompressor(clock, decompressionLimitsOf(context.config))
-    this.tunnels = new Tunnels({
+    this.#tunnels = new Tunnels({
       nodeId: cluster.nodeId,
       peers: cluster.peers,
       clock,
@@ -69,7 +69,7 @@ export class ServiceClients {
       listenerName: SERVICE_LISTENER,
     }
     const connect: Network['connect'] = async ({ port: nodeId }, begin) => {
-      const end = this.tunnels.open(nodeId, client, isRevoked)
+      const end = this.#tunnels.open(nodeId, client, isRevoked)
       end.events = begin(end)
       return end
     }
@@ -90,7 +90,7 @@ export class ServiceClients {
 
   close(): void {
     this.#isClosed = true
-    this.tunnels.close()
+    this.#tunnels.close()
   }
 
   #waitMsOf(frame: Buffer, session: ClientSession): number {

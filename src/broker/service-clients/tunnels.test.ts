@@ -2,7 +2,6 @@ import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { Connection } from '../../base/network.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { Peers } from '../../cluster/links/peers.ts'
 import { Tunnels } from './tunnels.ts'
 
@@ -22,7 +21,6 @@ function openTunnels() {
     return { data: (chunk: Buffer) => void read.push(Buffer.from(chunk)), drain() {}, close() {} }
   }
   const tunnels = new Tunnels({ nodeId: 1, peers, clock, random: new SeededRandom(1), accept })
-  peers.handle(PeerMethod.SERVE_CLIENT, request => tunnels.serve(request))
   const open = async () => {
     const end = tunnels.open(1, ALICE, () => false)
     await send(end, Buffer.from('hello'))

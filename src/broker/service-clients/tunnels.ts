@@ -14,12 +14,24 @@ import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
-import { TunnelMessage } from '../../cluster/links/peer-messages.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import type { PeerClient, PeerRequest, Peers } from '../../cluster/links/peers.ts'
-import { decode, encode } from '../../protocol/codec.ts'
+import type { Peers } from '../../cluster/links/peers.ts'
+import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
+import { bool, bytes, int8, string } from '../../protocol/schema.ts'
 import type { ServiceEvents } from '../connections/socket-server.ts'
+import { type PeerClient, peerClientField } from '../requests/request-sender.ts'
 import { NO_BYTES, TunnelEnd, TunnelReceipt } from './tunnel-end.ts'
+
+interface TunnelMessage extends Pick<Tunnel, 'id' | 'client'> {
+  readonly isFromClient: boolean
+  readonly kind: number
+  /** The next bytes of the connection. If there are none, the sender asks whether the last ones were read. */
+  readonly chunk: Buffer
+}
+
+const deliverMethod = peerMethod<TunnelMessage, { readonly receipt: number }>('service-clients.deliver', {
+  input: schemaCodec({ id: string, client: peerClientField, isFromClient: bool, kind: int8, chunk: bytes }),
+  output: schemaCodec({ receipt: int8 }),
+})
 
 export interface TunnelsOptions {
   readonly nodeId: number
@@ -63,6 +75,9 @@ export class Tunnels {
 
   constructor(options: TunnelsOptions) {
     this.#options = options
+    options.peers.handle(deliverMethod, async ({ id, client, isFromClient, kind, chunk }, { nodeId }) => ({
+      receipt: await this.#receive({ id, nodeId, client, isClientEnd: !isFromClient }, kind, chunk),
+    }))
     this.#turns = new TurnQueue(options.clock)
     this.#idPrefix = options.random.bytes(12).toString('base64url')
     options.peers.onLost.subscribe(lostId => {
@@ -81,12 +96,6 @@ export class Tunnels {
       { id: `${this.#idPrefix}${++this.#lastId}`, nodeId, client, isClientEnd: true },
       isRevoked,
     )
-  }
-
-  /** Passes a message to its end on this broker, and returns the receipt. */
-  async serve({ nodeId, client, body }: PeerRequest<true>): Promise<Buffer> {
-    const { id, isFromClient, kind, chunk } = decode(TunnelMessage, 0, body)
-    return Buffer.of(await this.#receive({ id, nodeId, client, isClientEnd: !isFromClient }, kind, chunk))
   }
 
   /** Closes all tunnels. The other brokers notice it when the peer links close. */
@@ -135,12 +144,19 @@ export class Tunnels {
   async #send(tunnel: Tunnel, kind: number, chunk: Buffer): Promise<number> {
     const { id, nodeId, client, isClientEnd } = tunnel
     const { peers } = this.#options
-    if (nodeId === this.#options.nodeId && kind === Kind.DATA && !isClientEnd)
-      return this.#handOver(tunnel, chunk)
-    const body = encode(TunnelMessage, 0, { id, isFromClient: isClientEnd, kind, chunk })
+    const isLocal = nodeId === this.#options.nodeId
+    if (isLocal && kind === Kind.DATA && !isClientEnd) return this.#handOver(tunnel, chunk)
+    // The broker keeps the bytes of a request, and a local call would not copy them.
+    const message = {
+      id,
+      client,
+      isFromClient: isClientEnd,
+      kind,
+      chunk: isLocal ? Buffer.from(chunk) : chunk,
+    }
     // Without this, all chunks of a large response would pass in one turn of the event loop.
-    if (nodeId === this.#options.nodeId) await this.#turns.yield()
-    return (await peers.call(nodeId, PeerMethod.SERVE_CLIENT, body, RECEIPT_MS, client)).readUInt8()
+    if (isLocal) await this.#turns.yield()
+    return (await peers.call(nodeId, deliverMethod, message, { timeoutMs: RECEIPT_MS })).receipt
   }
 
   /**

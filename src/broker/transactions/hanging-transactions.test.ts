@@ -13,7 +13,7 @@ import {
 } from '../../../test/support/fixtures/transaction-steps.ts'
 import { interceptCalls } from '../../../test/support/harness/intercept-calls.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { brokerRequestMethod } from '../../cluster/inter-broker-client.ts'
 import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'
 import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
@@ -112,7 +112,7 @@ test('a committed transaction is not aborted while its markers are on their way'
     const producer = await startProducer(cluster, 'new')
     await write(producer, 'committed', 1)
     const lose = () => Promise.reject(new Error('the markers are lost'))
-    const endLoss = interceptCalls(contextOf(cluster, 1).cluster.peers, PeerMethod.SERVE_BROKER, lose)
+    const endLoss = interceptCalls(contextOf(cluster, 1).cluster.peers, brokerRequestMethod, lose)
     await producer.end(true)
     await cluster.pause(SEARCHES_MS)
     expect(openTopics(cluster, 2)).toEqual([PLACE.topic, GROUP_TOPIC])

@@ -16,15 +16,13 @@
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
-import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
-import type { DecodedOf } from '../../protocol/schema.ts'
+import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
+import { arrayOf, type Decoded, int32, int64, string } from '../../protocol/schema.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
 import type { TransactionParticipants } from './transaction-participants.ts'
 
@@ -33,7 +31,18 @@ const TIMEOUT_MS = 5_000
 /** Number of transactions in one question, and so in one turn of the event loop. */
 const QUESTION_SIZE = 2_000
 
-type Question = DecodedOf<typeof FindTransactions>
+const questionFields = {
+  /** Partitions of `__transaction_state`. */
+  coordinators: arrayOf(int32),
+  transactions: arrayOf({ producerId: int64, topic: string, partition: int32 }),
+}
+type Question = Decoded<typeof questionFields>
+
+/** Returns the indexes of the transactions that one of the coordinators will end. */
+const findOpenMethod = peerMethod<Question, number[]>('transactions.findOpen', {
+  input: schemaCodec(questionFields),
+  idempotency: 'read-only',
+})
 
 /** A transaction as it was before the question. */
 interface OpenTransaction {
@@ -59,10 +68,7 @@ export class HangingTransactions {
 
   constructor(options: HangingTransactionsOptions) {
     this.#options = options
-    options.cluster.peers.handle(PeerMethod.FIND_TRANSACTIONS, async ({ body }) => {
-      const known = await this.#findKnown(decode(FindTransactions, 0, body))
-      return encode(FoundTransactions, 0, { known })
-    })
+    options.cluster.peers.handle(findOpenMethod, question => this.#findKnown(question))
     const onFailure = (error: unknown) => this.#recordFailure(error)
     this.#task = options.tasks.start('hanging-transactions', { everyMs: INTERVAL_MS, onFailure }, () =>
       this.#search(),
@@ -105,16 +111,9 @@ export class HangingTransactions {
     )
     if (byLeader.has(-1)) throw new KafkaError('COORDINATOR_NOT_AVAILABLE')
     const answers = Array.from(byLeader, ([id, coordinators]) =>
-      this.#ask(id, { coordinators, transactions }),
+      cluster.peers.call(id, findOpenMethod, { coordinators, transactions }, { timeoutMs: TIMEOUT_MS }),
     )
     return new Set((await Promise.all(answers)).flat())
-  }
-
-  async #ask(nodeId: number, question: Question): Promise<readonly number[]> {
-    const { peers } = this.#options.cluster
-    const body = encode(FindTransactions, 0, question)
-    const response = await peers.call(nodeId, PeerMethod.FIND_TRANSACTIONS, body, TIMEOUT_MS)
-    return decode(FoundTransactions, 0, response).known
   }
 
   async #findKnown({ coordinators, transactions }: Question): Promise<number[]> {

@@ -67,7 +67,7 @@ test('votes, small appends and requests overtake bulk data, but nothing overtake
   const link = pacedLink()
   for (const stream of ['a', 'b', 'c']) link.send(`large ${stream}`, 300_000, stream)
   link.send('after a', 10, 'a')
-  link.send('request', 300_000, 'requests', FrameKind.STORE_REQUEST)
+  link.send('request', 300_000, 'requests', FrameKind.REQUEST)
   link.send('small', 10, 'd')
   link.send('vote', 10)
   expect(Buffer.concat(link.inFlight).length).toBeLessThan(2 * WINDOW_BYTES_MIN)
@@ -79,7 +79,7 @@ test('votes, small appends and requests overtake bulk data, but nothing overtake
 
 test('records get their share while requests fill the link', () => {
   const link = pacedLink()
-  link.send('request', 2_000_000, 'requests', FrameKind.STORE_REQUEST)
+  link.send('request', 2_000_000, 'requests', FrameKind.REQUEST)
   link.send('records', 100_000, 'a')
   link.drain(400)
   expect([...link.arrived.keys()]).toEqual(['records', 'request'])

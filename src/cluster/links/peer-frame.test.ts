@@ -1,19 +1,24 @@
 import { expect, test } from 'vitest'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { encodePeerMessage, FrameKind, openFrame } from './peer-frame.ts'
-import { ForwardedRequest, ForwardedResponse } from './peer-messages.ts'
+import { CallRequest, CallResponse } from './peer-messages.ts'
 
-test.each([0, 100, 5_000, 100_000, 3_000_000])(
-  'a forwarded request of %d bytes arrives as it was sent',
-  size => {
-    const frame = Buffer.alloc(size, 'request')
-    const client = { user: 'alice', userId: 'id', clientHost: '::1', clientPort: 2, listenerName: 'A' }
-    const request = { id: 1, ...client, frame, clockId: 3, deadline: 4, method: 5 }
-    const sent = Buffer.concat(encodePeerMessage(FrameKind.REQUEST, ForwardedRequest, request))
-    expect(decodeFrom(openFrame(sent.subarray(4)).reader, ForwardedRequest, 0)).toEqual(request)
+test.each([0, 100, 5_000, 100_000, 3_000_000])('a call of %d bytes arrives as it was sent', size => {
+  const body = Buffer.alloc(size, 'request')
+  const partition = { topicId: Buffer.alloc(16, 7).toString('base64url'), index: 2 }
+  const request = {
+    id: 1,
+    featureId: 0xffff,
+    methodId: 0xffff_ffff,
+    partition,
+    body,
+    clockId: 3,
+    deadline: 4,
+  }
+  const sent = Buffer.concat(encodePeerMessage(FrameKind.REQUEST, CallRequest, request))
+  expect(decodeFrom(openFrame(sent.subarray(4)).reader, CallRequest, 0)).toEqual(request)
 
-    const response = { id: 1, errorCode: 0, metadataEnd: 7, frame, clockId: 3, time: 4, isExpired: false }
-    const answered = Buffer.concat(encodePeerMessage(FrameKind.RESPONSE, ForwardedResponse, response))
-    expect(decodeFrom(openFrame(answered.subarray(4)).reader, ForwardedResponse, 0)).toEqual(response)
-  },
-)
+  const response = { id: 1, errorCode: 0, metadataEnd: 7, body, clockId: 3, time: 4, status: 0, servingMs: 5 }
+  const answered = Buffer.concat(encodePeerMessage(FrameKind.RESPONSE, CallResponse, response))
+  expect(decodeFrom(openFrame(answered.subarray(4)).reader, CallResponse, 0)).toEqual(response)
+})

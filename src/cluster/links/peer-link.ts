@@ -35,7 +35,7 @@ import { bindingFor, explainFailure, needsProof, type PeerTls, UNBOUND_PROOF } f
  * Version of the handshake. It must be the same on both sides, so old and new brokers cannot work together
  * after it has changed. Add tagged fields instead. All later frames depend on the cluster's feature level.
  */
-export const PROTOCOL_VERSION = 3
+export const PROTOCOL_VERSION = 4
 /** Largest frame of a handshake. */
 export const HANDSHAKE_BYTES_MAX = 4 << 10
 /** While a broker cannot be reached, it is dialled after this time, which doubles up to the maximum. */

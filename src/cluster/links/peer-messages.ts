@@ -7,7 +7,7 @@
  *     INTRODUCTION                  how a broker registers itself, and whom it knows as voters of the metadata
  *     LEADERS                       the groups that the sender leads
  *     CONFIRM ─► CONFIRMED          whether the sender still leads some groups, so that it may answer reads
- *     …REQUEST ─► …RESPONSE         a call of a method; `peer-methods` lists them
+ *     REQUEST ─► RESPONSE           a call of a `PeerMethod`
  *     HAND_OVER                     groups that the receiver leads, and who shall lead them
  *     VOTERS_READY                  partitions that the sender leads, and whose voters may change
  *     READERS ─► COMMITTED          groups whose next records consumers await on the sender, a follower; how far
@@ -17,8 +17,6 @@
  *
  * `gossip/gossip-messages` has the frames of gossip.
  */
-import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
-import { gapFields } from '../../protocol/offset-gaps.ts'
 import {
   arrayOf,
   bool,
@@ -33,6 +31,7 @@ import {
   message,
   string,
   struct,
+  uint16,
   uint32,
   uuid,
 } from '../../protocol/schema.ts'
@@ -112,15 +111,6 @@ const positions = {
 
 export const PositionsMessage = definePeerMessage('Positions', positions)
 
-export const CopyRequest = definePeerMessage('CopyRequest', {
-  topicId: uuid,
-  partition: int32,
-  joinedVersion: int32,
-})
-
-/** `endOffset` is −1 if the broker has no copy that can be read. */
-export const CopyResponse = definePeerMessage('CopyResponse', { term: int32, endOffset: int64 })
-
 export const Introduction = definePeerMessage('Introduction', {
   /** The name under which the broker votes on the metadata. */
   metadataReplica: string,
@@ -188,89 +178,43 @@ export const CommittedEnds = definePeerMessage('Committed', {
   groups: arrayOf({ ...group, committedEnd: int64 }),
 })
 
-/** Asks the coordinators of some partitions of `__transaction_state`. The body of FIND_TRANSACTIONS. */
-export const FindTransactions = definePeerMessage('FindTransactions', {
-  coordinators: arrayOf(int32),
-  transactions: arrayOf({ producerId: int64, topic: string, partition: int32 }),
-})
-
-export const FoundTransactions = definePeerMessage('FoundTransactions', {
-  /** Indexes of the transactions that one of the coordinators will end. */
-  known: arrayOf(int32),
-})
-
-/** The list is always complete. In this message and the next, the term has no meaning. */
+/** The list is always complete. In this message, the term has no meaning. */
 export const DamagedReplicas = definePeerMessage('Damaged', { groups: arrayOf(group) })
 
-/** The body of FETCH_PATCH. The response has whole batches. */
-export const PatchRequest = definePeerMessage('PatchRequest', { ...group, offset: int64 })
-
-/** The body of CHANGE_MEMBER. The response is the text of a `MemberOutcome`. */
-export const ChangeMember = definePeerMessage('ChangeMember', {
-  type: string,
-  nodeId: int32,
-  address: struct(address).nullable().default(null),
-})
-
-/** The body of SERVE_CLIENT. The response is one byte, a `Receipt` of `broker/service-clients/tunnel-end`. */
-export const TunnelMessage = definePeerMessage('TunnelMessage', {
-  /** The id of the tunnel, which the client's broker has chosen. */
-  id: string,
-  isFromClient: bool,
-  /** 0 for the client's first chunk, 1 for any other, and 2 if the sender has closed its end. */
-  kind: int8,
-  /** The next bytes of the connection. If there are none, the sender asks whether the last ones were read. */
-  chunk: bytes,
-})
-
-export const ForwardedRequest = definePeerMessage('ForwardedRequest', {
+export const CallRequest = definePeerMessage('CallRequest', {
   id: int32,
-  user: string,
-  clientHost: string,
-  clientPort: int32,
-  listenerName: string,
-  /** The body of the call, after the prefix of its method, if that has one. */
-  frame: bytes,
+  /** See `PeerMethod`. */
+  featureId: uint16,
+  methodId: uint32,
+  partition: struct({ topicId: uuid, index: int32 }).nullable(),
+  body: bytes,
   /** The receiver's clock, and the time in milliseconds from which on it refuses the request. */
   clockId: int32,
   deadline: int64,
-  /**
-   * The number of the method. It is 0, and so not written, for the methods from before there were numbers.
-   */
-  method: int32.tagged(2),
-  /** The id of the user, if the cluster stores its password. */
-  userId: string.nullable().default(null).tagged(3),
 })
 
-export const ForwardedResponse = definePeerMessage('ForwardedResponse', {
+export const CallStatus = {
+  /** The body is the output. */
+  OK: 0,
+  /** The request has missed its deadline, and was not served. */
+  EXPIRED: 1,
+  /** These two have an error code, and the body is its message. */
+  NOT_APPLIED: 2,
+  FAILED: 3,
+  /** The body is JSON for `PeerMethod.errors`. */
+  FEATURE_ERROR: 4,
+} as const
+
+export const CallResponse = definePeerMessage('CallResponse', {
   id: int32,
-  /** The reason why the receiver has not served the request; 0 if it has. */
+  status: int8,
   errorCode: int16,
-  /** End of the metadata log after the request. The asking broker replays it up to here before it answers. */
+  /** End of the metadata log after the request. A caller of the controller replays it up to here. */
   metadataEnd: int64,
-  frame: bytes,
+  body: bytes,
   /** The sender's monotonic clock, and what it shows in milliseconds. */
   clockId: int32,
   time: int64,
-  /** Whether the request has missed its deadline, so that nothing was done. */
-  isExpired: bool,
-})
-
-/** Changes of tier records that leaders propose to the controller; see `controller/tier-changes`. */
-export const ProposeTiers = message('ProposeTiers', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
-    proposals: arrayOf({
-      topicId: uuid,
-      index: int32,
-      baseVersion: int64,
-      record: struct(TierMetadataValue.fields),
-      nextProducerId: int64.default(-1),
-      lowersStart: bool.default(false),
-      isAdoption: bool.tagged(0),
-      gaps: arrayOf(gapFields).tagged(1),
-      confirmsReplicas: bool.tagged(2),
-    }),
-  },
+  /** The part of the round trip that the handler has taken. */
+  servingMs: uint32,
 })

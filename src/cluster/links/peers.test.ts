@@ -5,14 +5,20 @@ import { SimulatedCluster } from '../../../test/support/fixtures/simulated-clust
 import { AssertionError } from '../../base/assert.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
+import { CallError, NotAppliedError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { peerMethod } from '../../protocol/peer-method.ts'
 import { openFrame } from './peer-frame.ts'
-import { findMethod, PeerMethod } from './peer-methods.ts'
 import { Peers } from './peers.ts'
 
-const ALICE = { user: 'alice', clientHost: '::1', clientPort: 2, listenerName: 'A' }
 const BODY = Buffer.from('hi')
-const METHODS: [string, PeerMethod][] = Object.entries(PeerMethod)
+const OPTIONS = { timeoutMs: 1_000 }
+const echo = peerMethod<unknown, unknown>('sample.echo', {
+  errors: {
+    encode: error => (error instanceof RangeError ? error.message : undefined),
+    decode: (message: string) => new RangeError(message),
+  },
+})
 
 /** Returns the brokers 1 and 2 on a direct link, and the frames that they send. */
 function connect() {
@@ -35,64 +41,83 @@ function connect() {
   return { one, two, frames, replayed }
 }
 
-describe('the table', () => {
-  test.each(METHODS)('tells %s from all other methods', (_, method) => {
-    const frame = Buffer.concat([method.prefix ?? Buffer.alloc(0), BODY])
-    expect(findMethod(method.channel, method.number, frame)).toBe(method)
-  })
-})
-
-test.each([
+describe.each([
   ['another broker', 2],
   ['the same broker', 1],
-])('a handler on %s learns the caller, and the client if its method carries one', async (_, nodeId) => {
-  const { one, two } = connect()
-  const requests: unknown[] = []
-  const note = (request: { body: Buffer }) => Buffer.of(requests.push(request))
-  const receiver = nodeId === 1 ? one : two
-  receiver.handle(PeerMethod.SERVE_CLIENT, note)
-  receiver.handle(PeerMethod.CALL_LEADER, note)
-  const session = { ...ALICE, isClosed: false }
-  expect(await one.call(nodeId, PeerMethod.SERVE_CLIENT, BODY, 1_000, session)).toEqual(Buffer.of(1))
-  expect(await one.call(nodeId, PeerMethod.CALL_LEADER, BODY, 1_000)).toEqual(Buffer.of(2))
-  expect(requests).toEqual([
-    { nodeId: 1, body: BODY, client: ALICE },
-    { nodeId: 1, body: BODY, client: undefined },
-  ])
-})
+])('in a call to %s', (_, nodeId) => {
+  function open() {
+    const { one, two } = connect()
+    return {
+      receiver: nodeId === 1 ? one : two,
+      call: (input?: unknown) => one.call(nodeId, echo, input, OPTIONS),
+    }
+  }
 
-test('a caller gets a retriable error until there is a handler, and then the error of the handler', async () => {
-  const { one, two } = connect()
-  const call = () => one.call(2, PeerMethod.CALL_LEADER, BODY, 1_000)
-  await expect(call()).rejects.toMatchObject({ error: 'NOT_CONTROLLER' })
-  two.handle(PeerMethod.CALL_LEADER, () => {
-    throw new KafkaError('NOT_COORDINATOR')
+  test.each([undefined, null, 0, { a: [1] }, { a: 1, payload: BODY }, { payload: Buffer.of() }])(
+    'the handler learns the caller, and %j arrives unchanged',
+    async value => {
+      const { receiver, call } = open()
+      receiver.handle(echo, (input, context) => (context.nodeId === 1 ? input : 'another caller'))
+      expect(await call(value)).toStrictEqual(value)
+    },
+  )
+
+  test.each([
+    ['a refusal', new NotAppliedError('NOT_COORDINATOR', 'why'), 'not-applied'],
+    ['the same code alone', new KafkaError('NOT_COORDINATOR', 'why'), 'unknown'],
+    ['the refusal of a nested call', new CallError('NOT_COORDINATOR', 'why', 'not-applied'), 'unknown'],
+  ])('%s keeps its code and message, and tells the outcome', async (_, error, outcome) => {
+    const { receiver, call } = open()
+    receiver.handle(echo, () => Promise.reject(error))
+    await expect(call()).rejects.toMatchObject({ error: 'NOT_COORDINATOR', message: 'why', outcome })
   })
-  await expect(call()).rejects.toMatchObject({ error: 'NOT_COORDINATOR' })
+
+  test("a feature's own error keeps its class", async () => {
+    const { receiver, call } = open()
+    receiver.handle(echo, () => Promise.reject(new RangeError('too far')))
+    await expect(call()).rejects.toStrictEqual(new RangeError('too far'))
+  })
+
+  test('nothing is applied without a handler, and only the feature of the method is loaded', async () => {
+    const { receiver, call } = open()
+    receiver.loadOnCall('other', () => expect.unreachable())
+    await expect(call()).rejects.toMatchObject({ error: 'NOT_CONTROLLER', outcome: 'not-applied' })
+    receiver.loadOnCall('sample', async () => receiver.handle(echo, () => 'loaded'))
+    expect(await call()).toBe('loaded')
+  })
 })
 
-test('a second handler for a method is a defect', () => {
+test('neither the name of a method nor the message of a bug is sent', async () => {
+  const { one, two, frames } = connect()
+  two.handle(echo, () => Promise.reject(new Error('a secret')))
+  await expect(one.call(2, echo, 1, OPTIONS)).rejects.toMatchObject({
+    error: 'UNKNOWN_SERVER_ERROR',
+    outcome: 'unknown',
+  })
+  expect(String(Buffer.concat(frames))).not.toMatch(/sample|echo|secret/)
+})
+
+test('a second handler for a name is a defect', () => {
   const { one } = connect()
-  const register = () => one.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
+  const register = () => one.handle(peerMethod('sample.twice'), () => {})
   register()
-  expect(register).toThrow(new AssertionError('CALL_LEADER has a handler already'))
+  expect(register).toThrow(new AssertionError('sample.twice has a handler already'))
 })
 
 test('a call to the controller waits for the metadata that the controller had after its handler', async () => {
   const { one, two, replayed } = connect()
-  two.handle(PeerMethod.CALL_LEADER, ({ body }) => body)
-  expect(await one.callController(PeerMethod.CALL_LEADER, BODY, 1_000)).toEqual(BODY)
+  two.handle(echo, input => input)
+  expect(await one.callController(echo, 'hi', OPTIONS)).toBe('hi')
   expect(replayed).toEqual([7])
 })
 
-test('a broker alone calls itself, and reaches no other', async () => {
+test('a broker alone calls itself without a copy, and reaches no other', async () => {
   const disk = new MemoryDisk({ folders: ['/a', '/b'] })
   const { peers, nodeId } = (await openOneNode(disk)).cluster
-  peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => body)
-  expect(await peers.call(nodeId, PeerMethod.FETCH_PATCH, BODY, 1_000)).toBe(BODY)
-  await expect(peers.call(nodeId + 1, PeerMethod.FETCH_PATCH, BODY, 1_000)).rejects.toThrow(
-    'cannot be reached',
-  )
+  const input = { payload: BODY }
+  peers.handle(echo, input => input)
+  expect(await peers.call(nodeId, echo, input, OPTIONS)).toBe(input)
+  await expect(peers.call(nodeId + 1, echo, input, OPTIONS)).rejects.toThrow('cannot be reached')
 })
 
 describe('in a cluster', () => {
@@ -102,8 +127,8 @@ describe('in a cluster', () => {
   test('an unknown method gets an error, and the link stays', () =>
     SimulatedCluster.play(async cluster => {
       const { quorum } = cluster.brokers.get(1)!.context.cluster
-      const call = peersOf(cluster, 1).call(2, { ...PeerMethod.CALL_LEADER, number: 30_000 }, BODY, 1_000)
-      await expect(call).rejects.toMatchObject({ error: 'UNSUPPORTED_VERSION' })
+      const call = peersOf(cluster, 1).call(2, echo, 1, OPTIONS)
+      await expect(call).rejects.toMatchObject({ error: 'NOT_CONTROLLER', outcome: 'not-applied' })
       expect(quorum!.isAlive(2)).toBe(true)
     }))
 })

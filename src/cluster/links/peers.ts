@@ -1,18 +1,20 @@
 /**
- * Remote procedure calls between brokers: one broker calls a method of the table in `peer-methods`, and the
- * handler on another one answers. Bodies are bytes; each part encodes its own. A broker without others has
- * this object too, and can call itself.
+ * Remote procedure calls between brokers: one broker calls a `PeerMethod`, and the handler on another one
+ * answers. A broker without others has this object too, and can call itself.
  *
  * Invariants:
  * - A method has at most one handler on a broker.
- * - A call is served at most once. When it rejects, its handler has begun, or it never will (`forwarding`).
+ * - A call is served at most once. When it rejects, it has arrived, or it never will (`rpc-transport`).
  * - A request that cannot be served gets an error. It never ends the link.
  */
 import { assert } from '../../base/assert.ts'
 import { Subscribers } from '../../base/subscribers.ts'
-import { KafkaError } from '../../protocol/errors.ts'
-import type { FrameKind, PeerFrame } from './peer-frame.ts'
-import { CHANNELS, type Channel, findMethod, nameOf, PeerMethod } from './peer-methods.ts'
+import { CallError, NotAppliedError } from '../../protocol/call-error.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { type PartitionAddress, type PeerMethod, peerFeatureIdOf } from '../../protocol/peer-method.ts'
+import { FrameKind, type PeerFrame } from './peer-frame.ts'
+import { CallStatus } from './peer-messages.ts'
 import {
   type PeerRpcRequest,
   type PeerRpcResponse,
@@ -20,30 +22,23 @@ import {
   type RpcTransportOptions,
 } from './rpc-transport.ts'
 
-/** The client on whose behalf a broker calls. The calling broker has authenticated it. */
-export type PeerClient = Pick<PeerRpcRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'> & {
-  readonly userId?: string | null
-}
-
-/** The fields of a request whose method carries no client. */
-export const NO_CLIENT: PeerClient = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
-
-/** A call as its handler gets it. */
-export interface PeerRequest<ForClient extends boolean = false> {
+export interface PeerCallContext {
   /** The id of the calling broker, which may be this one. */
   readonly nodeId: number
-  /** The handler may keep these bytes, but must not change them. */
-  readonly body: Buffer
-  readonly client: ForClient extends true ? PeerClient : undefined
+  readonly partition: PartitionAddress | null
 }
 
-/** Returns the body of the response. If it throws a `KafkaError`, another broker gets only its code. */
-export type PeerHandler<ForClient extends boolean> = (
-  request: PeerRequest<ForClient>,
-) => Buffer | Promise<Buffer>
+/** A handler may keep its input, but must not change it. */
+export type PeerHandler<Input, Output> = (input: Input, context: PeerCallContext) => Output | Promise<Output>
 
-/** The last argument of a call: a client if the method carries one, and otherwise nothing. */
-type ClientArgument<ForClient extends boolean> = ForClient extends true ? [client: PeerClient] : []
+export interface PeerCallOptions {
+  /** Time to wait for the response of another broker. */
+  readonly timeoutMs: number
+  /** The partition that the call is about. */
+  readonly partition?: PartitionAddress
+  /** Holds back a request for another broker, to limit the bytes in flight. The timeout begins with `send`. */
+  readonly throttle?: <T>(nodeId: number, send: () => Promise<T>, requestBytes: number) => Promise<T>
+}
 
 /** The part of the cluster's metadata that calls need. */
 export interface PeerMetadata {
@@ -54,140 +49,170 @@ export interface PeerMetadata {
   whenReplayed(end: number): Promise<void>
 }
 
-/** The links to the other brokers. */
-export type PeerTransport = Omit<RpcTransportOptions, 'kinds' | 'serve'>
-
 export class Peers {
   /** Called with the id of a broker when calls from and to it may have been lost. */
   readonly onLost = new Subscribers<[nodeId: number]>()
   readonly #nodeId: number
   readonly #metadata: PeerMetadata
-  readonly #handlers = new Map<PeerMethod, PeerHandler<boolean>>()
-  /** The carrier of each channel, under the kinds of both its frames. Empty if this broker is alone. */
-  readonly #byKind = new Map<FrameKind, RpcTransport>()
+  readonly #transport: RpcTransport | undefined
+  readonly #handlers = new Map<number, { method: PeerMethod; handler: PeerHandler<unknown, unknown> }>()
+  readonly #loaders = new Map<number, () => Promise<unknown>>()
 
-  /** `transport` is undefined if this broker is alone. */
-  constructor(nodeId: number, metadata: PeerMetadata, transport?: PeerTransport) {
+  /** `links` is undefined if this broker is alone. */
+  constructor(nodeId: number, metadata: PeerMetadata, links?: Omit<RpcTransportOptions, 'serve'>) {
     this.#nodeId = nodeId
     this.#metadata = metadata
-    if (!transport) return
-    for (const kinds of CHANNELS) {
-      const serve: RpcTransportOptions['serve'] = (caller, request) =>
-        this.#serveOther(kinds, caller, request)
-      const forwarding = new RpcTransport({ ...transport, kinds, serve })
-      this.#byKind.set(kinds.request, forwarding).set(kinds.response, forwarding)
-    }
+    this.#transport =
+      links && new RpcTransport({ ...links, serve: (caller, request) => this.#serve(caller, request) })
+  }
+
+  /** The methods that have a handler now. */
+  get methods(): PeerMethod[] {
+    return Array.from(this.#handlers.values(), ({ method }) => method)
+  }
+
+  /** Registers the handler of a method. Until then, its calls fail as not applied. */
+  handle<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    handler: NoInfer<PeerHandler<Input, Output>>,
+  ): void {
+    assert(!this.#handlers.has(method.id), `${method.name} has a handler already`)
+    this.#handlers.set(method.id, { method, handler: handler as PeerHandler<unknown, unknown> })
   }
 
   /**
-   * Registers the handler of a method. Until then, callers get NOT_CONTROLLER, and may try again.
-   *
-   * @example
-   * peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
+   * Registers a feature that is loaded on first use, and registers its handlers then. Each call from another
+   * broker waits for `ensureLoaded`, and fails with its error.
    */
-  handle<ForClient extends boolean>(method: PeerMethod<ForClient>, handler: PeerHandler<ForClient>): void {
-    assert(!this.#handlers.has(method), `${nameOf(method)} has a handler already`)
-    this.#handlers.set(method, handler as PeerHandler<boolean>)
+  loadOnCall(feature: string, ensureLoaded: () => Promise<unknown>): void {
+    assert(!this.#loaders.has(peerFeatureIdOf(feature)), `another feature has the id of ${feature}`)
+    this.#loaders.set(peerFeatureIdOf(feature), ensureLoaded)
   }
 
   /**
-   * Calls a method on a broker, and resolves with the body of the response. If `nodeId` is this broker, its
-   * handler is called directly, and `timeoutMs` does not apply.
-   *
-   * Rejects with the error of the handler, or with:
-   * - REQUEST_TIMED_OUT if there is no answer. The request may have been carried out.
-   * - NOT_CONTROLLER if that broker is starting, and has no handler yet. Nothing was done.
-   *
-   * @example
-   * await peers.call(2, PeerMethod.CALL_LEADER, body, 5_000)
-   * await peers.call(2, PeerMethod.SERVE_CLIENT, body, 5_000, session)
+   * Calls a method on a broker, once. If that is this broker, its handler runs directly, without a timeout.
+   * Rejects with one of the method's `errors`, or with a `CallError`: REQUEST_TIMED_OUT without a response.
    */
-  async call<ForClient extends boolean>(
+  call<Input, Output>(
     nodeId: number,
-    method: PeerMethod<ForClient>,
-    body: Buffer,
-    timeoutMs: number,
-    ...[client]: ClientArgument<ForClient>
-  ): Promise<Buffer> {
-    return (await this.#send(nodeId, method, body, timeoutMs, client)).frame
+    method: PeerMethod<Input, Output>,
+    input: NoInfer<Input>,
+    options: PeerCallOptions,
+  ): Promise<Output> {
+    if (nodeId === this.#nodeId) return this.#callSelf(method, input, options)
+    return this.#send(nodeId, method, input, options).then(response => outputOf(method, response))
   }
 
   /**
-   * Calls a method on the controller, like `call`. Resolves when this broker has replayed what the handler
-   * has changed in the metadata. Rejects with NOT_CONTROLLER if none is known. The controller may have
-   * changed when the request arrives, so the handler must check that it still is.
+   * Calls a method on the controller, once. Resolves when this broker has replayed what the handler has
+   * changed in the metadata. Rejects like `call`, and with NOT_CONTROLLER if none is known.
    */
-  async callController<ForClient extends boolean>(
-    method: PeerMethod<ForClient>,
-    body: Buffer,
-    timeoutMs: number,
-    ...[client]: ClientArgument<ForClient>
-  ): Promise<Buffer> {
+  async callController<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    input: NoInfer<Input>,
+    options: PeerCallOptions,
+  ): Promise<Output> {
     const nodeId = this.#metadata.controllerId()
-    if (nodeId < 0) throw new KafkaError('NOT_CONTROLLER', 'the cluster has no controller at the moment')
-    const { frame, metadataEnd } = await this.#send(nodeId, method, body, timeoutMs, client)
-    await this.#metadata.whenReplayed(metadataEnd)
-    return frame
-  }
-
-  /** Returns the end of the metadata that a broker has replayed. Rejects like `call`. */
-  async replayedEndOf(nodeId: number, timeoutMs: number): Promise<number> {
-    return (await this.#send(nodeId, PeerMethod.DESCRIBE_REPLAY, Buffer.alloc(0), timeoutMs, undefined))
-      .metadataEnd
+    if (nodeId < 0)
+      throw new CallError('NOT_CONTROLLER', 'the cluster has no controller at the moment', 'not-applied')
+    if (nodeId === this.#nodeId) return this.#callSelf(method, input, options)
+    const response = await this.#send(nodeId, method, input, options)
+    // A feature's refusal, such as "the user exists", also tells the caller something about the metadata.
+    if (response.errorCode === ErrorCode.NONE) await this.#metadata.whenReplayed(response.metadataEnd)
+    return outputOf(method, response)
   }
 
   /** Takes in a frame of another broker if it is a request or a response, and returns whether it is. */
   receive(nodeId: number, frame: PeerFrame): boolean {
-    const forwarding = this.#byKind.get(frame.kind)
-    forwarding?.receive(nodeId, frame)
-    return forwarding !== undefined
+    if (frame.kind !== FrameKind.REQUEST && frame.kind !== FrameKind.RESPONSE) return false
+    this.#transport!.receive(nodeId, frame)
+    return true
   }
 
   /** Lets the calls fail that wait for an answer of a broker. */
   lost(nodeId: number): void {
-    for (const { request } of CHANNELS) this.#byKind.get(request)?.lost(nodeId)
+    this.#transport?.lost(nodeId)
     this.onLost.notify(nodeId)
   }
 
-  #send(
+  async #send(
     nodeId: number,
     method: PeerMethod,
-    body: Buffer,
-    timeoutMs: number,
-    client = NO_CLIENT,
+    input: unknown,
+    options: PeerCallOptions,
   ): Promise<PeerRpcResponse> {
-    const forwarding = this.#byKind.get(method.channel.request)
-    if (nodeId === this.#nodeId) return this.#serve(method, nodeId, body, client)
-    if (!forwarding) throw new KafkaError('REQUEST_TIMED_OUT', `node ${nodeId} cannot be reached`)
-    const frame = method.prefix ? Buffer.concat([method.prefix, body]) : body
-    return forwarding.ask(
-      nodeId,
-      { userId: null, ...clientOf(client), method: method.number, frame },
-      timeoutMs,
-    )
+    const { timeoutMs, partition = null, throttle } = options
+    const transport = this.#transport
+    if (!transport)
+      throw new CallError('REQUEST_TIMED_OUT', `node ${nodeId} cannot be reached`, 'not-applied')
+    const body = method.input.encode(input)
+    const send = () =>
+      transport.ask(nodeId, { featureId: method.featureId, methodId: method.id, partition, body }, timeoutMs)
+    return throttle ? throttle(nodeId, send, body.length) : send()
   }
 
-  #serveOther(channel: Channel, nodeId: number, request: PeerRpcRequest): Promise<PeerRpcResponse> {
-    const { frame } = request
-    const method = findMethod(channel, request.method, frame)
-    if (!method) return Promise.reject(new KafkaError('UNSUPPORTED_VERSION'))
-    return this.#serve(method, nodeId, method.prefix ? frame.subarray(method.prefix.length) : frame, request)
+  async #callSelf<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    input: Input,
+    options: PeerCallOptions,
+  ): Promise<Output> {
+    const context = { nodeId: this.#nodeId, partition: options.partition ?? null }
+    try {
+      if (!this.#handlers.has(method.id)) await this.#loaders.get(method.featureId)?.()
+      const handler = this.#requireHandler(method.id).handler as PeerHandler<Input, Output>
+      if (!method.alwaysEncodes) return await handler(input, context)
+      const output = await handler(method.input.decode(method.input.encode(input)), context)
+      return method.output.decode(method.output.encode(output))
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error
+      throw new CallError(
+        error.error,
+        error.message,
+        error instanceof NotAppliedError ? 'not-applied' : 'unknown',
+      )
+    }
   }
 
   async #serve(
-    method: PeerMethod,
     nodeId: number,
-    body: Buffer,
-    client: PeerClient,
+    { featureId, methodId, partition, body }: PeerRpcRequest,
   ): Promise<PeerRpcResponse> {
-    const handler = this.#handlers.get(method)
-    if (!handler) throw new KafkaError('NOT_CONTROLLER')
-    const frame = await handler({ nodeId, body, client: method.forClient ? clientOf(client) : undefined })
-    return { metadataEnd: method.hasMetadataEnd ? this.#metadata.replayedEnd() : -1, frame }
+    try {
+      const ensureLoaded = this.#loaders.get(featureId)
+      if (ensureLoaded) await ensureLoaded()
+      const { method, handler } = this.#requireHandler(methodId)
+      const output = await handler(method.input.decode(body), { nodeId, partition })
+      return this.#respond(CallStatus.OK, method.output.encode(output))
+    } catch (error) {
+      const json = this.#handlers.get(methodId)?.method.errors?.encode(error)
+      if (json !== undefined)
+        return this.#respond(CallStatus.FEATURE_ERROR, Buffer.from(JSON.stringify(json)))
+      // The message of a bug may contain secrets, and the caller may pass it on to a client.
+      const message = (error instanceof KafkaError && error.detail) || ''
+      const status = error instanceof NotAppliedError ? CallStatus.NOT_APPLIED : CallStatus.FAILED
+      return this.#respond(status, Buffer.from(message), errorCodeOf(error))
+    }
+  }
+
+  #respond(status: number, body: Buffer, errorCode: number = ErrorCode.NONE): PeerRpcResponse {
+    return { status, errorCode, metadataEnd: this.#metadata.replayedEnd(), body }
+  }
+
+  #requireHandler(methodId: number) {
+    const registered = this.#handlers.get(methodId)
+    if (registered) return registered
+    // This code reaches the clients of forwarded requests, and makes them try again.
+    throw new NotAppliedError('NOT_CONTROLLER')
   }
 }
 
-/** Returns only what travels, so that a handler gets the same from this broker as from another one. */
-function clientOf({ user, userId, clientHost, clientPort, listenerName }: PeerClient): PeerClient {
-  return { user, clientHost, clientPort, listenerName, ...(typeof userId === 'string' && { userId }) }
+/** Returns the output in a response, or throws its error. */
+function outputOf<Output>(
+  method: PeerMethod<unknown, Output>,
+  { status, errorCode, body }: PeerRpcResponse,
+): Output {
+  if (status === CallStatus.OK) return method.output.decode(body)
+  if (status === CallStatus.FEATURE_ERROR) throw method.errors!.decode(JSON.parse(String(body)))
+  const outcome = status === CallStatus.NOT_APPLIED ? 'not-applied' : 'unknown'
+  throw new CallError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR', String(body) || undefined, outcome)
 }

@@ -1,20 +1,12 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { pause } from '../../base/clock.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { FrameKind, openFrame } from './peer-frame.ts'
+import { openFrame } from './peer-frame.ts'
 import { RpcTransport } from './rpc-transport.ts'
 
-const kinds = { request: FrameKind.REQUEST, response: FrameKind.RESPONSE }
-const requestOf = (text: string) => ({
-  user: '',
-  clientHost: '',
-  userId: null,
-  clientPort: 0,
-  listenerName: '',
-  method: 0,
-  frame: Buffer.from(text),
-})
+const requestOf = (text: string) => ({ featureId: 0, methodId: 0, partition: null, body: Buffer.from(text) })
 let processes = 0
 
 /** The process of a broker. Its frames stay in `outbox` until the test delivers them. */
@@ -25,20 +17,20 @@ class Peer {
   /** The answers to its requests, and their errors. */
   readonly outcomes: string[] = []
   readonly forwarding = new RpcTransport({
-    kinds,
     clock: this.clock,
     random: new SeededRandom(++processes),
     loadOf: () => undefined,
     send: (_, parts) => this.outbox.push(parts) > 0,
-    serve: async (_, { frame }) => {
-      this.served.push(String(frame))
-      return { metadataEnd: 0, frame }
+    serve: async (_, { body }) => {
+      this.served.push(String(body))
+      if (String(body) === 'poll') await pause(this.clock, 2_000)
+      return { status: 0, errorCode: 0, metadataEnd: 0, body }
     },
   })
 
   ask(text: string, timeoutMs = 30_000): void {
     this.forwarding.ask(0, requestOf(text), timeoutMs).then(
-      ({ frame }) => this.outcomes.push(String(frame)),
+      ({ body }) => this.outcomes.push(String(body)),
       ({ error }) => this.outcomes.push(error),
     )
   }
@@ -110,6 +102,18 @@ test.each([
   await receiver.receive(late)
   await exchange(receiver, sender)
   expect([receiver.served, sender.outcomes]).toEqual([['next'], ['REQUEST_TIMED_OUT', 'next']])
+})
+
+test('a long poll does not delay the failure of the next request to a lost broker', async () => {
+  const [sender, receiver] = await connect()
+  sender.ask('poll')
+  await receiver.receive(sender.outbox.splice(0))
+  await Promise.all([sender.clock.advance(2_000), receiver.clock.advance(2_000)])
+  await exchange(receiver, sender)
+  sender.ask('write')
+  sender.forwarding.lost(0)
+  await sender.clock.advance(250)
+  expect(sender.outcomes).toEqual(['poll', 'REQUEST_TIMED_OUT'])
 })
 
 test('a deadline does not count on the clock of the next process', async () => {

@@ -1,5 +1,5 @@
 /**
- * Carries the calls of one channel to other brokers, and their responses back. `peers` is its only user.
+ * Carries calls to other brokers, and their responses back. `peers` is its only user.
  *
  * A frame can be late by any time, and its sender acts on a failure: it tries elsewhere, or lets its client
  * go on. So each request has a deadline for its arrival, on the clock of the receiver:
@@ -17,28 +17,25 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
+import { CallError } from '../../protocol/call-error.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
-import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { type LinkLoad, SMALL_FRAME_BYTES } from './outbox.ts'
-import { encodePeerMessage, type FrameKind, type PeerFrame } from './peer-frame.ts'
-import { ForwardedRequest as RequestMessage, ForwardedResponse as ResponseMessage } from './peer-messages.ts'
+import { encodePeerMessage, FrameKind, type PeerFrame } from './peer-frame.ts'
+import { CallRequest, CallResponse, CallStatus } from './peer-messages.ts'
 
-type Request = DecodedOf<typeof RequestMessage>
-type Response = DecodedOf<typeof ResponseMessage>
+type Request = DecodedOf<typeof CallRequest>
+type Response = DecodedOf<typeof CallResponse>
 
 export type PeerRpcRequest = Omit<Request, 'id' | 'clockId' | 'deadline'>
-export type PeerRpcResponse = Pick<Response, 'metadataEnd' | 'frame'>
+export type PeerRpcResponse = Pick<Response, 'status' | 'errorCode' | 'metadataEnd' | 'body'>
 
 export interface RpcTransportOptions {
-  /** The kinds of the frames that carry these requests and responses. */
-  kinds: { readonly request: FrameKind; readonly response: FrameKind }
   send: (nodeId: number, parts: readonly Buffer[], stream: string) => boolean
   loadOf: (nodeId: number) => LinkLoad | undefined
   clock: Clock
   random: Random
-  /** Serves a request that another broker has forwarded. */
+  /** Serves the request of another broker. Its errors are part of the response. */
   serve: (nodeId: number, request: PeerRpcRequest) => Promise<PeerRpcResponse>
 }
 
@@ -59,7 +56,8 @@ const CLOCK_RATE_MIN = 0.9
 const ID_MAX = 0x7fff_ffff
 /** The clock id in a request whose sender has no reading. */
 const UNREAD_CLOCK = -1
-const NO_ANSWER: PeerRpcResponse = { metadataEnd: -1, frame: Buffer.alloc(0) }
+const NO_BYTES = Buffer.alloc(0)
+const EXPIRED: PeerRpcResponse = { status: CallStatus.EXPIRED, errorCode: 0, metadataEnd: -1, body: NO_BYTES }
 
 /** The clock of another broker, according to its last response. */
 interface ClockReading extends Pick<Response, 'clockId' | 'time'> {
@@ -119,8 +117,8 @@ export class RpcTransport {
 
   /** Takes in a frame with a request or a response. */
   receive(nodeId: number, { kind, reader }: PeerFrame): void {
-    if (kind === this.#options.kinds.request) void this.#serve(nodeId, decodeFrom(reader, RequestMessage, 0))
-    else this.#answered(nodeId, decodeFrom(reader, ResponseMessage, 0))
+    if (kind === FrameKind.REQUEST) void this.#serve(nodeId, decodeFrom(reader, CallRequest, 0))
+    else this.#answered(nodeId, decodeFrom(reader, CallResponse, 0))
   }
 
   /** Lets all requests fail that wait for an answer of a broker, each as soon as its deadline has passed. */
@@ -138,62 +136,54 @@ export class RpcTransport {
   }
 
   #send(id: number, pending: Pending): void {
-    const { clock, kinds, send, loadOf } = this.#options
+    const { clock, send, loadOf } = this.#options
     const { nodeId, timeoutAt } = pending
     pending.sentAt = clock.mono()
     const link = loadOf(nodeId)
     const known = this.#readings.get(nodeId)
     const isStale = !known || pending.sentAt - known.readAt > STALE_READING_MS
     // Without its body, the request is refused at less cost.
-    const isProbe = isStale && pending.request.frame.length > SMALL_FRAME_BYTES
+    const isProbe = isStale && pending.request.body.length > SMALL_FRAME_BYTES
     const reading = isProbe ? undefined : known
-    const request = isProbe ? { ...pending.request, frame: NO_ANSWER.frame } : pending.request
-    const stream = streamOf(kinds.request, request.method, request.frame)
+    const request = isProbe ? { ...pending.request, body: NO_BYTES } : pending.request
+    const stream = streamOf(FrameKind.REQUEST, request.methodId, request.body)
     const roundTripMs = Math.max(reading?.roundTripMs ?? 0, link?.roundTripMs ?? 0)
     const transitMs = TRANSIT_MS + 2 * roundTripMs + transferMsOf(request, link, stream)
     pending.expiresAt = Math.min(pending.sentAt + Math.min(transitMs, TRANSIT_MS_MAX), timeoutAt)
     const clockId = reading?.clockId ?? UNREAD_CLOCK
     const deadline = reading ? earliestTime(reading, pending.expiresAt) : 0
-    const frame = encodePeerMessage(kinds.request, RequestMessage, { ...request, id, clockId, deadline })
+    const frame = encodePeerMessage(FrameKind.REQUEST, CallRequest, { ...request, id, clockId, deadline })
     if (!send(nodeId, frame, stream)) this.#fail(id, 'cannot be reached')
   }
 
-  async #serve(nodeId: number, { id, clockId, deadline, ...request }: Request): Promise<void> {
-    const { clock, kinds, send, serve } = this.#options
-    const isExpired = clockId !== this.#clockId || clock.mono() >= deadline
-    let errorCode: number = isExpired ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
-    let answer = NO_ANSWER
-    try {
-      // The frame's memory is reused after `receive`.
-      if (!isExpired) answer = await serve(nodeId, { ...request, frame: Buffer.from(request.frame) })
-    } catch (error) {
-      errorCode = errorCodeOf(error)
-    }
+  async #serve(nodeId: number, request: Request): Promise<void> {
+    const { clock, send, serve } = this.#options
+    const { id, methodId, clockId, deadline } = request
+    const arrivedAt = clock.mono()
+    const isExpired = clockId !== this.#clockId || arrivedAt >= deadline
+    // The frame's memory is reused after `receive`.
+    const answer = isExpired ? EXPIRED : await serve(nodeId, { ...request, body: Buffer.from(request.body) })
     const time = Math.floor(clock.mono())
-    const response = { ...answer, id, errorCode, isExpired, clockId: this.#clockId, time }
-    send(
-      nodeId,
-      encodePeerMessage(kinds.response, ResponseMessage, response),
-      streamOf(kinds.response, request.method, answer.frame),
-    )
+    const response = { ...answer, id, clockId: this.#clockId, time, servingMs: time - Math.floor(arrivedAt) }
+    const stream = streamOf(FrameKind.RESPONSE, methodId, answer.body)
+    send(nodeId, encodePeerMessage(FrameKind.RESPONSE, CallResponse, response), stream)
   }
 
-  #answered(nodeId: number, { id, errorCode, isExpired, clockId, time, metadataEnd, frame }: Response): void {
+  #answered(nodeId: number, response: Response): void {
+    const { id, status, clockId, time, servingMs } = response
     const pending = this.#pending.get(id)
     if (pending?.nodeId !== nodeId) return
     const readAt = this.#options.clock.mono()
-    this.#readings.set(nodeId, { clockId, time, readAt, roundTripMs: readAt - pending.sentAt })
-    if (isExpired && readAt < pending.resendUntil) {
-      this.#send(id, pending)
-      return
+    // A long poll must not lengthen the deadlines of other calls, whose senders wait them out in a failover.
+    this.#readings.set(nodeId, { clockId, time, readAt, roundTripMs: readAt - pending.sentAt - servingMs })
+    if (status !== CallStatus.EXPIRED)
+      this.#take(id)!.promise.resolve({ ...response, body: Buffer.from(response.body) })
+    else if (readAt < pending.resendUntil) this.#send(id, pending)
+    else {
+      // It was not served, but `not-applied` would make the router send it again; see RESEND_MS.
+      const text = `the request has reached node ${nodeId} too late`
+      this.#take(id)!.promise.reject(new CallError('REQUEST_TIMED_OUT', text, 'unknown'))
     }
-    this.#take(id)
-    const { resolve, reject } = pending.promise
-    if (isExpired)
-      reject(new KafkaError('REQUEST_TIMED_OUT', `the request has reached node ${nodeId} too late`))
-    else if (errorCode !== ErrorCode.NONE)
-      reject(new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR'))
-    else resolve({ metadataEnd, frame: Buffer.from(frame) })
   }
 
   #take(id: number): Pending | undefined {
@@ -207,7 +197,7 @@ export class RpcTransport {
     const pending = this.#take(id)
     if (!pending) return
     const text = `node ${pending.nodeId} ${reason}; the request may have been carried out`
-    pending.promise.reject(new KafkaError('REQUEST_TIMED_OUT', text))
+    pending.promise.reject(new CallError('REQUEST_TIMED_OUT', text, 'unknown'))
   }
 }
 
@@ -220,9 +210,9 @@ function streamOf(kind: FrameKind, method: number, body: Buffer): string {
 }
 
 /** Returns the time that a request needs on a slow link, after those that wait before it in its stream. */
-function transferMsOf({ frame }: PeerRpcRequest, link?: LinkLoad, stream = ''): number {
+function transferMsOf({ body }: PeerRpcRequest, link?: LinkLoad, stream = ''): number {
   const measured = link ? link.windowBytes / link.roundTripMs : Infinity
-  return (frame.length + (link?.waitingBytesOf(stream) ?? 0)) / Math.min(BYTES_PER_MS, measured)
+  return (body.length + (link?.waitingBytesOf(stream) ?? 0)) / Math.min(BYTES_PER_MS, measured)
 }
 
 /** Returns what the clock of another broker shows at least, when that of this broker shows `ownTime`. */

@@ -10,8 +10,7 @@ import { formatAddress } from '../../base/network.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
-import { ChangeMember } from '../links/peer-messages.ts'
-import { PeerMethod } from '../links/peer-methods.ts'
+import { peerMethod } from '../../protocol/peer-method.ts'
 import type { Peers } from '../links/peers.ts'
 import type { MetadataImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
@@ -45,6 +44,8 @@ export interface MemberChangesOptions {
   change: <T>(decide: () => { changes: readonly MetadataChange[]; result: T }) => Promise<T>
 }
 
+const changeMemberMethod = peerMethod<MemberChange, MemberOutcome>('members.change')
+
 const TIMEOUT_MS = 10_000
 /** Every node dials the members that have not started yet, again and again. */
 const UNSTARTED_MAX = 10
@@ -54,20 +55,15 @@ export class MemberChanges {
 
   constructor(options: MemberChangesOptions) {
     this.#options = options
-    options.peers.handle(PeerMethod.CHANGE_MEMBER, async ({ body }) =>
-      Buffer.from(await this.#serve(decode(ChangeMember, 0, body) as MemberChange)),
-    )
+    options.peers.handle(changeMemberMethod, change => this.#serve(change))
   }
 
   /**
    * Lets the controller make a change. Resolves when this node knows it. Rejects as `Peers.callController`
    * does.
    */
-  async request(change: MemberChange): Promise<MemberOutcome> {
-    const body = encode(ChangeMember, 0, change)
-    return String(
-      await this.#options.peers.callController(PeerMethod.CHANGE_MEMBER, body, TIMEOUT_MS),
-    ) as MemberOutcome
+  request(change: MemberChange): Promise<MemberOutcome> {
+    return this.#options.peers.callController(changeMemberMethod, change, { timeoutMs: TIMEOUT_MS })
   }
 
   async #serve(request: MemberChange): Promise<MemberOutcome> {

@@ -7,12 +7,12 @@
  */
 import { type Clock, withTimeout } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
-import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { OffsetGap } from '../../protocol/offset-gaps.ts'
+import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
+import { gapFields, type OffsetGap } from '../../protocol/offset-gaps.ts'
+import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
+import { arrayOf, bool, int32, int64, struct, uuid } from '../../protocol/schema.ts'
 import { acceptGaps, acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
-import { ProposeTiers } from '../links/peer-messages.ts'
-import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
 import { ConfigResourceCode, type MetadataImage, nodesOf } from '../metadata/metadata-image.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
@@ -29,6 +29,28 @@ export interface TierRecordsOptions {
 const TIMEOUT_MS = 10_000
 const PROPOSALS_PER_CALL = 1_000
 
+export const proposeTiersMethod = peerMethod<{ readonly proposals: readonly TierProposal[] }>(
+  'tiers.propose',
+  {
+    input: schemaCodec({
+      proposals: arrayOf({
+        topicId: uuid,
+        index: int32,
+        baseVersion: int64,
+        record: struct(TierMetadataValue.fields),
+        nextProducerId: int64.default(-1),
+        lowersStart: bool.default(false),
+        isAdoption: bool.tagged(0),
+        gaps: arrayOf(gapFields).tagged(1),
+        confirmsReplicas: bool.tagged(2),
+      }),
+    }),
+    // The controller's metadata keeps the records, and must have exactly what the other brokers decode.
+    alwaysEncodes: true,
+  },
+)
+const replayedEndMethod = peerMethod<void, number>('metadata.replayedEnd', { idempotency: 'read-only' })
+
 export class TierRecords {
   /** Called when a partition of this broker becomes tiered. */
   readonly onUsed = new Subscribers()
@@ -44,9 +66,8 @@ export class TierRecords {
   constructor(options: TierRecordsOptions) {
     const { metadata, peers, clock } = options
     this.#options = options
-    peers.handle(PeerMethod.DESCRIBE_REPLAY, async () => Buffer.alloc(0))
-    peers.handle(PeerMethod.PROPOSE_TIERS, async ({ body }) => {
-      const { proposals } = decode(ProposeTiers, 0, body)
+    peers.handle(replayedEndMethod, () => this.replayedEnd)
+    peers.handle(proposeTiersMethod, async ({ proposals }) => {
       const log = options.log()
       log.requireController()
       await log.replica.confirm() // a call without changes must not get the old state of a deposed controller
@@ -54,7 +75,6 @@ export class TierRecords {
         changes: [...acceptGaps(metadata, proposals, clock.wall()), ...acceptProposals(metadata, proposals)],
         result: undefined,
       }))
-      return Buffer.alloc(0)
     })
   }
 
@@ -102,7 +122,7 @@ export class TierRecords {
     const asking =
       this.#replayedEnds.get(nodeId) ??
       this.#options.peers
-        .replayedEndOf(nodeId, TIMEOUT_MS)
+        .call(nodeId, replayedEndMethod, undefined, { timeoutMs: TIMEOUT_MS })
         .catch(error => (error instanceof KafkaError ? -1 : Promise.reject(error)))
         .finally(() => this.#replayedEnds.delete(nodeId))
     this.#replayedEnds.set(nodeId, asking)
@@ -121,8 +141,7 @@ export class TierRecords {
   async #call(proposals: readonly TierProposal[]): Promise<void> {
     if (this.#next?.proposals === proposals) this.#next = undefined
     const { peers, clock } = this.#options
-    const body = encode(ProposeTiers, 0, { proposals })
-    const call = peers.callController(PeerMethod.PROPOSE_TIERS, body, TIMEOUT_MS)
+    const call = peers.callController(proposeTiersMethod, { proposals }, { timeoutMs: TIMEOUT_MS })
     const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
     try {
       await withTimeout(clock, TIMEOUT_MS, call, late, 'tier-proposal')

@@ -8,10 +8,9 @@
  * A new replica that has received nothing is no copy. Otherwise a move away from a broker that is down would
  * let the partition begin again without records, although nobody has asked for that.
  */
-import { decode, encode } from '../../protocol/codec.ts'
+
+import { peerMethod } from '../../protocol/peer-method.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import { CopyRequest, CopyResponse } from '../links/peer-messages.ts'
-import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
 import { replicasOf, type TopicImage } from '../metadata/metadata-image.ts'
 import type { ReplicaImage } from '../metadata/metadata-records.ts'
@@ -20,6 +19,17 @@ import { joinedVersionOf } from '../replica/replica-id.ts'
 
 const TIMEOUT_MS = 10_000
 const NO_COPY = { term: -1, endOffset: -1 }
+
+interface CopyId {
+  readonly topicId: string
+  readonly partition: number
+  readonly joinedVersion: number
+}
+
+/** Returns `NO_COPY` if the broker has none that can be read. */
+export const describeCopyMethod = peerMethod<CopyId, typeof NO_COPY>('repair.describeCopy', {
+  idempotency: 'read-only',
+})
 
 /**
  * Returns the best copy on the brokers that can be reached, or undefined if they have none. Rejects if one of
@@ -35,9 +45,11 @@ export async function findBestCopy(
   const reached = replicasOf(image).filter(({ nodeId }) => isAlive(nodeId))
   const copies = await Promise.all(
     reached.map(async replica => {
-      const request = encode(CopyRequest, 0, { topicId, partition, joinedVersion: replica.joinedVersion })
-      const response = await peers.call(replica.nodeId, PeerMethod.DESCRIBE_COPY, request, TIMEOUT_MS)
-      return { replica, ...decode(CopyResponse, 0, response) }
+      const copy = { topicId, partition, joinedVersion: replica.joinedVersion }
+      const { term, endOffset } = await peers.call(replica.nodeId, describeCopyMethod, copy, {
+        timeoutMs: TIMEOUT_MS,
+      })
+      return { replica, term, endOffset }
     }),
   )
   const found = copies.filter(
@@ -47,18 +59,16 @@ export async function findBestCopy(
   return found.sort((a, b) => b.term - a.term || b.endOffset - a.endOffset)[0]?.replica
 }
 
-/** Answers a `CopyRequest`. */
+/** Answers `describeCopyMethod`. */
 export function describeOwnCopy(
   partitions: Partitions,
   directories: readonly LogDirectory[],
-  request: Buffer,
-): Buffer {
-  const { topicId, partition: index, joinedVersion } = decode(CopyRequest, 0, request)
+  { topicId, partition: index, joinedVersion }: CopyId,
+): typeof NO_COPY {
   const { replica } = partitions.findById(topicId, index) ?? {}
-  if (!replica?.log.isUsable || joinedVersionOf(replica.id) !== joinedVersion)
-    return encode(CopyResponse, 0, NO_COPY)
+  if (!replica?.log.isUsable || joinedVersionOf(replica.id) !== joinedVersion) return NO_COPY
   const { root, identity, term, endOffset } = replica.log
   // The restore of a copied folder raises the term, which must not make the copy look newer than it is.
   const kept = directories.find(one => one.root === root)?.lossOf(identity)
-  return encode(CopyResponse, 0, kept ?? { term, endOffset })
+  return { term: kept?.term ?? term, endOffset: kept?.endOffset ?? endOffset }
 }

@@ -8,19 +8,27 @@
  * decides no vote.
  */
 import { Subscribers } from '../../base/subscribers.ts'
-import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
+import { decodeFrom } from '../../protocol/codec.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { encodePeerMessage, FrameKind, groupKey, type PeerFrame } from '../links/peer-frame.ts'
-import { DamagedReplicas, groupFields, namedGroup, PatchRequest } from '../links/peer-messages.ts'
-import { PeerMethod } from '../links/peer-methods.ts'
+import { DamagedReplicas, groupFields, namedGroup } from '../links/peer-messages.ts'
 import type { Peers } from '../links/peers.ts'
 import { releaseRecords } from './recent-records.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
 import type { ReplicaLinks } from './replicas.ts'
+
+type PatchRequest = ReturnType<typeof groupFields> & { readonly offset: number }
+
+/** Returns whole batches. */
+const fetchPatchMethod = peerMethod<PatchRequest, Buffer>('repair.fetchPatch', {
+  output: bytesCodec,
+  idempotency: 'read-only',
+})
 
 export interface PatchPeersOptions {
   nodeId: number
@@ -51,7 +59,7 @@ export class PatchPeers {
 
   constructor(options: PatchPeersOptions) {
     this.#options = options
-    options.peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => this.#serve(body))
+    options.peers.handle(fetchPatchMethod, request => this.#serve(request))
   }
 
   /** Whether any other broker has damaged segments. */
@@ -107,20 +115,22 @@ export class PatchPeers {
   /** Asks the other replicas that can be reached, one after another; see `PatchSource.copiesFrom`. */
   async *copiesFrom({ identity, voters }: Replica, offset: number): AsyncIterable<Buffer | null> {
     const { nodeId: own, links } = this.#options
-    const request = encode(PatchRequest, 0, { ...groupFields(identity, -1), offset })
+    const request = { ...groupFields(identity, -1), offset }
     for (const nodeId of new Set([...voters.members, ...voters.learners].map(nodeOf))) {
       if (nodeId === own || !links.alive.includes(nodeId)) continue
       yield await this.#ask(nodeId, request)
     }
   }
 
-  async #ask(nodeId: number, request: Buffer): Promise<Buffer | null> {
+  async #ask(nodeId: number, request: PatchRequest): Promise<Buffer | null> {
     if (this.#isClosed) return NOTHING
     const { promise, resolve } = Promise.withResolvers<Buffer | null>()
     const refused = (error: unknown) =>
       resolve(errorCodeOf(error) === ErrorCode.OFFSET_OUT_OF_RANGE ? null : NOTHING)
     this.#waits.add(resolve)
-    this.#options.peers.call(nodeId, PeerMethod.FETCH_PATCH, request, TIMEOUT_MS).then(resolve, refused)
+    this.#options.peers
+      .call(nodeId, fetchPatchMethod, request, { timeoutMs: TIMEOUT_MS })
+      .then(resolve, refused)
     return promise.finally(() => this.#waits.delete(resolve))
   }
 
@@ -134,8 +144,7 @@ export class PatchPeers {
    * Returns the batches for which another broker asks. Rejects with OFFSET_OUT_OF_RANGE if they were
    * compacted or deleted here.
    */
-  async #serve(request: Buffer): Promise<Buffer> {
-    const { offset, ...group } = decode(PatchRequest, 0, request)
+  async #serve({ offset, ...group }: PatchRequest): Promise<Buffer> {
     const log = this.#options.find(groupKey(namedGroup(group)))?.log
     if (!log) return NOTHING
     // A blob log also has compacted segments above `cleanedTo`.

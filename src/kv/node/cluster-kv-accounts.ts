@@ -219,7 +219,7 @@ export class ClusterKvAccounts implements KvAccounts {
 
   async #pass(encoded: Buffer): Promise<void> {
     const { peers } = this.#options.cluster
-    const answer = await peers.callController(PeerMethod.CHANGE_KV_ACCESS, encoded, TIMEOUT_MS)
+    const answer = await peers.callController(PeerMethod.CHANGE_KV_ACCESS, encoded, { timeoutMs: TIMEOUT_MS })
     const { error, detail } = decodeMessage(AccessResponse, answer)
     if (error !== '') throw new KvError(error as KvErrorName, detail || undefined)
   }

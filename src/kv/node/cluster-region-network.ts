@@ -55,7 +55,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
     body.writeUInt32BE(region)
     body.set(request, ID_BYTES)
     try {
-      return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, timeoutMs)
+      return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, { timeoutMs })
     } catch (error) {
       const code = errorCodeOf(error)
       throw new KvError(
@@ -154,7 +154,9 @@ export class ClusterRegionNetwork implements RegionNetwork {
   async #place(region: number, brokerIds: readonly number[]): Promise<string> {
     const body = encodeMessage(Placement, { region, brokerIds })
     const ask = async () =>
-      (await this.#cluster.peers.callController(PeerMethod.PLACE_REGION, body, CONTROLLER_MS)).toString()
+      (
+        await this.#cluster.peers.callController(PeerMethod.PLACE_REGION, body, { timeoutMs: CONTROLLER_MS })
+      ).toString()
     await this.#until(() => this.#cluster.controllerId >= 0, CONTROLLER_MS)
     return ask().catch(() => 'the controller does not answer; try again')
   }

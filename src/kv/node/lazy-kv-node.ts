@@ -43,13 +43,11 @@ export class LazyKvNode {
       this.#regionCount === 1 || !options.cluster.metadata.findTopic(KV_TOPIC) ? undefined : HAS_REGIONS
     options.internalTopics.own(kvRegionsTopic, { lead, follow, leave, validateDeletion })
     const { peers } = options.cluster
-    peers.handle(PeerMethod.CALL_REGION, async ({ body }) =>
+    peers.handle(PeerMethod.CALL_REGION, async body =>
       (this.#running ?? (await this.#load())).serveRegion(body),
     )
-    peers.handle(PeerMethod.PLACE_REGION, async ({ body }) =>
-      (await this.#load()).network.servePlacement(body),
-    )
-    peers.handle(PeerMethod.CHANGE_KV_ACCESS, async ({ body }) => (await this.#load()).accounts.serve(body))
+    peers.handle(PeerMethod.PLACE_REGION, async body => (await this.#load()).network.servePlacement(body))
+    peers.handle(PeerMethod.CHANGE_KV_ACCESS, async body => (await this.#load()).accounts.serve(body))
   }
 
   /** The warning for health, if there is one. */

@@ -10,7 +10,7 @@ import type { StoreCall } from '../../../test/support/fakes/memory-object-store.
 import { TIERED, TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { proposeTiersMethod } from '../../cluster/partitions/tier-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -81,7 +81,7 @@ describe('a round:', () => {
       const call = peers.callController.bind(peers)
       peers.callController = async (...request) => {
         const response = await call(...request)
-        if (request[0] !== PeerMethod.PROPOSE_TIERS) return response
+        if (request[0].id !== proposeTiersMethod.id) return response
         peers.callController = call
         throw new KafkaError('REQUEST_TIMED_OUT')
       }
