@@ -15,12 +15,13 @@ import {
 import { interceptCalls } from '../../test/support/harness/intercept-calls.ts'
 import { fetchCommitted } from '../client/group-offsets.ts'
 import { brokerRequestMethod } from '../cluster/inter-broker-client.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
+import { NotAppliedError } from '../protocol/call-error.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC, KV_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { ZERO_UUID } from '../protocol/schema.ts'
+import { replicatedAppendMethod } from '../state-machines/partition-replicated-log.ts'
 import { KV_ENGINE_FOLDER } from '../storage/directory/engine-folder.ts'
 
 const STALL_MS = 16_000
@@ -184,8 +185,8 @@ test('a write that finds a leader at the last moment expires before its client h
     const { clock } = cluster.client
     const electedAt = clock.mono() + 4_900
     let givesUpAt = 0
-    interceptCalls(peers, PeerMethod.CALL_LEADER, async (_, timeoutMs) => {
-      if (clock.mono() < electedAt) throw new KafkaError('NOT_COORDINATOR')
+    interceptCalls(peers, replicatedAppendMethod, async (_, timeoutMs) => {
+      if (clock.mono() < electedAt) throw new NotAppliedError()
       givesUpAt = clock.mono() + timeoutMs
       return new Promise(() => {})
     })

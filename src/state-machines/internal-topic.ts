@@ -11,8 +11,6 @@ export type StateMachine = object & {
   lead?(): void
   /** Called when this broker has a replica, but does not lead, or no longer leads. */
   follow?(): void
-  /** Answers `ReplicatedLog.callLeader` of any replica. Callers get only the code of a `KafkaError`. */
-  serve?(request: Buffer): Promise<Buffer>
   /** Called once, when this broker stops, loses its replica, or the topic is deleted. */
   close?(): Promise<void> | void
 }

@@ -1,10 +1,5 @@
 /**
- * Creates the internal topics, tells their owners which partitions this broker leads and follows, and carries
- * requests to the leaders of these partitions.
- *
- * A request for a leader names its partition, unless the topic has a call of its own:
- *
- *     topic id (16 bytes) │ partition (4) │ request of `PartitionReplicatedLog`
+ * Creates the internal topics, and tells their owners which partitions this broker leads and follows.
  */
 
 import { assert } from '../base/assert.ts'
@@ -12,10 +7,8 @@ import type { Clock } from '../base/clock.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { Subscribers } from '../base/subscribers.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
-import { logIdentityOf } from '../cluster/partitions/partitions.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
@@ -23,9 +16,6 @@ import type { InternalTopic } from './internal-topic.ts'
 import { configsOf, findInternalTopic, type InternalTopicTable } from './internal-topic-table.ts'
 import { type LeaderDuties, PartitionReplicatedLog } from './partition-replicated-log.ts'
 import type { RequestedTopic, TopicAdmin } from './topic-admin.ts'
-
-const TOPIC_ID_BYTES = 16
-const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
 
 const HAS_SCHEMAS = `it has all schemas of the registry; to give them up, run loggerhead topic delete ${SCHEMAS_TOPIC}`
 const IS_SERVICE_LOG =
@@ -61,16 +51,17 @@ export class InternalTopics {
 
   constructor(options: InternalTopicsOptions) {
     this.#options = options
-    const { partitions, onTopicDeleted, peers } = options.cluster
+    const { partitions, onTopicDeleted, leaders } = options.cluster
     partitions.onLead.subscribe(partition => this.#lead(partition))
     partitions.onFollow.subscribe(partition => this.#follow(partition))
     partitions.onLeave.subscribe(partition => this.#findFolderOwner(partition.topic)?.leave?.(partition))
     onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
       for (const index of partitions.keys()) this.#findFolderOwner(topic)?.leave?.({ topic, topicId, index })
     })
-    peers.handle(PeerMethod.CALL_LEADER, body => {
-      const topic = options.cluster.metadata.findTopicById(body.toString('base64url', 0, TOPIC_ID_BYTES))
-      return this.#serve(topic?.name ?? '', body.readInt32BE(TOPIC_ID_BYTES), body.subarray(ADDRESS_BYTES))
+    PartitionReplicatedLog.serve(leaders, async partition => {
+      const owner = this.#findFolderOwner(partition.topic)
+      if (!owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
+      return owner.openLog(partition)
     })
   }
 
@@ -146,9 +137,8 @@ export class InternalTopics {
 
   /** Returns a new log for a partition of an internal topic. An owner that watches it must close it. */
   logOf(partition: Partition, duties: LeaderDuties = {}): PartitionReplicatedLog {
-    const askLeader = (request: readonly Buffer[], timeoutMs: number) =>
-      this.#askLeader(partition, request, timeoutMs)
-    return new PartitionReplicatedLog({ ...duties, partition, clock: this.#options.clock, askLeader })
+    const { clock, cluster } = this.#options
+    return new PartitionReplicatedLog({ ...duties, partition, clock, leaders: cluster.leaders })
   }
 
   /** Creates a blob log of the kind that `topic` describes. Rejects if it exists. */
@@ -212,29 +202,4 @@ export class InternalTopics {
   #findFolderOwner(topic: string): TopicOwner | undefined {
     return this.#owners.get(this.find(topic)?.name ?? '')
   }
-
-  #askLeader(partition: Partition, request: readonly Buffer[], timeoutMs: number): Promise<Buffer> {
-    const { cluster } = this.#options
-    const topic = cluster.metadata.findTopicById(partition.topicId)
-    const leader = topic && cluster.quorum?.replicas.leaders.find(logIdentityOf(topic, partition.index))
-    if (!leader || leader.nodeId === cluster.nodeId) throw new KafkaError('NOT_COORDINATOR')
-    const bytes = Buffer.concat([addressOf(partition), ...request])
-    return cluster.peers.call(leader.nodeId, PeerMethod.CALL_LEADER, bytes, { timeoutMs })
-  }
-
-  async #serve(topic: string, index: number, request: Buffer): Promise<Buffer> {
-    const partition = this.#options.cluster.partitions.find(topic, index)
-    const owner = this.#findFolderOwner(topic)
-    if (!partition || !owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
-    const { leaderEpoch } = partition
-    const log = await owner.openLog(partition) // this takes long if the state is being rebuilt
-    return log.serve(request, leaderEpoch)
-  }
-}
-
-function addressOf({ topicId, index }: Partition): Buffer {
-  const address = Buffer.alloc(ADDRESS_BYTES)
-  address.write(topicId, 'base64url')
-  address.writeInt32BE(index, TOPIC_ID_BYTES)
-  return address
 }

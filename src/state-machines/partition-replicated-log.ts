@@ -1,48 +1,61 @@
 /**
- * Implements `ReplicatedLog` with a partition. If another broker leads it, requests are sent there:
- *
- *     request                              response
- *     1  a batch to append                 term (4 bytes), end of what is committed (8)
- *     2  ReadIndex                         the same
- *     3  a request for the state machine   its response
- *     4  ReadIndex by a read lease         as for 2
+ * Implements `ReplicatedLog` with a partition. If another broker leads it, requests are sent there.
  *
  * With the committed end in a response, this broker can apply the records at once. It would otherwise hear of
  * it with the leader's next append, for which a quiet log waits long.
  *
  * Invariant: an append is sent again only if it was certainly not carried out.
  */
-import { type Clock, pause } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
+import { type LeaderRouter, retryAtLeader } from '../cluster/leader-router.ts'
 import { skipLostOffsets } from '../cluster/partitions/offset-jump.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
-import { errorCodeOf } from '../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { NotAppliedError, rethrowAsNotApplied } from '../protocol/call-error.ts'
+import { KafkaError } from '../protocol/errors.ts'
 import type { KeyedRecord } from '../protocol/logged-entry.ts'
+import {
+  bytesCodec,
+  type PeerCodec,
+  type PeerMethod,
+  peerMethod,
+  schemaCodec,
+} from '../protocol/peer-method.ts'
 import { buildBatch } from '../protocol/record.ts'
-import { readUint64, writeUint64 } from '../storage/int64.ts'
+import { bool, int32, int64 } from '../protocol/schema.ts'
 import { readCommittedRecords } from './committed-records.ts'
 import { LogReplay, type LogReplayOptions } from './log-replay.ts'
 import type { CommittedPart, ReplayHandle, ReplicatedLog } from './replicated-log.ts'
 
-const APPEND = 1
-const READ_INDEX = 2
-const CALL = 3
-const READ_INDEX_BY_LEASE = 4
+/** The leader's term, and the end of what is committed. */
+interface Committed {
+  readonly term: number
+  readonly end: number
+}
 
-/** Errors after which a request was certainly not carried out: the broker does not lead, or it starts. */
-const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
-/** Errors after which another broker may lead. */
-const HAS_OTHER_LEADER = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
+const committedCodec: PeerCodec<Committed> = schemaCodec({ term: int32, end: int64 })
+export const replicatedAppendMethod = peerMethod('replicated-log.append', {
+  input: bytesCodec,
+  output: committedCodec,
+})
+const readIndexMethod = peerMethod('replicated-log.readIndex', {
+  input: schemaCodec({ byLease: bool }),
+  output: committedCodec,
+  idempotency: 'read-only',
+})
+const queryMethod = peerMethod('replicated-log.query', {
+  input: bytesCodec,
+  output: bytesCodec,
+  idempotency: 'read-only',
+})
+
 const TIMEOUT_MS = 5_000
 /**
  * Time that the last try has at least. It ends before the key-value store tells its client that the time is
  * up, so that no command is still on its way then.
  */
 const LAST_TRY_MS = 1_500
-const RETRY_MS = 20
 /** Time after which the followers hear of a commit at the latest, so that their watchers do. */
 const TELL_MS = 10
-const NOTHING = Buffer.alloc(0)
 
 /** The work that a state machine does for its log while this broker leads. */
 export interface LeaderDuties {
@@ -57,8 +70,7 @@ export interface LeaderDuties {
 export interface PartitionReplicatedLogOptions extends LeaderDuties {
   readonly partition: Partition
   readonly clock: Clock
-  /** Sends a request, in parts, to `serve` on the leader. Throws NOT_COORDINATOR if no other broker leads. */
-  readonly askLeader: (request: readonly Buffer[], timeoutMs: number) => Promise<Buffer>
+  readonly leaders: Pick<LeaderRouter, 'callOnce'>
 }
 
 export class PartitionReplicatedLog implements ReplicatedLog {
@@ -68,14 +80,36 @@ export class PartitionReplicatedLog implements ReplicatedLog {
   readonly #options: PartitionReplicatedLogOptions
   readonly #watchers: (() => void)[] = []
   readonly #replays: LogReplay[] = []
+  readonly #closing = { aborted: false }
   #isTelling = false
-  #isClosed = false
   #jumping: Promise<void> | undefined
 
   constructor(options: PartitionReplicatedLogOptions) {
     this.#options = options
     this.partition = options.partition
     this.incarnation = options.partition.incarnation
+  }
+
+  /** Begins to serve the logs of other brokers. `openLog` takes long if the state is being rebuilt. */
+  static serve(
+    leaders: Pick<LeaderRouter, 'handle'>,
+    openLog: (partition: Partition) => Promise<PartitionReplicatedLog>,
+  ): void {
+    const handle = <Input, Output>(
+      method: PeerMethod<Input, Output>,
+      serve: (log: PartitionReplicatedLog, input: Input, term: number) => Promise<Output>,
+    ) =>
+      leaders.handle(method, async (partition, input) => {
+        // In a later term than that of its arrival, the sender of a request may have gone on elsewhere.
+        const { term } = partition.replica
+        return serve(await openLog(partition).catch(rethrowAsNotApplied), input, term)
+      })
+    handle(replicatedAppendMethod, (log, batch, term) => {
+      log.#options.admit?.(batch)
+      return log.#serveAppend(batch, term)
+    })
+    handle(readIndexMethod, (log, input, term) => log.#serveReadIndex(input, term))
+    handle(queryMethod, (log, request, term) => log.#serveQuery(request, term))
   }
 
   get startOffset(): number {
@@ -122,25 +156,22 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     const count = records.length
     // With `await`, the records would stay in memory beside their copy.
     return term === undefined
-      ? this.#ask(APPEND, batch).then(response => this.#hearCommitted(response))
+      ? this.#ask(replicatedAppendMethod, batch, this.#serveAppend).then(response =>
+          this.#hearCommitted(response),
+        )
       : this.partition.appendOwn(batch, term).then(baseOffset => baseOffset + count)
   }
 
   async readIndex(byLease = false): Promise<number> {
-    return this.#hearCommitted(await this.#ask(byLease ? READ_INDEX_BY_LEASE : READ_INDEX, NOTHING))
-  }
-
-  callLeader(request: Buffer): Promise<Buffer> {
-    return this.#ask(CALL, request)
+    return this.#hearCommitted(await this.#ask(readIndexMethod, { byLease }, this.#serveReadIndex))
   }
 
   /**
-   * Serves a request of another broker. Rejects with NOT_COORDINATOR if nothing was done. `term` is that in
-   * which the request has arrived. In a later one, its sender may have gone on elsewhere.
+   * Lets `LeaderDuties.serve` answer a request. That broker has led before and after it has answered. If the
+   * leader changes meanwhile, the next one gets the request again.
    */
-  serve(request: Buffer, term: number): Promise<Buffer> {
-    if (request[0] === APPEND) this.#options.admit?.(request.subarray(1))
-    return this.#serve(request[0]!, request.subarray(1), term)
+  callLeader(request: Buffer): Promise<Buffer> {
+    return this.#ask(queryMethod, request, this.#serveQuery)
   }
 
   /** Resolves when the leader has jumped, if it must. Rejects with NOT_COORDINATOR if it cannot now. */
@@ -153,7 +184,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
       this.#jumping = undefined
     })
     await this.#jumping.catch(() => {})
-    if (replica.jump) throw new KafkaError('NOT_COORDINATOR')
+    if (replica.jump) throw new NotAppliedError()
   }
 
   /** Calls `jump` if the log has lost records. After it has succeeded, the log counts as whole again. */
@@ -167,7 +198,7 @@ export class PartitionReplicatedLog implements ReplicatedLog {
 
   /** Ends all watches and replays, and the search for a leader. */
   close(): void {
-    this.#isClosed = true
+    this.#closing.aborted = true
     for (const notify of this.#watchers.splice(0)) this.partition.unwatch(notify)
     for (const replay of this.#replays.splice(0)) replay.close()
   }
@@ -184,39 +215,42 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     this.partition.watch(notify)
   }
 
-  async #serve(kind: number, content: Buffer, term: number): Promise<Buffer> {
-    const { partition, serve } = this.#options
-    if (partition.replica.jump) await this.jumpIfDue()
+  async #serveAppend(batch: Buffer, term: number): Promise<Committed> {
+    if (this.partition.replica.jump) await this.jumpIfDue()
     this.#requireLeading(term)
-    if (kind === APPEND) {
-      await partition.appendOwn(content, term)
-      return this.#committed()
-    }
-    if (kind === CALL && !serve) throw new KafkaError('INVALID_REQUEST', 'the state machine has no `serve`')
-    const response = kind === CALL ? await serve!(content) : undefined
+    await this.partition.appendOwn(batch, term)
+    return this.#committed()
+  }
+
+  async #serveReadIndex({ byLease }: { byLease: boolean }, term: number): Promise<Committed> {
+    if (this.partition.replica.jump) await this.jumpIfDue()
+    this.#requireLeading(term)
+    await this.partition.replica.confirm(byLease)
+    return this.#committed()
+  }
+
+  async #serveQuery(request: Buffer, term: number): Promise<Buffer> {
+    if (this.partition.replica.jump) await this.jumpIfDue()
+    this.#requireLeading(term)
+    const response = await this.#options.serve!(request)
     // A response may take a while. It does not count if the leader has changed meanwhile, even to and fro.
     this.#requireLeading(term)
-    await partition.replica.confirm(kind === READ_INDEX_BY_LEASE)
-    return response ?? this.#committed()
-  }
-
-  #requireLeading(term: number): void {
-    if (!this.isLeading || this.term !== term) throw new KafkaError('NOT_COORDINATOR')
-  }
-
-  /** Returns the term, and the end of what is committed. */
-  #committed(): Buffer {
-    const { replica } = this.partition
-    const response = Buffer.allocUnsafe(12)
-    response.writeUInt32BE(replica.term)
-    writeUint64(response, replica.majorityEnd, 4)
+    await this.partition.replica.confirm()
     return response
   }
 
+  #requireLeading(term: number): void {
+    if (!this.isLeading || this.term !== term) throw new NotAppliedError()
+  }
+
+  #committed(): Committed {
+    const { term, majorityEnd } = this.partition.replica
+    return { term, end: majorityEnd }
+  }
+
   /** Takes in what `#committed` has returned, on this broker or on another one. Returns the end. */
-  #hearCommitted(response: Buffer): number {
-    const end = readUint64(response, 4)
-    this.partition.replica.heardCommitted(response.readUInt32BE(0), end)
+  #hearCommitted({ term, end }: Committed): number {
+    this.partition.replica.heardCommitted(term, end)
     return end
   }
 
@@ -231,25 +265,20 @@ export class PartitionReplicatedLog implements ReplicatedLog {
     this.#options.clock.after(TELL_MS, tell, 'tell-commits')
   }
 
-  /** Sends a request to the leader. While there is none, tries again for some seconds. */
-  async #ask(kind: number, content: Buffer): Promise<Buffer> {
-    const { clock, askLeader } = this.#options
-    const deadline = clock.mono() + TIMEOUT_MS
-    while (clock.mono() < deadline && !this.#isClosed) {
-      const timeoutMs = Math.min(TIMEOUT_MS, deadline + LAST_TRY_MS - clock.mono())
-      try {
-        return await (this.isLeading
-          ? this.#serve(kind, content, this.term)
-          : askLeader([Buffer.of(kind), content], timeoutMs))
-      } catch (error) {
-        const code = errorCodeOf(error)
-        if (!NOT_DONE.has(code) && (kind === APPEND || !HAS_OTHER_LEADER.has(code))) throw error
-        await pause(clock, RETRY_MS, 'await-leader')
-      }
-    }
-    throw new KafkaError(
-      'LEADER_NOT_AVAILABLE',
-      `${this.partition.topic}-${this.partition.index} has no leader`,
+  /** Calls the leader. On this broker, `serve` runs directly, because the machine may still be opening. */
+  #ask<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    input: Input,
+    serve: (input: Input, term: number) => Promise<Output>,
+  ): Promise<Output> {
+    const { clock, leaders, partition } = this.#options
+    const { topic, topicId, index } = partition
+    const { idempotency } = method
+    const policy = { subject: `${topic}-${index}`, idempotency, searchMs: TIMEOUT_MS, signal: this.#closing }
+    return retryAtLeader(clock, policy, leftMs =>
+      this.isLeading
+        ? serve.call(this, input, this.term)
+        : leaders.callOnce({ topicId, index }, method, input, Math.min(TIMEOUT_MS, leftMs + LAST_TRY_MS)),
     )
   }
 }

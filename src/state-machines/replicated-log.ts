@@ -67,9 +67,4 @@ export interface ReplicatedLog {
    * §6.4). With `byLease`, a leader that has a read lease need not ask the other replicas.
    */
   readIndex(byLease?: boolean): Promise<number>
-  /**
-   * Lets `serve` of the leader's state machine answer a request. That broker has led before and after it has
-   * answered. If the leader changes meanwhile, the next one gets the request again.
-   */
-  callLeader(request: Buffer): Promise<Buffer>
 }

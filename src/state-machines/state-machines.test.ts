@@ -7,6 +7,7 @@ import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'
 import { Produce } from '../protocol/messages/produce.ts'
+import { peerMethod } from '../protocol/peer-method.ts'
 import { buildBatch } from '../protocol/record.ts'
 import type { InternalTopic, StateMachine } from './internal-topic.ts'
 import type { ReplayHandle, ReplicatedLog } from './replicated-log.ts'
@@ -38,7 +39,6 @@ class Notes implements StateMachine {
   lead = () => void this.events.push('lead')
   follow = () => void this.events.push('follow')
   close = () => void this.events.push('close')
-  serve = async (request: Buffer) => Buffer.from(`${request} ${this.events.at(-1)}`)
 
   async add(...keys: string[]): Promise<void> {
     await this.replay.reach(await this.log.append(keys.map(key => ({ key: Buffer.from(key), value: null }))))
@@ -81,7 +81,13 @@ test('all replicas apply the records of their partition in one order, although n
 test('the machine that leads answers the calls of all, and another one takes over when its broker stops', () =>
   play(async cluster => {
     const machines = await allOf(cluster, 1)
-    const call = async ({ log }: Notes) => String(await log.callLeader(Buffer.from('I')))
+    const method = peerMethod<string, string>('notes.lastEvent', { idempotency: 'read-only' })
+    const routers = new Map(
+      machines.map((notes, at) => [notes, cluster.brokers.get(at + 1)!.context.cluster.leaders]),
+    )
+    for (const [{ events }, router] of routers) router.handle(method, (_, text) => `${text} ${events.at(-1)}`)
+    const call = (notes: Notes) =>
+      routers.get(notes)!.call({ topic: TOPIC, index: 1 }, method, 'I', { timeoutMs: 5_000 })
     expect(await Promise.all(machines.map(call))).toEqual(['I lead', 'I lead', 'I lead'])
     const leader = cluster.leadersOf(TOPIC, 1)[1]!
     await cluster.brokers.get(leader)!.close()

@@ -110,14 +110,7 @@ export class StateMachines implements TopicOwner {
     if (known?.log.partition === partition) return known
     this.leave(partition)
     const { internalTopics } = this.#options
-    const log = internalTopics.logOf(partition, {
-      admit: batch => this.#admit(partition, batch),
-      serve: async request => {
-        const machine = await entry.machine
-        if (!machine.serve) throw new KafkaError('INVALID_REQUEST', `${partition.topic} serves no calls`)
-        return machine.serve(request)
-      },
-    })
+    const log = internalTopics.logOf(partition, { admit: batch => this.#admit(partition, batch) })
     const entry: Entry = {
       log,
       machine: this.#closing.then(() => internalTopics.find(partition.topic)!.open!(log)),

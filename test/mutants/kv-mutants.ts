@@ -5,7 +5,7 @@ export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leader that was paused and replaced answers with old values',
     file: 'src/state-machines/partition-replicated-log.ts',
-    text: '    await partition.replica.confirm(kind === READ_INDEX_BY_LEASE)\n',
+    text: '    await this.partition.replica.confirm(byLease)\n',
   },
   {
     breaks: 'a read relies on a question that was asked before it',

@@ -11,7 +11,7 @@ test('a coordinator writes only in its own term, even if this broker leads again
   const log = new PartitionReplicatedLog({
     partition,
     clock: new ManualClock(),
-    askLeader: () => expect.unreachable(),
+    leaders: { callOnce: () => expect.unreachable() },
   })
   const old = new PartitionCoordinatorLog(log)
   expect(await old.append(records)).toBe(0)

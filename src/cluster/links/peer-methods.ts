@@ -4,7 +4,6 @@ import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 const codecs = { input: bytesCodec, output: bytesCodec }
 
 export const PeerMethod = {
-  CALL_LEADER: peerMethod('envelope.CALL_LEADER', codecs),
   CALL_REGION: peerMethod('envelope.CALL_REGION', codecs),
   PLACE_REGION: peerMethod('envelope.PLACE_REGION', codecs),
   CALL_SHARED_LOG: peerMethod('envelope.CALL_SHARED_LOG', codecs),
