@@ -4,11 +4,8 @@ import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 const codecs = { input: bytesCodec, output: bytesCodec }
 
 export const PeerMethod = {
-  CALL_REGION: peerMethod('envelope.CALL_REGION', codecs),
-  PLACE_REGION: peerMethod('envelope.PLACE_REGION', codecs),
   CALL_SHARED_LOG: peerMethod('envelope.CALL_SHARED_LOG', codecs),
   ASK_VIEW: peerMethod('envelope.ASK_VIEW', codecs),
   CALL_SERVICE: peerMethod('envelope.CALL_SERVICE', codecs),
   CALL_BLOB_LOG: peerMethod('envelope.CALL_BLOB_LOG', codecs),
-  CHANGE_KV_ACCESS: peerMethod('envelope.CHANGE_KV_ACCESS', codecs),
 }

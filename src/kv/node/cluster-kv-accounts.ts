@@ -5,14 +5,14 @@
  * outcome itself.
  */
 
-import { type Clock, pause } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { decodeMessage, encodeMessage, string } from '../../protocol/protobuf/protobuf-message.ts'
+import { isFailoverError, wasNotApplied } from '../../protocol/call-error.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
+import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { KvAuthState } from '../../security/kv-auth-state.ts'
 import { TooManyLoginsError } from '../../security/login-throttle.ts'
@@ -28,7 +28,8 @@ import {
 } from '../access/access-command.ts'
 import type { KvAccounts } from '../access/kv-accounts.ts'
 import { LoginTokens } from '../access/login-tokens.ts'
-import { KvError, type KvErrorName } from '../errors.ts'
+import { KvError } from '../errors.ts'
+import { kvErrorCodec } from './kv-error-codec.ts'
 import type { ClusterUsers } from './kv-node-options.ts'
 
 export interface ClusterKvAccountsOptions {
@@ -41,13 +42,12 @@ export interface ClusterKvAccountsOptions {
   readonly signedLogins: SignedLogins
 }
 
-/** The answer of the controller. Without an error, the change has taken effect. */
-const AccessResponse = { error: string(1), detail: string(2) }
+/** Takes an encoded `AccessCommand`. */
+const changeAccessMethod = peerMethod<Buffer>('kv.changeAccess', { input: bytesCodec, errors: kvErrorCodec })
 
 const TIMEOUT_MS = 10_000
 /** Time to wait until the cluster has a controller. */
 const ELECTION_MS = 3_000
-const RETRY_MS = 20
 
 export class ClusterKvAccounts implements KvAccounts {
   readonly #options: ClusterKvAccountsOptions
@@ -58,6 +58,7 @@ export class ClusterKvAccounts implements KvAccounts {
 
   constructor(options: ClusterKvAccountsOptions) {
     this.#options = options
+    options.cluster.leaders.handleAsController(changeAccessMethod, encoded => this.#decide(encoded))
     const { config, cluster, clock } = options
     const hasRules = config.value('authorizer.class.name') !== ''
     this.tokens = new LoginTokens(
@@ -155,38 +156,13 @@ export class ClusterKvAccounts implements KvAccounts {
   }
 
   async change(command: NewAccessCommand, user: string | undefined): Promise<void> {
-    const { cluster, clock, logger } = this.#options
-    const encoded = encodeMessage(AccessCommand, command)
-    const deadline = clock.mono() + ELECTION_MS
-    for (;;) {
-      try {
-        if (cluster.isController) await this.#decide(encoded)
-        else await this.#pass(encoded)
-        const fields = { event: 'access-changed', user: user ?? null, service: 'kv', ...summaryOf(command) }
-        logger.info(fields, 'a user or role of the key-value store was changed')
-        return
-      } catch (error) {
-        if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER || clock.mono() >= deadline)
-          throw failureOf(error)
-      }
-      await pause(clock, RETRY_MS, 'await-controller')
-    }
-  }
-
-  /** Serves a command that another broker has passed on, because this one is the controller. */
-  async serve(encoded: Buffer): Promise<Buffer> {
-    const { cluster } = this.#options
-    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
-    let answer: { error: string; detail: string } = { error: '', detail: '' }
-    try {
-      await this.#decide(encoded)
-    } catch (error) {
-      if (errorCodeOf(error) === ErrorCode.NOT_CONTROLLER) throw error
-      const failure = failureOf(error)
-      if (!(failure instanceof KvError)) throw failure
-      answer = { error: failure.error, detail: failure.detail ?? '' }
-    }
-    return encodeMessage(AccessResponse, answer)
+    const { cluster, logger } = this.#options
+    const options = { timeoutMs: TIMEOUT_MS, searchMs: ELECTION_MS }
+    await cluster.leaders
+      .callController(changeAccessMethod, encodeMessage(AccessCommand, command), options)
+      .catch(error => Promise.reject(failureOf(error)))
+    const fields = { event: 'access-changed', user: user ?? null, service: 'kv', ...summaryOf(command) }
+    logger.info(fields, 'a user or role of the key-value store was changed')
   }
 
   recordDenial(user: string | undefined): void {
@@ -216,13 +192,6 @@ export class ClusterKvAccounts implements KvAccounts {
       return { changes, result: undefined }
     })
   }
-
-  async #pass(encoded: Buffer): Promise<void> {
-    const { peers } = this.#options.cluster
-    const answer = await peers.callController(PeerMethod.CHANGE_KV_ACCESS, encoded, { timeoutMs: TIMEOUT_MS })
-    const { error, detail } = decodeMessage(AccessResponse, answer)
-    if (error !== '') throw new KvError(error as KvErrorName, detail || undefined)
-  }
 }
 
 /** Returns what the log says of a command. It has no passwords. */
@@ -240,7 +209,6 @@ function summaryOf(command: NewAccessCommand): Record<string, string | boolean> 
 /** Returns the error as clients of the store get it. */
 function failureOf(error: unknown): unknown {
   if (!(error instanceof KafkaError)) return error
-  return error.code === ErrorCode.REQUEST_TIMED_OUT
-    ? new KvError('TIMED_OUT')
-    : new KvError('ACCESS_NOT_CHANGED', error.message)
+  const mayBeApplied: boolean = isFailoverError(error) && !wasNotApplied(error)
+  return mayBeApplied ? new KvError('TIMED_OUT') : new KvError('ACCESS_NOT_CHANGED', error.message)
 }

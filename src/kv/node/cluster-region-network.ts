@@ -1,26 +1,32 @@
 /**
  * Lets the regions of the key-value store use the cluster: finds their leaders, and asks the controller for
- * their partitions. A request for a leader begins with the id of its region (4 bytes).
+ * their partitions.
  */
 
+import { InvariantError } from '../../base/assert.ts'
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
-import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { NotAppliedError, wasNotApplied } from '../../protocol/call-error.ts'
 import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/protobuf/protobuf-message.ts'
+import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 import { kvRegionsTopic, REGION_REPLICAS } from '../../state-machines/broker-topics.ts'
 import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 import { KvError } from '../errors.ts'
 import { ROOT_REGION } from '../machine/region-map.ts'
 import type { RegionNetwork } from '../regions/messages.ts'
+import type { RegionServer } from '../regions/region-server.ts'
+import { kvErrorCodec } from './kv-error-codec.ts'
 
-/** Without brokers, the region is created. The response is the reason for a refusal, as text. */
-const Placement = { region: int64(1), brokerIds: repeated(int64(2)) }
+/** Takes a `RegionRequest`, and returns a `RegionResponse`. */
+const regionMethod = peerMethod('kv.callRegion', {
+  input: bytesCodec,
+  output: bytesCodec,
+  errors: kvErrorCodec,
+})
+/** Without brokers, the region is created. Returns the reason for a refusal, or an empty text. */
+const placeMethod = peerMethod<{ region: number; brokerIds: readonly number[] }, string>('kv.placeRegion')
 
-const ID_BYTES = 4
 const CONTROLLER_MS = 5_000
 const POLL_MS = 20
 const NO_MAJORITY = 'it has no leader, so start a majority of its brokers'
@@ -44,23 +50,33 @@ export class ClusterRegionNetwork implements RegionNetwork {
     this.#signal = signal
   }
 
-  static split(body: Buffer): [region: number, request: Buffer] {
-    return [body.readUInt32BE(0), body.subarray(ID_BYTES)]
+  /** Begins to serve all brokers. `serverOf` returns undefined while a region is not open here. */
+  serve(serverOf: (region: number) => RegionServer | undefined): void {
+    const { leaders } = this.#cluster
+    leaders.handle(regionMethod, ({ topic, index }, request) => {
+      const server = serverOf(topic === KV_TOPIC ? ROOT_REGION : index + 1)
+      if (!server) throw new NotAppliedError()
+      return server.serve(request)
+    })
+    leaders.handleAsController(placeMethod, ({ region, brokerIds }) =>
+      this.#servePlacement(region, brokerIds),
+    )
   }
 
+  /** Makes one attempt, because the keys may belong to another region by the time of the next one. */
   async call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer> {
-    const leaderId = this.leaderOf(region)
-    if (leaderId < 0) throw new KvError('NO_LEADER')
-    const body = Buffer.allocUnsafe(ID_BYTES + request.length)
-    body.writeUInt32BE(region)
-    body.set(request, ID_BYTES)
+    const { topic, index } = this.#partitionOf(region)
+    if (!topic) throw new KvError('NO_LEADER')
     try {
-      return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, { timeoutMs })
-    } catch (error) {
-      const code = errorCodeOf(error)
-      throw new KvError(
-        code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.NOT_CONTROLLER ? 'NO_LEADER' : 'TIMED_OUT',
+      return await this.#cluster.leaders.callOnce(
+        { topicId: topic.topicId, index },
+        regionMethod,
+        request,
+        timeoutMs,
       )
+    } catch (error) {
+      if (error instanceof KvError || error instanceof InvariantError) throw error
+      throw new KvError(wasNotApplied(error) ? 'NO_LEADER' : 'TIMED_OUT')
     }
   }
 
@@ -70,7 +86,7 @@ export class ClusterRegionNetwork implements RegionNetwork {
 
   leaderOf(region: number): number {
     const { topic, index } = this.#partitionOf(region)
-    return topic?.partitions[index] ? this.#cluster.leadershipOf(topic, index).leaderId : -1
+    return topic ? this.#cluster.leaders.leaderOf({ topicId: topic.topicId, index }) : -1
   }
 
   replicasOf(region: number): number[] {
@@ -134,10 +150,8 @@ export class ClusterRegionNetwork implements RegionNetwork {
   }
 
   /** Serves `#place` on the controller. */
-  async servePlacement(body: Buffer): Promise<Buffer> {
-    const { admin, assignments, metadata, isController } = this.#cluster
-    if (!isController) throw new KafkaError('NOT_CONTROLLER')
-    const { region, brokerIds: nodes } = decodeStored(Placement, body)
+  async #servePlacement(region: number, nodes: readonly number[]): Promise<string> {
+    const { admin, assignments, metadata } = this.#cluster
     const move = { topic: KV_REGIONS_TOPIC, partitionIndex: region - 1, nodes }
     const hasLog = () => (metadata.findTopic(KV_REGIONS_TOPIC)?.partitions.length ?? 0) >= region
     const [error] =
@@ -148,17 +162,14 @@ export class ClusterRegionNetwork implements RegionNetwork {
               .createPartitions(KV_REGIONS_TOPIC, region, null, false)
               .catch(error => !hasLog() && error),
           ]
-    return Buffer.from(error ? (error as Error).message : '')
+    return error ? (error as Error).message : ''
   }
 
-  async #place(region: number, brokerIds: readonly number[]): Promise<string> {
-    const body = encodeMessage(Placement, { region, brokerIds })
-    const ask = async () =>
-      (
-        await this.#cluster.peers.callController(PeerMethod.PLACE_REGION, body, { timeoutMs: CONTROLLER_MS })
-      ).toString()
-    await this.#until(() => this.#cluster.controllerId >= 0, CONTROLLER_MS)
-    return ask().catch(() => 'the controller does not answer; try again')
+  #place(region: number, brokerIds: readonly number[]): Promise<string> {
+    const options = { timeoutMs: CONTROLLER_MS, searchMs: CONTROLLER_MS, signal: this.#signal }
+    return this.#cluster.leaders
+      .callController(placeMethod, { region, brokerIds }, options)
+      .catch(() => 'the controller does not answer; try again')
   }
 
   async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {

@@ -3,7 +3,6 @@
  * neither larger nor slower to start.
  */
 
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { kvRegionsTopic, kvTopic } from '../../state-machines/broker-topics.ts'
@@ -42,12 +41,7 @@ export class LazyKvNode {
     const validateDeletion = () =>
       this.#regionCount === 1 || !options.cluster.metadata.findTopic(KV_TOPIC) ? undefined : HAS_REGIONS
     options.internalTopics.own(kvRegionsTopic, { lead, follow, leave, validateDeletion })
-    const { peers } = options.cluster
-    peers.handle(PeerMethod.CALL_REGION, async body =>
-      (this.#running ?? (await this.#load())).serveRegion(body),
-    )
-    peers.handle(PeerMethod.PLACE_REGION, async body => (await this.#load()).network.servePlacement(body))
-    peers.handle(PeerMethod.CHANGE_KV_ACCESS, async body => (await this.#load()).accounts.serve(body))
+    options.cluster.peers.loadOnCall('kv', () => this.#load())
   }
 
   /** The warning for health, if there is one. */

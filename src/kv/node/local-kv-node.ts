@@ -88,6 +88,7 @@ export class LocalKvNode implements KvNode {
     this.#options = options
     this.#limits = kvLimitsOf(options.config, options.limitHits)
     this.network = new ClusterRegionNetwork(options, this.#closing.signal)
+    this.network.serve(region => this.#regions?.serverOf(region))
     this.accounts = new ClusterKvAccounts(options)
     this.authorizer = new KvAuthorizer(this.accounts)
     this.holds = new HistoryHolds(options.clock, () =>
@@ -143,14 +144,6 @@ export class LocalKvNode implements KvNode {
   /** Returns the log, once it can serve the requests of other brokers. */
   async openLog(): Promise<PartitionReplicatedLog> {
     return (await this.#open()).log
-  }
-
-  /** Serves a request for the leader of a region. Throws NOT_COORDINATOR if its replica is not open here. */
-  serveRegion(body: Buffer): Promise<Buffer> {
-    const [region, request] = ClusterRegionNetwork.split(body)
-    const server = this.#regions?.serverOf(region)
-    if (!server) throw new KafkaError('NOT_COORDINATOR')
-    return server.serve(request)
   }
 
   async close(): Promise<void> {

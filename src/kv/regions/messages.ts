@@ -22,7 +22,7 @@ export interface RegionNetwork {
   readonly nodeId: number
   /**
    * Sends a request to the leader of a region, once. Rejects with NO_LEADER if it was certainly not served,
-   * and otherwise with TIMED_OUT.
+   * with TIMED_OUT if nobody knows, or with the `KvError` of the leader.
    */
   call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer>
   isAlive(nodeId: number): boolean
@@ -116,7 +116,6 @@ export const GlobalKvState = { revision: int64(1), compactedRevision: int64(2), 
 export type GlobalKvState = DecodedMessage<typeof GlobalKvState>
 
 export const RegionResponse = {
-  error: string(1),
   results: repeated(message(2, RegionResult)),
   page: message(3, RegionPage),
   changedRevision: int64(4),

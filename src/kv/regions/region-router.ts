@@ -167,12 +167,7 @@ export class RegionRouter {
   ): Promise<RegionResponse> {
     if (this.isClosed) throw new KvError('STOPPED')
     const encoded = encodeMessage(RegionRequest, { ...request, generation: this.generation })
-    const response = decodeStored(
-      RegionResponse,
-      await this.#options.network.call(region, encoded, timeoutMs),
-    )
-    if (response.error) throw new KvError(response.error as KvErrorName)
-    return response
+    return decodeStored(RegionResponse, await this.#options.network.call(region, encoded, timeoutMs))
   }
 
   /** Like `call`, for a request that changes nothing. So `repeat` may send it again if it has no answer. */

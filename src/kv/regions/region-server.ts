@@ -134,7 +134,7 @@ export class RegionServer {
 
   async serve(encoded: Buffer): Promise<Buffer> {
     if (encoded.length >= LARGE_REQUEST_BYTES) await this.#options.commits.router.turns.wait()
-    const response = await this.#serve(decodeStored(RegionRequest, encoded)).catch(errorOf)
+    const response = await this.#serve(decodeStored(RegionRequest, encoded))
     return encodeMessage(RegionResponse, response)
   }
 
