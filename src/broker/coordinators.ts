@@ -2,7 +2,6 @@
 import type { Random } from '../base/random.ts'
 import { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
-import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { coordinatorSettingsOf } from '../settings/group-settings.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../state-machines/broker-topics.ts'
 import { ClusterTopics } from './groups/cluster-topics.ts'
@@ -12,6 +11,9 @@ import type { StateEngines } from './groups/state-engines.ts'
 import type { RebalanceTimes } from './metrics/group-metrics.ts'
 import { openShareGroups, type ShareGroupParts } from './share-groups/open-share-groups.ts'
 import { openTransactions, type TransactionParts } from './transactions/open-transactions.ts'
+
+/** Time to wait until the cluster has a controller. */
+const ELECTION_MS = 3_000
 
 export interface CoordinatorParts
   extends Omit<ShareGroupParts, 'confirmMetadata'>,
@@ -24,7 +26,7 @@ export interface CoordinatorParts
 export function openCoordinators(parts: CoordinatorParts) {
   const { config, clock, time, random, logger, cluster, engines, internalTopics } = parts
   const { metadata } = cluster
-  const confirmMetadata = () => whenMetadataIsCurrent(parts)
+  const confirmMetadata = () => cluster.metadataReadIndex(ELECTION_MS)
   const shareGroups = openShareGroups({ ...parts, confirmMetadata })
   const groups = new GroupCoordinator({
     tasks: parts.tasks,
@@ -53,12 +55,4 @@ export function openCoordinators(parts: CoordinatorParts) {
     for (const part of [hanging, transactions, groups, shareGroups]) part.close()
   }
   return { groups, transactions, participants, shareGroups, close }
-}
-
-/** Resolves when this broker knows all topics that exist. Rejects while the cluster has no controller. */
-async function whenMetadataIsCurrent({ cluster, askController }: CoordinatorParts): Promise<void> {
-  if (cluster.isController) await cluster.confirmController()
-  else await askController(ApiVersions, 0, {})
-  // A new controller may not have replayed the last changes of the one before it.
-  await cluster.metadataLog.whenReplayed(cluster.metadataLog.highWatermark)
 }

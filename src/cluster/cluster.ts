@@ -39,6 +39,7 @@ import {
 } from './metadata/metadata-image.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
 import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
+import { openMetadataReadIndex } from './metadata-read-index.ts'
 import type { OpenClusterOptions } from './open-cluster-options.ts'
 import { GapRecorder } from './partitions/gap-recorder.ts'
 import { MoveRecorder } from './partitions/move-recorder.ts'
@@ -64,6 +65,11 @@ export class Cluster {
   readonly peers: Peers
   /** The calls to whichever broker leads a partition, or is the controller. */
   readonly leaders: LeaderRouter
+  /**
+   * Resolves when this node has replayed every change of the metadata that had taken effect anywhere before
+   * the call. Waits up to `searchMs` for a controller, by default not at all, and then rejects.
+   */
+  readonly metadataReadIndex: (searchMs?: number) => Promise<void>
   /** The requests that change the metadata. */
   readonly admin: ClusterAdmin
   readonly tierRecords: TierRecords
@@ -139,6 +145,7 @@ export class Cluster {
       claims: replicas?.leaders,
       isController: () => this.#opened !== undefined && this.isController,
     })
+    this.metadataReadIndex = openMetadataReadIndex(this, clock)
     this.lostReplicas =
       quorum &&
       new LostReplicas({

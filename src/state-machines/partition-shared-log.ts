@@ -4,13 +4,12 @@
  *     name of the topic │ 0 │ kind │ topic id (16 bytes) │ content
  *
  *     kind  receiver     content       response
- *     1     controller                 nothing. The caller then knows every topic that existed before
  *     2     leader                     end of what is committed (8 bytes)
  *     3     leader       offset (8)    `end`, `committedEnd`, `edition`, start of the log (8 each), batches
  *     4     leader       any           the response of the service
  */
 
-import { type Clock, pause, withTimeout } from '../base/clock.ts'
+import { type Clock, pause } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
@@ -36,7 +35,7 @@ import type {
   TopicForm,
 } from './shared-log.ts'
 
-const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
+const [READ_INDEX, READ, CALL] = [2, 3, 4]
 const TOPIC_ID_BYTES = 16
 const PART_HEAD_BYTES = 32
 const TIMEOUT_MS = 5_000
@@ -124,7 +123,7 @@ export class PartitionSharedLog implements SharedLog {
   readIndex(): Promise<SharedLogPosition | undefined> {
     return this.#retry(true, async () => {
       // Another broker may have created the topic a moment ago.
-      if (!this.#image) await this.#askController()
+      if (!this.#image) await this.#parts.cluster.metadataReadIndex()
       const { topicId } = this
       if (topicId === undefined) return undefined
       return { topicId, offset: readUint64(await this.#askLeader(READ_INDEX, NOTHING, TIMEOUT_MS), 0) }
@@ -192,14 +191,7 @@ export class PartitionSharedLog implements SharedLog {
 
   /** Answers a request of any broker, without the name of the topic. */
   async serve(request: Buffer): Promise<Buffer> {
-    const { cluster } = this.#parts
     const [kind] = request
-    if (kind === KNOW_TOPICS) {
-      cluster.metadataLog.requireController()
-      await cluster.confirmController()
-      await cluster.metadataLog.whenReplayed(cluster.metadataLog.replica.majorityEnd)
-      return NOTHING
-    }
     const partition = this.#partition
     const topicId = request.toString('base64url', 1, 1 + TOPIC_ID_BYTES)
     if (partition?.topicId !== topicId || !partition.replica.isServing)
@@ -247,15 +239,6 @@ export class PartitionSharedLog implements SharedLog {
   #editionOf({ log }: Partition): number {
     if (!this.#editions.has(log)) this.#editions.set(log, this.#parts.random.u32() * 2 ** 20)
     return this.#editions.get(log)! + log.replacements
-  }
-
-  async #askController(): Promise<void> {
-    const { cluster, clock } = this.#parts
-    if (!cluster.hasOthers) return
-    const asking = cluster.peers.callController(PeerMethod.CALL_SHARED_LOG, this.#requestOf(KNOW_TOPICS), {
-      timeoutMs: TIMEOUT_MS,
-    })
-    await withTimeout(clock, TIMEOUT_MS, asking, () => new KafkaError('REQUEST_TIMED_OUT'), 'know-topics')
   }
 
   #askLeader(kind: number, content: Buffer, timeoutMs: number): Promise<Buffer> {

@@ -126,9 +126,15 @@ export class BlobLogHost {
 
   logsOf<Machine extends BlobMachine>(kind: InternalTopic, machine: Machine): BlobLogs<Machine> {
     const { cluster, internalTopics } = this.#context
-    const { metadata, tierRecords } = cluster
+    const { metadata } = cluster
     const clientOf = (topic: TopicImage) => this.#clientOf(topic, machine) as BlobLog<Machine>
-    const catchUp = () => (cluster.hasOthers ? tierRecords.propose() : undefined)
+    // The clients of a blob log do not know the controller's errors.
+    const catchUp = () =>
+      cluster.metadataReadIndex().catch(error => {
+        throw error instanceof KafkaError
+          ? new KafkaError('REQUEST_TIMED_OUT', 'the controller has not responded')
+          : error
+      })
     return {
       prefix: kind.name,
       async list(isFresh = true) {
