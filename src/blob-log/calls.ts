@@ -1,65 +1,49 @@
-/**
- * The messages with which a broker uses a blob log on another one:
- *
- *     length of the JSON (4) │ JSON │ the bytes of the property `data`, if the value has it
- */
-import { packJson, unpackJson } from '../base/json/json-frame.ts'
-import { errorName, KafkaError } from '../protocol/errors.ts'
-import { CommandError } from './blob-log.ts'
+/** The methods with which a broker uses the replica of a blob log on another one. */
+import { jsonCodec, type PeerCodec, type PeerErrorCodec, peerMethod } from '../protocol/peer-method.ts'
+import { type BlobUsage, CommandError } from './blob-log.ts'
 import type { CommandTicket } from './receipts.ts'
 
-/** `reader` is a random id that the caller has chosen. A query without one gets a view of its own. */
-export type BlobRequest =
-  | { readonly type: 'write'; readonly name: string; readonly ticket?: CommandTicket | undefined }
-  | { readonly type: 'read'; readonly name: string; readonly reader?: string }
-  | { readonly type: 'open' | 'close'; readonly reader: string }
-  | { readonly type: 'usage' | 'free' }
-  | { readonly type: 'refill'; readonly bytesMax: number }
-
-/** An error keeps its message, which the link between brokers would drop. */
-interface ResponseHead {
-  readonly refusal?: Pick<CommandError, 'code' | 'message' | 'details'>
-  readonly error?: Pick<KafkaError, 'code' | 'message'>
+/** A command or a query of a `BlobMachine`. */
+export interface BlobOperation {
+  readonly name: string
+  readonly input: unknown
+  readonly ticket?: CommandTicket | undefined
+  /** The id of an open view. A query without one gets a view of its own. */
+  readonly reader?: string
 }
 
-export function encodeBlobRequest(topicId: string, request: BlobRequest, input: unknown): Buffer {
-  return encode({ ...request, topicId }, input)
+const flatCodec = jsonCodec<BlobOperation & { data?: Buffer | undefined }>('data')
+
+/** Keeps the buffers of an input out of the JSON: `data` follows it, and `into` stays with the caller. */
+const operationCodec: PeerCodec<BlobOperation> = {
+  encode(operation) {
+    const { data, into } = (operation.input ?? {}) as { data?: Buffer; into?: Buffer }
+    if (!data && !into) return flatCodec.encode(operation)
+    const input = { ...(operation.input as object), data: undefined, into: undefined }
+    return flatCodec.encode({ ...operation, input, data })
+  },
+  decode(bytes) {
+    const operation = flatCodec.decode(bytes)
+    if (operation.data) Object.assign(operation.input as object, { data: operation.data })
+    return operation
+  },
 }
 
-export function decodeBlobRequest(bytes: Buffer): {
-  head: BlobRequest & { topicId: string }
-  value: unknown
-} {
-  return decode(bytes)
+const errors: PeerErrorCodec<ConstructorParameters<typeof CommandError>> = {
+  encode: error => (error instanceof CommandError ? [error.code, error.message, error.details] : undefined),
+  decode: fields => new CommandError(...fields),
 }
 
-export async function encodeBlobResponse(outcome: Promise<unknown>): Promise<Buffer> {
-  try {
-    return encode({}, await outcome)
-  } catch (error) {
-    if (error instanceof KafkaError) return encode({ error: { code: error.code, message: error.message } })
-    if (!(error instanceof CommandError)) throw error
-    return encode({ refusal: { code: error.code, message: error.message, details: error.details } })
-  }
-}
+const codecs = { input: operationCodec, output: jsonCodec<unknown>('data'), errors }
+const readOnly = { idempotency: 'read-only' } as const
 
-/** Returns the output of a call, or throws its error. */
-export function decodeBlobResponse(bytes: Buffer): unknown {
-  const { head, value } = decode<ResponseHead>(bytes)
-  if (head.refusal) throw new CommandError(head.refusal.code, head.refusal.message, head.refusal.details)
-  if (head.error)
-    throw new KafkaError(errorName(head.error.code) ?? 'UNKNOWN_SERVER_ERROR', head.error.message)
-  return value
-}
-
-function encode(head: object, value?: unknown): Buffer {
-  const { data, into } = (value ?? {}) as { data?: Buffer; into?: Buffer }
-  const rest = data || into ? { ...(value as object), data: undefined, into: undefined } : value
-  return packJson({ head, value: rest, hasData: data !== undefined }, data)
-}
-
-function decode<Head>(bytes: Buffer): { head: Head; value: unknown } {
-  const { json, payload } = unpackJson(bytes)
-  const { head, value, hasData } = JSON.parse(json)
-  return { head, value: hasData ? { ...value, data: payload } : value }
+export const blobMethods = {
+  write: peerMethod('blob-log.write', codecs),
+  read: peerMethod('blob-log.read', { ...codecs, ...readOnly }),
+  /** These two take a random id that the caller has chosen for the view. */
+  openReader: peerMethod<string>('blob-log.openReader', readOnly),
+  closeReader: peerMethod<string>('blob-log.closeReader', readOnly),
+  usage: peerMethod<void, BlobUsage>('blob-log.usage', readOnly),
+  freeBytes: peerMethod<void, number>('blob-log.freeBytes', readOnly),
+  prepareRefill: peerMethod<number, boolean>('blob-log.prepareRefill', { idempotency: 'idempotent' }),
 }

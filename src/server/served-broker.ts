@@ -124,7 +124,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   try {
     const broker = await startBroker({ ...start, extensions })
     serveCalls(broker, services)
-    broker.context.cluster.peers.handle(PeerMethod.CALL_BLOB_LOG, async call => (await blobs()).serve(call))
+    broker.context.cluster.peers.loadOnCall('blob-log', blobs)
     phase.begin(broker)
     started.resolve(broker)
     return {

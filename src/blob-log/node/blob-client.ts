@@ -5,10 +5,12 @@
  * Invariant: a command is sent again only if it has certainly not run, is idempotent, or has a ticket.
  */
 
-import { pause } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
+import { retryAtLeader } from '../../cluster/leader-router.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { isFailoverError, NotAppliedError, wasNotApplied } from '../../protocol/call-error.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Idempotency, PeerMethod } from '../../protocol/peer-method.ts'
 import {
   type BlobLog,
   type BlobMachine,
@@ -17,32 +19,24 @@ import {
   isBlobCorruption,
 } from '../blob-log.ts'
 import type { AnyReader, BlobReplica } from '../blob-replica.ts'
-import type { BlobRequest } from '../calls.ts'
+import { type BlobOperation, blobMethods } from '../calls.ts'
 import type { CommandTicket, CommandTickets } from '../receipts.ts'
 import type { BlobNodeContext } from './blob-node-context.ts'
 
-const LEADERLESS_MS = 5_000
 /** Time from the first copy of a command with a ticket to the last one. */
 const OUTCOME_MS = 20_000
-const RETRY_MS = 20
-
-/** Errors after which nothing was done: that broker does not lead, or it starts or stops. */
-const NOT_DONE = new Set<number>([ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_CONTROLLER])
-/** Errors after which nobody knows. */
-const UNKNOWN = new Set<number>([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.REQUEST_TIMED_OUT,
-  ErrorCode.REPLICA_NOT_AVAILABLE,
-])
-
-const isUnknown = (error: KafkaError) => UNKNOWN.has(error.code)
 
 /** The ways to the replicas of a blob log. */
 export interface BlobRoutes {
   /** Returns this broker's replica, if it has one that is up to date. */
   local(topicId: string): BlobReplica | undefined
   /** Lets a broker, which may be this one, answer a request. */
-  call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown>
+  call<Input, Output>(
+    nodeId: number,
+    topicId: string,
+    method: PeerMethod<Input, Output>,
+    input: Input,
+  ): Promise<Output>
   readonly tickets: CommandTickets
 }
 
@@ -73,45 +67,61 @@ export class BlobClient implements BlobLog<BlobMachine> {
     const { nodeId } = this.#context.cluster
     const needsNoTicket = idempotent.has(name) || fenced?.has(name) || name === 'forgetReceipts'
     // The outcome on this broker's sole replica is lost only together with the caller.
-    if (needsNoTicket || this.#voters.every(voter => voter.nodeId === nodeId)) return this.#send(name, input)
-    return this.#routes.tickets.use(ticket => this.#sendUntilKnown(name, input, ticket))
+    const written =
+      needsNoTicket || this.#voters.every(voter => voter.nodeId === nodeId)
+        ? this.#send({ name, input })
+        : this.#routes.tickets.use(ticket => this.#sendUntilKnown({ name, input, ticket }))
+    return written as Promise<Output>
   }
 
-  async #sendUntilKnown<Output>(name: string, input: unknown, ticket: CommandTicket): Promise<Output> {
+  /** Sends a command like any other. If its outcome is unknown, the ticket makes further copies idempotent. */
+  async #sendUntilKnown(command: BlobOperation & { ticket: CommandTicket }): Promise<unknown> {
     const { clock } = this.#context
     const deadline = clock.mono() + OUTCOME_MS
-    do {
-      try {
-        return await this.#send(name, input, ticket)
-      } catch (error) {
-        if (!(error instanceof KafkaError)) throw error
-        ticket.isRepeated ||= isUnknown(error)
-        // An error of a later copy says nothing about the first one.
-        if (!ticket.isRepeated || error.error === 'UNKNOWN_TOPIC_ID') throw error
-      }
-      await pause(clock, RETRY_MS, 'await-outcome')
-    } while (clock.mono() < deadline)
-    throw new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} has told the outcome`)
+    try {
+      return await this.#send(command)
+    } catch (error) {
+      if (wasNotApplied(error) || !isFailoverError(error)) throw error
+    }
+    command.ticket.isRepeated = true
+    // An error of a later copy says nothing about the first one.
+    const isTransient = (error: unknown) => error instanceof KafkaError && error.error !== 'UNKNOWN_TOPIC_ID'
+    const policy = {
+      subject: this.topic,
+      idempotency: 'idempotent',
+      searchMs: deadline - clock.mono(),
+      isTransient,
+    } as const
+    return retryAtLeader(clock, policy, () => this.#askLeader(blobMethods.write, command)).catch(error => {
+      throw isTransient(error)
+        ? new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} has told the outcome`)
+        : error
+    })
   }
 
-  #send<Output>(name: string, input: unknown, ticket?: CommandTicket): Promise<Output> {
-    // A command that meets damage has changed nothing. Its leader hands over to another replica.
-    const mayRepeat = (error: KafkaError) =>
-      isBlobCorruption(error)
-        ? this.#voters.length > 1
-        : isUnknown(error) && this.#machine.idempotent.has(name)
-    return this.#retry(() => this.#askLeader({ type: 'write', name, ticket }, input), mayRepeat)
+  #send(command: BlobOperation): Promise<unknown> {
+    const attempt = () =>
+      this.#askLeader(blobMethods.write, command).catch(error => {
+        // A command that meets damage has changed nothing. Its leader hands over to another replica.
+        throw isBlobCorruption(error) && this.#voters.length > 1
+          ? new NotAppliedError(error.error, error.message)
+          : error
+      })
+    return this.#retry(attempt, this.#machine.idempotent.has(command.name) ? 'idempotent' : 'none').catch(
+      error => {
+        throw isBlobCorruption(error.cause) ? new KafkaError('CORRUPT_MESSAGE', error.cause.message) : error
+      },
+    )
   }
 
   read<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Output> {
-    const request = { type: 'read', name } as const
     return this.#retry(async () => {
       try {
         return await (this.#routes.local(this.id)?.read(name, input, signal) ??
-          this.#askLeader(request, input))
+          this.#askLeader(blobMethods.read, { name, input }))
       } catch (error) {
         if (!isBlobCorruption(error)) throw error
-        return this.#askOthers(request, input, error)
+        return this.#askOthers({ name, input }, error)
       }
     })
   }
@@ -125,16 +135,16 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   usage(): Promise<BlobUsage> {
-    return this.#retry(() => this.#askLeader({ type: 'usage' }))
+    return this.#retry(() => this.#askLeader(blobMethods.usage, undefined))
   }
 
   freeBytes(): Promise<number> {
-    return this.#retry(() => this.#askLeader({ type: 'free' }))
+    return this.#retry(() => this.#askLeader(blobMethods.freeBytes, undefined))
   }
 
   /** Calls `RefillSource.prepare` on the leader. */
   prepareRefill(bytesMax: number): Promise<boolean> {
-    return this.#retry(() => this.#askLeader({ type: 'refill', bytesMax }))
+    return this.#retry(() => this.#askLeader(blobMethods.prepareRefill, bytesMax), 'idempotent')
   }
 
   delete(): Promise<void> {
@@ -144,24 +154,24 @@ export class BlobClient implements BlobLog<BlobMachine> {
   async #openAtLeader(): Promise<AnyReader> {
     const nodeId = this.#leaderId()
     const reader = this.#context.random.bytes(12).toString('base64url')
-    const call = (request: BlobRequest, input?: unknown) => this.#routes.call(nodeId, this.id, request, input)
-    await call({ type: 'open', reader })
+    const routes = this.#routes
+    await routes.call(nodeId, this.id, blobMethods.openReader, reader)
     return {
-      read: (name, input) => call({ type: 'read', name, reader }, input),
-      close: () => void call({ type: 'close', reader }).catch(() => {}),
+      read: (name, input) => routes.call(nodeId, this.id, blobMethods.read, { name, input, reader }),
+      close: () => void routes.call(nodeId, this.id, blobMethods.closeReader, reader).catch(() => {}),
     }
   }
 
-  #askLeader(request: BlobRequest, input?: unknown): Promise<unknown> {
-    return this.#routes.call(this.#leaderId(), this.id, request, input)
+  #askLeader<Input, Output>(method: PeerMethod<Input, Output>, input: Input): Promise<Output> {
+    return this.#routes.call(this.#leaderId(), this.id, method, input)
   }
 
   /** Lets the other replicas answer a query that has met damage. One good copy is enough. */
-  async #askOthers(request: BlobRequest, input: unknown, damage: unknown): Promise<unknown> {
+  async #askOthers(query: BlobOperation, damage: unknown): Promise<unknown> {
     for (const { nodeId } of this.#voters) {
       if (nodeId === this.#context.cluster.nodeId) continue
       try {
-        return await this.#routes.call(nodeId, this.id, request, input)
+        return await this.#routes.call(nodeId, this.id, blobMethods.read, query)
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error
       }
@@ -179,28 +189,14 @@ export class BlobClient implements BlobLog<BlobMachine> {
     // No leader will come, and a kernel would wait for one for ever.
     if (own?.log.damage instanceof CorruptionError && this.#voters.length === 1)
       throw new KafkaError('CORRUPT_MESSAGE', own.log.damage.message)
-    if (own?.replica.isServing) return cluster.nodeId
-    const topic = cluster.metadata.findTopicById(this.id)
-    if (!topic) throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} is deleted`)
-    const { leaderId } = cluster.leadershipOf(topic, 0)
-    if (leaderId < 0) throw new KafkaError('NOT_COORDINATOR')
-    return leaderId
+    const leaderId = cluster.leaders.leaderOf({ topicId: this.id, index: 0 })
+    if (leaderId >= 0) return leaderId
+    if (cluster.metadata.findTopicById(this.id)) throw new NotAppliedError()
+    throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} is deleted`)
   }
 
-  /** Calls `attempt` until a leader has answered. */
-  async #retry<Output>(attempt: () => Promise<unknown>, mayRepeat = isUnknown): Promise<Output> {
-    const { clock } = this.#context
-    for (let deadline: number | undefined; ; await pause(clock, RETRY_MS, 'await-leader')) {
-      try {
-        return (await attempt()) as Output
-      } catch (error) {
-        if (!(error instanceof KafkaError && (NOT_DONE.has(error.code) || mayRepeat(error)))) throw error
-        deadline ??= clock.mono() + LEADERLESS_MS
-        if (clock.mono() >= deadline)
-          throw isBlobCorruption(error)
-            ? error
-            : new KafkaError('LEADER_NOT_AVAILABLE', `${this.topic} has no leader`)
-      }
-    }
+  #retry<Output>(attempt: () => Promise<unknown>, idempotency: Idempotency = 'read-only'): Promise<Output> {
+    const policy = { subject: this.topic, idempotency, searchesAfterFailure: true }
+    return retryAtLeader(this.#context.clock, policy, attempt) as Promise<Output>
   }
 }

@@ -9,25 +9,20 @@
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { isMajority } from '../../cluster/raft/voters.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
+import { NotAppliedError, rethrowAsNotApplied } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { PeerMethod } from '../../protocol/peer-method.ts'
 import type { InternalTopic, StateMachine } from '../../state-machines/internal-topic.ts'
 import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 import type { ReplicatedLog } from '../../state-machines/replicated-log.ts'
 import type { BlobLog, BlobLogs, BlobMachine } from '../blob-log.ts'
 import { BlobReplica } from '../blob-replica.ts'
-import {
-  type BlobRequest,
-  decodeBlobRequest,
-  decodeBlobResponse,
-  encodeBlobRequest,
-  encodeBlobResponse,
-} from '../calls.ts'
+import { blobMethods } from '../calls.ts'
 import type { BlobDiskSpace } from '../command-runner.ts'
 import { CommandTickets } from '../receipts.ts'
 import { BlobClient, type BlobRoutes } from './blob-client.ts'
@@ -67,6 +62,13 @@ export class BlobLogHost {
       call: (...call) => this.#call(...call),
       tickets: new CommandTickets(context.random),
     }
+    this.#handle(blobMethods.write, (hosted, command) => hosted.write(command))
+    this.#handle(blobMethods.read, (hosted, query) => hosted.read(query))
+    this.#handle(blobMethods.openReader, (hosted, id) => hosted.openReader(id))
+    this.#handle(blobMethods.closeReader, (hosted, id) => hosted.closeReader(id))
+    this.#handle(blobMethods.usage, hosted => hosted.replica.usage)
+    this.#handle(blobMethods.freeBytes, hosted => hosted.freeBytes())
+    this.#handle(blobMethods.prepareRefill, (hosted, bytesMax) => hosted.prepareRefill(bytesMax))
   }
 
   /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
@@ -156,12 +158,6 @@ export class BlobLogHost {
     }
   }
 
-  /** Answers the call of another broker. */
-  serve(body: Buffer): Promise<Buffer> {
-    const { head, value } = decodeBlobRequest(body)
-    return encodeBlobResponse(this.#serve(head.topicId, head, value))
-  }
-
   #roomOf(partition: Partition): BlobDiskSpace {
     const { cluster, space } = this.#context
     return {
@@ -219,25 +215,41 @@ export class BlobLogHost {
     return nodeId === cluster.nodeId ? undefined : cluster.quorum?.gossip.loadOf(nodeId)
   }
 
-  async #serve(topicId: string, request: BlobRequest, input: unknown): Promise<unknown> {
-    const { cluster, machines, internalTopics } = this.#context
-    if (!this.#hosted.has(topicId)) {
-      const partition = cluster.partitions.findById(topicId, 0)
-      if (partition && internalTopics.find(partition.topic)?.isBlobLog) await machines.open(partition)
-    }
-    const hosted = this.#hosted.get(topicId)
-    if (!hosted) throw new KafkaError('NOT_COORDINATOR')
-    return hosted.answer(request, input)
+  /** Followers serve calls too: views outlast a leadership, and any replica may help out after damage. */
+  #handle<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    serve: (hosted: HostedBlobReplica, input: Input) => Output | Promise<Output>,
+  ): void {
+    this.#context.cluster.peers.handle(method, (input, { partition }) => {
+      const hosted = this.#hosted.get(partition!.topicId)
+      return hosted
+        ? serve(hosted, input)
+        : this.#openHosted(partition!.topicId).then(opened => serve(opened, input))
+    })
   }
 
-  async #call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown> {
-    const { peers, nodeId: ownId } = this.#context.cluster
-    if (nodeId === ownId) return this.#serve(topicId, request, input)
-    const body = encodeBlobRequest(topicId, request, input)
-    const send = () => peers.call(nodeId, PeerMethod.CALL_BLOB_LOG, body, { timeoutMs: CALL_TIMEOUT_MS })
-    return decodeBlobResponse(
-      await this.#windows.run(nodeId, send, request.type === 'read' ? QUERY_BYTES : body.length),
-    )
+  async #openHosted(topicId: string): Promise<HostedBlobReplica> {
+    const { cluster, machines, internalTopics } = this.#context
+    const partition = cluster.partitions.findById(topicId, 0)
+    if (partition && internalTopics.find(partition.topic)?.isBlobLog)
+      await machines.open(partition).catch(rethrowAsNotApplied)
+    const hosted = this.#hosted.get(topicId)
+    if (!hosted) throw new NotAppliedError()
+    return hosted
+  }
+
+  #call<Input, Output>(
+    nodeId: number,
+    topicId: string,
+    method: PeerMethod<Input, Output>,
+    input: Input,
+  ): Promise<Output> {
+    return this.#context.cluster.peers.call(nodeId, method, input, {
+      timeoutMs: CALL_TIMEOUT_MS,
+      partition: { topicId, index: 0 },
+      throttle: (send, requestBytes) =>
+        this.#windows.run(nodeId, send, method.id === blobMethods.read.id ? QUERY_BYTES : requestBytes),
+    })
   }
 
   #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, machine: BlobMachine): BlobClient {

@@ -7,11 +7,12 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
+import { NotAppliedError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from '../../state-machines/internal-topic.ts'
 import type { BlobLeadership, BlobLog, BlobMachine } from '../blob-log.ts'
 import type { AnyReader, BlobReplica } from '../blob-replica.ts'
-import type { BlobRequest } from '../calls.ts'
+import type { BlobOperation } from '../calls.ts'
 import { type LeaderJob, runLeaderJob } from '../leader-job.ts'
 import { receiptExpiryJob } from '../receipts.ts'
 import type { RefillSource } from './refill-source.ts'
@@ -79,42 +80,44 @@ export class HostedBlobReplica implements StateMachine {
 
   close(): Promise<void> {
     this.follow()
-    for (const id of this.#readers.keys()) this.#closeReader(id)
+    for (const id of this.#readers.keys()) this.closeReader(id)
     return this.#options.onClose()
   }
 
-  async answer(request: BlobRequest, input: unknown): Promise<unknown> {
-    const { replica } = this
-    switch (request.type) {
-      case 'write':
-        return replica.write(request.name, input, request.ticket)
-      case 'usage':
-        return replica.usage
-      case 'free':
-        return this.#options.freeBytes()
-      case 'refill':
-        return this.#options.source.prepare(request.bytesMax)
-      case 'open':
-        return void this.#keep(request.reader, await replica.openReader())
-      case 'close':
-        return this.#closeReader(request.reader)
-      case 'read': {
-        if (request.reader === undefined) return replica.read(request.name, input)
-        const known = this.#readers.get(request.reader)
-        if (!known) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
-        return this.#keep(request.reader, known.reader).read(request.name, input)
-      }
-    }
+  write({ name, input, ticket }: BlobOperation): Promise<unknown> {
+    return this.replica.write(name, input, ticket).catch(error => {
+      // `CommandRunner` never says this after an append.
+      throw error instanceof KafkaError && error.error === 'NOT_COORDINATOR' ? new NotAppliedError() : error
+    })
+  }
+
+  read({ name, input, reader }: BlobOperation): Promise<unknown> {
+    if (reader === undefined) return this.replica.read(name, input)
+    const known = this.#readers.get(reader)
+    if (!known) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
+    return this.#keep(reader, known.reader).read(name, input)
+  }
+
+  freeBytes(): number {
+    return this.#options.freeBytes()
+  }
+
+  async prepareRefill(bytesMax: number): Promise<boolean> {
+    return this.#options.source.prepare(bytesMax)
+  }
+
+  async openReader(id: string): Promise<void> {
+    this.#keep(id, await this.replica.openReader())
   }
 
   #keep(id: string, reader: AnyReader): AnyReader {
     this.#readers.get(id)?.timer.cancel()
-    const timer = this.#options.clock.after(READER_IDLE_MS, () => this.#closeReader(id), 'blob-reader')
+    const timer = this.#options.clock.after(READER_IDLE_MS, () => this.closeReader(id), 'blob-reader')
     this.#readers.set(id, { reader, timer })
     return reader
   }
 
-  #closeReader(id: string): void {
+  closeReader(id: string): void {
     const known = this.#readers.get(id)
     this.#readers.delete(id)
     known?.timer.cancel()

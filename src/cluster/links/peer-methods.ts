@@ -7,5 +7,4 @@ export const PeerMethod = {
   CALL_SHARED_LOG: peerMethod('envelope.CALL_SHARED_LOG', codecs),
   ASK_VIEW: peerMethod('envelope.ASK_VIEW', codecs),
   CALL_SERVICE: peerMethod('envelope.CALL_SERVICE', codecs),
-  CALL_BLOB_LOG: peerMethod('envelope.CALL_BLOB_LOG', codecs),
 }

@@ -37,7 +37,7 @@ export interface PeerCallOptions {
   /** The partition that the call is about. */
   readonly partition?: PartitionAddress
   /** Holds back a request for another broker, to limit the bytes in flight. The timeout begins with `send`. */
-  readonly throttle?: <T>(nodeId: number, send: () => Promise<T>, requestBytes: number) => Promise<T>
+  readonly throttle?: <T>(send: () => Promise<T>, requestBytes: number) => Promise<T>
 }
 
 /** The part of the cluster's metadata that calls need. */
@@ -148,7 +148,7 @@ export class Peers {
     const body = method.input.encode(input)
     const send = () =>
       transport.ask(nodeId, { featureId: method.featureId, methodId: method.id, partition, body }, timeoutMs)
-    return throttle ? throttle(nodeId, send, body.length) : send()
+    return throttle ? throttle(send, body.length) : send()
   }
 
   async #callSelf<Input, Output>(

@@ -4,7 +4,7 @@ import { loggedLines } from '../../../../test/support/fakes/logged-lines.ts'
 import { volumeOn } from '../../../../test/support/fixtures/export-fixture.ts'
 import { type NbdFixture, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
 import { interceptCalls } from '../../../../test/support/harness/intercept-calls.ts'
-import { PeerMethod } from '../../../cluster/links/peer-methods.ts'
+import { blobMethods } from '../../../blob-log/calls.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 
 const [A, B] = [Buffer.from('a'), Buffer.from('b')]
@@ -81,15 +81,15 @@ test('a write that has stalled on its way to the leader cannot land on newer dat
       const disk = await fixture.open('db/a', { nodeId })
       await disk.write(0, B)
       const { peers } = fixture.cluster.brokers.get(nodeId)!.context.cluster
-      let deliver: (() => Promise<Buffer>) | undefined
-      const restore = interceptCalls(peers, PeerMethod.CALL_BLOB_LOG, send => {
+      let deliver: (() => Promise<unknown>) | undefined
+      const restore = interceptCalls(peers, blobMethods.write, send => {
         restore()
         deliver = send
         return Promise.reject(new KafkaError('REQUEST_TIMED_OUT'))
       })
       await disk.write(0, A)
       await disk.write(0, B)
-      expect(String(await deliver!())).toContain('StaleEpoch')
+      await expect(deliver!()).rejects.toMatchObject({ code: 'StaleEpoch' })
       expect(await disk.read(0, 1)).toEqual(B)
     },
     { brokers: 3 },
