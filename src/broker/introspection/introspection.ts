@@ -9,9 +9,10 @@
  * - Only one question waits for a frozen broker. Later ones skip it until it responds again.
  */
 import { logBug } from '../../base/logger.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { isFailoverError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
+import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 import type { IntrospectionView, ViewContext } from './introspection-view.ts'
 import type { VIEWS } from './views.ts'
 
@@ -39,7 +40,17 @@ export type BrokerResult<Value> =
   | { readonly nodeId: number; readonly value: Value; readonly silence?: never }
   | Unavailable
 
-type Outcome = { value: unknown } | Omit<Unavailable, 'nodeId'>
+interface Question {
+  readonly view: ViewName
+  readonly input?: unknown
+}
+
+/** Returns `{ value }` as JSON, which the handler encodes itself to check its size. */
+const viewMethod = peerMethod<Question, Buffer>('introspection.view', {
+  output: bytesCodec,
+  idempotency: 'read-only',
+  alwaysEncodes: true,
+})
 
 const TIMEOUT_MS = 1_000
 /** Answers share a link with Raft, and both sides parse or copy one in a single turn of the event loop. */
@@ -53,7 +64,7 @@ export class Introspection {
 
   constructor(parts: ViewContext) {
     this.#parts = parts
-    parts.context.cluster.peers.handle(PeerMethod.ASK_VIEW, body => this.#serve(body))
+    parts.context.cluster.peers.handle(viewMethod, question => this.#serve(question))
   }
 
   /** Returns the answers of all registered nodes, this one included, in the order of their ids. */
@@ -74,10 +85,29 @@ export class Introspection {
     input: ViewInput<Name>,
     timeoutMs = TIMEOUT_MS,
   ): Promise<BrokerResult<ViewOutput<Name>>> {
-    const question = Buffer.from(JSON.stringify({ view, input }))
-    const isOwn = nodeId === this.#parts.context.cluster.nodeId
-    const answer = isOwn ? await this.#serve(question) : await this.#call(nodeId, question, timeoutMs)
-    return { nodeId, ...JSON.parse(String(answer)) }
+    const { peers, quorum, nodeId: ownId } = this.#parts.context.cluster
+    const down = { nodeId, silence: 'down', message: `Broker ${nodeId} cannot be reached.` } as const
+    const late = { nodeId, silence: 'timeout', message: `Broker ${nodeId} does not answer.` } as const
+    if (nodeId !== ownId && !quorum?.isAlive(nodeId)) return down
+    const suspect = this.#suspects.get(nodeId)
+    if (suspect) {
+      suspect.isWanted = true
+      return late
+    }
+    try {
+      return {
+        nodeId,
+        ...JSON.parse(String(await peers.call(nodeId, viewMethod, { view, input }, { timeoutMs }))),
+      }
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error
+      const { error: code, message } = error
+      if (!isFailoverError(error))
+        return { nodeId, silence: code === 'UNSUPPORTED_VERSION' ? 'level' : 'failed', message }
+      if (code !== 'REQUEST_TIMED_OUT' || !quorum?.isAlive(nodeId)) return down
+      if (!this.#suspects.has(nodeId)) void this.#suspect(nodeId)
+      return late
+    }
   }
 
   /** Returns what is wrong with a node. If it does not answer, that is its warning. */
@@ -87,67 +117,37 @@ export class Introspection {
     return { nodeId, warnings: [{ name: 'checks', reason: answer.message }], full: [], twins: [] }
   }
 
-  async #call(nodeId: number, question: Buffer, timeoutMs: number): Promise<Buffer> {
-    const { peers, quorum } = this.#parts.context.cluster
-    const down = () => encode({ silence: 'down', message: `Broker ${nodeId} cannot be reached.` })
-    const late = () => encode({ silence: 'timeout', message: `Broker ${nodeId} does not answer.` })
-    if (!quorum?.isAlive(nodeId)) return down()
-    const suspect = this.#suspects.get(nodeId)
-    if (suspect) {
-      suspect.isWanted = true
-      return late()
-    }
-    try {
-      return await peers.call(nodeId, PeerMethod.ASK_VIEW, question, { timeoutMs })
-    } catch (error) {
-      if (!(error instanceof KafkaError)) throw error
-      if (error.error !== 'REQUEST_TIMED_OUT' || !quorum.isAlive(nodeId)) return down()
-      if (!this.#suspects.has(nodeId)) void this.#suspect(nodeId)
-      return late()
-    }
-  }
-
   /** Skips a broker until it answers a ping, or until nobody asks for it any more. */
   async #suspect(nodeId: number): Promise<void> {
     const { peers } = this.#parts.context.cluster
-    const ping = Buffer.from(JSON.stringify({ view: 'ping' satisfies ViewName }))
+    const ping = () => peers.call(nodeId, viewMethod, { view: 'ping' }, { timeoutMs: TIMEOUT_MS })
     const suspect = { isWanted: true }
     this.#suspects.set(nodeId, suspect)
     while (suspect.isWanted) {
       suspect.isWanted = false
-      if (
-        await peers.call(nodeId, PeerMethod.ASK_VIEW, ping, { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
-      )
-        break
+      if (await ping().catch(() => undefined)) break
     }
     this.#suspects.delete(nodeId)
   }
 
-  async #serve(question: Buffer): Promise<Buffer> {
+  async #serve({ view, input }: Question): Promise<Buffer> {
     const { cluster, logger } = this.#parts.context
     const broker = `Broker ${cluster.nodeId}`
+    this.#views ??= (await import('./views.ts')).VIEWS
+    if (!Object.hasOwn(this.#views, view))
+      throw new KafkaError('UNSUPPORTED_VERSION', `${broker} has an older version, which cannot show this.`)
     try {
-      const { view, input } = JSON.parse(String(question)) as { view: ViewName; input: never }
-      this.#views ??= (await import('./views.ts')).VIEWS
-      if (!Object.hasOwn(this.#views, view))
-        return encode({
-          silence: 'level',
-          message: `${broker} has an older version, which cannot show this.`,
-        })
       const look: IntrospectionView = this.#views[view]
-      const answer = encode({ value: await look(this.#parts, input) })
+      const answer = Buffer.from(JSON.stringify({ value: await look(this.#parts, input as never) }))
       if (answer.length <= ANSWER_BYTES_MAX) return answer
       throw new Error(
         `the view ${view} has ${answer.length} bytes, and at most ${ANSWER_BYTES_MAX} are allowed`,
       )
     } catch (error) {
-      if (error instanceof KafkaError) return encode({ silence: 'failed', message: error.message })
+      // With its own code, a timeout inside a view would make this broker look frozen.
+      if (error instanceof KafkaError) throw new KafkaError('UNKNOWN_SERVER_ERROR', error.message)
       logBug(logger, 'a view of the console', error)
-      return encode({ silence: 'failed', message: `${broker} has a bug: see its log.` })
+      throw new KafkaError('UNKNOWN_SERVER_ERROR', `${broker} has a bug: see its log.`)
     }
   }
-}
-
-function encode(outcome: Outcome): Buffer {
-  return Buffer.from(JSON.stringify(outcome))
 }

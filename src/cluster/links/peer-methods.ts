@@ -5,6 +5,5 @@ const codecs = { input: bytesCodec, output: bytesCodec }
 
 export const PeerMethod = {
   CALL_SHARED_LOG: peerMethod('envelope.CALL_SHARED_LOG', codecs),
-  ASK_VIEW: peerMethod('envelope.ASK_VIEW', codecs),
   CALL_SERVICE: peerMethod('envelope.CALL_SERVICE', codecs),
 }
