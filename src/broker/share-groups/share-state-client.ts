@@ -5,10 +5,11 @@
  * While the coordinator moves, a call is repeated for some seconds. That is safe for every method.
  */
 
-import { type Clock, pause } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { type InterBrokerClient, requireSuccess } from '../../cluster/inter-broker-client.ts'
+import { retryAtLeader } from '../../cluster/leader-router.ts'
 import type {
   ShareCoordinator,
   ShareInputOf,
@@ -40,8 +41,7 @@ const REFUSALS: ReadonlySet<number> = new Set([
   ErrorCode.FENCED_STATE_EPOCH,
   ErrorCode.INVALID_REQUEST,
 ])
-const RETRY_MS_MIN = 5
-const RETRY_MS_MAX = 200
+const BACKOFF = { minMs: 5, maxMs: 200 }
 
 export function isRefusal(error: unknown): boolean {
   return REFUSALS.has(errorCodeOf(error))
@@ -59,7 +59,7 @@ export interface ShareStateClientOptions {
 export class ShareStateClient {
   readonly #options: ShareStateClientOptions
   readonly #budget: TurnQueue
-  #isClosed = false
+  readonly #closing = { aborted: false }
 
   constructor(options: ShareStateClientOptions) {
     this.#options = options
@@ -77,33 +77,28 @@ export class ShareStateClient {
    * Rejects with a refusal (`isRefusal`), with UNKNOWN_TOPIC_OR_PARTITION if the topic was deleted, or with
    * COORDINATOR_NOT_AVAILABLE if the outcome is unknown.
    */
-  async call<M extends ShareMethod>(
-    method: M,
-    key: ShareKey,
-    input: ShareInputOf<M>,
-  ): Promise<ShareOutputOf<M>> {
+  call<M extends ShareMethod>(method: M, key: ShareKey, input: ShareInputOf<M>): Promise<ShareOutputOf<M>> {
     const { cluster, clock, timeoutMs } = this.#options
-    const deadline = clock.mono() + timeoutMs
-    for (let delayMs = RETRY_MS_MIN; ; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
-      // A summary on this broker needs no I/O, and its callers ask for thousands.
-      if (method === 'summarize') await this.#budget.pause()
-      try {
-        return await this.#send(method, key, input)
-      } catch (error) {
-        if (isRefusal(error)) throw error
-        // The coordinator's word is not enough, because it may not have heard of a new topic yet.
-        if (!cluster.metadata.findTopicById(key.topicId))
-          throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'The topic was deleted.')
-        const text = `The share coordinator is not available: ${(error as Error).message}`
-        if (this.#isClosed || clock.mono() >= deadline)
-          throw new KafkaError('COORDINATOR_NOT_AVAILABLE', text)
-      }
-      await pause(clock, delayMs, 'await share coordinator')
-    }
+    // The coordinator's word is not enough, because it may not have heard of a new topic yet.
+    const hasTopic = () => cluster.metadata.findTopicById(key.topicId) !== undefined
+    const policy = {
+      subject: shareStateTopic.name,
+      idempotency: 'idempotent',
+      searchMs: timeoutMs,
+      backoff: BACKOFF,
+      signal: this.#closing,
+      isTransient: (error: unknown) => !isRefusal(error) && hasTopic(),
+    } as const
+    return retryAtLeader(clock, policy, () => this.#send(method, key, input)).catch(error => {
+      if (isRefusal(error)) throw error
+      if (!hasTopic()) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'The topic was deleted.')
+      const text = `The share coordinator is not available: ${(error.cause ?? error).message}`
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', text)
+    })
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#closing.aborted = true
   }
 
   async #send<M extends ShareMethod>(
@@ -112,7 +107,9 @@ export class ShareStateClient {
     input: ShareInputOf<M>,
   ): Promise<ShareOutputOf<M>> {
     const { cluster, internalTopics, coordinator, leaders } = this.#options
-    if (this.#isClosed) throw new KafkaError('NOT_COORDINATOR', 'the broker has stopped')
+    // A summary on this broker needs no I/O, and its callers ask for thousands.
+    if (method === 'summarize') await this.#budget.pause()
+    if (this.#closing.aborted) throw new KafkaError('NOT_COORDINATOR', 'the broker has stopped')
     const topic =
       cluster.metadata.findTopic(shareStateTopic.name) ?? (await internalTopics.require(shareStateTopic))
     const nodeId = leaders.of(topic, coordinator.coordinatorPartition(key))
