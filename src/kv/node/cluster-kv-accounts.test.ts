@@ -8,6 +8,7 @@ import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { bytes, message, type ProtobufFields, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { LoginRecords } from '../../security/login-records.ts'
 import { loadConfig } from '../../settings/load.ts'
@@ -56,11 +57,32 @@ test('users and roles are the same on all brokers, and a login on one is valid o
       await expect(read(nodeId, 'a', alice)).rejects.toThrow('invalid auth token')
   }))
 
+test('a change is not sent again if its controller was deposed after the append', () =>
+  SimulatedCluster.play(async cluster => {
+    const { controllerId } = cluster.brokers.get(1)!.context.cluster
+    const { admin } = cluster.brokers.get(controllerId)!.context.cluster
+    const addRole = (name: string) =>
+      callStore(cluster.portOf((controllerId % 3) + 1), 'Auth/RoleAdd', [Login, {}], { name })
+    await addRole('first')
+    const changeAccess = admin.changeAccess.bind(admin)
+    admin.changeAccess = async decide => {
+      await changeAccess(decide)
+      throw new KafkaError('NOT_CONTROLLER')
+    }
+    await expect(addRole('second')).rejects.toThrow('timed out')
+    await expect(addRole('second')).rejects.toThrow('already exists')
+  }))
+
 test('the log has the address from which a login has failed', async () => {
   const [clock, random, metadata] = [new ManualClock(), new SeededRandom(1), new MetadataImage()]
   const lines: LogFields[] = []
   const accounts = new ClusterKvAccounts({
-    ...{ config: loadConfig({}), cluster: { metadata } as Cluster, clock, random },
+    ...{
+      config: loadConfig({}),
+      cluster: { metadata, leaders: { handleAsController() {} } } as unknown as Cluster,
+      clock,
+      random,
+    },
     logger: { ...silentLogger, limited: (_, fields) => void lines.push(fields) },
     signedLogins: signedLoginsOn(new LoginRecords(), clock),
     users: usersOf(loadConfig({}), metadata, clock),
