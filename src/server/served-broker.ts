@@ -247,10 +247,7 @@ function serveCalls({ context: { cluster } }: Broker, services: readonly HostedS
     )
     return (await service.sharedLog()).serve(request)
   })
-  cluster.peers.handle(PeerMethod.CALL_SERVICE, async body => {
-    const { service, request } = route(body, ({ name }) => name)
-    return (await service.require()).serve!(request)
-  })
+  for (const service of services) cluster.peers.loadOnCall(service.definition.name, () => service.require())
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */

@@ -1,4 +1,6 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
+
+import { assert } from '../base/assert.ts'
 import type { Address } from '../base/network.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import type { BlobLogHost } from '../blob-log/node/blob-log-host.ts'
@@ -7,8 +9,8 @@ import { admissionOf, admissionPolicyOf } from '../broker/authentication/admissi
 import type { Broker } from '../broker/broker.ts'
 import { leaderLogOf } from '../broker/fetching/leader-log.ts'
 import { accessContextOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
+import type { PeerMethod } from '../protocol/peer-method.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
@@ -66,17 +68,30 @@ export function serviceHostOf(
     tasks: context.tasks,
     turnBudget: new TurnQueue(context.clock),
     recordLimitHit: setting => context.limitHits.record<string>(setting),
-    leaderOf(name, partition) {
-      const topic = context.cluster.metadata.findTopic(name)
-      return topic?.partitions[partition] ? context.cluster.leadershipOf(topic, partition).leaderId : -1
+    ...callsOf(name, broker),
+  }
+}
+
+function callsOf(service: string, { context }: Broker): Pick<ServiceHost, 'peers' | 'leaders'> {
+  const { peers, leaders, metadata } = context.cluster
+  // The name tells the receiver which service to load. It also keeps a service from the broker's methods.
+  const requireOwn = <Method extends PeerMethod>(method: Method) => {
+    assert(method.name.startsWith(`${service}.`), `the name of ${method.name} must begin with "${service}."`)
+    return method
+  }
+  return {
+    peers: {
+      handle: (method, handler) => peers.handle(requireOwn(method), handler),
+      call: (nodeId, method, input, options) => peers.call(nodeId, requireOwn(method), input, options),
     },
-    callBroker: (nodeId, request, timeoutMs) =>
-      context.cluster.peers.call(
-        nodeId,
-        PeerMethod.CALL_SERVICE,
-        Buffer.concat([Buffer.from(`${name}\0`), request]),
-        { timeoutMs },
-      ),
+    leaders: {
+      handle: (method, handler) => leaders.handle(requireOwn(method), handler),
+      async call({ topic, index }, method, input, options) {
+        if (!metadata.findTopic(topic) && context.internalTopics.find(topic)?.open)
+          await context.machines.requireTopic(topic)
+        return leaders.call({ topic, index }, requireOwn(method), input, options)
+      },
+    },
   }
 }
 

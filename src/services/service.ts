@@ -24,11 +24,14 @@ import type { LeaderLog } from '../broker/fetching/leader-log.ts'
 import type { Introspection } from '../broker/introspection/introspection.ts'
 import type { CertificateCommand } from '../certificates/certificate-status.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
+import type { LeaderCallOptions } from '../cluster/leader-router.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
+import type { Peers } from '../cluster/links/peers.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
 import type { TopicImage } from '../cluster/metadata/metadata-image.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { KvNode } from '../kv/node/kv-node.ts'
+import type { PartitionAddress, PeerMethod } from '../protocol/peer-method.ts'
 import type { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { UserSource } from '../security/credentials.ts'
@@ -134,7 +137,7 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   leadBlobLog?(leadership: BlobLeadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
-  /** Answers `ServiceHost.callBroker` and `SharedLog.callLeader`. Callers get only the code of an error. */
+  /** Answers `SharedLog.callLeader`. Callers get only the code of an error. */
   serve?(request: Buffer): Promise<Buffer>
   /** Returns the state machine for a partition of its topic without `load`. This one can use the host. */
   openMachine?(log: ReplicatedLog): StateMachine
@@ -186,17 +189,13 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly topics: HostTopics
   readonly testing: HostTesting
   readonly unchecked: UncheckedAccess
+  /** Calls the service on a given broker. Its methods are named `SERVICE.method`, and `open` handles them. */
+  readonly peers: Pick<Peers, 'call' | 'handle'>
+  readonly leaders: HostLeaders
   /** The time in a turn of the event loop that all long loops of this service share. */
   readonly turnBudget: TurnBudget
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
   recordLimitHit(setting: (keyof Settings & string) | EffectiveName): void
-  /** Returns the id of the broker that leads a partition, as far as this one knows, or −1. */
-  leaderOf(topic: string, partition: number): number
-  /**
-   * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
-   * docs/internals/peer-calls.md says.
-   */
-  callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
   /**
    * Returns this broker's state machine for a partition of the definition's `state`, and creates the topic if
    * necessary. Ask for each request, because a machine ends with its replica. Rejects with
@@ -338,6 +337,22 @@ export interface Sessions {
   issueTicket(principal: Principal, subject: string, lifetimeMs: number): Promise<string>
   /** Returns the principal for the holder of a ticket. Throws an `HttpError` with status 401. */
   redeemTicket(ticket: string, subject: string, clientHost: string): Promise<Principal>
+}
+
+/** Calls the service on whichever broker leads a partition; see docs/internals/peer-calls.md. */
+export interface HostLeaders {
+  /** Registers a handler that begins only while this broker leads the partition. */
+  handle<Input, Output>(
+    method: PeerMethod<Input, Output>,
+    handler: NoInfer<(partition: PartitionAddress, input: Input) => Output | Promise<Output>>,
+  ): void
+  /** Needs no replica on this broker. Creates the topic if it is the service's internal one. */
+  call<Input, Output>(
+    partition: { readonly topic: string; readonly index: number },
+    method: PeerMethod<Input, Output>,
+    input: NoInfer<Input>,
+    options: LeaderCallOptions,
+  ): Promise<Output>
 }
 
 /** The brokers of the cluster. */

@@ -50,19 +50,25 @@ export class StateMachines implements TopicOwner {
    * REPLICA_NOT_AVAILABLE if this broker has no replica of it.
    */
   async of(topic: string, index: number): Promise<StateMachine> {
-    const { internalTopics, cluster } = this.#options
-    const description = internalTopics.find(topic)
-    assert(description?.open, `${topic} must be among the \`topics\` of its service`)
-    await internalTopics.require(description).catch(error => {
-      // The error is about a request of the broker, so the caller must not take it for its own mistake.
-      if (!(error instanceof KafkaError) || error.error === 'UNSUPPORTED_VERSION') throw error
-      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', `${topic} cannot be created now: ${error.message}`)
-    })
+    await this.requireTopic(topic)
+    const { cluster } = this.#options
     const place = { topic, index }
     const partition = cluster.partitions.find(topic, index)
     if (!partition)
       throw new KafkaError('REPLICA_NOT_AVAILABLE', `this broker has no replica of ${keyOf(place)}`)
     return this.#entryOf(partition).machine
+  }
+
+  /** Creates the topic of a state machine, unless it exists. */
+  async requireTopic(topic: string): Promise<void> {
+    const { internalTopics } = this.#options
+    const description = internalTopics.find(topic)
+    assert(description?.open, `${topic} must be the \`state\` of a service`)
+    await internalTopics.require(description).catch(error => {
+      // The error is about a request of the broker, so the caller must not take it for its own mistake.
+      if (!(error instanceof KafkaError) || error.error === 'UNSUPPORTED_VERSION') throw error
+      throw new KafkaError('COORDINATOR_NOT_AVAILABLE', `${topic} cannot be created now: ${error.message}`)
+    })
   }
 
   /** Returns the machine of a partition of this broker. */

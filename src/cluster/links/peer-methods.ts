@@ -5,5 +5,4 @@ const codecs = { input: bytesCodec, output: bytesCodec }
 
 export const PeerMethod = {
   CALL_SHARED_LOG: peerMethod('envelope.CALL_SHARED_LOG', codecs),
-  CALL_SERVICE: peerMethod('envelope.CALL_SERVICE', codecs),
 }

@@ -12,7 +12,6 @@ import { BusApi } from './api.ts'
 import { EventBus } from './contract.ts'
 import { Bus, type BusHost } from './core/context.ts'
 import { registerDeliveryMetrics } from './core/delivery-memory.ts'
-import { serveBroker } from './core/remote.ts'
 import { IdempotencyTable } from './http/idempotency.ts'
 import { PublishMetrics } from './http/publish.ts'
 import { QueueMembers } from './http/queues.ts'
@@ -37,12 +36,12 @@ export function open(host: BusHost): Service {
   bus.part(SseStreams)
   registerPushMetrics(bus)
   registerDeliveryMetrics(bus)
+  for (const method of REMOTES) method.register(bus)
   const api = new BusApi(bus, withOpenApiRoute(BUS_ROUTES))
   const proxy = openProxy(bus)
   return {
     routes: { ...api.pipeline.routes, ...PROXY_ROUTES },
     http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),
-    serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(WorkerSupervisors).open(log, WORKER_KINDS),
     needsLogin: () => host.auth.needsLogin,
     contracts: [implement(EventBus, ({ principal, signal }) => api.accessFor(principal, signal))],

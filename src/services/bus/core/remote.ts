@@ -1,84 +1,80 @@
 /**
- * Lets the bus on one broker call a function on another. A request and a response have the same form:
- *
- *     uint32 length │ JSON │ payload
- *
- * The JSON of a request is `{method, input}`, and that of a response `{output}` or `{failure}`. So a refusal
- * keeps its status and its message. Brokers of two versions exchange these, so a released method may only
- * gain optional fields.
+ * Declares the peer methods of the bus together with their handlers. Inputs and outputs are JSON. Only their
+ * `payload` may hold bytes, and should have at most about a megabyte. The calling broker has authenticated
+ * its client, and names the principal in the input.
  */
-import { packJson, unpackJson } from '../../../base/json/json-frame.ts'
-import { apiError, apiFailureOf } from '../../api/failure.ts'
+import { HttpError, type HttpResponse } from '../../../base/http/http.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { type Idempotency, type PeerErrorCodec, peerMethod } from '../../../protocol/peer-method.ts'
+import { responseToFailure } from '../../api/failure.ts'
 import type { Bus } from './context.ts'
 
 const TIMEOUT_MS = 10_000
+const RETRIES = { searchMs: 10_000, backoff: { minMs: 50, maxMs: 1_000 } }
 
-/** An input or an output. Only its `payload` may hold bytes, and should have at most about a megabyte. */
-type Message = object & { readonly payload?: Buffer }
+/** Each one must be in `REMOTES` of `routes`. */
+export interface RemoteMethod {
+  register(bus: Bus): void
+}
 
-export interface RemoteMethod<Input extends Message = never, Output extends Message = Message> {
-  readonly method: string
-  /** The caller has authenticated its client, and names the principal in the input. */
-  serve(input: Input, bus: Bus): Promise<Output>
+const errors: PeerErrorCodec<HttpResponse> = {
+  encode: error =>
+    error instanceof HttpError ? { ...error.response, body: String(error.response.body) } : undefined,
+  decode: response => new HttpError(response),
 }
 
 /**
- * Defines a method. It must also be in `REMOTES` of `routes`.
+ * Defines a method for a given broker. What another broker throws arrives as an `HttpError`, so a
+ * `KafkaError` means that the call has failed on its way.
  *
  * @example
- * const count = remote('count', async ({ topic }: { topic: string }, bus) => ({ streams: countOf(bus, topic)
- * })) const { streams } = await callBroker(bus, 2, count, { topic: 'orders' })
+ * const count = brokerMethod('count', async (topic: string, bus) => countStreams(bus, topic))
+ * await count.call(bus, 2, 'orders')
  */
-export function remoteMethod<Input extends Message, Output extends Message>(
-  method: string,
+export function brokerMethod<Input, Output>(
+  name: string,
   serve: (input: Input, bus: Bus) => Promise<Output>,
-): RemoteMethod<Input, Output> {
-  return { method, serve }
-}
-
-/**
- * Calls a method, directly if the broker is this one. What the other broker throws arrives as a `refusal`. A
- * `KafkaError` means that the call has failed on its way, and REQUEST_TIMED_OUT that it may still have run.
- */
-export async function callBroker<Input extends Message, Output extends Message>(
-  bus: Bus,
-  nodeId: number,
-  { method, serve }: RemoteMethod<Input, Output>,
-  input: Input,
-  timeoutMs = TIMEOUT_MS,
-): Promise<Output> {
-  if (nodeId === bus.host.membership.nodeId) return serve(input, bus)
-  const { payload, ...fields } = input
-  const response = await bus.host.callBroker(nodeId, encode({ method, input: fields }, payload), timeoutMs)
-  const [{ output, failure }, bytes] = decode(response)
-  if (failure) throw apiError(failure.status, failure.error, failure.message)
-  return { ...output, ...bytes }
-}
-
-/** Answers `callBroker` of another broker. */
-export async function serveBroker(
-  request: Buffer,
-  remotes: readonly RemoteMethod[],
-  bus: Bus,
-): Promise<Buffer> {
-  try {
-    const [{ method, input }, bytes] = decode(request)
-    const found = remotes.find(one => one.method === method)
-    if (!found) throw apiError(503, 'UNSUPPORTED_VERSION', `a broker with an older version lacks ${method}`)
-    const { payload, ...output } = await found.serve({ ...input, ...bytes } as never, bus)
-    return encode({ output }, payload)
-  } catch (error) {
-    return encode({ failure: apiFailureOf(error, bus.host) })
+) {
+  const method = peerMethod<Input, Output>(`bus.${name}`, { errors })
+  return {
+    register: (bus: Bus) =>
+      bus.host.peers.handle(method, input => serve(input, bus).catch(error => refuse(error, bus))),
+    call: (bus: Bus, nodeId: number, input: Input, timeoutMs = TIMEOUT_MS) =>
+      nodeId === bus.host.membership.nodeId
+        ? serve(input, bus)
+        : bus.host.peers.call(nodeId, method, input, { timeoutMs }),
   }
 }
 
-function encode(fields: object, payload?: Buffer): Buffer {
-  return packJson({ ...fields, hasPayload: payload !== undefined }, payload)
+/** Defines a method for the leader of a partition. A `KafkaError` stays one, because the router reads it. */
+export function leaderMethod<Input, Output>(
+  name: string,
+  { idempotency, timeoutMs = TIMEOUT_MS }: { idempotency: Idempotency; timeoutMs?: number | undefined },
+  serve: (input: Input, bus: Bus, partition: number) => Promise<Output>,
+) {
+  const method = peerMethod<Input, Output>(`bus.${name}`, { errors, idempotency })
+  return {
+    register: (bus: Bus) =>
+      bus.host.leaders.handle(method, ({ index }, input) =>
+        serve(input, bus, index).catch(error =>
+          error instanceof KafkaError ? Promise.reject(error) : refuse(error, bus),
+        ),
+      ),
+    call: (
+      bus: Bus,
+      partition: { topic: string; index: number },
+      input: Input,
+      options?: { isTransient(error: unknown): boolean },
+    ) =>
+      bus.host.leaders.call(partition, method, input, {
+        ...RETRIES,
+        ...options,
+        timeoutMs,
+        signal: bus.signal,
+      }),
+  }
 }
 
-function decode(bytes: Buffer) {
-  const { json, payload } = unpackJson(bytes)
-  const fields = JSON.parse(json)
-  // The buffers of a link are used again.
-  return [fields, fields.hasPayload ? { payload: Buffer.from(payload) } : {}] as const
+function refuse(error: unknown, { host }: Bus): never {
+  throw new HttpError(responseToFailure(error, host))
 }

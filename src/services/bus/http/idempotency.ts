@@ -19,7 +19,7 @@
 import { LRUCache } from 'lru-cache'
 import type { Timer } from '../../../base/clock.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
-import { Backoff } from '../../../client/retry.ts'
+import { CallError, wasNotApplied } from '../../../protocol/call-error.ts'
 import { DECOMPRESSION_LIMITS } from '../../../protocol/compression.ts'
 import { Decompressor } from '../../../protocol/decompressor.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -38,7 +38,7 @@ import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import type { TopicImage } from '../../service.ts'
 import type { Bus, BusHost } from '../core/context.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { leaderMethod } from '../core/remote.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
 
 /** The largest number of records in one request. */
@@ -49,7 +49,6 @@ const HEADER = Buffer.from('loggerhead.idempotency')
 /** The two minutes that clients are promised, and room for brokers whose clocks differ. */
 const WINDOW_MS = 150_000
 const GENERATION_MS = 30_000
-const RETRY_MS = 10_000
 const SCANS_MAX = 10_000
 /** A published event has fewer headers. So a record that is cut to this number equals no event. */
 const SCANNED_HEADERS_MAX = 128
@@ -83,28 +82,26 @@ export function markRecords(records: readonly OutgoingRecord[], user: string, ke
   return [{ ...first, headers: [...first.headers, { key: 'idempotency-key', value: key }, mark] }, ...others]
 }
 
-export const appendAtLeader = remoteMethod('append-once', async (append: Append, bus) => ({
-  offset: await bus.part(IdempotencyTable).append(append),
-}))
+export const appendAtLeader = leaderMethod(
+  'appendOnce',
+  { idempotency: 'idempotent' },
+  (append: Append, bus) => bus.part(IdempotencyTable).append(append),
+)
 
 /** Asks the partition's leader, and the next one if that fails. Resolves with the first offset. */
-export async function appendOnce(bus: Bus, append: Append): Promise<number> {
+export function appendOnce(bus: Bus, append: Append): Promise<number> {
   const { host } = bus
-  const { topic, partition } = append
-  const pauses = new Backoff(host.clock, RETRY_MS)
-  for (;;) {
-    try {
-      const leader = host.leaderOf(topic, partition)
-      if (leader < 0) throw new KafkaError('LEADER_NOT_AVAILABLE', `${topic}-${partition} has no leader`)
-      return (await callBroker(bus, leader, appendAtLeader, append)).offset
-    } catch (error) {
-      const { status, error: name } = apiFailureOf(error, host)
-      // A broker that has just lost its replica does not know the partition.
-      const mayHelp =
-        status === 404 ? host.unchecked.findTopic(topic) : status === 503 && !OVERLOAD.includes(name)
-      if (!mayHelp || bus.signal.aborted || !(await pauses.next())) throw error
-    }
+  const { topic, partition: index } = append
+  const isTransient = (error: unknown) => {
+    const { status, error: name } = apiFailureOf(error, host)
+    // A broker that has just lost its replica does not know the partition.
+    if (status === 404) return host.unchecked.findTopic(topic) !== undefined
+    return status === 503 && !OVERLOAD.includes(name)
   }
+  return appendAtLeader.call(bus, { topic, index }, append, { isTransient }).catch(error => {
+    // The leader's last reason, such as a full disk, tells the client more than a timeout.
+    throw error instanceof CallError && error.cause && !wasNotApplied(error.cause) ? error.cause : error
+  })
 }
 
 export class IdempotencyTable {

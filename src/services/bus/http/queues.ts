@@ -24,7 +24,7 @@ import { onGroup, onTopic } from '../../api/rights.ts'
 import { jsonResponse } from '../../router.ts'
 import type { Bus, BusHost } from '../core/context.ts'
 import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { brokerMethod } from '../core/remote.ts'
 import { type BusCall, route } from '../core/route.ts'
 import { cloudEventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
 import { dropPayload } from './deferred-batches.ts'
@@ -179,7 +179,7 @@ interface Settlement {
   readonly receipts: readonly string[]
 }
 
-export const settleReceipts = remoteMethod('settleReceipts', async (settlement: Settlement, bus) => ({
+export const settleReceipts = brokerMethod('settleReceipts', async (settlement: Settlement, bus) => ({
   verdicts: await bus.part(QueueMembers).settle(settlement),
 }))
 
@@ -256,7 +256,7 @@ async function settle(
     host.membership.members().map(async ({ nodeId }) => {
       const receipts = byBroker.get(nodeId)
       if (!receipts) return
-      const asking = callBroker(bus, nodeId, settleReceipts, {
+      const asking = settleReceipts.call(bus, nodeId, {
         user: principal.user,
         group,
         action,

@@ -15,7 +15,7 @@ import { ownerOf } from '../../../security/authorizer.ts'
 import { apiError } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { type Bus, type BusHost, withPrincipalClient } from '../core/context.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { brokerMethod } from '../core/remote.ts'
 import { notFound } from '../state/worker-calls.ts'
 import type { WorkerState } from '../state/worker-state.ts'
 import { type BusWorker, type WorkerKind, WorkerSupervisors } from '../state/worker-supervisor.ts'
@@ -123,7 +123,7 @@ async function prepareTopic(host: BusHost, client: KafkaClient, topic: string): 
     throw apiError(400, 'INVALID_REQUEST', `topic: ${topic} has cleanup.policy=${policy}, and needs compact`)
 }
 
-export const holdHistory = remoteMethod(
+export const holdHistory = brokerMethod(
   'holdHistory',
   async (hold: { owner: number; revision: number }, { host }) => {
     const { holds } = await host.unchecked.kv()
@@ -179,7 +179,7 @@ export class Mirrors {
     if (revisions.length === 0) return
     const hold = { owner: membership.nodeId, revision: Math.min(...revisions) }
     for (const { nodeId } of membership.members())
-      callBroker(this.#bus, nodeId, holdHistory, hold, HOLD_EVERY_MS).catch(this.#task.countFailure) // the next round repeats it
+      holdHistory.call(this.#bus, nodeId, hold, HOLD_EVERY_MS).catch(this.#task.countFailure) // the next round repeats it
     this.holdLater(HOLD_EVERY_MS)
   }
 }

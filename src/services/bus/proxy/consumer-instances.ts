@@ -17,7 +17,7 @@ import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import type { Bus } from '../core/context.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { brokerMethod } from '../core/remote.ts'
 import { proxyError } from './call.ts'
 import { type ConsumerConfig, ConsumerInstance } from './consumer-instance.ts'
 
@@ -39,8 +39,8 @@ function userOfKey(key: string): string {
 }
 
 /** Returns whether a broker has an instance. `claimant` is a broker that wants to create it. */
-export const findInstance = remoteMethod(
-  'proxy-find',
+export const findInstance = brokerMethod(
+  'proxy.find',
   async (input: { key: string; claimant?: number }, bus) => ({
     isHere: bus.part(ConsumerInstances).holds(input.key, input.claimant),
   }),
@@ -165,7 +165,7 @@ export class ConsumerInstances {
     const { membership } = this.#bus.host
     const others = membership.members().filter(one => one.hasStarted && one.nodeId !== membership.nodeId)
     const ask = async ({ nodeId }: { nodeId: number }) => {
-      const { isHere } = await callBroker(this.#bus, nodeId, findInstance, input, SEARCH_MS)
+      const { isHere } = await findInstance.call(this.#bus, nodeId, input, SEARCH_MS)
       return isHere ? nodeId : Promise.reject()
     }
     return Promise.any(others.map(ask)).catch(() => undefined)

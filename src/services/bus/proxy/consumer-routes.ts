@@ -19,7 +19,7 @@ import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
 import type { Routes } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
 import { PollResponseMemory } from '../core/delivery-memory.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { brokerMethod } from '../core/remote.ts'
 import { isJson } from '../events/is-json.ts'
 import {
   delegatedRoute,
@@ -157,13 +157,13 @@ const OPERATIONS: Readonly<Record<string, Operate>> = {
   'POST /positions/end': seekTo({ at: 'end', shift: 0 }),
 }
 
-const operate = remoteMethod('proxy-operate', async (request: Forwarded, bus): Promise<Result> => {
+const operate = brokerMethod('proxy.operate', async (request: Forwarded, bus): Promise<Result> => {
   const consumer = bus.part(ConsumerInstances).use(request.key)
   return (await OPERATIONS[request.operation]!(consumer, request, bus)) ?? {}
 })
 
-const settle = remoteMethod(
-  'proxy-settle',
+const settle = brokerMethod(
+  'proxy.settle',
   async (input: { key: string; receipt: number; wasSent: boolean }, bus) => {
     bus.part(ConsumerInstances).use(input.key).settle(input.receipt, input.wasSent)
     return {}
@@ -235,15 +235,14 @@ async function forward(operation: string, call: ProxyCall): Promise<HttpResponse
     .part(ConsumerInstances)
     .atOwner(key, instance!, async owner => ({
       owner,
-      ...(await callBroker(bus, owner, operate, input, FORWARD_MS)),
+      ...(await operate.call(bus, owner, input, FORWARD_MS)),
     }))
   if (!payload) return json === undefined ? { status: 204 } : respond(json)
   const type = request.header('accept') === V2 ? V2 : `application/vnd.kafka.${input.accepted}.v2+json`
   const headers = { 'content-type': type, 'content-length': `${payload.length}` }
   if (receipt === undefined) return { status: 200, headers, body: payload }
   // If the receipt is lost, the records come again.
-  const report = (wasSent: boolean) =>
-    callBroker(bus, owner, settle, { key, receipt, wasSent }).catch(() => {})
+  const report = (wasSent: boolean) => settle.call(bus, owner, { key, receipt, wasSent }).catch(() => {})
   const lease = bus.part(PollResponseMemory).lease(principal.user)
   if (!lease.tryResize(payload.length)) {
     await report(false)

@@ -15,7 +15,7 @@ import { canonicalIp, isLoopbackIp } from '../../../base/ip-address.ts'
 import { type Address, addressOfUrl } from '../../../base/network.ts'
 import { WEBHOOK_HEADER } from '../../port.ts'
 import type { Bus, BusHost } from '../core/context.ts'
-import { callBroker, remoteMethod } from '../core/remote.ts'
+import { brokerMethod } from '../core/remote.ts'
 import { ALLOWED_NETWORKS, validateSinkAddress, validateSinkUrl } from './sink-address.ts'
 
 const RESPONSE_BYTES_MAX = 4 << 10
@@ -87,7 +87,7 @@ export class WebhookSender {
   }
 }
 
-export const clusterAddresses = remoteMethod('push.addresses', async (_: object, { host }) => ({
+export const clusterAddresses = brokerMethod('push.addresses', async (_: object, { host }) => ({
   addresses: host.membership.addresses(),
 }))
 
@@ -100,7 +100,7 @@ export async function checkSink(bus: Bus, sink: string): Promise<string | undefi
   if (problem) return problem
   const { host } = bus
   const asked = await Promise.allSettled(
-    host.membership.members().map(({ nodeId }) => callBroker(bus, nodeId, clusterAddresses, {}, CHECK_MS)),
+    host.membership.members().map(({ nodeId }) => clusterAddresses.call(bus, nodeId, {}, CHECK_MS)),
   )
   const cluster = asked.flatMap(one => (one.status === 'fulfilled' ? one.value.addresses : []))
   const checking = allowedIpsOf(addressOfUrl(sink), cluster, host)

@@ -7,18 +7,18 @@
  * - Only a call that `creates` a worker creates the topic.
  */
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { Backoff, retrying } from '../../../client/retry.ts'
+import { retrying } from '../../../client/retry.ts'
+import { rethrowAsNotApplied } from '../../../protocol/call-error.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import { apiError, apiFailureOf } from '../../api/failure.ts'
+import { apiError } from '../../api/failure.ts'
 import type { ServiceTopic } from '../../service.ts'
 import type { Bus } from '../core/context.ts'
-import { callBroker, type RemoteMethod, remoteMethod } from '../core/remote.ts'
+import { leaderMethod } from '../core/remote.ts'
 import { stateTopic } from '../topics.ts'
 import type { BusWorker, WorkerKind, WorkerSupervisor } from './worker-supervisor.ts'
 
-/** The time for which a call looks for the owner. */
-const SEARCH_MS = 10_000
-const NOT_DONE = new Set(['NOT_COORDINATOR', 'NOT_CONTROLLER'])
+/** The time for which a call tries to create the topic. */
+const CREATION_MS = 10_000
 
 interface CallOptions {
   /** A `read` waits for no other call. A `create` is a change of a name that may be new. */
@@ -45,10 +45,11 @@ export function workerCall<Kind extends BusWorker, Input extends object, Output 
   options: CallOptions,
   serve: (worker: Kind, input: Input) => Promise<Output>,
 ) {
-  const served = remoteMethod(
+  const served = leaderMethod(
     `${kind.name}.${method}`,
-    async (request: { partition: number; name: string; input: Input }, bus) => {
-      const owner = await ownerOf(bus, request.partition)
+    { idempotency: options.access === 'read' ? 'read-only' : 'none', timeoutMs: options.timeoutMs },
+    async (request: { name: string; input: Input }, bus, partition) => {
+      const owner = await ownerOf(bus, partition)
       return owner.call(kind, request.name, options.access !== 'read', worker => serve(worker, request.input))
     },
   )
@@ -56,7 +57,7 @@ export function workerCall<Kind extends BusWorker, Input extends object, Output 
     const partitions = await countPartitions(bus, options.access === 'create')
     if (partitions === 0) throw notFound(kind.name, name)
     const partition = partitionOfKey(Buffer.from(name), partitions)
-    return callLeader(bus, served, { partition, name, input }, options)
+    return served.call(bus, { topic: stateTopic.name, index: partition }, { name, input })
   }
   return { ...served, call }
 }
@@ -70,24 +71,23 @@ export function workerList<Kind extends BusWorker, Input extends object, Row>(
   method: string,
   rowOf: (worker: Kind, input: Input) => Row | undefined,
 ) {
-  const served = remoteMethod(
+  const served = leaderMethod(
     `${kind.name}.${method}`,
-    async (request: { partition: number; input: Input }, bus) => {
-      const owner = await ownerOf(bus, request.partition)
+    { idempotency: 'read-only' },
+    async (input: Input, bus, partition) => {
+      const owner = await ownerOf(bus, partition)
       await owner.confirm()
-      return {
-        rows: owner
-          .workersOf(kind)
-          .map(worker => rowOf(worker, request.input))
-          .filter(row => row !== undefined),
-      }
+      return owner
+        .workersOf(kind)
+        .map(worker => rowOf(worker, input))
+        .filter(row => row !== undefined)
     },
   )
   async function call(bus: Bus, input: Input): Promise<Row[]> {
     const parts = Array.from({ length: await countPartitions(bus, false) }, (_, partition) =>
-      callLeader(bus, served, { partition, input }, { access: 'read' }),
+      served.call(bus, { topic: stateTopic.name, index: partition }, input),
     )
-    return (await Promise.all(parts)).flatMap(({ rows }) => rows)
+    return (await Promise.all(parts)).flat()
   }
   return { ...served, call }
 }
@@ -98,36 +98,10 @@ async function countPartitions({ host }: Bus, creates: boolean): Promise<number>
       if (!(error instanceof KafkaError && error.error === 'REPLICA_NOT_AVAILABLE')) throw error
     })
   // The controller may be changing, as it does just after the start of a cluster.
-  if (creates && !host.unchecked.findTopic(stateTopic.name)) await retrying(host.clock, SEARCH_MS, create)
+  if (creates && !host.unchecked.findTopic(stateTopic.name)) await retrying(host.clock, CREATION_MS, create)
   return host.unchecked.findTopic(stateTopic.name)?.partitions.length ?? 0
 }
 
-async function ownerOf({ host }: Bus, partition: number): Promise<WorkerSupervisor> {
-  if (host.leaderOf(stateTopic.name, partition) !== host.membership.nodeId)
-    throw new KafkaError('NOT_COORDINATOR')
-  return host.open(stateTopic as ServiceTopic<WorkerSupervisor>, partition)
-}
-
-async function callLeader<Input extends { partition: number }, Output extends object>(
-  bus: Bus,
-  served: RemoteMethod<Input, Output>,
-  input: Input,
-  { access, timeoutMs }: CallOptions,
-): Promise<Output> {
-  const { host } = bus
-  const pauses = new Backoff(host.clock, SEARCH_MS)
-  do {
-    const leader = host.leaderOf(stateTopic.name, input.partition)
-    try {
-      if (leader >= 0) return await callBroker(bus, leader, served, input, timeoutMs)
-    } catch (error) {
-      const isLost = access === 'read' && error instanceof KafkaError && error.error === 'REQUEST_TIMED_OUT'
-      if (!isLost && !NOT_DONE.has(apiFailureOf(error, host).error)) throw error
-    }
-  } while (!bus.signal.aborted && (await pauses.next()))
-  throw apiError(
-    503,
-    'LEADER_NOT_AVAILABLE',
-    `${stateTopic.name}-${input.partition} has no leader: try again`,
-  )
+function ownerOf({ host }: Bus, partition: number): Promise<WorkerSupervisor> {
+  return host.open(stateTopic as ServiceTopic<WorkerSupervisor>, partition).catch(rethrowAsNotApplied)
 }

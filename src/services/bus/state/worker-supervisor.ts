@@ -12,6 +12,7 @@
 import { nextTurn, pause, type Timer, waitAtMost } from '../../../base/clock.ts'
 import type { HealthCheck } from '../../../base/health-check.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import { NotAppliedError } from '../../../protocol/call-error.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isTransactionMarker, type LoggedRecord } from '../../../protocol/logged-entry.ts'
 import type { StateMachine } from '../../../state-machines/internal-topic.ts'
@@ -128,7 +129,7 @@ export class WorkerSupervisor implements StateMachine {
     const failure = await tenure?.started
     if (failure) throw new KafkaError('COORDINATOR_NOT_AVAILABLE', failure)
     const isConfirmed = tenure && (await this.#log.readIndex().catch(() => undefined)) !== undefined
-    if (!isConfirmed || !this.#isIn(tenure)) throw new KafkaError('NOT_COORDINATOR')
+    if (!isConfirmed || !this.#isIn(tenure)) throw new NotAppliedError()
   }
 
   /** Calls `use` with the worker of a name. The changes of one name run one after another. */
@@ -140,11 +141,11 @@ export class WorkerSupervisor implements StateMachine {
   ): Promise<Result> {
     const tenure = this.#tenure
     await this.confirm()
-    if (!tenure || !this.#isIn(tenure)) throw new KafkaError('NOT_COORDINATOR')
+    if (!tenure || !this.#isIn(tenure)) throw new NotAppliedError()
     const entry = this.#entryOf(tenure, kind, name)
     entry.worker ??= kind.start(this.#bus, entry.store)
     const run = async () => {
-      if (!this.#isIn(tenure)) throw new KafkaError('NOT_COORDINATOR')
+      if (!this.#isIn(tenure)) throw new NotAppliedError()
       return use(entry.worker as Kind)
     }
     entry.calls++
