@@ -158,14 +158,13 @@ export class HostedService {
     return implementation.apiFor(caller) as Api
   }
 
-  /** Returns the log in the shared topic. Other brokers read it here without loading the service. */
-  sharedLog(): Promise<PartitionSharedLog> {
+  /** Returns the log in the shared topic. */
+  #openSharedLog(): Promise<PartitionSharedLog> {
     const { state } = this.definition
     assert(state?.kind === 'shared topic', 'the service has no shared topic')
-    const serve = async (request: Buffer) => (await this.require()).serve!(request)
     const open = async () => {
       const { PartitionSharedLog } = await import('../state-machines/partition-shared-log.ts')
-      return new PartitionSharedLog(state, (await this.#broker).context, serve)
+      return new PartitionSharedLog(state, (await this.#broker).context)
     }
     this.#sharedLog ??= open()
     return this.#sharedLog
@@ -238,7 +237,7 @@ export class HostedService {
   async #openState(state: ServiceState, partition = 0): Promise<object> {
     assert(state === this.definition.state, 'a service may open only the state of its own definition')
     if (state.kind === 'blob logs') return this.blobLogs()
-    if (state.kind === 'shared topic') return this.sharedLog()
+    if (state.kind === 'shared topic') return this.#openSharedLog()
     return (await this.#broker).context.machines.of(state.name, partition)
   }
 

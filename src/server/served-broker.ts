@@ -19,8 +19,6 @@ import { NO_BODY } from '../base/http/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroker } from '../broker/broker.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
-import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
 import type { ContractKey } from '../services/contract.ts'
 import { SERVICES } from '../services/index.ts'
@@ -123,8 +121,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const closeServices = () => Promise.all([...services, challengePort].map(one => one?.close()))
   try {
     const broker = await startBroker({ ...start, extensions })
-    serveCalls(broker, services)
-    broker.context.cluster.peers.loadOnCall('blob-log', blobs)
+    loadOnCalls(broker, services, blobs)
     phase.begin(broker)
     started.resolve(broker)
     return {
@@ -232,22 +229,22 @@ function siblingsOf(
   }
 }
 
-/** Passes the calls of other brokers to the services. A call begins with a name and a zero byte. */
-function serveCalls({ context: { cluster } }: Broker, services: readonly HostedService[]): void {
-  const route = (body: Buffer, nameOf: (definition: ServiceDefinition) => string | undefined) => {
-    const end = body.indexOf(0)
-    const name = body.toString('utf8', 0, end)
-    const service = services.find(({ definition }) => nameOf(definition) === name)
-    if (!service) throw new KafkaError('UNSUPPORTED_VERSION')
-    return { service, request: body.subarray(end + 1) }
-  }
-  cluster.peers.handle(PeerMethod.CALL_SHARED_LOG, async body => {
-    const { service, request } = route(body, ({ state }) =>
-      state?.kind === 'shared topic' ? state.name : undefined,
+/** Lets the first call of a peer method load the service or the kind of log that handles it. */
+function loadOnCalls(
+  { context }: Broker,
+  services: readonly HostedService[],
+  blobs: SiblingServices['blobs'],
+): void {
+  const { peers } = context.cluster
+  for (const service of services) peers.loadOnCall(service.definition.name, () => service.require())
+  peers.loadOnCall('blob-log', blobs)
+  let sharedLogs: Promise<void> | undefined
+  peers.loadOnCall('shared-log', () => {
+    sharedLogs ??= import('../state-machines/partition-shared-log.ts').then(({ serveSharedLogs }) =>
+      serveSharedLogs(context),
     )
-    return (await service.sharedLog()).serve(request)
+    return sharedLogs
   })
-  for (const service of services) cluster.peers.loadOnCall(service.definition.name, () => service.require())
 }
 
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */

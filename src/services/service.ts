@@ -137,8 +137,6 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   leadBlobLog?(leadership: BlobLeadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
   health?(): readonly HealthCheck[]
-  /** Answers `SharedLog.callLeader`. Callers get only the code of an error. */
-  serve?(request: Buffer): Promise<Buffer>
   /** Returns the state machine for a partition of its topic without `load`. This one can use the host. */
   openMachine?(log: ReplicatedLog): StateMachine
   /** Checks the records of a batch for a topic that demands schemas, as `CheckRecords` says. */

@@ -1,28 +1,22 @@
 /**
- * Implements `SharedLog` with a topic of the cluster. A request for another broker is
- *
- *     name of the topic │ 0 │ kind │ topic id (16 bytes) │ content
- *
- *     kind  receiver     content       response
- *     2     leader                     end of what is committed (8 bytes)
- *     3     leader       offset (8)    `end`, `committedEnd`, `edition`, start of the log (8 each), batches
- *     4     leader       any           the response of the service
+ * Implements `SharedLog` with a topic of the cluster. Its leader serves the readers on other brokers without
+ * loading their service.
  */
 
-import { type Clock, pause } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { PeerMethod } from '../cluster/links/peer-methods.ts'
+import { retryAtLeader } from '../cluster/leader-router.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { COSTLY_STEP_RECORDS, Decompressor } from '../protocol/decompressor.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import type { StateRecord } from '../protocol/logged-entry.ts'
+import { jsonCodec, peerMethod } from '../protocol/peer-method.ts'
 import { buildBatch, currentRecord, type OpenBatch } from '../protocol/record.ts'
 import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../protocol/record-batch.ts'
 import { decompressionLimitsOf } from '../settings/decompression-limits.ts'
 import type { EffectiveSettings } from '../settings/effective-settings.ts'
-import { encodeUint64, readUint64 } from '../storage/int64.ts'
 import { offsetsTopic } from './broker-topics.ts'
 import { readCommittedPart } from './committed-records.ts'
 import type { InternalTopics } from './internal-topics.ts'
@@ -35,25 +29,28 @@ import type {
   TopicForm,
 } from './shared-log.ts'
 
-const [READ_INDEX, READ, CALL] = [2, 3, 4]
-const TOPIC_ID_BYTES = 16
-const PART_HEAD_BYTES = 32
 const TIMEOUT_MS = 5_000
-const RETRY_MS = 20
 /** A reader applies this much in one turn of the event loop. */
 const READ_BYTES = 64 << 10
 /** The size of a part after decompression. */
 const PART_BYTES_MAX = 4 << 20
 const PART_RECORDS_MAX = 100_000
-const NOTHING = Buffer.alloc(0)
 
-/** Errors after which a request was certainly not carried out. */
-const NOT_DONE = new Set<number>([
-  ErrorCode.NOT_COORDINATOR,
-  ErrorCode.NOT_CONTROLLER,
-  ErrorCode.LEADER_NOT_AVAILABLE,
-])
-const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
+interface EncodedPart extends Omit<SharedLogPart, 'records'> {
+  readonly startOffset: number
+  readonly batches: Buffer
+}
+
+/** Returns the end of what is committed. */
+const readIndexMethod = peerMethod<void, number>('shared-log.readIndex', { idempotency: 'read-only' })
+/** Takes an offset. */
+export const sharedLogReadMethod = peerMethod<number, EncodedPart>('shared-log.read', {
+  output: jsonCodec('batches'),
+  idempotency: 'read-only',
+})
+
+/** The first edition of each log. It is random, so that no other broker or process has the same. */
+const firstEditions = new WeakMap<Partition['log'], number>()
 
 export interface SharedLogContext {
   readonly cluster: Cluster
@@ -65,24 +62,25 @@ export interface SharedLogContext {
   readonly refusesAppends: (partition: Partition) => string | undefined
 }
 
+/** Begins to serve the readers of the shared logs that this broker leads. */
+export function serveSharedLogs({ cluster: { leaders }, random }: SharedLogContext): void {
+  leaders.handle(sharedLogReadMethod, (partition, offset) => readPart(partition, offset, random))
+  leaders.handle(readIndexMethod, async partition => {
+    await partition.replica.confirm()
+    return partition.replica.majorityEnd
+  })
+}
+
 export class PartitionSharedLog implements SharedLog {
   readonly #topic: SharedLogTopic
   readonly #decompressor: Decompressor
   readonly #parts: SharedLogContext
-  readonly #serveCall: (request: Buffer) => Promise<Buffer>
-  /** The first edition of each log. It is random, so that no other broker or process has the same. */
-  readonly #editions = new WeakMap<Partition['log'], number>()
-  #isClosed = false
+  readonly #closing = { aborted: false }
 
-  constructor(
-    topic: SharedLogTopic,
-    parts: SharedLogContext,
-    serveCall: (request: Buffer) => Promise<Buffer>,
-  ) {
+  constructor(topic: SharedLogTopic, parts: SharedLogContext) {
     this.#topic = topic
     this.#parts = parts
     this.#decompressor = new Decompressor(parts.clock, decompressionLimitsOf(parts.settings))
-    this.#serveCall = serveCall
   }
 
   get topicId(): string | undefined {
@@ -121,34 +119,41 @@ export class PartitionSharedLog implements SharedLog {
   }
 
   readIndex(): Promise<SharedLogPosition | undefined> {
-    return this.#retry(true, async () => {
+    const { cluster } = this.#parts
+    return this.#retry(async () => {
       // Another broker may have created the topic a moment ago.
-      if (!this.#image) await this.#parts.cluster.metadataReadIndex()
+      if (!this.#image) await cluster.metadataReadIndex()
       const { topicId } = this
       if (topicId === undefined) return undefined
-      return { topicId, offset: readUint64(await this.#askLeader(READ_INDEX, NOTHING, TIMEOUT_MS), 0) }
+      const offset = await cluster.leaders.callOnce(
+        { topicId, index: 0 },
+        readIndexMethod,
+        undefined,
+        TIMEOUT_MS,
+      )
+      return { topicId, offset }
     })
   }
 
   async read({ topicId, offset }: SharedLogPosition, wantedEnd: number): Promise<SharedLogPart> {
-    const response = await this.#retry(true, async () => {
+    const { cluster, random } = this.#parts
+    const { batches, startOffset, end, committedEnd, edition } = await this.#retry(async () => {
       if (topicId !== this.topicId) throw new KafkaError('UNKNOWN_TOPIC_ID')
       const local = this.#partition
       // A replica whose records are damaged leaves the work to the leader.
       const own =
         local && wantedEnd <= this.localEnd
-          ? await this.#read(local, offset).catch(() => undefined)
+          ? await readPart(local, offset, random).catch(() => undefined)
           : undefined
-      return own ?? this.#askLeader(READ, encodeUint64(offset), TIMEOUT_MS)
+      return own ?? cluster.leaders.callOnce({ topicId, index: 0 }, sharedLogReadMethod, offset, TIMEOUT_MS)
     })
-    const { records, cutAt } = await this.#decode(response.subarray(PART_HEAD_BYTES), offset)
-    const field = (index: number) => readUint64(response, 8 * index)
-    const start = Math.min(field(3), records[0]?.offset ?? field(0))
+    const { records, cutAt } = await this.#decode(batches, offset)
+    const start = Math.min(startOffset, records[0]?.offset ?? end)
     if (start > offset) {
       const timestamp = records[0]?.timestamp ?? this.#parts.clock.wall()
       records.unshift({ offset: start - 1, timestamp, key: null, value: null, isLoss: true })
     }
-    return { records, end: cutAt ?? field(0), committedEnd: field(1), edition: field(2) }
+    return { records, end: cutAt ?? end, committedEnd, edition }
   }
 
   /**
@@ -185,26 +190,8 @@ export class PartitionSharedLog implements SharedLog {
     return partition.appendAt(buildBatch(records), term, offset)
   }
 
-  callLeader(request: Buffer, { timeoutMs, isRepeatable }: { timeoutMs: number; isRepeatable: boolean }) {
-    return this.#retry(isRepeatable, () => this.#askLeader(CALL, request, timeoutMs))
-  }
-
-  /** Answers a request of any broker, without the name of the topic. */
-  async serve(request: Buffer): Promise<Buffer> {
-    const [kind] = request
-    const partition = this.#partition
-    const topicId = request.toString('base64url', 1, 1 + TOPIC_ID_BYTES)
-    if (partition?.topicId !== topicId || !partition.replica.isServing)
-      throw new KafkaError('NOT_COORDINATOR')
-    const content = request.subarray(1 + TOPIC_ID_BYTES)
-    if (kind === CALL) return this.#serveCall(content)
-    if (kind === READ) return this.#read(partition, readUint64(content, 0))
-    await partition.replica.confirm()
-    return encodeUint64(partition.replica.majorityEnd)
-  }
-
   close(): void {
-    this.#isClosed = true
+    this.#closing.aborted = true
   }
 
   get #image() {
@@ -216,63 +203,31 @@ export class PartitionSharedLog implements SharedLog {
     return topicId === undefined ? undefined : this.#parts.cluster.partitions.findById(topicId, 0)
   }
 
-  async #read(partition: Partition, from: number): Promise<Buffer> {
-    const offset = Math.max(from, partition.log.startOffset)
-    const edition = this.#editionOf(partition)
-    const slice =
-      offset < partition.log.committedEnd
-        ? await readCommittedPart(partition, offset, READ_BYTES).catch(refuseAsStorage)
-        : undefined
-    // After a compaction during the read, nobody knows which edition the batches have. The caller asks again.
-    const kept = edition === this.#editionOf(partition) ? slice : undefined
-    const head = [
-      kept?.nextOffset ?? offset,
-      partition.log.committedEnd,
-      edition,
-      partition.log.startOffset,
-    ].map(encodeUint64)
-    const response = Buffer.concat([...head, ...(kept?.parts ?? [])])
-    for (const ref of slice?.refs ?? []) ref.release()
-    return response
+  #retry<T>(attempt: () => Promise<T>): Promise<T> {
+    // Not `read-only`, because clients get different errors for a silent leader and for a missing one.
+    const policy = { subject: this.#topic.name, idempotency: 'idempotent', signal: this.#closing } as const
+    return retryAtLeader(this.#parts.clock, policy, attempt)
   }
+}
 
-  #editionOf({ log }: Partition): number {
-    if (!this.#editions.has(log)) this.#editions.set(log, this.#parts.random.u32() * 2 ** 20)
-    return this.#editions.get(log)! + log.replacements
-  }
+async function readPart(partition: Partition, from: number, random: Random): Promise<EncodedPart> {
+  const offset = Math.max(from, partition.log.startOffset)
+  const edition = editionOf(partition, random)
+  const slice =
+    offset < partition.log.committedEnd
+      ? await readCommittedPart(partition, offset, READ_BYTES).catch(refuseAsStorage)
+      : undefined
+  // After a compaction during the read, nobody knows which edition the batches have. The caller asks again.
+  const kept = edition === editionOf(partition, random) ? slice : undefined
+  const batches = Buffer.concat(kept?.parts ?? [])
+  for (const ref of slice?.refs ?? []) ref.release()
+  const { committedEnd, startOffset } = partition.log
+  return { batches, startOffset, end: kept?.nextOffset ?? offset, committedEnd, edition }
+}
 
-  #askLeader(kind: number, content: Buffer, timeoutMs: number): Promise<Buffer> {
-    const { cluster } = this.#parts
-    const image = this.#image
-    const leaderId = this.tail ? cluster.nodeId : image ? cluster.leadershipOf(image, 0).leaderId : -1
-    if (!image || leaderId < 0) throw new KafkaError('NOT_COORDINATOR')
-    const request = this.#requestOf(kind, Buffer.from(image.topicId, 'base64url'), content)
-    return cluster.peers.call(leaderId, PeerMethod.CALL_SHARED_LOG, request, { timeoutMs })
-  }
-
-  #requestOf(kind: number, ...content: Buffer[]): Buffer {
-    return Buffer.concat([Buffer.from(this.#topic.name), Buffer.of(0, kind), ...content])
-  }
-
-  /** Calls `ask` again while there is no leader, for some seconds. */
-  async #retry<T>(isRepeatable: boolean, ask: () => Promise<T>): Promise<T> {
-    const { clock } = this.#parts
-    const { name } = this.#topic
-    let isUnknown = false
-    for (const deadline = clock.mono() + TIMEOUT_MS; clock.mono() < deadline && !this.#isClosed; ) {
-      try {
-        return await ask()
-      } catch (error) {
-        const code = errorCodeOf(error)
-        if (!NOT_DONE.has(code) && !MAYBE_DONE.has(code)) throw error
-        isUnknown ||= MAYBE_DONE.has(code)
-        if (isUnknown && !isRepeatable) break
-        await pause(clock, RETRY_MS, 'await-leader')
-      }
-    }
-    if (isUnknown) throw new KafkaError('REQUEST_TIMED_OUT', `the leader of ${name} has not answered`)
-    throw new KafkaError('LEADER_NOT_AVAILABLE', `${name} has no leader that this broker can reach`)
-  }
+function editionOf({ log }: Partition, random: Random): number {
+  if (!firstEditions.has(log)) firstEditions.set(log, random.u32() * 2 ** 20)
+  return firstEditions.get(log)! + log.replacements
 }
 
 function refuseAsStorage(error: unknown): never {

@@ -78,9 +78,4 @@ export interface SharedLog {
     records: readonly StateRecord[],
     tail: NonNullable<SharedLog['tail']>,
   ): Promise<{ committed: Promise<void> } | undefined>
-  /**
-   * Lets `Service.serve` on the leader answer a request. That must throw NOT_COORDINATOR if it has done
-   * nothing because it does not lead. A request that `isRepeatable` is also sent again after a lost answer.
-   */
-  callLeader(request: Buffer, options: { timeoutMs: number; isRepeatable: boolean }): Promise<Buffer>
 }

@@ -4,9 +4,10 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { PeerMethod } from '../../src/cluster/links/peer-methods.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
+import { registryWriteMethod } from '../../src/services/registry/log/registry-writer.ts'
 import { registryRecords } from '../../src/services/registry/state/records.ts'
+import { sharedLogReadMethod } from '../../src/state-machines/partition-shared-log.ts'
 import { RegistryFixture } from '../support/fixtures/registry-fixture.ts'
 import { interceptCalls } from '../support/harness/intercept-calls.ts'
 
@@ -36,11 +37,11 @@ async function compact(fixture: RegistryFixture): Promise<void> {
   }
 }
 
-/** Lets something happen before a broker sends one of its requests to the leader. The first has number 1. */
-function beforeCall({ cluster }: RegistryFixture, nodeId: number, number: number, act: () => Promise<void>) {
+/** Lets something happen before a broker sends one of its reads to the leader. The first has number 1. */
+function beforeRead({ cluster }: RegistryFixture, nodeId: number, number: number, act: () => Promise<void>) {
   let calls = 0
   const { peers } = cluster.brokers.get(nodeId)!.context.cluster
-  interceptCalls(peers, PeerMethod.CALL_SHARED_LOG, async send => {
+  interceptCalls(peers, sharedLogReadMethod, async send => {
     if (++calls === number) await act()
     return send()
   })
@@ -48,7 +49,7 @@ function beforeCall({ cluster }: RegistryFixture, nodeId: number, number: number
 
 test('an id is found although compaction has left only a record after the end that the reader was told', () =>
   play(async (fixture, outsider) => {
-    beforeCall(fixture, outsider, 2, async () => {
+    beforeRead(fixture, outsider, 1, async () => {
       await fixture.call(1, 'DELETE /subjects/first/versions/1')
       await compact(fixture)
     })
@@ -60,7 +61,7 @@ test('a deleted schema stays deleted if its tombstone goes between two reads of 
     await fixture.call(1, 'DELETE /subjects/first/versions/1')
     await fixture.call(1, 'DELETE /subjects/first/versions/1?permanent=true')
     await fixture.register(1, 'last', '"long"')
-    beforeCall(fixture, outsider, 3, () => compact(fixture))
+    beforeRead(fixture, outsider, 2, () => compact(fixture))
     expect(await fixture.call(outsider, 'GET /subjects')).toEqual(['a', 'b', 'last'])
   }))
 
@@ -103,9 +104,8 @@ test('a registration whose first answer was lost says that it may have taken eff
   play(async (fixture, outsider) => {
     const { peers } = fixture.cluster.brokers.get(outsider)!.context.cluster
     let errors = 0
-    interceptCalls(peers, PeerMethod.CALL_SHARED_LOG, async send => {
-      const response = await send()
-      if (!response.includes('"response"')) return response
+    interceptCalls(peers, registryWriteMethod, async send => {
+      await send()
       throw new KafkaError(errors++ === 0 ? 'NOT_LEADER_OR_FOLLOWER' : 'LEADER_NOT_AVAILABLE')
     })
     expect(await fixture.register(outsider, 'stored', '"long"')).toMatchObject({ error_code: 50002 })

@@ -36,6 +36,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
   const analyzer = new ThreadedAnalyzer({ limits, clock, openThread })
   const store = new SchemaStore({
     log: await host.open(schemasTopic),
+    leaders: host.leaders,
     clock,
     tasks: host.tasks,
     logger,
@@ -78,7 +79,6 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     ],
     routes: REGISTRY_ROUTES,
     needsLogin: () => host.auth.needsLogin,
-    serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),
     async reset() {
       // Otherwise this broker would find the old ids until it hears of the deletion.

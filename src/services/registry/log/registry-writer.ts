@@ -15,8 +15,17 @@ import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import {
+  isFailoverError,
+  NotAppliedError,
+  rethrowAsNotApplied,
+  wasNotApplied,
+} from '../../../protocol/call-error.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../../protocol/internal/topic-names.ts'
+import { peerMethod } from '../../../protocol/peer-method.ts'
 import type { SharedLog } from '../../../state-machines/shared-log.ts'
+import type { HostLeaders } from '../../service.ts'
 import type { RegistryCommand } from '../state/decisions.ts'
 import { RegistryCode, RegistryError } from '../state/errors.ts'
 import type { RegistryRecord } from '../state/records.ts'
@@ -27,6 +36,7 @@ import type { RegistryFollower, StateReplica } from './registry-follower.ts'
 
 export interface RegistryWriterOptions {
   readonly log: SharedLog
+  readonly leaders: HostLeaders
   readonly follower: RegistryFollower
   readonly clock: Clock
   readonly logger: Logger
@@ -39,8 +49,26 @@ export interface RegistryWriterOptions {
   ): Promise<RegistryDecision>
 }
 
-/** The answer of the leader. */
-type Outcome = { readonly response: unknown } | Pick<RegistryError, 'code' | 'message' | 'limit'>
+interface Write {
+  readonly command: RegistryCommand
+  readonly owner: QuotaOwner
+}
+
+export const registryWriteMethod = peerMethod<Write, unknown>('registry.write', {
+  errors: {
+    encode: error =>
+      error instanceof RegistryError
+        ? { code: error.code, message: error.message, limit: error.limit }
+        : undefined,
+    decode: ({ code, message, limit }: Pick<RegistryError, 'code' | 'message' | 'limit'>) =>
+      new RegistryError(code, message, limit),
+  },
+  // JSON drops undefined fields, and a decision must not depend on the broker that the client has asked.
+  alwaysEncodes: true,
+})
+
+/** A refusal waits for the commit of what it has seen, like a response. */
+type Outcome = { readonly response: unknown } | RegistryError
 
 type Tail = NonNullable<SharedLog['tail']>
 
@@ -61,11 +89,12 @@ export class RegistryWriter {
 
   constructor(options: RegistryWriterOptions) {
     this.#options = options
+    options.leaders.handle(registryWriteMethod, (_, write) => this.#serve(write))
   }
 
   /** Resolves with the response to a command, when it is durable. Rejects with its refusal. */
   async write(command: RegistryCommand, owner: QuotaOwner): Promise<unknown> {
-    const { log, follower, clock, decide } = this.#options
+    const { log, leaders, follower, clock, decide } = this.#options
     const empty = log.topicId === undefined ? await follower.sync() : undefined
     if (empty && empty.topicId === undefined) {
       // Only a write that has an effect creates the topic.
@@ -75,27 +104,31 @@ export class RegistryWriter {
     }
     const isRepeatable =
       command.kind === 'register' ? command.version === undefined : command.kind.startsWith('set-')
-    const answer = await log.callLeader(Buffer.from(JSON.stringify({ command, owner })), {
+    const options = {
+      subject: SCHEMAS_TOPIC,
       timeoutMs: CALL_MS,
-      isRepeatable,
-    })
-    const outcome = JSON.parse(answer.toString()) as Outcome
-    if ('code' in outcome) throw new RegistryError(outcome.code, outcome.message, outcome.limit)
-    return outcome.response
+      idempotency: isRepeatable ? 'idempotent' : 'none',
+    } as const
+    return leaders
+      .call({ topic: SCHEMAS_TOPIC, index: 0 }, registryWriteMethod, { command, owner }, options)
+      .catch(error => {
+        if (wasNotApplied(error) || !isFailoverError(error)) throw error
+        throw new KafkaError('REQUEST_TIMED_OUT', `the leader of ${SCHEMAS_TOPIC} has not answered`)
+      })
   }
 
   /** Carries out the command of any broker, as the leader. */
-  async serve(request: Buffer): Promise<Buffer> {
+  async #serve(write: Write): Promise<unknown> {
     const { log, follower, clock } = this.#options
     const deadlineMs = clock.mono() + DECISION_MS
-    const { outcome, copy, term, hasAppended } = await this.#turn.run(() =>
-      this.#carryOut(JSON.parse(request.toString()), deadlineMs),
-    )
+    const { outcome, copy, term, hasAppended } = await this.#turn.run(() => this.#carryOut(write, deadlineMs))
     // A commit proves that this broker has led. Without one, it must ask.
-    const [isCommitted] = await Promise.all([follower.whenCommitted(copy), hasAppended || follower.sync()])
+    const confirm = () => follower.sync().catch(rethrowAsNotApplied)
+    const [isCommitted] = await Promise.all([follower.whenCommitted(copy), hasAppended || confirm()])
     if (hasAppended && !isCommitted) throw new KafkaError('NOT_LEADER_OR_FOLLOWER')
-    if (!hasAppended && (!isCommitted || log.tail?.term !== term)) throw new KafkaError('NOT_COORDINATOR')
-    return Buffer.from(JSON.stringify(outcome))
+    if (!hasAppended && (!isCommitted || log.tail?.term !== term)) throw new NotAppliedError()
+    if (outcome instanceof RegistryError) throw outcome
+    return outcome.response
   }
 
   /** Returns why no write can be taken now, with the remedy. */
@@ -110,13 +143,14 @@ export class RegistryWriter {
     )
   }
 
-  async #carryOut({ command, owner }: { command: RegistryCommand; owner: QuotaOwner }, deadlineMs: number) {
+  async #carryOut({ command, owner }: Write, deadlineMs: number) {
     const { clock, decide } = this.#options
     let hasAppended = false
     while (true) {
       const { copy, tail } = await this.#catchUp(deadlineMs).catch(error => {
+        if (!hasAppended) rethrowAsNotApplied(error)
         // After a first batch, the caller must not hear that nothing was done.
-        throw hasAppended && error instanceof KafkaError ? new KafkaError('NOT_LEADER_OR_FOLLOWER') : error
+        throw error instanceof KafkaError ? new KafkaError('NOT_LEADER_OR_FOLLOWER') : error
       })
       const end = (outcome: Outcome) => ({ outcome, copy, term: tail.term, hasAppended })
       try {
@@ -144,15 +178,11 @@ export class RegistryWriter {
         if (reused) this.#warnOfReuse(reused)
         return end({ response })
       } catch (error) {
-        if (error instanceof RegistryError)
-          return end({ code: error.code, message: error.message, limit: error.limit })
-        // Only the code of this error would reach another broker.
+        if (error instanceof RegistryError) return end(error)
         if (error instanceof KafkaError)
-          return end({
-            code: RegistryCode.STORE_ERROR,
-            message: `_schemas takes no records: ${error.message}`,
-            limit: undefined,
-          })
+          return end(
+            new RegistryError(RegistryCode.STORE_ERROR, `_schemas takes no records: ${error.message}`),
+          )
         throw error
       }
     }

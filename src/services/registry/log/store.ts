@@ -5,7 +5,7 @@ import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
 import type { SharedLog } from '../../../state-machines/shared-log.ts'
-import type { PastTopics } from '../../service.ts'
+import type { HostLeaders, PastTopics } from '../../service.ts'
 import { decide, type RegistryCommand } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'
 import type { AnalyzerView, SchemaAnalyzer } from '../state/matching.ts'
@@ -16,6 +16,7 @@ import { DECISION_MS, RegistryWriter } from './registry-writer.ts'
 
 export interface SchemaStoreOptions extends Omit<RegistryView, 'state'> {
   readonly log: SharedLog
+  readonly leaders: HostLeaders
   readonly clock: Clock
   readonly tasks: BackgroundTasks
   readonly logger: Logger
@@ -46,6 +47,7 @@ export class SchemaStore {
     this.#turns = new TurnBudget(clock)
     this.#writer = new RegistryWriter({
       log,
+      leaders: options.leaders,
       follower,
       clock,
       logger,
@@ -114,10 +116,6 @@ export class SchemaStore {
     // The client that has deleted an id must not find it here afterwards.
     if (command.kind.startsWith('delete-')) await this.#follower.sync().catch(() => {})
     return response
-  }
-
-  serve(request: Buffer): Promise<Buffer> {
-    return this.#writer.serve(request)
   }
 
   prepareReset(): Promise<void> {
