@@ -21,18 +21,21 @@ import {
   ResourceType,
 } from '../../src/security/acl.ts'
 import { RotatingClient } from '../support/clients/rotating-client.ts'
-import type { History, Outcome } from './history.ts'
+import type { MetadataHistory, Outcome } from './metadata-history.ts'
 
 /** The time to wait for an answer. The cluster may need a new controller first. */
 const answerMs = 5_000
 
 export class AccessChurn {
-  readonly #history: History
+  readonly #history: MetadataHistory
   readonly #rotating: RotatingClient
   readonly #prefix: string
   #count = 0
 
-  constructor(addresses: readonly Address[], { prefix, history }: { prefix: string; history: History }) {
+  constructor(
+    addresses: readonly Address[],
+    { prefix, history }: { prefix: string; history: MetadataHistory },
+  ) {
     this.#rotating = new RotatingClient(addresses, { timeoutMs: answerMs })
     this.#prefix = prefix
     this.#history = history

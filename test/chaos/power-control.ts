@@ -8,9 +8,7 @@ import { host, startAll } from '../support/harness/cluster/cluster.ts'
 import { createLoggerhead } from '../support/harness/cluster/loggerhead-cluster.ts'
 import { sleep } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
-import { check } from './checker.ts'
 import { cutPowerOf } from './power-cuts.ts'
-import { readLogs } from './read-back.ts'
 import { Workload } from './workload.ts'
 
 const what = 'negative control: a power cut of all nodes loses acknowledged records that were not synced'
@@ -25,7 +23,6 @@ export async function powerControl(folder: string, count: number, report: Report
     cluster.nodes.map(({ port }) => ({ host, port })),
     'unsynced',
   )
-  const { history, partitions } = workload
   try {
     await startAll(cluster.nodes)
     await workload.start()
@@ -37,13 +34,12 @@ export async function powerControl(folder: string, count: number, report: Report
     await startAll(cluster.nodes)
     await workload.progress(progressMs)
     await workload.stopProducers()
-    const addresses = cluster.nodes.map(({ port }) => ({ host, port }))
-    history.logs.push(...(await readLogs(addresses, partitions)))
-    const { lost } = check(history)
+    await workload.checkLogs()
+    const { lost } = workload.checker.verdict
     if (lost.length > 0) report.pass(`${what} (${lost[0]})`)
     else report.fail(what, ['nothing was lost, so the power cuts prove nothing'])
   } finally {
-    await workload.stopConsumers([], progressMs)
+    await workload.abandon()
     await cluster.end()
   }
 }

@@ -1,22 +1,17 @@
-/**
- * Reads what is in the cluster at the end of a run: the logs through their leaders, the topics that each node
- * knows, and the files of each replica.
- */
+/** Reads what each node has at the end of a run: its topics, its access rules, and its replicas' files. */
+
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Address } from '../../src/base/network.ts'
 import { findAcls } from '../../src/client/admin/acls.ts'
-import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
-import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
-import { type TopicPartition, topicPartitionKey } from '../../src/client/topic-partition.ts'
+import type { TopicPartition } from '../../src/client/topic-partition.ts'
 import { AclOperation, AclPermission, aclText, PatternType, ResourceType } from '../../src/security/acl.ts'
 import { withClient } from '../support/clients/rotating-client.ts'
 import { readBatches } from '../support/clients/wire.ts'
 import { type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import { sleep, until } from '../support/harness/process.ts'
-import type { Entry, LogCopy, RuleList, TopicList } from './history.ts'
-import { entriesOf } from './steady-consumer.ts'
-import { valueIn } from './steady-producer.ts'
+import { type Entry, entryOf } from '../workloads/records/values.ts'
+import type { RuleList, TopicList } from './metadata-history.ts'
 
 /** A filter that matches every access rule. */
 const everyRule = {
@@ -41,21 +36,6 @@ export function waitForReplicas(
       return found?.partitions.every(({ replicas, inSync }) => inSync.length === replicas.length)
     }
     return until('all replicas to be in sync', areInSync, timeoutMs, 200)
-  })
-}
-
-/** Reads partitions from their start to their end. */
-export function readLogs(
-  addresses: readonly Address[],
-  partitions: readonly TopicPartition[],
-): Promise<LogCopy[]> {
-  return withClient(addresses, async client => {
-    const ends = await requireOffsets(client, partitions, OffsetSpec.END)
-    const logs = new Map(partitions.map(place => [topicPartitionKey(place), [] as Entry[]]))
-    const positions = partitions.map((place, index) => ({ ...place, offset: 0, endOffset: ends[index]! }))
-    for await (const batch of new PartitionFetcher(client, positions).batches())
-      logs.get(topicPartitionKey(batch))!.push(...entriesOf(batch))
-    return [...logs].map(([partition, entries]) => ({ source: 'leader', partition, entries }))
   })
 }
 
@@ -96,14 +76,13 @@ export function listTopicsOf({ name, port }: ClusterNode): Promise<TopicList> {
 
 /** Reads the segments of a replica. Must be called while its node is stopped. */
 export async function readReplica(
-  { name, logFolder }: ClusterNode,
+  { logFolder }: ClusterNode,
   { topic, partition }: TopicPartition,
-): Promise<LogCopy> {
+): Promise<Entry[]> {
   const folder = join(logFolder, `${topic}-${partition}`)
   const segments = (await readdir(folder).catch(() => [])).filter(file => /^\d+\.log$/.test(file)).sort()
   const entries: Entry[] = []
   for (const segment of segments)
-    for (const { offset, value } of readBatches(await readFile(join(folder, segment))))
-      entries.push({ offset, value: valueIn(value) })
-  return { source: name, partition: topicPartitionKey({ topic, partition }), entries }
+    for (const record of readBatches(await readFile(join(folder, segment)))) entries.push(entryOf(record))
+  return entries
 }

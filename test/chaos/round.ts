@@ -2,6 +2,7 @@
  * Plays one round: a new topic, load, a number of faults, and a verdict on everything that the clients have
  * seen. The nodes are stopped at the end, because their files are compared. A soak spares one node.
  */
+
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { goMissing } from '../../compat-tests/support/go.ts'
@@ -22,6 +23,7 @@ import { checkEvents, eventPromises } from '../workloads/events/checker.ts'
 import { countsOf as countEvents } from '../workloads/events/history.ts'
 import { EventWorkload } from '../workloads/events/workload.ts'
 import { environmentOf, withBus, withRegistry } from '../workloads/process-environment.ts'
+import { recordPromises } from '../workloads/records/promises.ts'
 import { checkSchemas, schemaPromises } from '../workloads/schemas/checker.ts'
 import { countsOf as countSchemas } from '../workloads/schemas/history.ts'
 import { SchemaWorkload } from '../workloads/schemas/workload.ts'
@@ -30,9 +32,10 @@ import { countsOf } from '../workloads/workers/history.ts'
 import { WorkerWorkload } from '../workloads/workers/workload.ts'
 import { AccessChurn } from './access-churn.ts'
 import { type FaultTimes, reasonForVoid } from './ack-times.ts'
-import { check, promises } from './checker.ts'
 import { anyNode, faults, type Scene, seconds } from './faults.ts'
-import { askEach, listRulesOf, listTopicsOf, readLogs, readReplica, waitForReplicas } from './read-back.ts'
+import { checkMetadata, metadataPromises } from './metadata-checker.ts'
+import { emptyMetadataHistory } from './metadata-history.ts'
+import { askEach, listRulesOf, listTopicsOf, readReplica, waitForReplicas } from './read-back.ts'
 import { findDisagreements } from './store/second-opinion.ts'
 import { checkStore, storePromises } from './store/store-checker.ts'
 import type { StoreHistory } from './store/store-history.ts'
@@ -84,6 +87,7 @@ export class Round {
   readonly #report: Report
   readonly #addresses: readonly Address[]
   readonly #workload: Workload
+  readonly #metadata = emptyMetadataHistory()
   readonly #topics: TopicChurn
   /** Undefined in a soak: with access rules, S3 would demand signatures. */
   readonly #rules: AccessChurn | undefined
@@ -107,8 +111,7 @@ export class Round {
     this.#report = report
     this.#addresses = cluster.nodes.map(({ port }) => ({ host, port }))
     this.#workload = new Workload(this.#addresses, `load-${number}`, soak && light)
-    const { history } = this.#workload
-    const made = { prefix: `made-${number}`, history }
+    const made = { prefix: `made-${number}`, history: this.#metadata }
     this.#topics = new TopicChurn(this.#addresses, made)
     if (!soak) this.#rules = new AccessChurn(this.#addresses, made)
     const endpoints = cluster.nodes.flatMap(({ storePort }) => (storePort ? `${host}:${storePort}` : []))
@@ -133,7 +136,7 @@ export class Round {
 
   /** Plays the faults. The cluster must be running, and is stopped afterwards. */
   async play(plan: readonly string[], folder: string): Promise<boolean> {
-    const { history, times } = this.#workload
+    const { checker, logs, times } = this.#workload
     const hasPlayedAll = (await this.#start()) && (await this.#playFaults(plan))
     const reason =
       reasonForVoid(times, this.#played) ?? (this.#store && reasonForVoid(this.#store.times, this.#played))
@@ -141,11 +144,9 @@ export class Round {
     const problems = await this.#collect().catch(error => [messageOf(error)])
     this.#report.judge('the cluster serves everything after the last fault, and stops', problems)
     const isWhole = problems.length === 0 && !reason && hasPlayedAll
-    const { rules: _, ...withoutRules } = promises
-    const isRight = this.#judge<keyof typeof withoutRules>(
-      this.#rules ? promises : withoutRules,
-      check(history),
-    )
+    const areRecordsRight = this.#judge(recordPromises, checker.verdict)
+    const promised = this.#rules ? metadataPromises : { topics: metadataPromises.topics }
+    const isRight = this.#judge<'topics'>(promised, checkMetadata(this.#metadata)) && areRecordsRight
     const areKeysRight = !this.#store || (await this.#judgeKeys(this.#store.history))
     const areJobsRight = !this.#workers || this.#judge(workerPromises, checkWorkers(this.#workers.history))
     const areSchemasRight = !this.#schemas || this.#judge(schemaPromises, checkSchemas(this.#schemas.history))
@@ -157,7 +158,9 @@ export class Round {
     const areServicesRight = areKeysRight && areJobsRight && areSchemasRight && areEventsRight
     const isGood = isWhole && isRight && areServicesRight && isStoredRight && isConsoleRight
     const seen = {
-      ...history,
+      ...this.#metadata,
+      records: checker,
+      logs,
       store: this.#store?.history,
       workers: this.#workers?.history,
       schemas: this.#schemas?.history,
@@ -171,7 +174,7 @@ export class Round {
   async #start(): Promise<boolean> {
     await Promise.all([this.#topics.deleteAll(), this.#rules?.deleteAll()])
     const outcomes = await Promise.allSettled([
-      this.#workload.start(),
+      this.#startRecords(),
       this.#store?.start(recoveryMs),
       this.#startWorkers(),
       this.#startSchemas(),
@@ -191,6 +194,17 @@ export class Round {
       if (!(await (this.#stored?.during(name, play).catch(failed) ?? play()))) return false
     }
     return true
+  }
+
+  async #startRecords(): Promise<void> {
+    await this.#workload.start()
+    const { topic, partitions } = this.#workload
+    this.#metadata.topics.push({
+      topic,
+      action: 'create',
+      partitions: partitions.length,
+      outcome: 'acknowledged',
+    })
   }
 
   /** The faults move the topics of the workers, so these must exist before. */
@@ -313,7 +327,8 @@ export class Round {
 
   /** Ends the load, and adds everything that is in the cluster to the history. Returns problems. */
   async #collect(): Promise<string[]> {
-    const { history, topic, partitions } = this.#workload
+    const { checker, logs, topic, partitions } = this.#workload
+    const history = this.#metadata
     const { nodes } = this.#cluster
     const problems: string[] = []
     const attempt = (task: Promise<unknown> | undefined) =>
@@ -326,8 +341,8 @@ export class Round {
     await attempt(this.#workload.groupProgress(recoveryMs))
     await this.#workload.stopProducers()
     await attempt(waitForReplicas(this.#addresses, topic, recoveryMs))
-    await attempt(readLogs(this.#addresses, partitions).then(logs => history.logs.push(...logs)))
-    await attempt(this.#workload.stopConsumers(history.logs, recoveryMs))
+    await attempt(this.#workload.checkLogs())
+    await attempt(this.#workload.stopConsumers(recoveryMs))
     this.#topics.close()
     this.#rules?.close()
     await Promise.all([store, workers, schemas, events, ...others])
@@ -337,19 +352,15 @@ export class Round {
     const stopped = nodes.filter(node => node !== this.#soak?.spared)
     problems.push(...(await this.#cluster.stop(stopped)))
     for (const node of stopped)
-      for (const place of partitions) history.replicas.push(await readReplica(node, place))
+      for (const place of partitions)
+        checker
+          .partition(place)
+          .checkReplica(node.name, await readReplica(node, place), logs[place.partition]!)
     return problems
   }
 
   #printCounts(): void {
-    const { history, times, endedLives } = this.#workload
-    const read = history.readings.reduce((sum, { entries }) => sum + entries.length, 0)
-    const unknown = history.sends.filter(({ outcome }) => outcome !== 'acknowledged').length
-    const commits = history.offsets.filter(({ action }) => action === 'commit').length
-    const stored = history.logs.map(log => `${log.partition.split(' ')[1]}: ${log.entries.length}`).join(', ')
-    console.log(`        ${times.records} records acknowledged, ${read} read, ${commits} commits`)
-    console.log(`        ${unknown} batches without a known result, ${endedLives} producer ids given up`)
-    console.log(`        records by partition: ${stored}`)
+    printCounts('records', this.#workload.counts)
     if (this.#workers) printCounts('workers', countsOf(this.#workers.history))
     if (this.#schemas) printCounts('schemas', countSchemas(this.#schemas.history))
     if (this.#events) printCounts('events', countEvents(this.#events.history))

@@ -21,7 +21,7 @@ import { OBJECT_SETTINGS } from '../workloads/blobs/object-clients.ts'
 import { ExactCopy } from './copy/exact-copy.ts'
 import { faults, planFaults } from './faults.ts'
 import { figures, findGrowth, growthOf, remoteFolder, type Sample, samplesMin, takeSample } from './growth.ts'
-import { emptyHistory } from './history.ts'
+import { emptyMetadataHistory } from './metadata-history.ts'
 import { untilReady } from './rollout.ts'
 import { Round } from './round.ts'
 import { TopicChurn } from './topic-churn.ts'
@@ -181,7 +181,7 @@ export class Soak {
   async #deleteAll(): Promise<void> {
     const { nodes } = this.#cluster
     const addresses = nodes.map(({ port }) => ({ host, port }))
-    const topics = new TopicChurn(addresses, { prefix: '', history: emptyHistory() })
+    const topics = new TopicChurn(addresses, { prefix: '', history: emptyMetadataHistory() })
     await topics.deleteAll().finally(() => topics.close())
     await withClient(addresses, async client => {
       for (const { group } of await listGroups(client)) await deleteGroup(client, group)

@@ -13,8 +13,6 @@ import { FileClients } from '../workloads/blobs/file-clients.ts'
 import { ObjectClients } from '../workloads/blobs/object-clients.ts'
 import { VolumeClients } from '../workloads/blobs/volume-clients.ts'
 import { environmentOf, withBlobs } from '../workloads/process-environment.ts'
-import { check } from './checker.ts'
-import { readLogs } from './read-back.ts'
 import { Workload } from './workload.ts'
 
 export const storedPromises = {
@@ -94,7 +92,7 @@ export class StoredLoad {
 
   /** Ends the load of the tiered topic, and reads it from its start. */
   async stop(): Promise<void> {
-    const { history, partitions } = this.#tiered
+    const { checker, partitions } = this.#tiered
     await this.#tiered.stopProducers()
     try {
       const isRemote = async () => {
@@ -103,11 +101,11 @@ export class StoredLoad {
         return this.counts['records only remote'] > 0
       }
       await until('records to leave the disk for the remote store', isRemote, patienceMs, 500)
-      history.logs.push(...(await readLogs(this.#addresses, partitions)))
+      await this.#tiered.checkLogs()
     } finally {
-      await this.#tiered.stopConsumers(history.logs, patienceMs)
+      await this.#tiered.stopConsumers(patienceMs)
     }
-    this.verdict.tiered.push(...Object.values(check(history)).flat())
+    this.verdict.tiered.push(...checker.violations)
   }
 }
 

@@ -6,19 +6,22 @@ import type { Address } from '../../src/base/network.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { SCHEMAS_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { RotatingClient } from '../support/clients/rotating-client.ts'
-import type { History } from './history.ts'
+import type { MetadataHistory } from './metadata-history.ts'
 
 /** The time to wait for an answer. The cluster may need a new controller first. */
 const answerMs = 5_000
 const deleteEvery = 3
 
 export class TopicChurn {
-  readonly #history: History
+  readonly #history: MetadataHistory
   readonly #rotating: RotatingClient
   readonly #prefix: string
   #count = 0
 
-  constructor(addresses: readonly Address[], { prefix, history }: { prefix: string; history: History }) {
+  constructor(
+    addresses: readonly Address[],
+    { prefix, history }: { prefix: string; history: MetadataHistory },
+  ) {
     this.#rotating = new RotatingClient(addresses, { timeoutMs: answerMs })
     this.#prefix = prefix
     this.#history = history

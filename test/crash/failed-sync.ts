@@ -107,14 +107,12 @@ async function failAndHeal(
     await workload.progress()
     await begin()
     await until('the broker to end by itself', () => !broker.isRunning, 60_000)
-    workload.demand()
     const problems = await lastWords(broker)
     await heal()
     await broker.start()
     problems.push(...(await workload.check()))
     if (cutAgain) {
       await cutAgain()
-      workload.demand()
       await broker.start()
       problems.push(...(await workload.check()))
     }

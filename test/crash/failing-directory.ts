@@ -6,13 +6,12 @@
  * record is missing.
  */
 import { existsSync } from 'node:fs'
-import { fetch, produce } from '../support/clients/requests.ts'
+import { fetch, produce, type TopicPartition } from '../support/clients/requests.ts'
 import { Connection, recordBatch } from '../support/clients/wire.ts'
 import { until } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
 import { temporaryFolder } from '../support/harness/temporary-folder.ts'
 import { Volume } from '../support/harness/volume.ts'
-import type { Ledger } from './ledger.ts'
 import { ObservedBroker } from './observed-broker.ts'
 import { Workload } from './workload.ts'
 
@@ -38,7 +37,6 @@ async function failingDirectory(first: 0 | 1, report: Report): Promise<void> {
     const fixture = { broker, workload, roots, volumes }
     report.judge(`${what}: the other is still served`, await failOne(fixture, first))
     report.judge(`${what}: the process exits when the last one fails`, await failLast(fixture, first))
-    workload.demand()
     for (const volume of volumes) await volume.restorePower()
     await broker.process.start()
     const problems = await workload.check()
@@ -66,17 +64,18 @@ interface Scene {
 async function failOne({ broker, workload, roots, volumes }: Scene, first: number): Promise<string[]> {
   const problems: string[] = []
   const isIn = (root: string, partition: number) => existsSync(`${root}/${workload.topic}-${partition}`)
-  const hasFolder = ({ partition }: Ledger) => roots.some(root => isIn(root, partition))
-  await until('every partition to have its folder', () => workload.ledgers.every(hasFolder))
+  const hasFolder = ({ partition }: TopicPartition) => roots.some(root => isIn(root, partition))
+  await until('every partition to have its folder', () => workload.partitions.every(hasFolder))
   const isBad = (partition: number) => isIn(roots[first]!, partition)
-  const bad = workload.ledgers.filter(({ partition }) => isBad(partition))
-  const good = workload.ledgers.filter(({ partition }) => !isBad(partition))
+  const bad = workload.partitions.filter(({ partition }) => isBad(partition))
+  const good = workload.partitions.filter(({ partition }) => !isBad(partition))
   if (bad.length === 0 || good.length === 0) return ['the partitions are not on both disks']
   await volumes[first]!.cutPower()
   await until('the directory to be offline', async () => (await broker.lines('log-dir-offline')).length > 0)
-  const before = good.map(({ acknowledged }) => acknowledged)
+  const acknowledgedIn = (place: TopicPartition) => workload.checker.partition(place).acknowledged
+  const before = good.map(acknowledgedIn)
   await until('the other partitions to be served', () =>
-    good.every((ledger, index) => ledger.acknowledged > before[index]! + 50),
+    good.every((place, index) => acknowledgedIn(place) > before[index]! + 50),
   )
   const connection = await Connection.open(broker.process.host, broker.process.port)
   const target = { topic: workload.topic, partition: bad[0]!.partition }

@@ -182,7 +182,6 @@ async function restartFull({ kind, disk, broker, workload }: Scene): Promise<str
   await sleep(1_500)
   await broker.process.kill()
   await disk.fill()
-  workload.demand()
   const starts = await broker.process.start().then(
     () => true,
     () => false,

@@ -2,8 +2,7 @@
  * Runs the only member of a consumer group. The member joins the group, reads its partitions and commits
  * offsets. After a crash of the broker, it joins again.
  *
- * The member records which commits the broker has acknowledged. After a crash, the committed offset of each
- * partition must be the last acknowledged one. A later offset is also allowed if its commit was in progress.
+ * Unlike the members of `ClassicGroup`, it uses the tests' own encoder, and keeps its id after an error.
  */
 
 import {
@@ -14,44 +13,48 @@ import {
   joinGroup,
   type Membership,
   syncGroup,
+  type TopicPartition,
 } from '../support/clients/requests.ts'
 import { Connection, readBatches, Writer } from '../support/clients/wire.ts'
 import type { Endpoint } from '../support/harness/broker.ts'
 import { sleep } from '../support/harness/process.ts'
-import type { Ledger } from './ledger.ts'
-import { numberIn } from './numbered-producer.ts'
+import type { RecordChecker } from '../workloads/records/checker.ts'
+import type { GroupChecker } from '../workloads/records/group-checker.ts'
+import { entryOf } from '../workloads/records/values.ts'
 
 const unknownMember = 25
 
-interface Progress {
-  ledger: Ledger
-  /** The next offset to read. It is undefined until the committed offset has been fetched. */
-  position: number | undefined
-  tried: number
-  acknowledged: number
+interface Progress extends TopicPartition {
+  /** The next offset to read. */
+  offset: number
 }
 
 export class GroupMember {
-  readonly problems: string[] = []
   readonly group: string
   readonly #endpoint: Endpoint
-  readonly #topic: string
-  readonly #progress: Progress[]
+  readonly #partitions: readonly TopicPartition[]
+  readonly #records: RecordChecker
+  readonly #checker: GroupChecker
   #membership: Membership | undefined
   #isStopping = false
   #connection: Connection | undefined
   #running: Promise<void> | undefined
-  #commits = 0
 
-  constructor(endpoint: Endpoint, group: string, topic: string, ledgers: readonly Ledger[]) {
+  constructor(
+    endpoint: Endpoint,
+    group: string,
+    partitions: readonly TopicPartition[],
+    records: RecordChecker,
+  ) {
     this.group = group
     this.#endpoint = endpoint
-    this.#topic = topic
-    this.#progress = ledgers.map(ledger => ({ ledger, position: undefined, tried: 0, acknowledged: 0 }))
+    this.#partitions = partitions
+    this.#records = records
+    this.#checker = records.addGroup(group)
   }
 
   get commits(): number {
-    return this.#commits
+    return this.#checker.commits
   }
 
   start(): void {
@@ -70,7 +73,7 @@ export class GroupMember {
   }
 
   async #run(): Promise<void> {
-    while (!this.#isStopping && this.problems.length === 0) {
+    while (!this.#isStopping) {
       await this.#runConnection().catch(() => sleep(20))
     }
   }
@@ -81,9 +84,10 @@ export class GroupMember {
     try {
       if ((await findCoordinator(connection, this.group)) !== 0) throw new Error('no coordinator')
       this.#membership = await this.#join(connection)
-      for (const progress of this.#progress) await this.#resume(connection, progress)
+      this.#checker.assign(this.#committer, this.#partitions)
+      const resumed = await this.#fetchCommitted(connection)
       while (!this.#isStopping) {
-        for (const progress of this.#progress) await this.#readAndCommit(connection, progress)
+        for (const progress of resumed) await this.#readAndCommit(connection, progress)
         await sleep(5)
       }
     } finally {
@@ -91,47 +95,38 @@ export class GroupMember {
     }
   }
 
-  /**
-   * Continues to read from the committed offset. Before that, checks that the broker has not lost an
-   * acknowledged commit.
-   */
-  async #resume(connection: Connection, progress: Progress): Promise<void> {
-    const { partition } = progress.ledger
-    const { errorCode, offset } = await committedOffset(connection, this.group, {
-      topic: this.#topic,
-      partition,
-    })
-    if (errorCode !== 0) throw new Error(`OffsetFetch answered ${errorCode}`)
-    const committed = Math.max(0, offset)
-    if (committed < progress.acknowledged || committed > progress.tried)
-      this.problems.push(
-        `${this.group}: the offset of partition ${partition} is ${committed}, ` +
-          `acknowledged was ${progress.acknowledged}, last tried ${progress.tried}`,
-      )
-    progress.position = committed
-    progress.acknowledged = committed
+  get #committer() {
+    return { memberId: this.#membership!.memberId, generationId: this.#membership!.generation }
+  }
+
+  async #fetchCommitted(connection: Connection): Promise<Progress[]> {
+    const checkAnswer = this.#checker.ask()
+    const found: Progress[] = []
+    for (const target of this.#partitions) {
+      const { errorCode, offset } = await committedOffset(connection, this.group, target)
+      if (errorCode !== 0) throw new Error(`OffsetFetch answered ${errorCode}`)
+      found.push({ ...target, offset })
+    }
+    checkAnswer(found)
+    return found.map(place => ({ ...place, offset: Math.max(0, place.offset) }))
   }
 
   async #readAndCommit(connection: Connection, progress: Progress): Promise<void> {
-    const target = { topic: this.#topic, partition: progress.ledger.partition }
-    const { errorCode, bytes } = await fetch(connection, target, progress.position!)
+    const { errorCode, bytes } = await fetch(connection, progress, progress.offset)
     if (errorCode !== 0) throw new Error(`Fetch answered ${errorCode}`)
-    const fresh = readBatches(bytes).filter(({ offset }) => offset >= progress.position!)
-    const last = fresh.at(-1)
-    if (!last) return
-    progress.ledger.show(numberIn(last.value))
-    progress.position = last.offset + 1
-    progress.tried = Math.max(progress.tried, progress.position)
-    const refusal = await this.#commit(connection, target.partition, progress.position)
+    const fresh = readBatches(bytes).filter(({ offset }) => offset >= progress.offset)
+    if (fresh.length === 0) return
+    progress.offset = this.#records.partition(progress).read(this.group, progress.offset, fresh.map(entryOf))
+    const accept = this.#checker.commit([progress], this.#committer)
+    const refusal = await this.#commit(connection, progress)
     if (refusal !== 0) throw new Error(`OffsetCommit answered ${refusal}`)
-    progress.acknowledged = progress.position
-    this.#commits++
+    accept()
   }
 
-  async #commit(connection: Connection, partition: number, offset: number): Promise<number> {
+  async #commit(connection: Connection, { topic, partition, offset }: Progress): Promise<number> {
     const { generation, memberId } = this.#membership!
     const body = new Writer().string(this.group).int32(generation).string(memberId).int64(-1)
-    body.int32(1).string(this.#topic).int32(1).int32(partition).int64(offset).string('')
+    body.int32(1).string(topic).int32(1).int32(partition).int64(offset).string('')
     const answer = await connection.request(apiKey.offsetCommit, 2, body.done())
     answer.int32()
     answer.string()

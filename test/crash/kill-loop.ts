@@ -18,7 +18,6 @@ export async function killLoop(kind: BrokerKind, rounds: number, draw: Draw, rep
       await workload.progress()
       await sleep(draw(500))
       await broker.kill()
-      workload.demand()
       const began = performance.now()
       await broker.start()
       const startMs = Math.round(performance.now() - began)

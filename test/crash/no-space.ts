@@ -13,7 +13,6 @@ import { sleep, until } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
 import { SmallDisk, type SmallDiskKind } from '../support/harness/small-disk.ts'
 import { AdminChurn } from './admin-churn.ts'
-import { numberIn } from './numbered-producer.ts'
 import { ObservedBroker } from './observed-broker.ts'
 import { Workload } from './workload.ts'
 
@@ -172,7 +171,6 @@ async function fillAndFree(disk: SmallDisk, load: Load, draw: Draw): Promise<str
   if (!load.broker.process.isRunning) return ['the broker has ended', ...(await load.broker.lastLines())]
   await disk.free()
   const problems = await load.resumes('there was space again')
-  load.workload.demand()
   return [...problems, ...(await load.check())]
 }
 
@@ -189,7 +187,6 @@ async function crashLoop(disk: SmallDisk, load: Load, draw: Draw): Promise<strin
     await process.kill()
     await starting
   }
-  load.workload.demand()
   await disk.free()
   await process.start()
   const problems = await load.check()
@@ -304,4 +301,8 @@ class CompactedKeys {
     }
     return problems
   }
+}
+
+function numberIn(value: Buffer | null): number {
+  return Number.parseInt(value?.toString('latin1', 0, 16) ?? '', 10)
 }

@@ -52,7 +52,6 @@ export async function powerCutLoop(
 async function cutAndCheck(volume: Volume, broker: BrokerProcess, workload: Workload): Promise<string[]> {
   await volume.cutPower()
   await broker.kill()
-  workload.demand()
   await volume.restorePower()
   await broker.start()
   return workload.check()
@@ -96,8 +95,8 @@ async function lossesUnsynced(kind: BrokerKind, draw: Draw): Promise<string[]> {
     await volume.sync()
     await workload.progress()
     await sleep(500 + draw(500))
-    const problems = await cutAndCheck(volume, broker, workload)
-    return problems.filter(problem => problem.includes('lost'))
+    await cutAndCheck(volume, broker, workload)
+    return workload.checker.verdict.lost
   } finally {
     await workload?.abandon()
     await broker.remove()

@@ -40,7 +40,6 @@ export async function shortIo(rounds: number, report: Report): Promise<void> {
       await workload.progress()
       await churn.stop()
       await broker.process.kill()
-      workload.demand()
       await broker.process.start()
       problems.push(...(await workload.check()), ...(await churn.check()))
     }

@@ -153,7 +153,6 @@ async function stopStuck(broker: ObservedBroker, workload: Workload): Promise<st
   await freed
   if (code !== 0) problems.push(`the broker exited with ${code}`)
   if (ms > stopMs) problems.push(`the stop took ${ms} ms`)
-  workload.demand()
   await broker.process.start()
   return [...problems, ...(await workload.check())]
 }

@@ -2,16 +2,29 @@
  * Creates the load for crash tests, and checks the records after a crash.
  *
  * Idempotent producers write small and large batches, and consumer groups read them. After every crash, these
- * clients continue as applications would.
+ * clients continue as applications would. All requests use the tests' own encoder, and none of our codec.
  */
 
-import { createTopic, fetch, listOffset, type TopicPartition } from '../support/clients/requests.ts'
+import {
+  createTopic,
+  fetch,
+  initProducerId,
+  listOffset,
+  produce,
+  type TopicPartition,
+} from '../support/clients/requests.ts'
 import { Connection, readBatches } from '../support/clients/wire.ts'
 import type { Endpoint } from '../support/harness/broker.ts'
 import { sleep, until } from '../support/harness/process.ts'
+import { RecordChecker } from '../workloads/records/checker.ts'
+import { LogAudit } from '../workloads/records/partition-checker.ts'
+import {
+  type LeaderConnection,
+  PipelinedProducer,
+  type ProducerLoad,
+} from '../workloads/records/pipelined-producer.ts'
+import { entryOf } from '../workloads/records/values.ts'
 import { GroupMember } from './group-member.ts'
-import { Ledger } from './ledger.ts'
-import { type Load, NumberedProducer, numberIn } from './numbered-producer.ts'
 
 const topic = 'numbers'
 /**
@@ -20,29 +33,32 @@ const topic = 'numbers'
  */
 const topicSettings = { 'segment.bytes': '1048576', 'segment.index.bytes': '10240' }
 
-const small: Load = { recordsPerBatch: 3, valueBytes: 100, pauseMs: 1 }
-const single: Load = { recordsPerBatch: 1, valueBytes: 10, pauseMs: 0 }
+const small: ProducerLoad = { recordsPerBatch: 3, valueBytes: 100, pauseMs: 1 }
+const single: ProducerLoad = { recordsPerBatch: 1, valueBytes: 10, pauseMs: 0 }
 /** Batches that are large enough to be written directly to the log instead of the journal. */
-const large: Load = { recordsPerBatch: 200, valueBytes: 1_000, pauseMs: 60 }
+const large: ProducerLoad = { recordsPerBatch: 200, valueBytes: 1_000, pauseMs: 60 }
 const loads = [small, small, single, large]
 
 export class Workload {
   readonly topic = topic
-  readonly ledgers = loads.map((_, partition) => new Ledger(partition))
+  readonly partitions = loads.map((_, partition) => ({ topic, partition }))
+  readonly checker = new RecordChecker()
   readonly #endpoint: Endpoint
-  readonly #producers: NumberedProducer[]
+  readonly #producers: PipelinedProducer[]
   readonly #members: GroupMember[]
+  /** How far each partition has been checked. */
+  readonly #audits = new Map<TopicPartition, LogAudit>()
 
   private constructor(endpoint: Endpoint) {
     this.#endpoint = endpoint
-    this.#producers = loads.map(
-      (load, partition) =>
-        new NumberedProducer(endpoint, { topic, partition }, this.ledgers[partition]!, load),
-    )
-    const [first, second, third, fourth] = this.ledgers
+    this.#producers = this.partitions.map(target => {
+      const options = { ...loads[target.partition]!, connect: () => connectTo(endpoint, target), retryMs: 20 }
+      return new PipelinedProducer(`p${target.partition}`, this.checker.addPartition(target), options)
+    })
+    const [first, second, third, fourth] = this.partitions
     this.#members = [
-      new GroupMember(endpoint, 'followers-a', topic, [first!, fourth!]),
-      new GroupMember(endpoint, 'followers-b', topic, [second!, third!]),
+      new GroupMember(endpoint, 'followers-a', [first!, fourth!], this.checker),
+      new GroupMember(endpoint, 'followers-b', [second!, third!], this.checker),
     ]
   }
 
@@ -57,15 +73,11 @@ export class Workload {
   }
 
   get acknowledged(): number {
-    return this.ledgers.reduce((sum, ledger) => sum + ledger.acknowledged + 1, 0)
+    return this.checker.acknowledged
   }
 
   get commits(): number {
     return this.#members.reduce((sum, member) => sum + member.commits, 0)
-  }
-
-  get problems(): string[] {
-    return [...this.#producers, ...this.#members].flatMap(({ problems }) => problems)
   }
 
   /**
@@ -77,49 +89,41 @@ export class Workload {
    * producer sends for the third time.
    */
   async progress(timeoutMs = 30_000): Promise<void> {
-    const acknowledged = this.ledgers.map(ledger => ledger.acknowledged)
-    const sent = this.#producers.map(({ lastSent }) => lastSent)
+    const due = this.#producers.map(({ counts }) => Math.max(counts.sent, counts.acknowledged + 1))
     const commits = this.#members.map(member => member.commits)
     const hasMoved = () =>
-      this.problems.length > 0 ||
-      (this.ledgers.every(
-        (ledger, index) => ledger.acknowledged > acknowledged[index]! && ledger.acknowledged >= sent[index]!,
-      ) &&
+      this.checker.violations.length > 0 ||
+      (this.#producers.every(({ counts }, index) => counts.acknowledged >= due[index]!) &&
         this.#members.every((member, index) => member.commits > commits[index]!))
     await until('progress of every producer and group', hasMoved, timeoutMs)
   }
 
-  /**
-   * Makes the next check require all records that have been acknowledged or read until now. Must be called
-   * while the broker is stopped.
-   */
-  demand(): void {
-    for (const ledger of this.ledgers) ledger.demand()
-  }
-
-  /** Checks the records that were added to the logs since the last check, and returns the problems. */
+  /** Checks the records that were added to the logs since the last check. Returns all violations so far. */
   async check(): Promise<string[]> {
     const connection = await Connection.open(this.#endpoint.host, this.#endpoint.port)
-    const problems = [...this.problems]
-    for (const ledger of this.ledgers)
-      problems.push(...(await this.#checkPartition(connection, ledger)), ...ledger.finish())
+    for (const target of this.partitions) await this.#checkPartition(connection, target)
     connection.close()
-    return problems
+    return this.checker.violations
   }
 
-  async #checkPartition(connection: Connection, ledger: Ledger): Promise<string[]> {
-    const target = { topic, partition: ledger.partition }
-    const problems: string[] = []
+  async #checkPartition(connection: Connection, target: TopicPartition): Promise<void> {
+    const checker = this.checker.partition(target)
+    const audit = this.#audits.get(target) ?? new LogAudit(checker)
+    this.#audits.set(target, audit)
+    const finish = audit.begin()
+    const checkEnd = checker.askForEnd()
     const end = await endOffset(connection, target)
-    while (ledger.nextOffset < end) {
-      const { errorCode, bytes } = await fetch(connection, target, ledger.nextOffset)
-      if (errorCode !== 0) return [...problems, `partition ${ledger.partition}: Fetch answered ${errorCode}`]
-      const fresh = readBatches(bytes).filter(({ offset }) => offset >= ledger.nextOffset && offset < end)
-      if (fresh.length === 0)
-        return [...problems, `partition ${ledger.partition}: nothing at ${ledger.nextOffset}`]
-      problems.push(...ledger.take(fresh.map(({ offset, value }) => ({ offset, number: numberIn(value) }))))
+    checkEnd(end)
+    while (audit.nextOffset < end) {
+      const { errorCode, bytes } = await fetch(connection, target, audit.nextOffset)
+      const fresh = readBatches(bytes).filter(({ offset }) => offset >= audit.nextOffset && offset < end)
+      if (errorCode !== 0 || fresh.length === 0) {
+        checker.report('errors', `nothing at ${audit.nextOffset}: Fetch answered ${errorCode}`)
+        break
+      }
+      audit.take(fresh.map(entryOf))
     }
-    return problems
+    finish()
   }
 
   /**
@@ -128,8 +132,7 @@ export class Workload {
    */
   async finish(): Promise<string[]> {
     await this.stop()
-    for (const ledger of this.ledgers) ledger.rewind()
-    this.demand()
+    this.#audits.clear()
     return this.check()
   }
 
@@ -141,6 +144,15 @@ export class Workload {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#producers, ...this.#members].map(actor => actor.stop()))
+  }
+}
+
+async function connectTo({ host, port }: Endpoint, target: TopicPartition): Promise<LeaderConnection> {
+  const connection = await Connection.open(host, port)
+  return {
+    initProducerId: () => initProducerId(connection),
+    produce: batch => produce(connection, target, batch),
+    close: () => connection.close(),
   }
 }
 

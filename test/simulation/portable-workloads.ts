@@ -2,23 +2,32 @@
  * Connects the workloads of `test/workloads` to a simulated cluster. They also run against real processes, so
  * they know neither the simulation nor its steps.
  */
+
 import { pause } from '../../src/base/clock.ts'
+import { ConnectionError } from '../../src/client/connection-error.ts'
 import { fetchShareOffsets } from '../../src/client/share/share-offsets.ts'
 import { SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { stateTopic } from '../../src/services/bus/topics.ts'
+import { committedRecordsOf } from '../support/checkers/replica-contents.ts'
 import { SINK_IP } from '../support/fakes/memory-sink.ts'
 import { checkEvents } from '../workloads/events/checker.ts'
 import { countsOf as countEvents } from '../workloads/events/history.ts'
 import { EVENT_PARTITIONS, EventWorkload } from '../workloads/events/workload.ts'
+import { RecordChecker } from '../workloads/records/checker.ts'
+import { ClassicGroup } from '../workloads/records/classic-group.ts'
+import { HeartbeatGroup } from '../workloads/records/heartbeat-group.ts'
+import { entryOf } from '../workloads/records/values.ts'
+import { GROUP_TOPICS, PARTITIONS, RECORD_TOPICS, RecordWorkload } from '../workloads/records/workload.ts'
 import { checkSchemas } from '../workloads/schemas/checker.ts'
 import { countsOf as countSchemas } from '../workloads/schemas/history.ts'
 import { RegistryClient } from '../workloads/schemas/registry-client.ts'
 import { SchemaWorkload } from '../workloads/schemas/workload.ts'
+import { partitionsOf } from '../workloads/topics.ts'
 import { checkWorkers } from '../workloads/workers/checker.ts'
 import { countsOf as countJobs } from '../workloads/workers/history.ts'
 import { WorkerWorkload } from '../workloads/workers/workload.ts'
-import { PARTITIONS } from './cluster-clients.ts'
-import { busAddressOf, storeAddressOf } from './cluster-nodes.ts'
+import { busAddressOf, nameOf, storeAddressOf } from './cluster-nodes.ts'
+import { FOUNDERS } from './fault-plan.ts'
 import { withRegistry } from './registry-environment.ts'
 import type { Scene, Workload } from './workload.ts'
 
@@ -29,6 +38,63 @@ const EVENTS_MS = 90_000
 /** Each look at the events reads all of their logs. */
 const AUDIT_MS = 500
 const PUSH_STATE_PARTITIONS = 6
+
+export function recordsOn(fixture: Scene): Workload {
+  const { clients, nodes } = fixture
+  const checker = new RecordChecker(fixture.fail)
+  // Pinned seeds depend on this source of random numbers, and on the order in which the clients start.
+  const records = new RecordWorkload({ ...fixture, random: clients.random }, checker)
+  return {
+    get counts() {
+      return { ...records.counts, ...clients.counts }
+    },
+    async run() {
+      await Promise.all([
+        records.run(FOUNDERS.map(nameOf)),
+        clients.changeTopics('x'),
+        clients.changeTopics('y'),
+        records.trim(),
+        clients.move(),
+      ])
+      records.stop()
+    },
+    settle: () => records.settle(),
+    atBackup: () => records.atBackup(),
+    async check() {
+      for (const { broker } of nodes.all)
+        for (const topic of RECORD_TOPICS.keys())
+          for (const replica of broker!.context.cluster.partitions.ofTopic(topic)) {
+            const log = (await committedRecordsOf(replica)).map(entryOf)
+            const start = replica.logStartOffset // retention may have moved it during the read
+            checker.partition({ topic, partition: replica.index }).checkLog(
+              log.filter(({ offset }) => offset >= start),
+              start,
+            )
+          }
+      clients.checkTopics(nodes)
+      await records.checkCommitted(await fixture.connect('group'))
+    },
+  }
+}
+
+export function classicGroupOn(fixture: Scene): Workload {
+  return new ClassicGroup(fixture, new RecordChecker(fixture.fail), {
+    group: 'members',
+    partitions: GROUP_TOPICS.flatMap(topic => partitionsOf(topic, PARTITIONS)),
+    members: ['a', 'b', 'c'],
+    sessionTimeoutMs: 1_500,
+    rebalanceTimeoutMs: 3_000,
+    lifeMsMax: 5_000,
+    onError(error) {
+      // A paused coordinator may answer nothing for longer than a member waits.
+      if (!(error instanceof ConnectionError)) fixture.fail(`a member of the group: ${error.stack}`)
+    },
+  })
+}
+
+export function heartbeatGroupOn(fixture: Scene): Workload {
+  return new HeartbeatGroup(fixture, new RecordChecker(fixture.fail))
+}
 
 export function workersOn(fixture: Scene): Workload {
   const workers = new WorkerWorkload(fixture, 'jobs')

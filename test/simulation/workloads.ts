@@ -4,13 +4,19 @@
  * Tests pin seeds. So the name of a workload, which is that of its random numbers, must not change, and
  * neither may the order of the list or the numbers that decide whether a run has a workload.
  */
+
 import type { Random } from '../../src/base/random.ts'
+import { RECORD_TOPICS } from '../workloads/records/workload.ts'
 import { BlobRun, EXPORT_SETTINGS } from './blob-run.ts'
-import { TOPICS } from './cluster-clients.ts'
 import type { Settings } from './cluster-nodes.ts'
-import { GroupClients } from './group-clients.ts'
-import { HeartbeatClients } from './heartbeat-clients.ts'
-import { eventsOn, schemasOn, workersOn } from './portable-workloads.ts'
+import {
+  classicGroupOn,
+  eventsOn,
+  heartbeatGroupOn,
+  recordsOn,
+  schemasOn,
+  workersOn,
+} from './portable-workloads.ts'
 import { SettingsClient } from './settings-client.ts'
 import { StoreClients } from './store-clients.ts'
 import { TIER_SETTINGS, TieredTopics } from './tiers/tiered-topics.ts'
@@ -36,11 +42,11 @@ export const WORKLOADS: Readonly<Record<string, Kind>> = {
   transactions: { isDrawn: oneIn(3), create: fixture => new TransactionClients(fixture) },
   group: {
     isDrawn: random => oneIn(2)(random) || !oneIn(3)(random),
-    create: fixture => new (isClassic(fixture) ? GroupClients : HeartbeatClients)(fixture),
+    create: fixture => (isClassic(fixture) ? classicGroupOn : heartbeatGroupOn)(fixture),
   },
   settings: {
     isDrawn: () => true,
-    create: fixture => new SettingsClient(fixture, TOPICS.keys()),
+    create: fixture => new SettingsClient(fixture, RECORD_TOPICS.keys()),
   },
   workers: { isDrawn: oneIn(3), create: workersOn },
   schemas: { isDrawn: oneIn(3), create: schemasOn },
@@ -49,17 +55,6 @@ export const WORKLOADS: Readonly<Record<string, Kind>> = {
   volumes: { settings: EXPORT_SETTINGS, create: fixture => new BlobRun('volumes', fixture) },
   files: { settings: EXPORT_SETTINGS, create: fixture => new BlobRun('files', fixture) },
   tiers: { settings: TIER_SETTINGS, create: fixture => new TieredTopics(fixture) },
-}
-
-function recordsOn({ clients, nodes }: Scene): Workload {
-  return {
-    get counts() {
-      return clients.counts
-    },
-    run: () => clients.run(),
-    atBackup: () => clients.atBackup(),
-    check: () => clients.check(nodes),
-  }
 }
 
 /** A new fork repeats the first number that `isDrawn` has got. */

@@ -15,13 +15,13 @@ import type {
 /** A client outlasts an election, and gives up on a node that stays paused. */
 const timeoutMs = 3_000
 
-export function environmentOf(addresses: readonly Address[]): WorkloadEnvironment {
+export function environmentOf(addresses: readonly Address[], answerMs = timeoutMs): WorkloadEnvironment {
   const { clock, random } = nodeWorld()
   let first = 0
   return {
     clock,
     random,
-    connect: async () => new RotatingClient(addresses, { first: first++, timeoutMs }).client,
+    connect: async () => new RotatingClient(addresses, { first: first++, timeoutMs: answerMs }).client,
     end: client => void client.close(),
   }
 }

@@ -1,8 +1,11 @@
 /** Creates and reads the topics of a workload. */
+
+import { pause } from '../../src/base/clock.ts'
+import type { Random } from '../../src/base/random.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import type { FetchedRecord } from '../../src/client/fetched-records.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
+import { type Isolation, OffsetSpec, requireOffsets } from '../../src/client/offsets.ts'
 import { PartitionFetcher } from '../../src/client/partition-fetcher.ts'
 import { createTopics } from '../../src/client/topics.ts'
 
@@ -28,6 +31,18 @@ export async function createTopic(
   if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
 }
 
+/** Waits until a topic is known. A node that was away learns of it a little later. */
+export async function waitForTopic(client: KafkaClient, topic: string, random: Random): Promise<void> {
+  for (;;) {
+    try {
+      await client.requireTopic(topic)
+      return
+    } catch {
+      await pause(client.clock, random.below(200))
+    }
+  }
+}
+
 /** Sets some settings of a topic or a group. */
 export async function configure(
   client: KafkaClient,
@@ -42,13 +57,18 @@ export async function configure(
   if (error) throw error
 }
 
-/** Returns the committed records of a topic with `count` partitions. */
-export async function readAll(client: KafkaClient, topic: string, count: number) {
+/** Returns the records of a topic with `count` partitions, by default only the committed ones. */
+export async function readAll(
+  client: KafkaClient,
+  topic: string,
+  count: number,
+  isolation: Isolation = 'read-committed',
+) {
   const partitions = partitionsOf(topic, count)
-  const ends = await requireOffsets(client, partitions, OffsetSpec.END, 'read-committed')
+  const ends = await requireOffsets(client, partitions, OffsetSpec.END, isolation)
   const positions = partitions.map((one, index) => ({ ...one, offset: 0, endOffset: ends[index]! }))
   const found: (FetchedRecord & { partition: number })[] = []
-  const reader = new PartitionFetcher(client, positions, { isolation: 'read-committed' })
+  const reader = new PartitionFetcher(client, positions, { isolation })
   for await (const { partition, records } of reader.batches())
     for (const record of records) found.push({ ...record, partition })
   return found

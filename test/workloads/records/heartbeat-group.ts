@@ -1,29 +1,23 @@
 /**
- * Members of a consumer group (KIP-848) or a streams group (KIP-1071) in a simulated cluster. They come and
- * go, take their time to give partitions up, and commit offsets for all that they own.
- *
- * No partition may ever have two owners. A member that was cut off and removed does not know it, so what it
- * believes proves nothing. But a commit goes through the log: if it is accepted, its sender is still a
- * member. So the rule is broken if a member commits for a partition after another one has, and has owned it
- * all along.
+ * Members of a consumer group (KIP-848) or a streams group (KIP-1071). They come and go, take their time to
+ * give partitions up, and commit offsets for all that they own. Their clients must outlast every fault.
  */
-import { pause } from '../../src/base/clock.ts'
-import type { Random } from '../../src/base/random.ts'
-import { ConnectionError } from '../../src/client/connection-error.ts'
-import { errorOf } from '../../src/client/error-response.ts'
-import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
-import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { KafkaError } from '../../src/protocol/errors.ts'
-import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
-import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
-import type { RestoreCheck } from '../workloads/environment.ts'
-import { type ClusterClients, PARTITIONS } from './cluster-clients.ts'
-import { SETTLE_MS } from './group-clients.ts'
-import { GroupHistory } from './group-history.ts'
-import type { Scene, Workload } from './workload.ts'
+
+import { pause } from '../../../src/base/clock.ts'
+import type { Random } from '../../../src/base/random.ts'
+import { ConnectionError } from '../../../src/client/connection-error.ts'
+import { errorOf } from '../../../src/client/error-response.ts'
+import { commitOffsets, fetchCommitted } from '../../../src/client/group-offsets.ts'
+import type { KafkaClient } from '../../../src/client/kafka-client.ts'
+import { KafkaError } from '../../../src/protocol/errors.ts'
+import { ConsumerGroupHeartbeat } from '../../../src/protocol/messages/consumer-group-heartbeat.ts'
+import { StreamsGroupHeartbeat } from '../../../src/protocol/messages/streams-group-heartbeat.ts'
+import type { RestoreCheck, WorkloadEnvironment } from '../environment.ts'
+import type { RecordChecker } from './checker.ts'
+import type { GroupChecker } from './group-checker.ts'
+import { GROUP_TOPICS, PARTITIONS } from './workload.ts'
 
 const GROUP = 'heartbeats'
-const TOPICS = ['kept', 'compacted']
 const MEMBERS = ['a', 'b', 'c']
 const REBALANCE_MS = 3_000
 const LIFE_MS = 4_000
@@ -58,27 +52,28 @@ interface Member {
   kept: Owned[]
 }
 
-export class HeartbeatClients implements Workload {
-  readonly counts = { commits: 0 }
-  readonly settleMs = SETTLE_MS
-  readonly #clients: ClusterClients
+export class HeartbeatGroup {
+  readonly checker: GroupChecker
+  /** The time in which a rebalance must end while a majority of the brokers lives. */
+  readonly settleMs = REBALANCE_MS + 10_000
+  readonly #environment: WorkloadEnvironment
   readonly #random: Random
-  readonly #fail: (text: string) => void
   readonly #isStreams: boolean
-  readonly #history = new GroupHistory()
   readonly #members = new Map<string, Member>()
-  /** For each partition, the last accepted commit of each member. */
-  readonly #commits = new Map<string, Map<string, { sent: number; accepted: number }>>()
   readonly #names = new Map<string, string>()
   #events = 0
   #isSettling = false
   #isStopped = false
 
-  constructor({ clients, random, fail }: Scene) {
-    this.#clients = clients
-    this.#random = random
-    this.#fail = fail
-    this.#isStreams = random.below(2) === 0
+  constructor(environment: WorkloadEnvironment, records: RecordChecker) {
+    this.checker = records.addGroup(GROUP)
+    this.#environment = environment
+    this.#random = environment.random
+    this.#isStreams = this.#random.below(2) === 0
+  }
+
+  get counts() {
+    return { commits: this.checker.commits }
   }
 
   /** Runs all members until `stop`. */
@@ -100,7 +95,7 @@ export class HeartbeatClients implements Workload {
     const members = MEMBERS.map(name => this.#members.get(name))
     const shares = members.map(one => one?.owned.map(({ topic, partition }) => `${topic}-${partition}`) ?? [])
     const isWhole = [shares.flat().length, new Set(shares.flat()).size].every(
-      n => n === TOPICS.length * PARTITIONS,
+      n => n === GROUP_TOPICS.length * PARTITIONS,
     )
     const isSettled =
       isWhole &&
@@ -113,17 +108,17 @@ export class HeartbeatClients implements Workload {
 
   /** Checks the committed offsets. */
   async check(): Promise<void> {
-    await this.#fetch(await this.#clients.connect('group with heartbeats'))
+    await this.#fetch(await this.#environment.connect('group with heartbeats'))
   }
 
   atBackup(): RestoreCheck {
-    const checkAnswer = this.#history.ask()
-    return async () => this.#fetch(await this.#clients.connect('restored group'), checkAnswer)
+    const checkAnswer = this.checker.ask()
+    return async () => this.#fetch(await this.#environment.connect('restored group'), checkAnswer)
   }
 
   async #live(name: string): Promise<void> {
     while (!this.#isStopped) {
-      const client = await this.#clients.connect(`heartbeat member ${name}`)
+      const client = await this.#environment.connect(`heartbeat member ${name}`)
       const member: Member = { client, id: `${name}${++this.#events}`, epoch: 0, owned: [], kept: [] }
       this.#members.set(name, member)
       try {
@@ -131,17 +126,17 @@ export class HeartbeatClients implements Workload {
       } catch (error) {
         const isLost =
           error instanceof ConnectionError || (error instanceof KafkaError && LOST.has(error.error))
-        if (!isLost) return this.#fail(`member ${member.id}: ${(error as Error).stack}`)
+        if (!isLost) return this.checker.report('errors', `member ${member.id}: ${(error as Error).stack}`)
       }
       this.#members.delete(name)
-      this.#clients.end(client)
+      this.#environment.end(client)
     }
   }
 
   async #takePart(member: Member): Promise<void> {
     const { clock } = member.client
-    if (this.#names.size < TOPICS.length)
-      for (const name of TOPICS) this.#names.set((await member.client.requireTopic(name)).topicId, name)
+    if (this.#names.size < GROUP_TOPICS.length)
+      for (const name of GROUP_TOPICS) this.#names.set((await member.client.requireTopic(name)).topicId, name)
     const end = clock.mono() + this.#random.below(LIFE_MS)
     while (!this.#isStopped && (this.#isSettling || clock.mono() < end)) {
       if (this.#random.below(3) === 0) member.owned = member.kept
@@ -177,8 +172,7 @@ export class HeartbeatClients implements Workload {
       one.offset = (one.offset ?? 0) + 1
     }
     const offsets = owned.map(({ topic, partition, offset }) => ({ topic, partition, offset: offset! }))
-    // Members with different epochs commit at the same time, so the history must see no generations.
-    const accept = this.#history.commit({ memberId: id, generationId: 0 }, offsets)
+    const accept = this.checker.commit(offsets)
     const sent = ++this.#events
     try {
       await commitOffsets(client, GROUP, offsets, { memberId: id, generationId: epoch })
@@ -187,21 +181,13 @@ export class HeartbeatClients implements Workload {
       throw error
     }
     accept()
-    this.counts.commits++
-    for (const { topic, partition, since } of owned) {
-      const name = `${topic}-${partition}`
-      const commits = this.#commits.get(name) ?? new Map<string, { sent: number; accepted: number }>()
-      for (const [other, commit] of commits)
-        if (other !== id && since < commit.sent && commit.accepted < sent)
-          this.#fail(`both ${id} and ${other} own ${name}`)
-      this.#commits.set(name, commits.set(id, { sent, accepted: ++this.#events }))
-    }
+    for (const place of owned)
+      this.checker.own(id, place, { since: place.since, sent, accepted: ++this.#events })
   }
 
-  async #fetch(client: KafkaClient, checkAnswer = this.#history.ask()) {
+  async #fetch(client: KafkaClient, checkAnswer = this.checker.ask()) {
     const found = await fetchCommitted(client, GROUP)
-    const fault = checkAnswer(found)
-    if (fault) this.#fail(`group with heartbeats: ${fault}`)
+    checkAnswer(found)
     return found
   }
 }
@@ -213,7 +199,9 @@ const errorIn = (response: { errorCode: number; errorMessage: string | null }) =
 async function asConsumer({ client, id, epoch, owned }: Member) {
   const request = {
     ...{ groupId: GROUP, memberId: id, memberEpoch: epoch, rebalanceTimeoutMs: REBALANCE_MS },
-    ...(id.startsWith('a') ? { subscribedTopicRegex: TOPICS.join('|') } : { subscribedTopicNames: TOPICS }),
+    ...(id.startsWith('a')
+      ? { subscribedTopicRegex: GROUP_TOPICS.join('|') }
+      : { subscribedTopicNames: GROUP_TOPICS }),
     topicPartitions: owned.map(({ key, partition }) => ({ topicId: key, partitions: [partition] })),
   }
   const { memberEpoch, assignment } = await client.askCoordinator(
@@ -234,7 +222,7 @@ async function asThread({ client, id, epoch, owned }: Member) {
     repartitionSourceTopics: [],
     copartitionGroups: [],
   }
-  const subtopologies = TOPICS.map(name => ({ ...none, subtopologyId: name, sourceTopics: [name] }))
+  const subtopologies = GROUP_TOPICS.map(name => ({ ...none, subtopologyId: name, sourceTopics: [name] }))
   const request = {
     ...{ groupId: GROUP, memberId: id, memberEpoch: epoch, rebalanceTimeoutMs: REBALANCE_MS },
     ...{ endpointInformationEpoch: 0, processId: id, standbyTasks: [], warmupTasks: [] },
