@@ -54,7 +54,7 @@ export const fileSystemMachine = {
 export type FileSystemMachine = typeof fileSystemMachine
 export type FileSystem = BlobLog<FileSystemMachine>
 
-interface Configuration {
+export interface Configuration {
   readonly rules: readonly ExportRule[]
   /** Null means no quota. */
   readonly quotaBytes?: number | null | undefined

@@ -45,7 +45,7 @@ export const volumeMachine = {
 export type VolumeMachine = typeof volumeMachine
 export type Volume = BlobLog<VolumeMachine>
 
-interface Configuration {
+export interface Configuration {
   readonly size: number
   readonly rules: readonly ExportRule[]
 }
