@@ -87,7 +87,7 @@ import { SocketServer } from './connections/socket-server.ts'
 import { openCoordinators } from './coordinators.ts'
 import type { BrokerContext } from './dispatch/broker-context.ts'
 import { advertisedApis, Dispatcher } from './dispatch/dispatch.ts'
-import { serveAsBroker, serveOtherBrokers } from './dispatch/forwarded-request.ts'
+import { serveBrokerRequests } from './dispatch/forwarded-request.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
@@ -225,7 +225,6 @@ interface Start extends BrokerStartOptions {
   /** Undefined until they are open. */
   directories: readonly LogDirectory[] | undefined
   backups?: BackupRequests
-  dispatcher?: Dispatcher
 }
 
 type OpenStorage = Awaited<ReturnType<typeof openStorage>>
@@ -293,13 +292,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const groups = openGroups(start, storage, cluster, internalTopics)
   const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
-  const serveOwn = (frame: Buffer) => serveAsBroker(open.dispatcher, frame)
-  const tiering = new Tiering(
-    { world: start, time: storage.time, pool: storage.pool, context, serveOwn },
-    running => {
-      context.remote = running
-    },
-  )
+  const tiering = new Tiering({ world: start, time: storage.time, pool: storage.pool, context }, running => {
+    context.remote = running
+  })
   start.stops.push(() => tiering.close())
   await tiering.start()
   const open = await listen(start, storage, context)
@@ -307,7 +302,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
-  const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster, serveOwn))
+  const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster))
   start.stops.push(() => overtaken.close())
   const forClients = config.listeners.length > 0 ? server : undefined
   const health = () =>
@@ -460,9 +455,8 @@ function openGroups(
 ) {
   const { config, clock, random, logger, limitHits, rebalances, tasks, stops } = start
   const { cluster, settings, engines, topicCreation, askAsBroker: askController } = opened
-  const serveOwn = (frame: Buffer) => serveAsBroker(start.dispatcher!, frame)
   const world = { config, clock, time, random, logger, limitHits, rebalances, tasks }
-  const parts = { cluster, settings, engines, internalTopics, topicCreation, askController, serveOwn }
+  const parts = { cluster, settings, engines, internalTopics, topicCreation, askController }
   const { close, ...coordinators } = openCoordinators({
     ...world,
     ...parts,
@@ -579,7 +573,6 @@ function contextOf(
 async function listen(start: Start, { pool }: OpenStorage, context: BrokerContext) {
   const { config, clock, network, logger, limiter, limitHits, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
-  start.dispatcher = dispatcher
   const { credentials } = context.cluster.metadata
   const onClose = (close: Stop) => stops.push(close)
   const { random, readDocument } = start
@@ -619,8 +612,8 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     await server.close(DRAIN_MS)
     parked.cancel()
   })
+  serveBrokerRequests(context, dispatcher)
   if (config.quorum) {
-    serveOtherBrokers(context, dispatcher)
     if (config.listeners.some(({ port }) => port === 0))
       await context.cluster.reregister(registrationOf(start, server.ports))
     // Clients learn who takes over while this broker still answers them.

@@ -37,7 +37,7 @@ export function readResponse(api: AnyApi, version: number, frame: Buffer): AnyBo
 }
 
 /**
- * Sends a request to another broker, on behalf of this one. Rejects with REQUEST_TIMED_OUT if it is unknown
+ * Sends a request to a broker, on behalf of this one. Rejects with REQUEST_TIMED_OUT if it is unknown
  * whether the request was carried out.
  */
 export async function askBroker<Request extends Fields, Response extends Fields>(
@@ -54,11 +54,9 @@ export async function askBroker<Request extends Fields, Response extends Fields>
 /** Sends requests of this broker, with its own rights, to the leaders of partitions. It may be the leader. */
 export class InterBrokerClient {
   readonly #cluster: Cluster
-  readonly #serveOwn: (frame: Buffer) => Promise<Buffer>
 
-  constructor(cluster: Cluster, serveOwn: (frame: Buffer) => Promise<Buffer>) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster
-    this.#serveOwn = serveOwn
   }
 
   /** Returns the id of the broker that leads a partition, or −1. */
@@ -74,10 +72,12 @@ export class InterBrokerClient {
   ): Promise<DecodedResponseOf<Api<Request, Response>>> {
     if (nodeId < 0) throw new KafkaError('LEADER_NOT_AVAILABLE')
     const [, version] = api.versions
-    const response =
-      nodeId === this.#cluster.nodeId
-        ? readResponse(api, version, await this.#serveOwn(requestFrameOf(api, version, null, request)))
-        : await askBroker(this.#cluster, nodeId, { api, version, timeoutMs: LEADER_TIMEOUT_MS }, request)
+    const response = await askBroker(
+      this.#cluster,
+      nodeId,
+      { api, version, timeoutMs: LEADER_TIMEOUT_MS },
+      request,
+    )
     return response as DecodedResponseOf<Api<Request, Response>>
   }
 }

@@ -24,8 +24,6 @@ export interface TieringOptions {
   time: RetentionClock
   pool: BufferPool
   context: TieringContext
-  /** Serves a request of Kafka's protocol that this broker sends to itself. */
-  serveOwn: (frame: Buffer) => Promise<Buffer>
 }
 
 const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
@@ -38,7 +36,7 @@ export class RunningTiering {
   readonly reader: RemoteLogReader
   readonly #snapshots: ClusterSnapshotter
 
-  constructor({ world, time, pool, context, serveOwn }: TieringOptions) {
+  constructor({ world, time, pool, context }: TieringOptions) {
     const { config, cluster, clock, logger, turnBudget: turns } = context
     const settings = {
       taskIntervalMs: config.value('remote.log.manager.task.interval.ms'),
@@ -97,7 +95,7 @@ export class RunningTiering {
       config.value('remote.log.storage.system.enable') && !isReadOnly() ? store : undefined
     this.#snapshots = new ClusterSnapshotter({
       broker: context,
-      leaders: new InterBrokerClient(cluster, serveOwn),
+      leaders: new InterBrokerClient(cluster),
       writableStore,
       delay: new DeleteDelay(clock, () => settings.deleteDelayMs),
     })

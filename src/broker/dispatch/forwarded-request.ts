@@ -22,8 +22,8 @@ interface RequestDispatcher {
   ): EncodedResponse | Promise<EncodedResponse>
 }
 
-/** Begins to serve the requests of Kafka's protocol that come from other brokers. */
-export function serveOtherBrokers(
+/** Begins to serve the requests of Kafka's protocol that come from brokers, this one included. */
+export function serveBrokerRequests(
   { cluster, clock, resources }: BrokerCore,
   dispatcher: RequestDispatcher,
 ): void {
@@ -34,14 +34,10 @@ export function serveOtherBrokers(
     const flow = flowOf(`API ${frame.readUInt16BE(0)}`, client)
     return load.run(flow, frame.length, resources.scheduler.isOverrun(clock.mono()), run)
   })
-  cluster.peers.handle(brokerRequestMethod, frame => serveAsBroker(dispatcher, frame))
+  cluster.peers.handle(brokerRequestMethod, frame => serve(dispatcher, frame, NO_CLIENT))
 }
 
-/** Serves a request that a broker makes on its own behalf. Both frames are without their size. */
-export function serveAsBroker(dispatcher: RequestDispatcher, frame: Buffer): Promise<Buffer> {
-  return serve(dispatcher, frame, NO_CLIENT)
-}
-
+/** Both frames are without their size. */
 async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerClient): Promise<Buffer> {
   const session: ClientSession = {
     ...decodeSender(client),

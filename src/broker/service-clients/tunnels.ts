@@ -1,6 +1,6 @@
 /**
  * Carries the tunnels between the clients of this broker's services and all brokers, including this one.
- * Each chunk is a call of SERVE_CLIENT, in either direction.
+ * Each chunk is a call of `deliverMethod`, in either direction.
  *
  * The peer link also carries Raft. So only a few chunks are in flight to each broker, however many tunnels
  * there are. Small chunks have a limit of their own, so that a heartbeat does not wait for others' records.

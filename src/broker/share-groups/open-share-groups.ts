@@ -41,8 +41,6 @@ export interface ShareGroupParts {
   readonly topicCreation: TopicCreation
   /** Resolves when this broker knows all topics that exist. */
   readonly confirmMetadata: () => Promise<void>
-  /** Serves a request of this broker on this broker. */
-  readonly serveOwn: (frame: Buffer) => Promise<Buffer>
 }
 
 export type ShareGroupRuntime = ReturnType<typeof openShareGroups>
@@ -64,7 +62,7 @@ export function openShareGroups(parts: ShareGroupParts) {
     },
   })
   cluster.onTopicDeleted.subscribe(() => coordinator.onTopicDeleted())
-  const leaders = new InterBrokerClient(cluster, parts.serveOwn)
+  const leaders = new InterBrokerClient(cluster)
   const timeoutMs = settings.value('share.coordinator.write.timeout.ms')
   const states = new ShareStateClient({ cluster, clock, internalTopics, coordinator, leaders, timeoutMs })
   const deadLetters = new DeadLetters({ ...parts, leaders })
