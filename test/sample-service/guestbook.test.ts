@@ -60,6 +60,23 @@ test('every broker takes entries, and knows at once how many all of them have ta
     expect(await cluster.brokers.get(3)!.metrics()).toContain('loggerhead_guestbook_entries_total 1\n')
   }))
 
+test('a broker without a replica of the counts calls their leader, and the next one after a failover', () => {
+  const settings = (nodeId: number): object => ({
+    'loggerhead.guestbook.listeners': `http://broker-${nodeId}:${PORT}`,
+  })
+  return SimulatedCluster.playOn({ brokers: 4, services: [guestbook], settings }, async cluster => {
+    await cluster.createTopic('guestbook', [[2, 1, 3]])
+    expect(await countOf(cluster, 1)).toMatchObject({ count: 0 })
+    await cluster.pause(1_000)
+    const [outsider] = [...cluster.brokers].find(
+      ([, { context }]) => !context.cluster.partitions.find('__guestbook_counts', 0),
+    )!
+    expect((await cluster.portOf(outsider, PORT).fetch('POST /entries', 'one')).status).toBe(204)
+    cluster.hosts.get(cluster.leadersOf('__guestbook_counts', outsider)[0]!)!.cutPower()
+    expect(await countOf(cluster, outsider)).toMatchObject({ count: 1 })
+  })
+})
+
 test('the counts survive the loss of their leader, and a restart of all brokers', () =>
   play(async cluster => {
     await cluster.portOf(1, PORT).fetch('POST /entries', 'one')

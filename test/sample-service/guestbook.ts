@@ -6,6 +6,7 @@
  */
 import type { HttpRequest, HttpResponse } from '../../src/base/http/http.ts'
 import { Producer } from '../../src/client/producer.ts'
+import { peerMethod } from '../../src/protocol/peer-method.ts'
 import { implement } from '../../src/services/contract.ts'
 import { jsonResponse, router } from '../../src/services/router.ts'
 import type { Service, ServiceHost } from '../../src/services/service.ts'
@@ -13,9 +14,18 @@ import { Guestbook } from './contract.ts'
 import type { settings } from './settings.ts'
 import { countsTopic } from './topics.ts'
 
+const addMethod = peerMethod<string>('guestbook.add')
+const countMethod = peerMethod<string, number>('guestbook.count', { idempotency: 'read-only' })
+const COUNTS = { topic: countsTopic.name, index: 0 }
+const CALL = { timeoutMs: 5_000 }
+
 export function open(host: ServiceHost<typeof settings>): Service {
   let entries = 0
   host.metrics.counter('loggerhead_guestbook_entries_total', 'Entries through this broker.', () => entries)
+
+  // Not every broker has a replica of the counts, so all of them ask the leader.
+  host.leaders.handle(addMethod, async (_, user) => (await host.open(countsTopic)).add(user))
+  host.leaders.handle(countMethod, async (_, user) => (await host.open(countsTopic)).of(user))
 
   async function addEntry(request: HttpRequest): Promise<HttpResponse> {
     const principal = await host.auth.authenticate(request)
@@ -30,12 +40,12 @@ export function open(host: ServiceHost<typeof settings>): Service {
     } finally {
       await client.close()
     }
-    await (await host.open(countsTopic)).add(principal.user)
+    await host.leaders.call(COUNTS, addMethod, principal.user, CALL)
     entries++
     return { status: 204 }
   }
 
-  const countOf = async (user: string) => (await host.open(countsTopic)).of(user)
+  const countOf = (user: string) => host.leaders.call(COUNTS, countMethod, user, CALL)
 
   async function readCount(request: HttpRequest): Promise<HttpResponse> {
     const { user } = await host.auth.authenticate(request)

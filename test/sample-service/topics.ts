@@ -4,7 +4,7 @@ import type { ServiceTopic } from '../../src/services/service.ts'
 export const countsTopic = {
   kind: 'internal topic',
   name: '__guestbook_counts',
-  placement: 'every broker',
-  create: () => ({ partitions: 1 }),
+  placement: 'some brokers',
+  create: (_config, _hosts, brokers) => ({ partitions: 1, replicationFactor: Math.min(3, brokers) }),
   load: () => import('./counts.ts'),
 } satisfies ServiceTopic
