@@ -41,7 +41,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^loggerhead (?:volume|files) /, 'needs volumes and file systems: the test below runs it'],
   [/^ssh /, 'needs another machine'],
   [/^git clone …/, 'has no public address yet'],
-  [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
+  [/guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
   [
     /^etcdctl |^lease=|^loggerhead (?:etcd|kv (?:watch|restore)) |wait=/,
     'compat-tests/etcd has such commands',

@@ -3,6 +3,16 @@ import type { Mutant } from './mutant.ts'
 /** Defects of the key-value store. */
 export const kvMutants: readonly Mutant[] = [
   {
+    breaks: 'a write whose response was lost is sent again',
+    file: 'src/cluster/leader-router.ts',
+    text: " || idempotency === 'none'",
+  },
+  {
+    breaks: 'a write that may be applied is reported as not applied',
+    file: 'src/cluster/leader-router.ts',
+    text: "      mayBeApplied ||= mayPass && idempotency !== 'read-only'\n",
+  },
+  {
     breaks: 'a leader that was paused and replaced answers with old values',
     file: 'src/state-machines/partition-replicated-log.ts',
     text: '    await this.partition.replica.confirm(byLease)\n',

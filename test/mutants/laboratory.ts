@@ -180,6 +180,7 @@ const testsByFolder = {
   'src/cluster/partitions/partition-tier.ts': TIERS,
   'src/tiering/': TIERS,
   'src/cluster/raft/': ['src/cluster/raft'],
+  'src/cluster/leader-router.ts': ['src/cluster/leader-router.test.ts'],
   'src/cluster/gossip/': ['src/cluster/gossip'],
   'src/state-machines/partition-replicated-log.ts': ['src/kv/node'],
   'src/cluster/replica/read-leases.ts': ['src/kv/node'],

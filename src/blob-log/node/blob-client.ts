@@ -74,7 +74,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return written as Promise<Output>
   }
 
-  /** Sends a command like any other. If its outcome is unknown, the ticket makes further copies idempotent. */
+  /** Sends a command like any other. If its outcome is unknown, the ticket makes its copies idempotent. */
   async #sendUntilKnown(command: BlobOperation & { ticket: CommandTicket }): Promise<unknown> {
     const { clock } = this.#context
     const deadline = clock.mono() + OUTCOME_MS

@@ -36,7 +36,7 @@ export interface PeerCallOptions {
   readonly timeoutMs: number
   /** The partition that the call is about. */
   readonly partition?: PartitionAddress
-  /** Holds back a request for another broker, to limit the bytes in flight. The timeout begins with `send`. */
+  /** Holds back a remote request, to limit the bytes in flight. The timeout begins with `send`. */
   readonly throttle?: <T>(send: () => Promise<T>, requestBytes: number) => Promise<T>
 }
 
@@ -64,11 +64,6 @@ export class Peers {
     this.#metadata = metadata
     this.#transport =
       links && new RpcTransport({ ...links, serve: (caller, request) => this.#serve(caller, request) })
-  }
-
-  /** The methods that have a handler now. */
-  get methods(): PeerMethod[] {
-    return Array.from(this.#handlers.values(), ({ method }) => method)
   }
 
   /** Registers the handler of a method. Until then, its calls fail as not applied. */
