@@ -175,6 +175,17 @@ test('a cluster starts and answers', async () => {
   if (timestamp < 1e12) throw new Error('the broker has the fake time')
   await cluster.close()
 }, 30_000)
+test('the key-value store ends a call with gRPC', async () => {
+  disturb()
+  const broker = await require('loggerhead').createBroker({ kv: true })
+  disturb()
+  const session = require('node:http2').connect(broker.kvUrl)
+  const path = '/etcdserverpb.Maintenance/Status'
+  const call = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' })
+  await new Promise(resolve => call.on('trailers', resolve).end(Buffer.alloc(5)).resume())
+  session.on('error', () => {})
+  await broker.close()
+}, 30_000)
 test('a store opens its folder', async () => {
   const { openStore } = require('loggerhead/store')
   disturb()
@@ -239,7 +250,7 @@ test('nothing that jest fakes, mocks or resets stops a broker', async () => {
   }
   for (const [name, head] of Object.entries(disturbances))
     writeFileSync(join(project, `${name}.test.js`), head + disturbedTests + libraryTest)
-  expect(await jest(project, [])).toEqual({ passed: 13, errors: [] })
+  expect(await jest(project, [])).toEqual({ passed: 17, errors: [] })
 })
 
 // jest has installed the fake timers of sinon. Here they work on the real `process` and `node:timers`.
@@ -252,7 +263,7 @@ test.each([
     const test = (name, run) => run().then(() => console.log('ok'))`
   const cwd = newProject({})
   writeFileSync(join(cwd, 'program.js'), head + disturbedTests)
-  expect(await runOrThrow(brokerNode(), ['program.js'], { cwd })).toBe('ok\nok\n')
+  expect(await runOrThrow(brokerNode(), ['program.js'], { cwd })).toBe('ok\nok\nok\n')
 })
 
 test('a start says what to change if the real process.nextTick is faked', async () => {

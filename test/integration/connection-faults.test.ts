@@ -6,11 +6,12 @@
 import { connect } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect, type MockInstance, test, vi } from 'vitest'
 import { AssertionError } from '../../src/base/assert.ts'
+import { ConnectionStream } from '../../src/base/connection-stream.ts'
 import { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
+import { HttpCall } from '../../src/base/grpc/http-call.ts'
 import { Http2Connection } from '../../src/base/grpc/http2-connection.ts'
-import { FrameType, frameOf, settingsFrame } from '../../src/base/grpc/http2-frames.ts'
-import { Http2Output } from '../../src/base/grpc/http2-output.ts'
 import { Http2Stream } from '../../src/base/grpc/http2-stream.ts'
+import { PacedStream } from '../../src/base/grpc/paced-stream.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { ChunkFloodLimiter } from '../../src/base/node/http/chunk-flood-limiter.ts'
@@ -31,6 +32,7 @@ import { TcpConnection } from '../../src/server/tcp-connection.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
 import { loadConfig } from '../../src/settings/load.ts'
 import { PREFACE } from '../support/clients/frame-client.ts'
+import { FrameType, frameOf } from '../support/clients/http2/http2-frames.ts'
 import { RawClient } from '../support/clients/raw-client.ts'
 
 let broker: Awaited<ReturnType<typeof createBroker>>
@@ -75,7 +77,7 @@ async function startVoter(): Promise<ServedBroker> {
 
 const portOf = (url: string) => Number(new URL(url).port)
 const END_OF_STREAM_AND_HEADERS = 5
-const GET_ROOT = Buffer.from('828684', 'hex')
+const GET_ROOT = Buffer.from('828684010161', 'hex')
 const CLIENTS = {
   Kafka: () => [
     broker.port,
@@ -87,11 +89,7 @@ const CLIENTS = {
   ],
   'HTTP/2': () => [
     portOf(broker.kvUrl),
-    Buffer.concat([
-      PREFACE,
-      settingsFrame([]),
-      frameOf(FrameType.HEADERS, END_OF_STREAM_AND_HEADERS, 1, GET_ROOT),
-    ]),
+    Buffer.concat([PREFACE, frameOf(FrameType.HEADERS, END_OF_STREAM_AND_HEADERS, 1, GET_ROOT)]),
   ],
   NBD: () => [portOf(broker.volumesUrl), Buffer.alloc(64, 0xff)],
   NFS: () => [portOf(broker.filesUrl), Buffer.alloc(64, 0xff)],
@@ -113,7 +111,9 @@ test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
   ['HTTP/1', 'a request ends', () => vi.spyOn(Http1Body.prototype, 'release')],
   ['HTTP/2', 'a client is accepted', () => vi.spyOn(GrpcServer.prototype, 'accept')],
   ['HTTP/2', 'bytes arrive', () => vi.spyOn(Http2Connection.prototype, 'data')],
-  ['HTTP/2', 'frames are flushed', () => vi.spyOn(Http2Output.prototype, 'flush')],
+  ['HTTP/2', 'frames are flushed', () => vi.spyOn(ConnectionStream.prototype, '_writev')],
+  ['HTTP/2', 'bytes are parsed', () => vi.spyOn(PacedStream.prototype, 'push')],
+  ['HTTP/2', 'a request ends', () => vi.spyOn(HttpCall.prototype, 'end')],
   ['HTTP/2', 'a stream ends', () => vi.spyOn(Http2Stream.prototype, 'release')],
   ['NBD', 'the handler reads', () => vi.spyOn(TcpConnection.prototype, 'read')],
   ['NBD', 'the handler ends', () => vi.spyOn(TcpConnection.prototype, 'end')],

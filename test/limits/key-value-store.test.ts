@@ -130,11 +130,13 @@ test('a stream has a limited number of watches, and another stream can have more
   for (const stream of [one, other]) stream.close()
 })
 
-test('one call too many on a connection is refused, and the others go on', async () => {
+test('a client that ignores its limit of calls is disconnected, and others go on', async () => {
   const { broker, port } = await StoreBroker.start({ 'loggerhead.kv.connection.streams.max': 2 })
-  const open = () => port.converse('/etcdserverpb.Watch/Watch')
-  const [first, , third] = [await open(), await open(), await open()]
-  await expect(third.responses.next()).rejects.toThrow('the stream was reset (7)')
+  const open = (client = port) => client.converse('/etcdserverpb.Watch/Watch')
+  const first = await open(port.another())
+  await Promise.all([open(), open()])
+  await until(async () => (await hitsOf(broker, 'loggerhead.kv.connection.streams.max')) > 0)
+  await expect((await open()).responses.next()).rejects.toThrow('the connection was lost')
   await first.send(
     encodeMessage({ create: message(1, { key: bytes(1) }) }, { create: { key: Buffer.from('a') } }),
   )

@@ -371,7 +371,8 @@ describe('the world outside is handed in:', () => {
     { what: 'node:buffer', in: [/^src\/(?:schemas|services\/(?:registry|bus|console))\//] },
     // Groups use it only to compare values.
     { what: 'node:util', in: [/^src\/coordinator\/groups\//] },
-    { what: 'node:http2', in: [/^src\/base\/node\/rpc-client\.ts$/] },
+    // The server speaks over a `Connection`, and sets none of Node's timeouts.
+    { what: 'node:http2', in: [/^src\/base\/(?:node\/rpc-client\.ts$|grpc\/)/] },
     { what: 'node:path', in: [/^src\/base\/node\//, /^src\/cli\//] },
     // The command reads lines from its standard input, and passwords from its terminal.
     { what: 'node:readline', in: [/^src\/cli\//, /^src\/base\/node\/terminal\//] },

@@ -75,5 +75,7 @@ async function play(
     return { run, error: undefined }
   } catch (error) {
     return { run, error: error as Error }
+  } finally {
+    run.simulation.schedule.dispose()
   }
 }

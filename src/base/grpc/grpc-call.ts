@@ -7,6 +7,7 @@
  * Messages leave in the order in which they were sent. Each streamed one is released exactly once. If the
  * call fails in the middle of one, no status can follow, and the stream is reset.
  */
+import { constants, type OutgoingHttpHeaders } from 'node:http2'
 import type { Clock, Timer, TurnBudget } from '../clock.ts'
 import { FifoQueue } from '../fifo-queue.ts'
 import type { Connection } from '../network.ts'
@@ -34,10 +35,10 @@ import {
   requireSendable,
   Status,
 } from './grpc-messages.ts'
-import type { Headers } from './header-decoder.ts'
-import { type HeaderList, RESPONSE_END, RESPONSE_START } from './header-encoder.ts'
-import { Http2Error } from './http2-frames.ts'
-import type { Http2Stream, StreamEvents } from './http2-stream.ts'
+import type { Http2Stream, RequestHeaders, StreamEvents } from './http2-stream.ts'
+
+const RESPONSE_START = { ':status': 200, 'content-type': 'application/grpc' }
+const RESPONSE_END = { 'grpc-status': '0' }
 
 /** The units of the header `grpc-timeout`, in milliseconds. */
 const units: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 }
@@ -54,7 +55,7 @@ const SHORT_BYTES = 256 << 10
 
 export interface CallOptions {
   readonly stream: Http2Stream
-  readonly headers: Headers
+  readonly headers: RequestHeaders
   readonly methods: RpcMethods
   readonly clock: Clock
   readonly budget: TurnBudget
@@ -63,7 +64,7 @@ export interface CallOptions {
 }
 
 /** Returns whether a request uses gRPC. */
-export function isGrpc(headers: Headers): boolean {
+export function isGrpc(headers: RequestHeaders): boolean {
   const type = headers.get('content-type') ?? ''
   return (
     headers.get(':method') === 'POST' && (type === 'application/grpc' || /^application\/grpc[+;]/.test(type))
@@ -162,6 +163,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       this.#fail(new GrpcError(Status.INTERNAL, `cardinality violation: ${count} requests`))
     else if (this.#hasAllRequests) void this.#run(this.#serveUnary(method))
     else if (count === 0) this.#options.stream.expect(this.#received.unfinishedBytes)
+    // Some clients need an open window even for the empty frame that ends the request.
+    else this.#options.stream.expect(PREFIX_BYTES + this.#requests.peek()!.length)
   }
 
   /** Releases the stream when the work for the call has ended. */
@@ -293,6 +296,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     const { stream } = this.#options
     let length = 0
     let keptBytes = 0
+    // Only a response that has begun can wait for its window.
+    if (stream.beginsWithoutWindow) this.#start()
     await stream.withRoom('parts', async () => {
       keptBytes = stream.hasRoomForLong ? STREAMING_BYTES : SHORT_BYTES
       length = await message.measure(keptBytes)
@@ -337,18 +342,18 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     const status = typeof code === 'number' ? code : Status.INTERNAL
     if (this.#isInMessage)
       this.#options.stream.reset(
-        status === Status.DEADLINE_EXCEEDED ? Http2Error.CANCEL : Http2Error.INTERNAL_ERROR,
+        status === Status.DEADLINE_EXCEEDED ? constants.NGHTTP2_CANCEL : constants.NGHTTP2_INTERNAL_ERROR,
       )
-    this.#finish([
-      ['grpc-status', String(status)],
-      ['grpc-message', encodeText(message.slice(0, MESSAGE_LENGTH_MAX))],
-      ...(status === Status.UNIMPLEMENTED ? ([['grpc-accept-encoding', 'identity']] as const) : []),
-    ])
+    this.#finish({
+      'grpc-status': String(status),
+      'grpc-message': encodeText(message.slice(0, MESSAGE_LENGTH_MAX)),
+      ...(status === Status.UNIMPLEMENTED && { 'grpc-accept-encoding': 'identity' }),
+    })
   }
 
-  #finish(status: HeaderList): void {
+  #finish(status: OutgoingHttpHeaders): void {
     if (this.#hasEnded) return
-    this.#options.stream.finish(this.#hasStarted ? status : [...RESPONSE_START, ...status])
+    this.#options.stream.finish(this.#hasStarted ? status : { ...RESPONSE_START, ...status })
     this.#stop()
   }
 
@@ -362,7 +367,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   }
 }
 
-function findMethod(headers: Headers, methods: RpcMethods): RpcMethod {
+function findMethod(headers: RequestHeaders, methods: RpcMethods): RpcMethod {
   const encoding = headers.get('grpc-encoding') ?? 'identity'
   if (encoding !== 'identity') {
     const text = `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`

@@ -1,13 +1,25 @@
 import { describe, expect, test } from 'vitest'
-import { callFrames, callHeaders, FrameClient, PREFACE } from '../../../test/support/clients/frame-client.ts'
-import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import {
+  callFrames,
+  callHeaders,
+  FrameClient,
+  Http2Clock,
+  PREFACE,
+} from '../../../test/support/clients/frame-client.ts'
+import { HeaderDecoder } from '../../../test/support/clients/http2/header-decoder.ts'
+import type { HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
+import {
+  FrameType,
+  frameOf,
+  Http2Error,
+  numberFrame,
+} from '../../../test/support/clients/http2/http2-frames.ts'
+import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
+import { nextTurn } from '../clock.ts'
 import { SeededRandom } from '../random.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod } from '../rpc.ts'
 import { frameMessage } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'
-import { HeaderDecoder } from './header-decoder.ts'
-import type { HeaderList } from './header-encoder.ts'
-import { FrameType, frameOf, Http2Error, numberFrame } from './http2-frames.ts'
 
 /** Answers the requests that wait. */
 const later: (() => void)[] = []
@@ -17,6 +29,7 @@ const methods = new Map<string, RpcMethod>([
     '/test.Echo/Client',
     { unary: async (_, headers) => Buffer.from(`${headers(CERTIFICATE_SUBJECT)} ${headers(CLIENT_HOST)}`) },
   ],
+  ['/test.Echo/Header', { unary: async (name, headers) => Buffer.from(`${headers(String(name))}`) }],
   ['/test.Echo/Later', { unary: request => new Promise(resolve => later.push(() => resolve(request))) }],
   ['/test.Echo/Never', { unary: () => new Promise<Buffer>(() => {}) }],
   [
@@ -31,7 +44,7 @@ const methods = new Map<string, RpcMethod>([
 
 const limits = {
   calls: 10_000,
-  onRefusedCall: () => {},
+  onCallLimit: () => {},
   memoryBytes: 256 << 20,
   messageBytes: 2 << 20,
   onFullMemory: () => {},
@@ -41,7 +54,7 @@ const limits = {
 
 /** Connects a client that sends bytes as they are. */
 function connect(calls = limits.calls) {
-  const clock = new ManualClock()
+  const clock = new Http2Clock()
   const client = new FrameClient(new GrpcServer(methods, clock, { ...limits, calls }))
   /** Lets the server work, and returns the frames that it has sent since the last call. */
   const receive = async (waitMs = 10) => {
@@ -49,7 +62,13 @@ function connect(calls = limits.calls) {
     return client.receive()
   }
   const send = (...parts: Buffer[]) => client.send(...parts)
-  return { send, receive, isClosed: () => client.isClosed, isPaused: () => client.isPaused }
+  return {
+    send,
+    receive,
+    close: () => client.close(),
+    isClosed: () => client.isClosed,
+    isPaused: () => client.isPaused,
+  }
 }
 
 const requestFrames = (stream: number, method: string, content = 'x') =>
@@ -70,7 +89,7 @@ describe('a connection', () => {
 
   test('tells a procedure the address of the client, and whose certificate it has shown', async () => {
     for (const subject of ['CN=alice', undefined]) {
-      const clock = new ManualClock()
+      const clock = new Http2Clock()
       const client = new FrameClient(new GrpcServer(methods, clock, limits), subject)
       client.send(PREFACE, ...requestFrames(1, 'Client'))
       await clock.advance(10)
@@ -79,21 +98,25 @@ describe('a connection', () => {
     }
   })
 
-  test('answers a ping after the next response, or soon if none follows', async () => {
-    const { send, receive } = connect()
-    const ping = frameOf(FrameType.PING, 0, 0, Buffer.from('12345678'))
-    send(PREFACE)
+  test('survives thousands of calls that its client cancels at once', async () => {
+    const { send, receive, isClosed } = connect()
+    const ids = Array.from({ length: 3_000 }, (_, i) => 2 * i + 1)
+    send(PREFACE, ...ids.map(id => callHeaders(id, '/test.Echo/Stream')))
     await receive()
-    send(ping)
-    expect(await receive()).toEqual([])
-    send(...requestFrames(1, 'Repeat'))
-    const types = [FrameType.HEADERS, FrameType.DATA, FrameType.HEADERS, FrameType.PING]
-    expect(typesOf(await receive())).toEqual(types)
-    send(ping)
-    const answer = { type: FrameType.PING, flags: 1, stream: 0, payload: Buffer.from('12345678') }
-    expect(await receive(200)).toEqual([answer])
-    send(ping, ping)
-    expect(await receive()).toEqual([answer, answer])
+    send(...ids.map(id => numberFrame(FrameType.RST_STREAM, id, 8)), ...requestFrames(6_001, 'Repeat'))
+    expect(typesOf(await receive())).toEqual([FrameType.HEADERS, FrameType.DATA, FrameType.HEADERS])
+    expect(isClosed()).toBe(false)
+  })
+
+  test('does not run a request that its client breaks off without an error code', async () => {
+    const { send, receive } = connect()
+    const message = frameOf(FrameType.DATA, 0, 1, frameMessage(Buffer.from('x')))
+    send(PREFACE, callHeaders(1, '/test.Echo/Later'), message)
+    await receive()
+    const waiting = later.length
+    send(numberFrame(FrameType.RST_STREAM, 1, Http2Error.NO_ERROR))
+    await receive()
+    expect(later.length).toBe(waiting)
   })
 
   test('sends the small messages of a stream in one frame', async () => {
@@ -136,11 +159,11 @@ describe('a connection', () => {
   test('counts cancelled requests until their work has ended', async () => {
     const { send, receive } = connect(100)
     send(PREFACE)
-    for (let stream = 1; stream < 200; stream += 2)
-      send(
-        ...requestFrames(stream, stream === 1 ? 'Later' : 'Never'),
-        numberFrame(FrameType.RST_STREAM, stream, 8),
-      )
+    for (let stream = 1; stream < 200; stream += 2) {
+      send(...requestFrames(stream, stream === 1 ? 'Later' : 'Never'))
+      await receive()
+      send(numberFrame(FrameType.RST_STREAM, stream, 8))
+    }
     await receive()
     send(...requestFrames(201, 'Repeat'))
     expect(await receive()).toMatchObject([{ type: FrameType.RST_STREAM, stream: 201 }])
@@ -152,16 +175,18 @@ describe('a connection', () => {
 
   test('is not read while the work for hundreds of cancelled requests goes on', async () => {
     const { send, receive, isPaused } = connect()
-    const cancelMany = () => {
-      for (let i = 0; i < 300; i++, stream += 2)
-        send(...requestFrames(stream, 'Later'), numberFrame(FrameType.RST_STREAM, stream, 8))
+    const cancelMany = async () => {
+      const ids = Array.from({ length: 300 }, () => (stream += 2))
+      send(...ids.flatMap(id => requestFrames(id, 'Later')))
+      await receive()
+      send(...ids.map(id => numberFrame(FrameType.RST_STREAM, id, 8)))
     }
     let stream = 1
     send(PREFACE)
-    cancelMany()
+    await cancelMany()
     await receive()
     expect(isPaused()).toBe(false)
-    cancelMany()
+    await cancelMany()
     await receive()
     expect(isPaused()).toBe(true)
     for (const answer of later.splice(0, 200)) answer()
@@ -177,10 +202,11 @@ describe('a connection', () => {
         await new Promise(resolve => signal.addEventListener('abort', () => resolve(open--)))
       },
     }
-    const clock = new ManualClock()
+    const clock = new Http2Clock()
     const client = new FrameClient(new GrpcServer(new Map([['/test.Echo/Count', count]]), clock, limits))
     const calls = Array.from({ length: 3_000 }, (_, i) => callHeaders(2 * i + 1, '/test.Echo/Count'))
     client.send(PREFACE, ...calls)
+    while (open === 0) await nextTurn(clock)
     expect(open).toBeLessThan(1_000)
     await expect.poll(() => open).toBe(3_000)
     client.close()
@@ -212,7 +238,7 @@ describe('a connection', () => {
 })
 
 describe('a client that breaks a rule of HTTP/2', () => {
-  const { DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE } = FrameType
+  const { DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE } = FrameType
   const { PROTOCOL_ERROR, FRAME_SIZE_ERROR, FLOW_CONTROL_ERROR, STREAM_CLOSED, COMPRESSION_ERROR } =
     Http2Error
   const frame = (type: number, stream: number, hex: string, flags = 0) =>
@@ -224,7 +250,7 @@ describe('a client that breaks a rule of HTTP/2', () => {
     const { send, receive } = connect()
     send(PREFACE, ...frames)
     const errors = (await receive()).filter(({ type }) => type === GOAWAY || type === RST_STREAM)
-    return errors.map(({ type, payload }) => [type, payload.readUInt32BE(payload.length - 4)])
+    return errors.map(({ type, payload }) => [type, payload.readUInt32BE(type === GOAWAY ? 4 : 0)])
   }
 
   test.each<[string, number, Buffer[]]>([
@@ -232,8 +258,17 @@ describe('a client that breaks a rule of HTTP/2', () => {
     ['a window for a stream that has not begun', PROTOCOL_ERROR, [numberFrame(WINDOW_UPDATE, 1, 8)]],
     ['a window that does not grow', PROTOCOL_ERROR, [numberFrame(WINDOW_UPDATE, 0, 0)]],
     ['a ping on a stream', PROTOCOL_ERROR, [open, frame(PING, 1, '00'.repeat(8))]],
-    ['a priority without a stream', PROTOCOL_ERROR, [frame(PRIORITY, 0, '0000000100')]],
-    ['a stream that depends on itself', PROTOCOL_ERROR, [frame(PRIORITY, 1, '0000000100')]],
+    [
+      'content after the end of a request',
+      STREAM_CLOSED,
+      [...whole, frame(DATA, 1, '00'), frame(DATA, 1, '00')],
+    ],
+    ['a window of a stream that does not grow', PROTOCOL_ERROR, [open, numberFrame(WINDOW_UPDATE, 1, 0)]],
+    [
+      'a window of a stream that grows too much',
+      FLOW_CONTROL_ERROR,
+      [open, numberFrame(WINDOW_UPDATE, 1, 2 ** 31 - 1)],
+    ],
     ['a short reset', FRAME_SIZE_ERROR, [open, frame(RST_STREAM, 1, '08')]],
     ['an acknowledgement with settings', FRAME_SIZE_ERROR, [frame(SETTINGS, 0, '000300000001', 1)]],
     ['an invalid setting for pushes', PROTOCOL_ERROR, [frame(SETTINGS, 0, '000200000002')]],
@@ -250,30 +285,36 @@ describe('a client that breaks a rule of HTTP/2', () => {
   })
 
   test.each<[string, number, Buffer[]]>([
-    ['content after its end', STREAM_CLOSED, [...whole, frame(DATA, 1, '00'), frame(DATA, 1, '00')]],
-    ['a window that does not grow', PROTOCOL_ERROR, [open, numberFrame(WINDOW_UPDATE, 1, 0)]],
-    ['a window that grows too much', FLOW_CONTROL_ERROR, [open, numberFrame(WINDOW_UPDATE, 1, 2 ** 31 - 1)]],
     ['trailers that do not end it', PROTOCOL_ERROR, [open, frame(HEADERS, 1, '', 4)]],
-    ['no path', PROTOCOL_ERROR, [frame(HEADERS, 1, '8286', 5)]],
+    ['no path', PROTOCOL_ERROR, [frame(HEADERS, 1, '8286010161', 5)]],
     ['a late pseudo-header', PROTOCOL_ERROR, [withHeaders([':authority', 'a'])]],
-    ['two methods', PROTOCOL_ERROR, [frame(HEADERS, 1, '82838684', 5)]],
-    ['the status of a response', PROTOCOL_ERROR, [frame(HEADERS, 1, '82868488', 5)]],
+    ['two methods', PROTOCOL_ERROR, [frame(HEADERS, 1, '82838684010161', 5)]],
+    ['the status of a response', PROTOCOL_ERROR, [frame(HEADERS, 1, '82868401016188', 5)]],
     ['a name in upper case', PROTOCOL_ERROR, [withHeaders(['Token', 'a'])]],
-    ['a name that only the server may use', PROTOCOL_ERROR, [withHeaders([CERTIFICATE_SUBJECT, 'CN=root'])]],
-    ['a line break in a value', PROTOCOL_ERROR, [withHeaders(['token', 'a\r\nb'])]],
     ['a header of HTTP/1.1', PROTOCOL_ERROR, [withHeaders(['connection', 'close'])]],
     ['another length than announced', PROTOCOL_ERROR, [withHeaders(['content-length', '7']), whole[1]!]],
   ])('loses only the request that has %s', async (_, code, frames) => {
     expect(await errorsAfter(frames)).toEqual([[RST_STREAM, code]])
   })
+
+  test.each([
+    ['a name that only the server may use', CERTIFICATE_SUBJECT, 'CN=root'],
+    ['a line break in its value', 'token', 'a\r\nb'],
+  ])('cannot pass on a header with %s', async (_, name, value) => {
+    const { send, receive } = connect()
+    send(PREFACE, callHeaders(1, '/test.Echo/Header', [[name, value]]), requestFrames(1, 'Header', name)[1]!)
+    const answer = (await receive()).find(({ type }) => type === DATA)
+    expect(answer?.payload.subarray(5).toString()).toBe('undefined')
+  })
 })
 
 test('damaged frames end at most their own connection', { tags: 'system' }, async () => {
   const random = new SeededRandom(7)
-  const types = Object.values(FrameType)
+  // A server ignores the unknown types, so more connections get as far as the damaged byte.
+  const types = [...Object.values(FrameType), 0x20, 0xff]
   let served = 0
   for (let round = 0; round < 3_000; round++) {
-    const { send, receive } = connect()
+    const { send, receive, close } = connect()
     const frames = [
       ...requestFrames(1, 'Repeat'),
       ...requestFrames(3, 'Stream'),
@@ -289,6 +330,8 @@ test('damaged frames end at most their own connection', { tags: 'system' }, asyn
     if (random.below(2) === 0) bytes[random.below(bytes.length)] = random.below(256)
     send(PREFACE, bytes)
     if (round % 10 === 0 && (await receive()).some(({ stream }) => stream === 5)) served++
+    await untilLoopIsIdle()
+    close()
   }
   expect(served).toBeGreaterThan(10)
 })

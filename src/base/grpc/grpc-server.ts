@@ -67,7 +67,7 @@ export class GrpcServer {
     const watch = this.#watchIdle(http2)
     return {
       data: bytes => http2.data(bytes),
-      drain: () => http2.drain(),
+      drain() {},
       close: () => {
         watch.cancel()
         this.#connections.delete(http2)
@@ -100,7 +100,7 @@ export class GrpcServer {
       if (now === undefined || now !== usage) return wait(idleMs, now)
       onIdle()
       this.#connections.delete(http2)
-      http2.end()
+      void http2.end()
     }
     const wait = (ms: number, usage: number | undefined) => {
       timer = this.#clock.after(ms, () => check(usage), 'grpc-idle')
@@ -110,9 +110,10 @@ export class GrpcServer {
   }
 
   /** Closes all connections. The clients learn which of their requests were not begun. */
-  close(): void {
-    for (const connection of this.#connections) connection.end()
+  async close(): Promise<void> {
+    const ending = Array.from(this.#connections, connection => connection.end())
     this.#connections.clear()
     this.#stallCheck?.cancel()
+    await Promise.all(ending)
   }
 }

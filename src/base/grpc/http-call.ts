@@ -6,6 +6,7 @@
  * If a body fails after its status is sent, the stream is reset. So the client cannot take a part of it for
  * the whole.
  */
+import { constants } from 'node:http2'
 import type { TurnBudget } from '../clock.ts'
 import { HttpError, type HttpHandler, type HttpResponse } from '../http/http.ts'
 import {
@@ -20,9 +21,13 @@ import {
 import type { Connection } from '../network.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, CONNECTION_ID, connectionIdOf } from '../rpc.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
-import type { Headers } from './header-decoder.ts'
-import { Http2Error } from './http2-frames.ts'
-import { type Http2Stream, REQUEST_WINDOW, SMALL_REQUEST_BYTES, type StreamEvents } from './http2-stream.ts'
+import {
+  type Http2Stream,
+  REQUEST_WINDOW,
+  type RequestHeaders,
+  SMALL_REQUEST_BYTES,
+  type StreamEvents,
+} from './http2-stream.ts'
 
 /** Number of bytes by which a client may be ahead of a handler that reads part by part, if there is room. */
 const READ_AHEAD_BYTES = 256 << 10
@@ -32,20 +37,19 @@ type Client = Pick<Connection, 'remote' | 'certificateSubject'>
 export class HttpCall implements StreamEvents, BodySource {
   hasBegun = false
   readonly #stream: Http2Stream
-  readonly #headers: Headers
+  readonly #headers: RequestHeaders
   readonly #client: Client
   readonly #budget: TurnBudget
   /** The bytes of the body that the handler has not taken yet. */
   #unread = new GrowingBuffer()
   #hasWholeBody = false
   #hasReserved = false
-  #hasSentHeaders = false
   /** Wakes the handler. Undefined unless it waits for the body. */
   #wake: (() => void) | undefined
 
   constructor(
     stream: Http2Stream,
-    headers: Headers,
+    headers: RequestHeaders,
     handler: HttpHandler,
     client: Client,
     budget: TurnBudget,
@@ -80,8 +84,7 @@ export class HttpCall implements StreamEvents, BodySource {
   }
 
   invite(): void {
-    const isAsking = this.#headers.get('expect')?.toLowerCase() === '100-continue'
-    if (isAsking && !this.#hasSentHeaders) this.#stream.sendHeaders([[':status', '100']])
+    if (this.#headers.get('expect')?.toLowerCase() === '100-continue') this.#stream.sendContinue()
   }
 
   async readWhole(bytesMax: number): Promise<Buffer> {
@@ -141,9 +144,9 @@ export class HttpCall implements StreamEvents, BodySource {
   async #run(handler: HttpHandler): Promise<void> {
     try {
       await this.#send(await this.#ask(handler).catch(responseTo))
-      this.#stream.finish([])
+      this.#stream.finish({})
     } catch {
-      this.#stream.reset(Http2Error.INTERNAL_ERROR)
+      this.#stream.reset(constants.NGHTTP2_INTERNAL_ERROR)
     }
     this.#wake?.()
     this.#stream.release()
@@ -175,11 +178,12 @@ export class HttpCall implements StreamEvents, BodySource {
     const reply = replyOf(response, this.#header(':method')!)
     const { status, headers, bytes } = reply
     if (bytes && !stream.mayHold(bytes.length)) return this.#send(refusalOf(503))
-    stream.sendHeaders([[':status', `${status}`], ...Object.entries(headers)])
-    this.#hasSentHeaders = true
+    const head = { ':status': status, ...headers }
+    if (bytes?.length === 0) stream.finish(head)
+    else stream.sendHeaders(head)
     if (bytes) {
       stream.send(bytes)
-      stream.finish([])
+      stream.finish({})
       this.#wake?.()
     }
     await streamBody(response, reply, {
@@ -190,7 +194,7 @@ export class HttpCall implements StreamEvents, BodySource {
         return stream.whenReady()
       },
       withRoom: work => stream.withRoom('long', work),
-      abort: () => stream.reset(Http2Error.INTERNAL_ERROR),
+      abort: () => stream.reset(constants.NGHTTP2_INTERNAL_ERROR),
     })
   }
 }

@@ -6,16 +6,26 @@ import {
   callFrames,
   callHeaders,
   FrameClient,
+  Http2Clock,
   PREFACE,
   type ReceivedFrame,
 } from '../../../test/support/clients/frame-client.ts'
-import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { HeaderDecoder } from '../../../test/support/clients/http2/header-decoder.ts'
+import type { HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
+import {
+  Flag,
+  FrameType,
+  frameOf,
+  Http2Error,
+  numberFrame,
+  Setting,
+  settingsFrame,
+} from '../../../test/support/clients/http2/http2-frames.ts'
+import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
+import { pause } from '../clock.ts'
 import type { RpcMethod, StreamedBytes } from '../rpc.ts'
 import { frameMessage, GrpcError } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'
-import { HeaderDecoder } from './header-decoder.ts'
-import type { HeaderList } from './header-encoder.ts'
-import { Flag, FrameType, frameOf, Http2Error, numberFrame, Setting, settingsFrame } from './http2-frames.ts'
 
 const MEMORY_BYTES = 48 << 20
 const PART = Buffer.alloc(100_000)
@@ -23,14 +33,14 @@ const { DATA, HEADERS, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
 
 /** Starts a server with the procedure `/test/It`, and with `/test/Echo`. */
 function serve(method: RpcMethod) {
-  const clock = new ManualClock()
+  const clock = new Http2Clock()
   const methods = new Map([
     ['/test/It', method],
     ['/test/Echo', { unary: async (request: Buffer) => request }],
   ])
   const server = new GrpcServer(methods, clock, {
     ...{ calls: 5_000, memoryBytes: MEMORY_BYTES, messageBytes: 2 << 20, idleMs: 600_000 },
-    ...{ onRefusedCall() {}, onFullMemory() {}, onIdle() {} },
+    ...{ onCallLimit() {}, onFullMemory() {}, onIdle() {} },
   })
   const used = () => Object.values(server.memory).reduce((sum, { usedBytes }) => sum + usedBytes, 0)
   let peakBytes = 0
@@ -50,6 +60,7 @@ function serve(method: RpcMethod) {
       ended += more.filter(isEnd).length
       frames.push(...more)
     }
+    await clock.settle()
     return frames
   }
   async function isServed() {
@@ -177,9 +188,18 @@ describe('a streamed response', () => {
   })
 
   test('is released if it is made after the client has gone', async () => {
-    const { responses, clock, connect } = serveParts(30)
-    connect().send(...calls(1), numberFrame(RST_STREAM, 1, Http2Error.CANCEL))
+    const responses = new Responses()
+    const { clock, connect } = serve({
+      async unary() {
+        await pause(clock, 1)
+        return responses.of(30)
+      },
+    })
+    const client = connect()
+    client.send(...calls(1))
     await clock.settle()
+    client.send(numberFrame(RST_STREAM, 1, Http2Error.CANCEL))
+    await clock.advance(1)
     expect(responses).toMatchObject({ measured: 0, released: 1 })
   })
 
@@ -256,13 +276,25 @@ describe('whole responses', () => {
     expect(used()).toBe(0)
   })
 
+  test('are not copied for all streams at once', async () => {
+    const event = Buffer.alloc(100_000)
+    const { clock, connect } = serve({ stream: ({ send }) => send(event) })
+    const client = connect(0)
+    client.send(...calls(200), numberFrame(WINDOW_UPDATE, 0, 1 << 30))
+    await clock.settle()
+    client.send(settingsFrame([[Setting.INITIAL_WINDOW_SIZE, 1 << 30]]))
+    await clock.settle()
+    expect(contentOf(client.receive()).length).toBe(200 * 100_005)
+    expect(client.largestWriteBytes).toBeLessThan(1_200_000)
+  })
+
   test('let the next calls of their client wait, and no others', async () => {
     let made = 0
     const { clock, connect, readAll, isServed } = serve({ unary: async () => Buffer.alloc(60_000, made++) })
     const client = connect()
     for (const id of idsOf(200)) {
       client.send(...callFrames(id, '/test/It', Buffer.alloc(0)))
-      await Promise.resolve()
+      await clock.settle()
     }
     await clock.settle()
     expect(made).toBeLessThan(60)
@@ -307,6 +339,13 @@ describe('requests', () => {
   }
   const large = frameMessage(Buffer.alloc(1 << 20))
   const part = (id: number, at: number) => frameOf(DATA, 0, id, large.subarray(at, at + 16_000))
+  /** Sends all but the first part, no faster than the narrow window grows. */
+  async function sendRest(client: FrameClient, id: number) {
+    for (let at = 16_000; at < large.length; at += 8_000) {
+      client.send(frameOf(DATA, 0, id, large.subarray(at, at + 8_000)))
+      await untilLoopIsIdle()
+    }
+  }
   const grantedOf = (client: FrameClient) =>
     ofType(client.receive(), WINDOW_UPDATE).flatMap(({ stream }) => (stream > 0 ? stream : []))
   const limitsOf = (frames: readonly ReceivedFrame[]) =>
@@ -334,12 +373,28 @@ describe('requests', () => {
     client.send(...idsOf(10).flatMap(id => [callHeaders(id, '/test/It'), part(id, 0)]))
     await clock.settle()
     expect(grantedOf(client)).toEqual([1, 3])
-    for (let at = 16_000; at < large.length; at += 16_000) client.send(part(1, at))
+    await sendRest(client, 1)
     client.send(frameOf(DATA, Flag.END_STREAM, 1, Buffer.alloc(0)))
     await clock.advance(2_000)
-    expect([grantedOf(client), await isServed()]).toEqual([[5], true])
+    expect([new Set(grantedOf(client)), await isServed()]).toEqual([new Set([1, 5]), true])
     await clock.advance(12_000)
     expect([grantedOf(client), client.isClosed]).toEqual([[7, 9], false])
+  })
+
+  test('that are large get a wide window, but not while another one is held back', async () => {
+    const { clock, connect } = serve(listen)
+    const client = connect()
+    const windowsAfter = async (...frames: Buffer[]) => {
+      client.send(...frames)
+      await clock.settle()
+      return limitsOf(client.receive())
+    }
+    const begin = (id: number) => windowsAfter(callHeaders(id, '/test/It'), part(id, 0))
+    const cancel = (id: number) => windowsAfter(numberFrame(RST_STREAM, id, Http2Error.CANCEL))
+    expect(await begin(1)).toEqual([512 << 10])
+    await begin(3)
+    expect(await begin(5)).toEqual([16 << 10])
+    expect([await cancel(5), await cancel(3), await cancel(1)]).toEqual([[512 << 10], [], [16 << 10]])
   })
 
   test('count while the stream that has taken them is open, but only the largest of each', async () => {
@@ -348,7 +403,7 @@ describe('requests', () => {
     const upload = async (id: number) => {
       client.send(part(id, 0))
       await clock.settle()
-      for (let at = 16_000; at < large.length; at += 16_000) client.send(part(id, at))
+      await sendRest(client, id)
       await clock.settle()
     }
     client.send(...idsOf(12).map(id => callHeaders(id, '/test/It')))

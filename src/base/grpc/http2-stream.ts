@@ -5,24 +5,13 @@
  * the client can send only the beginning of a large request until there is room for all of it. So every
  * request that has got room can be finished, whatever the others do.
  */
+import { constants, type Http2Session, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
+import type { Clock } from '../clock.ts'
+import { type OnFault, runGuarded } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import { STREAMING_BYTES } from '../rpc.ts'
 import { StallMonitor } from '../stall-monitor.ts'
-import type { Headers } from './header-decoder.ts'
-import type { HeaderList } from './header-encoder.ts'
-import {
-  ConnectionError,
-  FIRST_WINDOW,
-  Flag,
-  FRAME_BYTES_MAX,
-  FrameType,
-  frameHeader,
-  Http2Error,
-  numberFrame,
-  WINDOW_MAX,
-} from './http2-frames.ts'
 import type { Memory } from './http2-memory.ts'
-import type { Http2Output } from './http2-output.ts'
 
 const READY = Promise.resolve()
 /** Without a reason, each aborted signal would make one, with a stack trace. */
@@ -39,6 +28,34 @@ const SPARE_BYTES = 4 << 10
 const ANSWER_BYTES = 64 << 10
 /** Factor by which answers may exceed their pool, because many calls have begun while it had room. */
 const OVERDRAFT = 8
+/**
+ * Sizes of one write. Node copies what it sends, also bytes that thousands of streams share. So the writes
+ * become small when those of a connection exceed `WRITING_BYTES_MAX`. They never wait for each other, because
+ * Node does not tell which stream has a closed window.
+ */
+const WRITE_BYTES_MAX = 64 << 10
+const WRITE_BYTES_MIN = 4 << 10
+const WRITING_BYTES_MAX = 256 << 10
+const FRAME_BYTES = 16 << 10
+
+/** The headers of a request by name. Only the first of several headers with the same name is kept. */
+export class RequestHeaders extends Map<string, string> {
+  /** Size of all headers, as RFC 9113 §6.5.2 counts it. */
+  readonly bytes: number = 0
+
+  constructor(namesAndValues: readonly string[]) {
+    super()
+    for (let i = 0; i < namesAndValues.length; i += 2) {
+      const name = namesAndValues[i]!
+      const value = namesAndValues[i + 1]!
+      if (!this.has(name)) this.set(name, value)
+      this.bytes += name.length + value.length + 32
+    }
+  }
+}
+
+/** Whether the client may send more of a request: a little, all of a large one, or nothing. */
+export type Inflow = 'open' | 'uploading' | 'held-back'
 
 /** Callbacks that the owner of a stream provides. */
 export interface StreamEvents {
@@ -57,39 +74,47 @@ export interface StreamEvents {
 /** The connection of a stream, as the stream uses it. */
 export interface StreamConnection {
   readonly memory: Memory<MemoryAccount>
-  readonly output: Http2Output
-  /** Tells the client that a stream has ended, and cancels it. */
-  reset(stream: number, code: number): void
-  /** Resets a stream for which there is no memory, and lets the client wait with new ones. */
-  refuse(stream: number, code: number): void
+  readonly clock: Clock
+  readonly session: Http2Session
+  /** Bytes of all streams that Node has got, and has not sent yet. */
+  writingBytes: number
+  /** The streams that wait until the window of the connection has more room than Node's writes need. */
+  readonly blocked: Set<Http2Stream>
+  /** Tells the client to make fewer calls at once, because there is no memory. */
+  throttle(): void
+  setInflow(stream: Http2Stream, inflow: Inflow): void
+  countCancelled(stream: Http2Stream): void
   /** Forgets a stream, because its work has ended. */
   remove(stream: Http2Stream): void
-  fail(error: unknown): void
+  end(): Promise<void>
+  readonly fail: OnFault
 }
 
 export class Http2Stream {
-  readonly id: number
   events!: StreamEvents
   /** Length of the request's content, if the client has announced it. */
   readonly contentLength: number | undefined
   /** Whether the stream is reset, or the client has gone. */
   isCancelled = false
-  hasWholeRequest = false
+  #hasWholeRequest = false
+  readonly #raw: ServerHttp2Stream
+  /** Lets Node grow the client's window, for what has arrived and for what follows. */
+  readonly #openWindow: (size: number) => void
+  #inflow: Inflow = 'open'
   readonly #connection: StreamConnection
-  /** Number of bytes that the client has allowed for this stream, without those that were sent. */
-  #window = 0
   readonly #unsent: { readonly bytes: Buffer; readonly account: MemoryAccount }[] = []
   /** Number of bytes of the first of these buffers that are sent already. */
   #position = 0
+  #unsentBytes = 0
+  /** Size of the write that Node has not finished, if there is one. */
+  #writingBytes: number | undefined
   /** The headers that end the response. */
-  #trailers: HeaderList | undefined
+  #trailers: OutgoingHttpHeaders | undefined
   #ready: PromiseWithResolvers<void> | undefined
   #gone: AbortController | undefined
   #stall: StallMonitor | undefined
   #receivedBytes = 0
   #sentBytes = 0
-  /** Number of bytes that the client may send. */
-  #requestWindow = REQUEST_WINDOW
   /** Size of the request that the client may finish, although it is larger than the first window. */
   #allowedBytes = 0
   /** Received bytes that are not used yet. */
@@ -108,14 +133,31 @@ export class Http2Stream {
   #isFinished = false
   #isReleased = false
 
-  constructor(id: number, connection: StreamConnection, headers: Headers) {
-    this.id = id
+  constructor(raw: ServerHttp2Stream, connection: StreamConnection, headers: RequestHeaders) {
+    this.#raw = raw
     this.#connection = connection
     const length = headers.get('content-length')
     this.contentLength = length === undefined ? undefined : Number(length)
     // Strings and the entries of a map take about twice as much as HPACK says.
     this.#openingBytes = CALL_BYTES + 2 * headers.bytes
     this.#count()
+    // A paused stream would read 64 KiB ahead, uncounted, in chunks that each keep a whole slice of input
+    // alive. So the stream always flows, and `#updateInflow` decides when it asks its source for more.
+    this.#openWindow = raw._read
+    raw._read = () => {}
+    const onClose = () => this.#guard(() => this.#onClose())
+    raw.on('data', (bytes: Buffer) => this.#guard(() => this.#receive(bytes)))
+    raw.on('end', () => this.#guard(() => this.#endRequest()))
+    raw.on('wantTrailers', () => this.#guard(() => this.#sendTrailers()))
+    raw.on('aborted', onClose).on('close', onClose)
+  }
+
+  #guard(run: () => void): void {
+    runGuarded(run, this.#connection.fail)
+  }
+
+  get #isClosed(): boolean {
+    return this.#raw.closed || this.#raw.destroyed
   }
 
   /** Aborted when the response is finished, or the client no longer waits for it. */
@@ -129,30 +171,38 @@ export class Http2Stream {
     return this.isCancelled || this.#isFinished
   }
 
-  /** Receives a part of the request. With its padding, it had `length` bytes. */
-  receive(content: Buffer, length: number, isLast: boolean): void {
-    this.hasWholeRequest = isLast
-    if (this.#isFinished) return
-    this.#requestWindow -= length
-    // A new client may not know our window yet.
-    if (this.#requestWindow < REQUEST_WINDOW - FIRST_WINDOW)
-      throw new ConnectionError(Http2Error.FLOW_CONTROL_ERROR)
-    this.#receivedBytes += content.length
-    const missing = this.contentLength === undefined ? 0 : this.contentLength - this.#receivedBytes
-    if (isLast ? missing !== 0 : missing < 0) this.reset(Http2Error.PROTOCOL_ERROR)
-    this.#unused += content.length
+  #receive(bytes: Buffer): void {
+    if (this.#isOver) return
+    this.#receivedBytes += bytes.length
+    this.#unused += bytes.length
     this.#count()
-    if (content.length > 0 && !this.#isOver) this.events.data(content)
-    if (isLast && !this.#isOver) this.events.end()
-    this.#allowMore()
+    if (!this.#isOver) this.events.data(bytes)
+    this.#updateInflow()
+  }
+
+  #endRequest(): void {
+    // Node also ends a request that the client has broken off.
+    if (this.#isClosed) this.#onClose()
+    else {
+      this.#hasWholeRequest = true
+      if (!this.#isOver) this.events.end()
+      this.#updateInflow()
+    }
+  }
+
+  #onClose(): void {
+    // The connection cancels its streams in slices.
+    if (this.#connection.session.destroyed) void this.#connection.end()
+    else if (this.#isFinished && this.#raw.destroyed && this.#unsent.length === 0) this.#removeIfDone()
+    else this.reset(constants.NGHTTP2_CANCEL)
   }
 
   /** Lets the client send a request of this size, as soon as there is room for it. */
   expect(bytes: number): void {
-    if (bytes <= REQUEST_WINDOW || this.#isExpecting) return
+    if (this.#isExpecting) return
     if (bytes <= SMALL_REQUEST_BYTES) {
       this.#allowedBytes = bytes
-      this.#allowMore()
+      this.#updateInflow()
       return
     }
     this.#isExpecting = true
@@ -166,7 +216,7 @@ export class Http2Stream {
         this.#uploadBytes = bytes
         this.#allowedBytes = bytes
         this.#count()
-        this.#allowMore()
+        this.#updateInflow()
       })
       .catch(error => this.failConnection(error))
   }
@@ -181,14 +231,14 @@ export class Http2Stream {
     this.#unused -= bytes
     this.#endUpload()
     this.keep(moreBytes)
-    this.#allowMore()
+    this.#updateInflow()
   }
 
   /** Notes that the owner has taken a part of a request, and keeps the room for the next one. */
   usePart(bytes: number): void {
     this.#unused -= bytes
     this.#count()
-    this.#allowMore()
+    this.#updateInflow()
   }
 
   /** Notes that the owner needs more memory. The stream is reset if there is no room. */
@@ -206,8 +256,10 @@ export class Http2Stream {
     this.#callBytes += more
     calls.add(more)
     if (!isRefused) return
-    const code = this.events.hasBegun ? Http2Error.ENHANCE_YOUR_CALM : Http2Error.REFUSED_STREAM
-    this.#connection.refuse(this.id, code)
+    const code = this.events.hasBegun ? constants.NGHTTP2_ENHANCE_YOUR_CALM : constants.NGHTTP2_REFUSED_STREAM
+    // The client must know the limit before it repeats the call.
+    this.#connection.throttle()
+    this.reset(code)
   }
 
   #endUpload(): void {
@@ -217,13 +269,17 @@ export class Http2Stream {
     this.#isExpecting = false
   }
 
-  /** Enlarges the client's window, if that at least doubles it. */
-  #allowMore(): void {
-    if (this.hasWholeRequest || this.#isOver) return
-    const more = REQUEST_WINDOW + this.#allowedBytes - this.#unused - this.#requestWindow
-    if (more <= 0 || more < this.#requestWindow) return
-    this.#requestWindow += more
-    this.#connection.output.send(numberFrame(FrameType.WINDOW_UPDATE, this.id, more))
+  /** Lets the client's window grow, as long as there is room for more of the request. */
+  #updateInflow(): void {
+    let inflow: Inflow = 'open'
+    if (!this.#hasWholeRequest && !this.#isOver && !this.#isClosed) {
+      if (this.#unused + this.#raw.readableLength >= this.#allowedBytes + SPARE_BYTES) inflow = 'held-back'
+      else if (this.#uploadBytes > 0) inflow = 'uploading'
+      if (inflow === 'held-back') this.#raw.emit('pause')
+      else this.#openWindow.call(this.#raw, REQUEST_WINDOW)
+    }
+    if (inflow !== this.#inflow) this.#connection.setInflow(this, inflow)
+    this.#inflow = inflow
   }
 
   /** Whether a procedure must wait with `reserve`, because the client has many answers to read. */
@@ -250,8 +306,25 @@ export class Http2Stream {
     return usedBytes < OVERDRAFT * commonBytes
   }
 
-  sendHeaders(headers: HeaderList): void {
-    if (!this.#isOver) this.#connection.output.sendHeaders(this.id, 0, headers)
+  /** Tells a client with `Expect: 100-continue` to send the body. */
+  sendContinue(): void {
+    if (!this.#isOver && !this.#isClosed && !this.#raw.headersSent)
+      this.#raw.additionalHeaders({ ':status': 100 })
+  }
+
+  sendHeaders(headers: OutgoingHttpHeaders): void {
+    if (!this.#isOver) this.#respond(headers, false)
+  }
+
+  #respond(headers: OutgoingHttpHeaders, endStream: boolean): void {
+    // Unless it waits for trailers, Node ends a response before it resets it, and a part looks like the whole.
+    const options = { endStream, waitForTrailers: !endStream, sendDate: false }
+    if (!this.#isClosed) this.#raw.respond(headers, options)
+  }
+
+  /** Whether the client takes no byte of a response until it asks for it. */
+  get beginsWithoutWindow(): boolean {
+    return this.#connection.session.remoteSettings?.initialWindowSize === 0
   }
 
   /** Sends a part of the response. */
@@ -261,7 +334,10 @@ export class Http2Stream {
     this.#endReservation()
     account.addBuffer(bytes, 1)
     this.#unsent.push({ bytes, account })
-    this.continue()
+    this.#unsentBytes += bytes.length
+    // The small messages of one turn share a frame, because each frame costs the client time.
+    if (this.#unsentBytes >= FRAME_BYTES) this.write()
+    else if (this.#unsent.length === 1) this.#connection.clock.soon(() => this.write())
   }
 
   /**
@@ -272,6 +348,8 @@ export class Http2Stream {
     const account = this.#connection.memory[pool]
     this.#endReservation()
     this.#isStreaming = true
+    // An empty write ends when the window opens.
+    if (this.beginsWithoutWindow && this.#canWrite) this.#writePieces([Buffer.alloc(0)], 0)
     await this.whenReady()
     if (!(await account.take(STREAMING_BYTES, this.signal))) return
     this.#room = account
@@ -297,24 +375,45 @@ export class Http2Stream {
 
   /** Resolves when the client is ready for more, or no longer waits. */
   whenReady(): Promise<void> {
-    const isReady = this.#unsent.length === 0 && this.#sendWindow > 0 && this.#connection.output.isFree
-    if (isReady || this.#isOver) return READY
+    if (this.#isReady || this.#isOver) return READY
     this.#ready ??= Promise.withResolvers()
-    const { promise } = this.#ready
-    this.continue()
-    return promise
+    return this.#ready.promise
   }
 
-  /** Ends the response with headers, of which there may be none. */
-  finish(trailers: HeaderList): void {
+  get #isReady(): boolean {
+    if (this.#unsentBytes === 0) return this.#writingBytes === undefined
+    // Small messages gather for the next write. Otherwise each would take a turn of the event loop.
+    return this.#unsentBytes < FRAME_BYTES && this.#connection.memory.answers.heldBytes < WRITING_BYTES_MAX
+  }
+
+  /** Ends the response with trailers, of which there may be none, or with its only headers. */
+  finish(headers: OutgoingHttpHeaders): void {
     if (this.#isOver) return
+    if (this.#raw.headersSent) {
+      this.#trailers = headers
+      this.write()
+    } else {
+      this.#respond(headers, true)
+      this.#declineRest()
+    }
     this.#isFinished = true
-    this.#trailers = trailers
     this.#stop()
   }
 
+  /** Cancels the request, and tells the client unless it knows. The work may go on for a while. */
   reset(code: number): void {
-    if (!this.isCancelled) this.#connection.reset(this.id, code)
+    if (this.isCancelled) return
+    this.isCancelled = true
+    // Node sends at once, which is not safe inside a callback of its parser.
+    READY.then(() => {
+      this.#raw.close(code)
+      this.#raw.destroy()
+    }).catch(this.#connection.fail)
+    this.#connection.countCancelled(this)
+    this.#endWrite()
+    for (const { bytes, account } of this.#unsent.splice(0)) account.addBuffer(bytes, -1)
+    if (!this.#isFinished) this.events.cancel()
+    this.#stop()
   }
 
   /** Notes that the work for the request has ended. Until then, it counts towards the client's limit. */
@@ -325,18 +424,11 @@ export class Http2Stream {
     this.#removeIfDone()
   }
 
-  cancel(): void {
-    this.isCancelled = true
-    this.#trailers = undefined
-    for (const { bytes, account } of this.#unsent.splice(0)) account.addBuffer(bytes, -1)
-    if (!this.#isFinished) this.events.cancel()
-    this.#stop()
-  }
-
   #stop(): void {
     this.#gone?.abort(GONE)
     this.#wake()
-    this.continue()
+    this.#updateInflow()
+    this.#removeIfDone()
   }
 
   #wake(): void {
@@ -344,79 +436,93 @@ export class Http2Stream {
     this.#ready = undefined
   }
 
-  enlargeWindow(bytes: number): void {
-    this.#window += bytes
-    if (bytes === 0) this.reset(Http2Error.PROTOCOL_ERROR)
-    else if (this.#sendWindow > WINDOW_MAX) this.reset(Http2Error.FLOW_CONTROL_ERROR)
-    else this.continue()
+  get #canWrite(): boolean {
+    return this.#writingBytes === undefined && !this.isCancelled && !this.#isClosed
   }
 
-  get #sendWindow(): number {
-    return this.#window + this.#connection.output.streamWindow
-  }
-
-  /** Sends as much as the client allows. While other streams wait, a turn is one frame. */
-  continue(hasTurn = false): void {
-    const { output } = this.#connection
-    for (let maySend = hasTurn; this.#unsent.length > 0 || this.#ready; maySend = false) {
-      if (this.#sendWindow <= 0) return
-      if (!maySend && !output.isFree) {
-        output.blocked.add(this)
-        return
-      }
-      if (this.#unsent.length > 0) this.#sendFrame()
-      else this.#wake()
+  /** Gives Node the next bytes of the response, or its end. */
+  write(): void {
+    if (!this.#canWrite) return
+    // Node serves the oldest stream first, so one that always had a write waiting would starve the others.
+    if (
+      this.#sentBytes > 0 &&
+      this.#unsentBytes > 0 &&
+      this.#connection.session.state.remoteWindowSize === 0
+    ) {
+      this.#connection.blocked.add(this)
+      return
     }
-    if (this.#trailers) this.#end(this.#trailers)
-    this.#removeIfDone()
+    const bytesMax = this.#connection.writingBytes < WRITING_BYTES_MAX ? WRITE_BYTES_MAX : WRITE_BYTES_MIN
+    const pieces: Buffer[] = []
+    let length = 0
+    for (const { bytes } of this.#unsent) {
+      const from = length === 0 ? this.#position : 0
+      const piece = bytes.subarray(from, from + bytesMax - length)
+      pieces.push(piece)
+      length += piece.length
+      if (length === bytesMax) break
+    }
+    if (length > 0) this.#writePieces(pieces, length)
+    else if (this.#trailers && !this.#raw.writableEnded) this.#raw.end()
   }
 
-  #sendFrame(): void {
-    const { bytes, account } = this.#unsent[0]!
-    const from = this.#position
-    const length = Math.min(
-      bytes.length - from,
-      this.#sendWindow,
-      this.#connection.output.window,
-      FRAME_BYTES_MAX,
-    )
-    this.#window -= length
+  #writePieces(pieces: Buffer[], length: number): void {
+    this.#writingBytes = length
+    this.#connection.writingBytes += length
+    const last = pieces.pop()!
+    this.#raw.cork()
+    for (const piece of pieces) this.#raw.write(piece)
+    this.#raw.write(last, () => this.#guard(() => this.#onWritten(length)))
+    this.#raw.uncork()
+  }
+
+  #onWritten(length: number): void {
+    if (this.isCancelled) return
+    this.#endWrite()
     this.#sentBytes += length
+    this.#unsentBytes -= length
     this.#position += length
-    this.#connection.output.sendData(
-      this.id,
-      length === bytes.length ? bytes : bytes.subarray(from, from + length),
-    )
-    if (this.#position < bytes.length) return
-    this.#position = 0
-    this.#unsent.shift()
-    account.addBuffer(bytes, -1)
+    while (this.#unsent.length > 0 && this.#position >= this.#unsent[0]!.bytes.length) {
+      const { bytes, account } = this.#unsent.shift()!
+      this.#position -= bytes.length
+      account.addBuffer(bytes, -1)
+    }
+    this.write()
+    if (this.#isReady) this.#wake()
   }
 
-  #end(trailers: HeaderList): void {
-    this.#trailers = undefined
-    if (trailers.length > 0) this.#connection.output.sendHeaders(this.id, Flag.END_STREAM, trailers)
-    else this.#connection.output.send(frameHeader(FrameType.DATA, Flag.END_STREAM, this.id, 0))
-    // The rest of the request is not needed.
-    if (!this.hasWholeRequest) this.reset(Http2Error.NO_ERROR)
+  #endWrite(): void {
+    this.#connection.writingBytes -= this.#writingBytes ?? 0
+    this.#writingBytes = undefined
+  }
+
+  #sendTrailers(): void {
+    if (!this.#trailers || this.isCancelled || this.#isClosed) return
+    this.#raw.sendTrailers(this.#trailers)
+    this.#declineRest()
+  }
+
+  /** Tells the client that the rest of its request is not needed, after Node has queued the response's end. */
+  #declineRest(): void {
+    if (!this.#hasWholeRequest) this.#connection.clock.soon(() => this.#raw.close())
   }
 
   #removeIfDone(): void {
-    if (!this.#isReleased || !this.#isOver || this.#trailers) return
+    if (!this.#isReleased || !(this.isCancelled || (this.#raw.destroyed && this.#unsent.length === 0))) return
     this.#connection.memory.calls.add(-this.#callBytes)
     this.#callBytes = 0
     this.#connection.remove(this)
   }
 
   /** Returns whether the stream must end, because its client has stalled. Called at regular intervals. */
-  checkStall(ofConnection: StallMonitor): boolean {
+  checkStall(ofConnection: StallMonitor, isConnectionBlocked: boolean): boolean {
     // An answer that takes this long, such as a lock, may wait for one of the calls that need the room.
     this.#endReservation()
-    const isUnread = this.#sendWindow <= 0 && (this.#unsent.length > 0 || this.#ready !== undefined)
+    const isUnread = this.#writingBytes !== undefined && !isConnectionBlocked
     const { awaitsRequest = false } = this.events
     // A client that may not send, and has nothing to read, waits for the server.
-    const isHeldBack = this.#requestWindow <= 0 && this.#unsent.length === 0 && !this.#ready
-    const isUnsent = (this.#uploadBytes > 0 || awaitsRequest) && !this.hasWholeRequest && !isHeldBack
+    const isHeldBack = this.#inflow === 'held-back' && this.#unsent.length === 0 && !this.#ready
+    const isUnsent = (this.#uploadBytes > 0 || awaitsRequest) && !this.#hasWholeRequest && !isHeldBack
     if (isUnread || isUnsent) this.#stall ??= new StallMonitor()
     this.#stall?.check(isUnread || isUnsent, isUnsent ? this.#receivedBytes : this.#sentBytes)
     if (this.isCancelled) return false

@@ -39,7 +39,7 @@ async function serve(messageBytes = 2 << 20, tls?: TlsServer): Promise<Listener>
   const limits = {
     messageBytes,
     calls: 100,
-    onRefusedCall: () => {},
+    onCallLimit: () => {},
     memoryBytes: 64 << 20,
     onFullMemory: () => {},
     idleMs: 600_000,

@@ -17,6 +17,7 @@ import { plainHost } from './node-address.ts'
 import { nodeClock } from './node-clock.ts'
 import { onClientHello } from './plain-or-tls.ts'
 import { inheritGuard } from './socket-guard.ts'
+import { loadWithRealTimers } from './time/real-time.ts'
 import { prepareAlert } from './tls-alert.ts'
 
 /** Without this text, OpenSSL refuses clients that show a certificate and resume a session. */
@@ -254,5 +255,5 @@ function reasonOf(error: NodeJS.ErrnoException & { reason?: string }): string {
 }
 
 function tls(): typeof Tls {
-  return process.getBuiltinModule('node:tls')
+  return loadWithRealTimers('node:tls')
 }

@@ -7,6 +7,7 @@ import type * as Tls from 'node:tls'
 import type { Address } from '../network.ts'
 import { type TlsClient, type TlsContext, TlsError, type TlsProblem } from '../tls.ts'
 import { DIAL_OPTIONS } from './dns-cache.ts'
+import { loadWithRealTimers } from './time/real-time.ts'
 
 /** A broker dials a lost peer twice a second, and should not parse all authorities each time. */
 const secureContexts = new WeakMap<TlsContext, Tls.SecureContext>()
@@ -126,5 +127,5 @@ function reasonOf(error: unknown): string {
 }
 
 function tls(): typeof Tls {
-  return process.getBuiltinModule('node:tls')
+  return loadWithRealTimers('node:tls')
 }

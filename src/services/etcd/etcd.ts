@@ -96,7 +96,7 @@ function limitsOf({ settings, recordLimitHit }: Host): Omit<RpcLimits, 'idleMs'>
   return {
     messageBytes: settings.value('loggerhead.kv.request.max.bytes') + FRAMING_BYTES,
     calls: settings.value(calls),
-    onRefusedCall: () => recordLimitHit(calls),
+    onCallLimit: () => recordLimitHit(calls),
     onIdle: () => recordLimitHit('connections.max.idle.ms'),
     memoryBytes: settings.value(memory),
     onFullMemory: () => recordLimitHit(memory),

@@ -4,13 +4,13 @@
  */
 import { connect } from 'node:net'
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'
-import { HeaderEncoder } from '../../../src/base/grpc/header-encoder.ts'
-import { Flag, FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
 import { RpcClient, RpcError } from '../../../src/base/node/rpc-client.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { PutRequest, RangeRequest, RangeResponse, TxnRequest } from '../../../src/kv/messages.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { callFrames, callHeaders, PREFACE } from '../../support/clients/frame-client.ts'
+import { encodeHeaders } from '../../support/clients/http2/header-encoder.ts'
+import { Flag, FrameType, frameOf, numberFrame } from '../../support/clients/http2/http2-frames.ts'
 import { sleep } from '../../support/harness/process.ts'
 import { Stopwatch } from '../../support/harness/stopwatch.ts'
 import type { Attack } from '../attack.ts'
@@ -128,17 +128,18 @@ function* cancelled(): Iterable<Buffer> {
 function* windows(): Iterable<Buffer> {
   yield frameOf(FrameType.SETTINGS, 0, 0, setWindow(0))
   for (let stream = 1; stream < 8_000; stream += 2) yield callHeaders(stream, WATCH)
+  // A frame with more settings would end the connection at once.
   const settings = frameOf(
     FrameType.SETTINGS,
     0,
     0,
-    Buffer.concat(Array.from({ length: 2_000 }, () => setWindow(1))),
+    Buffer.concat(Array.from({ length: 32 }, () => setWindow(1))),
   )
   const pings = Buffer.concat(
     Array.from({ length: 500 }, () => frameOf(FrameType.PING, 0, 0, Buffer.alloc(8))),
   )
   const updates = Buffer.concat(Array.from({ length: 500 }, () => numberFrame(FrameType.WINDOW_UPDATE, 0, 1)))
-  for (let i = 0; i < 100; i++) yield Buffer.concat([settings, pings, updates])
+  for (let i = 0; i < 100; i++) yield Buffer.concat([...Array(64).fill(settings), pings, updates])
 }
 
 function* endlessHeaders(): Iterable<Buffer> {
@@ -155,7 +156,7 @@ function* largeHeaders(isBomb: boolean): Iterable<Buffer> {
   // Adds a header of 4,000 bytes to the table. One byte stands for it from then on.
   const added = Buffer.concat([Buffer.from('4001617fa11e', 'hex'), Buffer.alloc(4_000, 'x')])
   yield open(1, added)
-  const more = isBomb ? Buffer.alloc(15, 0xbe) : new HeaderEncoder().encode([['token', 'x'.repeat(16_000)]])
+  const more = isBomb ? Buffer.alloc(15, 0xbe) : encodeHeaders([['token', 'x'.repeat(16_000)]])
   for (let stream = 3; stream < 10_000; stream += 2) yield open(stream, more)
 }
 

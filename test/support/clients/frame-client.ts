@@ -1,11 +1,22 @@
 /** A client of the gRPC server that sends frames as they are, also wrong ones. */
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'
 import type { GrpcServer } from '../../../src/base/grpc/grpc-server.ts'
-import { HeaderEncoder, type HeaderList } from '../../../src/base/grpc/header-encoder.ts'
-import { Flag, FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
+import { ManualClock } from '../fakes/manual-clock.ts'
+import { untilLoopIsIdle } from '../harness/idle-loop.ts'
+import type { HeaderList } from './http2/header-encoder.ts'
+import { encodeHeaders } from './http2/header-encoder.ts'
+import {
+  Flag,
+  FrameReader,
+  FrameType,
+  frameHeader,
+  frameOf,
+  numberFrame,
+  settingsFrame,
+} from './http2/http2-frames.ts'
 
 /** The bytes that every client sends first. */
-export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
+export const PREFACE = Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), settingsFrame([])])
 
 export interface ReceivedFrame {
   readonly type: number
@@ -14,17 +25,31 @@ export interface ReceivedFrame {
   readonly payload: Buffer
 }
 
+/** A manual clock that also waits for the turns of the event loop that `node:http2` takes. */
+export class Http2Clock extends ManualClock {
+  override settle(): Promise<void> {
+    return untilLoopIsIdle()
+  }
+}
+
 export class FrameClient {
   readonly #events: ReturnType<GrpcServer['accept']>
-  readonly #sent: Buffer[] = []
+  readonly #received: ReceivedFrame[] = []
   isClosed = false
   /** Whether the server reads nothing more for now. */
   isPaused = false
+  /** The most bytes that the server has sent at once. */
+  largestWriteBytes = 0
 
   constructor(server: GrpcServer, certificateSubject?: string) {
     const close = () => {
       this.isClosed = true
     }
+    const reader = new FrameReader((type, flags, stream, payload) => {
+      this.#received.push({ type, flags, stream, payload })
+      if (type === FrameType.SETTINGS && flags !== Flag.ACK)
+        void Promise.resolve().then(() => this.send(frameHeader(type, Flag.ACK, 0, 0)))
+    })
     const connection = {
       ...{ local: { host: '', port: 0 }, remote: { host: '10.0.0.1', port: 0 }, descriptor: undefined },
       ...{ pendingBytes: 0, sendProgress: 0, certificateSubject },
@@ -34,9 +59,12 @@ export class FrameClient {
       resume: () => {
         this.isPaused = false
       },
-      send: (parts: readonly Uint8Array[]) => {
-        this.#sent.push(Buffer.concat(parts))
-        connection.sendProgress += this.#sent.at(-1)!.length
+      send: (parts: readonly Uint8Array[], onSent?: () => void) => {
+        const bytes = Buffer.concat(parts)
+        reader.read(bytes)
+        this.largestWriteBytes = Math.max(this.largestWriteBytes, bytes.length)
+        connection.sendProgress += bytes.length
+        void Promise.resolve().then(onSent)
       },
       end: close,
       destroy: close,
@@ -50,18 +78,7 @@ export class FrameClient {
 
   /** Returns the frames that the server has sent since the last call. */
   receive(): ReceivedFrame[] {
-    const bytes = Buffer.concat(this.#sent.splice(0))
-    const frames: ReceivedFrame[] = []
-    for (let at = 0; at < bytes.length; at += 9 + bytes.readUIntBE(at, 3)) {
-      const payload = bytes.subarray(at + 9, at + 9 + bytes.readUIntBE(at, 3))
-      frames.push({
-        type: bytes[at + 3]!,
-        flags: bytes[at + 4]!,
-        stream: bytes.readUInt32BE(at + 5),
-        payload,
-      })
-    }
-    return frames
+    return this.#received.splice(0)
   }
 
   /** Returns the same as `receive`, and allows the server to send as many bytes again. */
@@ -83,9 +100,10 @@ export class FrameClient {
 
 /** Returns the headers that begin a call. */
 export function callHeaders(stream: number, path: string, more: HeaderList = []): Buffer {
-  const headers = new HeaderEncoder().encode([
+  const headers = encodeHeaders([
     [':method', 'POST'],
     [':scheme', 'http'],
+    [':authority', 'localhost'],
     [':path', path],
     ['content-type', 'application/grpc'],
     ...more,

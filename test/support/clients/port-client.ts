@@ -6,8 +6,11 @@
  * takes.
  */
 import { frameMessage, MessageReader } from '../../../src/base/grpc/grpc-messages.ts'
-import { HeaderDecoder } from '../../../src/base/grpc/header-decoder.ts'
-import { HeaderEncoder } from '../../../src/base/grpc/header-encoder.ts'
+import type { Address, Connection, Network } from '../../../src/base/network.ts'
+import { RpcError } from '../../../src/base/node/rpc-client.ts'
+import { PREFACE } from './frame-client.ts'
+import { HeaderDecoder } from './http2/header-decoder.ts'
+import { encodeHeaders } from './http2/header-encoder.ts'
 import {
   FIRST_WINDOW,
   Flag,
@@ -20,10 +23,7 @@ import {
   Setting,
   settingsFrame,
   WINDOW_MAX,
-} from '../../../src/base/grpc/http2-frames.ts'
-import type { Address, Connection, Network } from '../../../src/base/network.ts'
-import { RpcError } from '../../../src/base/node/rpc-client.ts'
-import { PREFACE } from './frame-client.ts'
+} from './http2/http2-frames.ts'
 
 export type SentHeaders = Readonly<Record<string, string>>
 
@@ -55,7 +55,8 @@ export class PortClient {
     this.#session ??= Session.connect(this.#network, this.#address, this.#windowBytes, () => {
       this.#session = undefined
     })
-    return (await this.#session).open({ ':method': method, ':scheme': 'http', ':path': path, ...headers })
+    const target = { ':scheme': 'http', ':authority': headers.host ?? 'localhost', ':path': path }
+    return (await this.#session).open({ ':method': method, ...target, ...headers })
   }
 
   /** Sends a whole request, and returns the whole response. */
@@ -98,7 +99,7 @@ async function* messagesOf(exchange: Exchange): AsyncGenerator<Buffer> {
 /** One connection. */
 class Session {
   connection!: Connection
-  /** Number of bytes that the server allows for all requests together, and for a new one. */
+  /** Number of bytes that the server allows for all requests together, and for each one at first. */
   window = FIRST_WINDOW
   streamWindow = FIRST_WINDOW
   readonly exchanges = new Map<number, Exchange>()
@@ -110,7 +111,6 @@ class Session {
   static async connect(network: Network, address: Address, windowBytes: number, onClose: () => void) {
     const session = new Session()
     const reader = new FrameReader((...frame) => session.#receive(...frame))
-    reader.read(PREFACE, () => true) // a server sends none
     const close = () => {
       onClose()
       session.#isClosed = true
@@ -119,7 +119,7 @@ class Session {
     }
     const begin = (connection: Connection) => {
       session.connection = connection
-      return { data: (bytes: Buffer) => void reader.read(bytes, () => true), drain() {}, close }
+      return { data: (bytes: Buffer) => reader.read(bytes), drain() {}, close }
     }
     await network.connect(address, begin).catch(error => {
       onClose()
@@ -141,7 +141,7 @@ class Session {
     this.#nextId += 2
     const exchange = new Exchange(this, id)
     this.exchanges.set(id, exchange)
-    const block = new HeaderEncoder().encode(Object.entries(headers))
+    const block = encodeHeaders(Object.entries(headers))
     this.send(frameOf(FrameType.HEADERS, Flag.END_HEADERS, id, block))
     return exchange
   }
@@ -165,6 +165,7 @@ class Session {
           this.streamWindow = payload.readUInt32BE(at + 2)
       this.send(frameHeader(FrameType.SETTINGS, Flag.ACK, 0, 0))
       this.#settled.resolve()
+      for (const waiting of this.exchanges.values()) waiting.allow(0)
     }
   }
 }
@@ -176,7 +177,8 @@ class Exchange {
   readonly #session: Session
   readonly #id: number
   readonly #unread: Buffer[] = []
-  #window: number
+  /** What the server has allowed besides the session's `streamWindow`, less what was sent. */
+  #window = 0
   #hasEnded = false
   #failure: Error | undefined
   #change = Promise.withResolvers<void>()
@@ -184,14 +186,14 @@ class Exchange {
   constructor(session: Session, id: number) {
     this.#session = session
     this.#id = id
-    this.#window = session.streamWindow
   }
 
   /** Resolves when the server has allowed all of these bytes, or wants no more. */
   async write(bytes: Buffer, isLast = false): Promise<void> {
     const session = this.#session
     for (let at = 0; !this.#hasEnded; ) {
-      const length = Math.min(bytes.length - at, this.#window, session.window, FRAME_BYTES_MAX)
+      const window = Math.max(0, session.streamWindow + this.#window)
+      const length = Math.min(bytes.length - at, window, session.window, FRAME_BYTES_MAX)
       const isWhole = at + length === bytes.length
       if (length === 0 && !isWhole) {
         await this.#change.promise

@@ -11,6 +11,7 @@ import { GrpcServer } from '../../../src/base/grpc/grpc-server.ts'
 import type { Http2Options, HttpServer, ServeOptions } from '../../../src/base/http/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../../src/base/network.ts'
 import { DEFAULT_RPC_LIMITS } from '../../../src/base/rpc.ts'
+import { VirtualClock } from '../harness/simulation/virtual-clock.ts'
 
 const withoutGrpc = async (): Promise<Http2Options> => ({ methods: new Map(), limits: DEFAULT_RPC_LIMITS })
 
@@ -26,10 +27,12 @@ export class MemoryHttpServer implements HttpServer {
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
     const { admit, handler, http2 = withoutGrpc, tls } = options
     const connections = new Set<Connection>()
+    const schedule = this.#clock instanceof VirtualClock ? this.#clock.schedule : undefined
     let opening: Promise<GrpcServer> | undefined
     let server: GrpcServer | undefined
     const open = async () => {
       const { methods, limits } = await http2()
+      if (schedule) schedule.awaitsImmediates = true
       server = new GrpcServer(methods, this.#clock, limits, handler)
       return server
     }
@@ -38,6 +41,7 @@ export class MemoryHttpServer implements HttpServer {
       const begin = (opened: GrpcServer) => {
         if (!connections.has(connection)) return
         events = opened.accept(connection)
+        schedule?.cleanups.add(events.close)
         connection.resume()
       }
       const leave = admit(connection)
@@ -57,13 +61,14 @@ export class MemoryHttpServer implements HttpServer {
           connections.delete(connection)
           leave?.()
           events?.close()
+          if (events) schedule?.cleanups.delete(events.close)
         },
       }
     }
     const listener = await this.#network.listen(address, accept, undefined, tls)
     const close = async () => {
       await listener.close()
-      server?.close()
+      await server?.close()
       for (const connection of connections) connection.destroy()
       connections.clear()
     }

@@ -14,6 +14,7 @@ import { bindAddressOf } from '../dns-cache.ts'
 import { NodeClock } from '../node-clock.ts'
 import { NodeNetwork } from '../node-network.ts'
 import { faultHandlerOf, guardAccept } from '../socket-guard.ts'
+import { areImmediatesFaked, loadWithRealTimers } from '../time/real-time.ts'
 import { TlsAcceptor } from '../tls-acceptor.ts'
 import { ConnectionEvictor } from './connection-evictor.ts'
 import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
@@ -42,6 +43,8 @@ export class NodeHttpServer implements HttpServer {
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
     const { handler, http2, tls, evicts } = options
+    // Otherwise the test's own client would load it first, with the fake.
+    if (http2 && areImmediatesFaked()) loadWithRealTimers('node:http2')
     const sockets = new Set<Socket>()
     const http1 = new Http1Server(handler, { ...options.http1, ...evicts, ...this.#limits })
     const network = new NodeNetwork()
@@ -96,7 +99,7 @@ export class NodeHttpServer implements HttpServer {
         acceptor?.close()
         http1.close()
         // Procedures that are still opening may take any time. Their clients are only disconnected.
-        grpc?.close()
+        await grpc?.close()
         for (const socket of sockets) socket.destroy()
       },
     }
@@ -167,6 +170,7 @@ async function openHttp2(
   handler: HttpHandler,
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
+  loadWithRealTimers('node:http2')
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   return new GrpcServer(methods, clock, limits, handler)

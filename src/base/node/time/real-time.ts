@@ -55,6 +55,28 @@ export function areTicksFaked(): boolean {
   return isFake(process.nextTick, 'nextTick')
 }
 
+export function areImmediatesFaked(): boolean {
+  return isFake(process.getBuiltinModule('node:timers').setImmediate, 'setImmediate')
+}
+
+/**
+ * Loads a module of Node on which HTTP/2 rests. It keeps the `setImmediate` that it finds when it is loaded,
+ * and with a fake, no response would ever end.
+ */
+export function loadWithRealTimers<Module>(name: 'node:http2' | 'node:tls'): Module {
+  if (!areImmediatesFaked()) return process.getBuiltinModule(name) as Module
+  const shared = process.getBuiltinModule('node:timers')
+  const found = shared.setImmediate
+  const substitute = (run: (...args: unknown[]) => void, ...args: unknown[]) =>
+    realTime.soon(() => run(...args))
+  Object.assign(shared, { setImmediate: substitute })
+  try {
+    return process.getBuiltinModule(name) as Module
+  } finally {
+    shared.setImmediate = found
+  }
+}
+
 /** Recognizes a fake by its name, or by the property in which it keeps its clock or its calls. */
 function isFake(candidate: { readonly name: string }, name: string): boolean {
   return candidate.name !== name || 'clock' in candidate || 'mock' in candidate

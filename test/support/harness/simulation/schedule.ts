@@ -9,6 +9,7 @@
  * - The trace is a hash of everything that has happened. Two runs with equal hashes were the same.
  */
 
+import { isLoopBusy, observeNextTurn } from '../idle-loop.ts'
 import type { CpuMeter } from './cpu-meter.ts'
 import { EventHeap, type ScheduledEvent } from './event-heap.ts'
 import { useInstantPbkdf2 } from './instant-pbkdf2.ts'
@@ -18,10 +19,21 @@ import { useInstantPbkdf2 } from './instant-pbkdf2.ts'
  * `setImmediate`, even if both are in the same turn. So a larger number only saves the costs of a turn.
  */
 const TURN_PIECES = 64
+/** Fewer while the schedule waits for immediates, because it must count its own too. */
+const AWAITING_TURN_PIECES = 4
+/** Bounds the wait for Node, in case something else in the process keeps the event loop busy. */
+const WAITS_MAX = 10_000
 
 export class Schedule {
   /** Set while work takes time. */
   meter: CpuMeter | undefined
+  /**
+   * Whether a piece also includes the immediates that it has caused. `node:http2` needs several turns of the
+   * real event loop for a response, and the time must not run ahead of them.
+   */
+  awaitsImmediates = false
+  /** Closes the sessions of `node:http2`. One with an open stream would keep the whole simulation in memory. */
+  readonly cleanups = new Set<() => void>()
   /** Number of pieces that have run. */
   count = 0
   /** Called for each line of the trace, to find the first difference between two runs. */
@@ -86,6 +98,11 @@ export class Schedule {
     return work
   }
 
+  /** Call this when nothing will run any more. */
+  dispose(): void {
+    for (const cleanup of this.cleanups) cleanup()
+  }
+
   async #runWhile(mayRun: () => boolean): Promise<void> {
     if (this.#isRunning) throw new Error('the simulation is already running')
     this.#isRunning = true
@@ -93,8 +110,12 @@ export class Schedule {
     try {
       await new Promise<void>((resolve, reject) => {
         let isDone = false
+        let waits = 0
         const runNext = () => {
           if (isDone) return
+          const isBusy = this.awaitsImmediates && isLoopBusy()
+          if (isBusy && ++waits < WAITS_MAX) return
+          waits = 0
           this.meter?.end()
           try {
             isDone = !mayRun()
@@ -107,8 +128,9 @@ export class Schedule {
         }
         const runMany = () => {
           if (isDone) return
-          for (let i = 0; i < TURN_PIECES; i++) setImmediate(runNext)
-          setImmediate(runMany)
+          for (let i = 0; i < (this.awaitsImmediates ? AWAITING_TURN_PIECES : TURN_PIECES); i++)
+            observeNextTurn(runNext)
+          observeNextTurn(runMany)
         }
         runMany()
       })

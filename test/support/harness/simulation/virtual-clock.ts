@@ -29,7 +29,7 @@ export class VirtualClock implements Clock {
   longestTurnMs = 0
   busyMs = 0
   readonly name: string
-  readonly #schedule: Schedule
+  readonly schedule: Schedule
   readonly #rate: number
   readonly #held: (() => void)[] = []
   /** Work that waits for the core. */
@@ -40,13 +40,13 @@ export class VirtualClock implements Clock {
   #state: 'running' | 'paused' | 'stopped' = 'running'
 
   constructor(schedule: Schedule, name: string, { rate = 1 }: VirtualClockOptions = {}) {
-    this.#schedule = schedule
+    this.schedule = schedule
     this.name = name
     this.#rate = rate
   }
 
   mono(): number {
-    return this.#schedule.now * this.#rate
+    return this.schedule.now * this.#rate
   }
 
   wall(): number {
@@ -60,7 +60,7 @@ export class VirtualClock implements Clock {
       isSet = false
     }
     this.timers++
-    const event = this.#schedule.add(delayMs / this.#rate, () => {
+    const event = this.schedule.add(delayMs / this.#rate, () => {
       this.#runWhenFree(tag, () => {
         if (!isSet) return
         end()
@@ -76,7 +76,7 @@ export class VirtualClock implements Clock {
   }
 
   soon(run: () => void): void {
-    this.#schedule.add(0, () => this.#runWhenFree('soon', run))
+    this.schedule.add(0, () => this.#runWhenFree('soon', run))
   }
 
   /** Sets only the wall clock forward, or back if `ms` is negative. */
@@ -91,7 +91,7 @@ export class VirtualClock implements Clock {
   resume(): void {
     if (this.#state !== 'paused') return
     this.#state = 'running'
-    for (const run of this.#held.splice(0)) this.#schedule.add(0, run)
+    for (const run of this.#held.splice(0)) this.schedule.add(0, run)
   }
 
   stop(): void {
@@ -100,7 +100,7 @@ export class VirtualClock implements Clock {
   }
 
   #runWhenFree(tag: string, run: () => void): void {
-    const isFree = this.#queued.length === 0 && this.#schedule.now >= this.#busyUntil
+    const isFree = this.#queued.length === 0 && this.schedule.now >= this.#busyUntil
     if (isFree) this.#runOrHold(tag, run)
     else {
       this.#queued.push(() => this.#runOrHold(tag, run))
@@ -109,8 +109,8 @@ export class VirtualClock implements Clock {
   }
 
   #awaitCore(): void {
-    this.#schedule.add(this.#busyUntil - this.#schedule.now, () => {
-      const isFree = this.#schedule.now >= this.#busyUntil - ROUNDING_MS
+    this.schedule.add(this.#busyUntil - this.schedule.now, () => {
+      const isFree = this.schedule.now >= this.#busyUntil - ROUNDING_MS
       const next = isFree ? this.#queued.shift() : undefined
       if (this.#queued.length > 0) this.#awaitCore()
       next?.()
@@ -123,9 +123,9 @@ export class VirtualClock implements Clock {
       this.#held.push(() => this.#runWhenFree(tag, run))
       return
     }
-    this.#schedule.note(`${this.name} ${tag}`)
-    const began = this.#schedule.now
-    this.#schedule.meter?.begin(this.slowdown, ms => {
+    this.schedule.note(`${this.name} ${tag}`)
+    const began = this.schedule.now
+    this.schedule.meter?.begin(this.slowdown, ms => {
       this.#busyUntil = began + ms
       this.busyMs += ms
       this.longestTurnMs = Math.max(this.longestTurnMs, ms)
