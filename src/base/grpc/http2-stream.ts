@@ -317,7 +317,8 @@ export class Http2Stream {
   }
 
   #respond(headers: OutgoingHttpHeaders, endStream: boolean): void {
-    // Unless it waits for trailers, Node ends a response before it resets it, and a part looks like the whole.
+    // Unless it waits for trailers, Node ends a response before it resets it, and a part looks like the
+    // whole.
     const options = { endStream, waitForTrailers: !endStream, sendDate: false }
     if (!this.#isClosed) this.#raw.respond(headers, options)
   }
@@ -502,7 +503,9 @@ export class Http2Stream {
     this.#declineRest()
   }
 
-  /** Tells the client that the rest of its request is not needed, after Node has queued the response's end. */
+  /**
+   * Tells the client that the rest of its request is not needed, after Node has queued the response's end.
+   */
   #declineRest(): void {
     if (!this.#hasWholeRequest) this.#connection.clock.soon(() => this.#raw.close())
   }

@@ -1,8 +1,12 @@
-/** Waits for `node:http2`, which defers its work with the real `setImmediate`. No test clock controls that. */
+/**
+ * Waits for `node:http2`, which defers its work with the real `setImmediate`. No test clock controls that.
+ */
 
 let observers = 0
 
-/** Like `setImmediate`, but does not make the loop busy. Otherwise two observers would wait for each other. */
+/**
+ * Like `setImmediate`, but does not make the loop busy. Otherwise two observers would wait for each other.
+ */
 export function observeNextTurn(run: () => void): void {
   observers++
   setImmediate(() => {

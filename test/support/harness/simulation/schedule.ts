@@ -32,7 +32,9 @@ export class Schedule {
    * real event loop for a response, and the time must not run ahead of them.
    */
   awaitsImmediates = false
-  /** Closes the sessions of `node:http2`. One with an open stream would keep the whole simulation in memory. */
+  /**
+   * Closes the sessions of `node:http2`. One with an open stream would keep the whole simulation in memory.
+   */
   readonly cleanups = new Set<() => void>()
   /** Number of pieces that have run. */
   count = 0
