@@ -239,7 +239,7 @@ async function addSettings(
 async function addSchemas(snapshot: ClusterSnapshot, broker: TieringContext): Promise<void> {
   if (!broker.cluster.metadata.findTopic(SCHEMAS_TOPIC)) return
   const topic = { name: SCHEMAS_TOPIC, configs: {} }
-  const log = new PartitionSharedLog(topic, broker, () => Promise.reject(new Error('it serves no calls')))
+  const log = new PartitionSharedLog(topic, broker)
   const { topicId, offset: end } = (await log.readIndex()) ?? { topicId: '', offset: 0 }
   const newest = new Map<string, string>()
   let length = 0

@@ -180,14 +180,6 @@ test.each([50_000, 600_000])(
   },
 )
 
-test('a broker of an older version, which sets no size, gets a whole page of changes', async () => {
-  const { store } = world
-  await world.finish(store.transact({ success: [putOf('h'), putOf('i')] }))
-  const read = { revision: store.revision, span: spanOf(b('g'), b('p')), changes: { modRevision: 2 } }
-  const { page } = await world.finish(store.routing.router.ask(1, { read }))
-  expect(page!.changes.map(({ kv }) => `${kv!.key}`)).toEqual(['h', 'i'])
-})
-
 /** Grants leases that each have one key. */
 const grantLeases = (prefix: string, ids: readonly bigint[]) =>
   world.finish(

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { pause } from '../../base/clock.ts'
-import { refuseAll } from '../../broker/requests/refuse-all.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
-import { electLeaders } from './elections.ts'
-import { alterQuotas } from './quotas.ts'
-import { listReassignments } from './reassignments.ts'
+import { pause } from '../../src/base/clock.ts'
+import { refuseAll } from '../../src/broker/requests/refuse-all.ts'
+import { electLeaders } from '../../src/client/admin/elections.ts'
+import { alterQuotas } from '../../src/client/admin/quotas.ts'
+import { listReassignments } from '../../src/client/admin/reassignments.ts'
+import { ErrorCode } from '../../src/protocol/errors.ts'
+import { ElectionType } from '../../src/protocol/messages/elect-leaders.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 test('an unclean election succeeds although the survivor needs seconds to take over', () =>
   SimulatedCluster.play(async cluster => {
