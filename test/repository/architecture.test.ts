@@ -699,13 +699,29 @@ test('the repository names no folder of a machine and no host where packages com
   expect(findings).toEqual([])
 })
 
-test('every page about a format is found from the first pages', () => {
-  const first = ['README.md', 'ARCHITECTURE.md']
-    .map(path => readFileSync(join(root, path), 'utf8'))
-    .join('\n')
-  const findings = files
-    .filter(path => /^docs\/formats\/.*\.md$/.test(path) && !first.includes(path))
-    .map(path => `${path}:1: neither README.md nor ARCHITECTURE.md names it`)
+test('every page about a format is in their index', () => {
+  const index = readFileSync(join(root, 'docs/formats/README.md'), 'utf8')
+  const pages = files.filter(path => /^docs\/formats\/(?!README).*\.md$/.test(path))
+  expect(pages.filter(path => !index.includes(`(${basename(path)})`))).toEqual([])
+})
+
+test('ARCHITECTURE.md describes every folder of `src`', () => {
+  const map = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
+  const folders = new Set(product.flatMap(({ path }) => folderOf(path) ?? []))
+  expect([...folders].filter(folder => !map.includes(`\`src/${folder}\``))).toEqual([])
+})
+
+test('the pages for contributors name only files and folders that exist', () => {
+  const known = files.map(path => `/${path.replace(/\.ts$/, '')}/`).join('\n')
+  const findings = ['ARCHITECTURE.md', 'CONTRIBUTING.md', 'docs/internals/reading-guide.md'].flatMap(page =>
+    [
+      ...readFileSync(join(root, page), 'utf8').matchAll(
+        /`(?!loggerhead\/)([\w-]+(?:\/[\w.-]+?)+)(?:\.ts|\/)?`/g,
+      ),
+    ]
+      .filter(([, path]) => !known.includes(`/${path}/`))
+      .map(([, path]) => `${page}: ${path}`),
+  )
   expect(findings).toEqual([])
 })
 
