@@ -6,7 +6,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { goProgram } from '../../compat-tests/support/go.ts'
+import { goProgram } from '../../test/support/harness/go.ts'
 import { freePort, type Launched, lastLines, launch, run, until } from '../../test/support/harness/process.ts'
 import { commandIn, node } from '../install.ts'
 

@@ -4,8 +4,8 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { goProgram } from '../../compat-tests/support/go.ts'
 import { pythonWith } from '../../compat-tests/support/python-packages.ts'
+import { goProgram } from '../../test/support/harness/go.ts'
 import { freePort, run, until } from '../../test/support/harness/process.ts'
 import { prepareSeaweed } from '../../test/support/harness/seaweed.ts'
 import { type Server as AnyServer, type Place, peer, portsFor, prepareOurs } from '../blobs/servers.ts'

@@ -1,8 +1,8 @@
 /** Lets Pebble validate three brokers with each challenge, and on each kind of port. */
 import { Resolver } from 'node:dns/promises'
 import { describe, expect, test } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { sleep } from '../../test/support/harness/process.ts'
-import { goMissing } from '../support/go.ts'
 import { AcmeCluster, type AcmeClusterOptions, FIXED_NAMES, NAMES, nameOf, namesIn } from './acme-cluster.ts'
 
 const ONE_OF_EACH = { accounts: 1, orders: 1, certificates: 1 }

@@ -1,7 +1,7 @@
 /** Tests `loggerhead certificate` and the metrics with certificates from Pebble. */
 import { expect, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
-import { goMissing } from '../support/go.ts'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { AcmeCluster, NAMES } from './acme-cluster.ts'
 
 const BLOCKED = 'blocked.example.test'

@@ -1,7 +1,7 @@
 /** Kills brokers while they order, and counts what that costs the authority. */
 import { describe, expect, test } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { sleep, until } from '../../test/support/harness/process.ts'
-import { goMissing } from '../support/go.ts'
 import { AcmeCluster, FIXED_NAMES, NAMES, nameOf } from './acme-cluster.ts'
 import type { Step } from './pebble.ts'
 

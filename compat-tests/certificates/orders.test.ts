@@ -1,8 +1,8 @@
 /** Tests what a cluster orders from Pebble, and when: ARI, accounts, profiles, names and passphrases. */
 import { randomBytes, type X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { sleep, until } from '../../test/support/harness/process.ts'
-import { goMissing } from '../support/go.ts'
 import { AcmeCluster, addressOf, FIXED_NAMES, NAMES, nameOf, namesIn, PASSPHRASE } from './acme-cluster.ts'
 import { NINETY_DAYS } from './pebble.ts'
 

@@ -17,8 +17,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { CertificateAuthority } from '../../src/base/certificates/certificate-authority.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { freePort, type Launched, launch, runOrThrow, until } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 
 export interface PebbleOptions {
   /** The lifetimes of certificates in seconds, by profile. Pebble draws one if an order names none. */

@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import kafkajs from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { launchLines, run, sleep, until } from '../../test/support/harness/process.ts'
 import { etcdTools } from '../etcd/pair.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { AcmeCluster, addressOf } from './acme-cluster.ts'
 
 const RENEWALS = 10

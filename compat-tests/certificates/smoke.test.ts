@@ -4,7 +4,7 @@
  */
 import type { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { goMissing } from '../support/go.ts'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { AcmeCluster, FIXED_NAMES, NAMES, nameOf, namesIn, PASSPHRASE } from './acme-cluster.ts'
 import { everythingWritten, placesWith, unsealAll } from './plain-keys.ts'
 

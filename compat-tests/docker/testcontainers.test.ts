@@ -7,12 +7,12 @@
 import { fileURLToPath } from 'node:url'
 import { KafkaContainer } from '@testcontainers/kafka'
 import { expect, test } from 'vitest'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { kafkaVersion } from '../../test/support/harness/kafka-jars.ts'
 import { ensureJars, type JarSet, jarPath } from '../../test/support/harness/maven-jars.ts'
 import { runOrThrow, until } from '../../test/support/harness/process.ts'
 import { connectClient, consume, withProducer } from '../kafkajs/client.ts'
 import { kcatOrThrow } from '../kcat/client.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { ensurePython, pythonMissing, pythonProgram } from '../support/python.ts'
 import { describeDocker, image } from './container.ts'
 

@@ -3,8 +3,8 @@
  * answers.
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { run, until } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { expectAnswerOf } from '../support/peer-answers.ts'
 import { etcdTools, type Kind, kinds, type Pair, startPair } from './pair.ts'
 

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { runOrThrow } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { membersOf, startMembers } from './members.ts'
 
 const timeoutMs = 600_000

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
 import { brokerNode } from '../../test/support/harness/broker.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import {
   type Finished,
   freePort,
@@ -17,7 +18,6 @@ import {
   run,
   until,
 } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 
 const tools = fileURLToPath(new URL('go', import.meta.url))
 const loggerhead = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { startCluster } from '../../test/support/harness/kraft-cluster.ts'
 import { freePort, launch } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { isLive } from '../support/peer-answers.ts'
 
 /** The folder of the Go module with etcd's programs. */

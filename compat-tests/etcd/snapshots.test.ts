@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startBroker } from '../../test/support/harness/broker.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import {
   freePort,
   type Launched,
@@ -17,7 +18,6 @@ import {
   until,
 } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 
 const tools = fileURLToPath(new URL('go', import.meta.url))
 const kinds = ['etcd', 'loggerhead'] as const

@@ -3,8 +3,8 @@
  * modes of one binding, and all of them read the result in the other binding.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { type Client, connectClient, consumeUntil, createTopic, withProducer } from '../kafkajs/client.ts'
-import { goMissing } from '../support/go.ts'
 import { pythonMissing } from '../support/python.ts'
 import { go, type JsonEvent, javaScript, type Message, type Mode, python, type Sdk } from './clients/sdk.ts'
 import { type Bus, startBus } from './servers.ts'

@@ -1,5 +1,5 @@
 /** Runs the scenarios of franz-go, a Go client, and of kadm, its package for admin requests. */
-import { goMissing, goProgram } from '../support/go.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { everyClients, Program, programSuite } from '../support/programs.ts'
 
 const program = new Program('franz-go', async ({ bootstrap }) => [await goProgram('franz-go'), bootstrap])

@@ -1,5 +1,5 @@
 /** Runs the scenarios of Sarama, a Go client. */
-import { goMissing, goProgram } from '../support/go.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { everyClients, Program, programSuite } from '../support/programs.ts'
 
 const program = new Program('sarama', async ({ bootstrap }) => [await goProgram('sarama'), bootstrap])

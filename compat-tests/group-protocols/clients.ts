@@ -9,11 +9,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Consumer } from '@platformatic/kafka'
+import { goProgram } from '../../test/support/harness/go.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { lastLines, launchLines } from '../../test/support/harness/process.ts'
 import { confluent } from '../confluent/client.ts'
 import { connectClient } from '../kafkajs/client.ts'
-import { goProgram } from '../support/go.ts'
 import { ensurePython } from '../support/python.ts'
 
 /** Settings by the names of Apache Kafka. kafkajs, platformatic and franz-go take only these three. */

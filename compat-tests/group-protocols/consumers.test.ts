@@ -1,7 +1,7 @@
 /** Runs real clients with `group.protocol=consumer`, whose members come and go while records arrive. */
 import { expect } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { confluentMissing } from '../confluent/client.ts'
-import { goMissing } from '../support/go.ts'
 import { pythonMissing } from '../support/python.ts'
 import type { Admin } from './admin.ts'
 import { type Client, confluentNode, franzGo, java, kafkajs, platformatic, python } from './clients.ts'

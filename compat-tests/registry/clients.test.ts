@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { goMissing } from '../../test/support/harness/go.ts'
 import { freePort } from '../../test/support/harness/process.ts'
 import { createTopic, errorOf, withProducer } from '../kafkajs/client.ts'
-import { goMissing } from '../support/go.ts'
 import { pythonMissing } from '../support/python.ts'
 import {
   type Client,

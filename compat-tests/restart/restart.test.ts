@@ -5,8 +5,8 @@
  */
 import { expect } from 'vitest'
 import { type BrokerKind, type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { launchLines, sleep, until } from '../../test/support/harness/process.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import type { Command } from '../support/programs.ts'
 import { ensurePython, pythonMissing, pythonProgram } from '../support/python.ts'
 import { suite } from '../support/scenario.ts'

@@ -3,8 +3,8 @@
  * takes the name of a bucket, and prints a line `STEP: RESULT` for each step.
  */
 import { join } from 'node:path'
+import { goMissing, goProgram } from '../../test/support/harness/go.ts'
 import { ensureJars, jarPath } from '../../test/support/harness/maven-jars.ts'
-import { goMissing, goProgram } from '../support/go.ts'
 import { pythonMissing } from '../support/python.ts'
 import { pythonWith } from '../support/python-packages.ts'
 import type { Client, Outcome } from './s3-suite.ts'

@@ -1,8 +1,9 @@
 /** Runs the share consumers of Java, librdkafka and franz-go. `clients.ts` explains the records. */
+
+import { goMissing } from '../../test/support/harness/go.ts'
 import type { Admin } from '../group-protocols/admin.ts'
 import type { Client } from '../group-protocols/clients.ts'
 import { groupSuite } from '../group-protocols/suite.ts'
-import { goMissing } from '../support/go.ts'
 import { pythonMissing } from '../support/python.ts'
 import { Crew, franzGo, java, python } from './clients.ts'
 import { createDeadLetters, createQueue, deadLetters, lag, send, sendInTransaction } from './queue.ts'

@@ -8,10 +8,10 @@
  * The setting `commit` is `sync` or `async`. Without it, the acknowledgements go with the next fetch.
  */
 import { join } from 'node:path'
+import { goProgram } from '../../test/support/harness/go.ts'
 import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { until } from '../../test/support/harness/process.ts'
 import { type Client, program } from '../group-protocols/clients.ts'
-import { goProgram } from '../support/go.ts'
 import { ensurePython } from '../support/python.ts'
 
 const here = (name: string) => join(import.meta.dirname, name)

@@ -42,18 +42,19 @@ export function identityOf(suite: string): SuiteIdentity {
   const texts = files.map(significantText)
   const code = texts.join('\n')
   const has = (name: string) => files.some(({ path }) => path === `compat-tests/support/${name}`)
+  const usesGo = files.some(({ path }) => path === 'test/support/harness/go.ts')
   const names = (text: string) => new RegExp(`['"/]${text}\\b`).test(code)
   const goFolders = ['go', 'etcd/go', `${dirname(suite)}/go`].map(folder => `compat-tests/${folder}/`)
   for (const path of listFiles('compat-tests')) {
     const isProgram =
       (/\.(?:java|py|ts)$/.test(path) && names(basename(path))) ||
       (has('python.ts') && /^compat-tests\/python\/.*\.(?:py|txt)$/.test(path)) ||
-      (has('go.ts') && /\.(?:go|mod)$/.test(path) && goFolders.some(folder => path.startsWith(folder)))
+      (usesGo && /\.(?:go|mod)$/.test(path) && goFolders.some(folder => path.startsWith(folder)))
     if (isProgram) texts.push(read(path))
   }
   if (has('scenario.ts')) texts.push(significantText(new SourceFile('compat-tests/support/global-setup.ts')))
   const packages = files.flatMap(({ imports }) => imports.map(({ specifier }) => specifier))
-  const programs = [...(has('python.ts') ? pythonVersions() : []), ...(has('go.ts') ? goVersions() : [])]
+  const programs = [...(has('python.ts') ? pythonVersions() : []), ...(usesGo ? goVersions() : [])]
   const versions: Version[] = [
     suite.startsWith('etcd/') ? ['etcd', etcdVersion()] : ['Apache Kafka', kafkaVersion],
     ...nodeVersions().filter(([name]) => packages.includes(name)),

@@ -5,7 +5,6 @@
 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { goMissing } from '../../compat-tests/support/go.ts'
 import type { Address } from '../../src/base/network.ts'
 import {
   GROUP_TOPIC,
@@ -17,6 +16,7 @@ import { Onlooker, onlookerPromises } from '../support/clients/onlooker.ts'
 import { RotatingClient } from '../support/clients/rotating-client.ts'
 import { type Cluster, type ClusterNode, host } from '../support/harness/cluster/cluster.ts'
 import type { Draw } from '../support/harness/draw.ts'
+import { goMissing } from '../support/harness/go.ts'
 import { sleep, until } from '../support/harness/process.ts'
 import type { Report } from '../support/harness/report.ts'
 import { checkEvents, eventPromises } from '../workloads/events/checker.ts'

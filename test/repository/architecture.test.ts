@@ -128,6 +128,23 @@ test('inside these folders too, a folder imports only from those below it', () =
   expect(findings).toEqual([])
 })
 
+test('no suite imports another, because what they share is in test/support and test/workloads', () => {
+  const suiteOf = (path: string) => /^(?:test\/[^/]+|compat-tests)(?=\/)/.exec(path)?.[0]
+  const shared = ['test/support', 'test/workloads', 'test/sample-service']
+  const findings: string[] = []
+  for (const file of sources) {
+    const from = file.path.startsWith('src/') ? 'src' : suiteOf(file.path)
+    // The tests of the repository also test the tools of the suites.
+    if (from === undefined || from === 'test/repository') continue
+    for (const { path = '', line } of file.imports) {
+      const to = suiteOf(path)
+      if (to !== undefined && to !== from && !shared.includes(to))
+        findings.push(`${file.path}:${line}: ${from} must not import ${path}`)
+    }
+  }
+  expect(findings).toEqual([])
+})
+
 test('the consensus core knows nothing of logs, and replicas know nothing of topics', () => {
   const allowed: [folder: string, imports: RegExp][] = [
     ['src/cluster/raft/', /^src\/(base|cluster\/raft)\//],

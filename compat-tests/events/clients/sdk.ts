@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path'
 import { CloudEvent, HTTP, Kafka } from 'cloudevents'
+import { goProgram } from '../../../test/support/harness/go.ts'
 import { runOrThrow } from '../../../test/support/harness/process.ts'
-import { goProgram } from '../../support/go.ts'
 import { pythonWith } from '../../support/python-packages.ts'
 
 /** An event in the JSON format. */

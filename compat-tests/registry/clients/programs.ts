@@ -3,8 +3,8 @@
  * with its result or its error.
  */
 import { join } from 'node:path'
+import { goProgram } from '../../../test/support/harness/go.ts'
 import { lastLines, launchLines } from '../../../test/support/harness/process.ts'
-import { goProgram } from '../../support/go.ts'
 import { pythonWith } from '../../support/python-packages.ts'
 import { type Client, encodedDescriptors, type Job, schemaOfOrders } from './client.ts'
 

@@ -5,9 +5,9 @@
  */
 
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
+import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
 import { sleep } from '../../support/harness/process.ts'
-import { StoreConnection } from './store-connection.ts'
 import type { LeaseLife, StoreHistory } from './store-history.ts'
 
 const renewalMs = 300

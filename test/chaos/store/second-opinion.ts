@@ -1,6 +1,7 @@
 /** Asks porcupine about the same histories of keys, so that nobody has to trust our own checker alone. */
-import { judgeByPorcupine } from '../../../compat-tests/porcupine/porcupine.ts'
+
 import { isLinearizable, withoutTrace } from '../../support/checkers/linearizability.ts'
+import { judgeByPorcupine } from '../../support/checkers/porcupine/porcupine.ts'
 import type { StoreHistory } from './store-history.ts'
 
 /** Returns the groups of keys about which the two checkers disagree. */

@@ -9,10 +9,10 @@ import type { CallHeaders } from '../../../src/base/node/rpc-client.ts'
 import { type EtcdCallOptions, type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { CompareResult, CompareTarget } from '../../../src/kv/messages.ts'
 import type { Values } from '../../support/checkers/linearizability.ts'
+import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
 import { sleep } from '../../support/harness/process.ts'
 import type { AckTimes } from '../ack-times.ts'
-import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory, StoreOperation } from './store-history.ts'
 
 const keyNames = ['a', 'b', 'c']

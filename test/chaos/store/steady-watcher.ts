@@ -5,8 +5,8 @@
 
 import { type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { EventType } from '../../../src/kv/messages.ts'
+import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { sleep, until } from '../../support/harness/process.ts'
-import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory, Watched } from './store-history.ts'
 
 const pauseMs = 50

@@ -6,9 +6,9 @@
 
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { CompareResult, CompareTarget } from '../../../src/kv/messages.ts'
+import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
 import { sleep } from '../../support/harness/process.ts'
-import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory } from './store-history.ts'
 
 /** The names of the keys, after the prefix of the round. */

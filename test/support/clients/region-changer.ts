@@ -7,8 +7,8 @@ import { RpcError } from '../../../src/base/node/rpc-client.ts'
 import { KvStatus } from '../../../src/kv/errors.ts'
 import type { DecodedMessage, EncodableMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { type RegionMessage, regionMessages } from '../../../src/services/etcd/grpc/loggerhead-services.ts'
-import { type Draw, drawFrom } from '../../support/harness/draw.ts'
-import { sleep, until } from '../../support/harness/process.ts'
+import { type Draw, drawFrom } from '../harness/draw.ts'
+import { sleep, until } from '../harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 
 type Messages = typeof regionMessages

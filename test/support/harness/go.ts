@@ -11,10 +11,10 @@ import { globSync, readFileSync } from 'node:fs'
 import { chmod } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
-import { runOrThrow } from '../../test/support/harness/process.ts'
+import { cacheFolder, ensureCached } from './cache-folder.ts'
+import { runOrThrow } from './process.ts'
 
-const clients = fileURLToPath(new URL('../go', import.meta.url))
+const clients = fileURLToPath(new URL('../../../compat-tests/go', import.meta.url))
 const { status, stdout: version } = spawnSync('go', ['env', 'GOVERSION'], { encoding: 'utf8', cwd: '/' })
 
 /** Reason why the Go clients cannot run on this machine. Undefined if they can run. */

@@ -1,8 +1,8 @@
 /** Lets porcupine judge histories. It is a checker for linearizability, written in Go by others. */
 import { fileURLToPath } from 'node:url'
-import type { Operation } from '../../test/support/checkers/linearizability.ts'
-import { runOrThrow } from '../../test/support/harness/process.ts'
-import { goProgram } from '../support/go.ts'
+import { goProgram } from '../../harness/go.ts'
+import { runOrThrow } from '../../harness/process.ts'
+import type { Operation } from '../linearizability.ts'
 
 const folder = fileURLToPath(new URL('.', import.meta.url))
 

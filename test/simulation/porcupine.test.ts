@@ -1,15 +1,17 @@
 /**
  * Compares our own checker for linearizability with porcupine. Both judge the same histories: those of
  * clients in a simulated cluster with faults, random ones, and changed copies of both.
+ *
+ * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
-import { ClusterRun } from '../../test/simulation/cluster-run.ts'
-import type { StoreClients } from '../../test/simulation/store-clients.ts'
-import { isLinearizable, type Operation, type Values } from '../../test/support/checkers/linearizability.ts'
-import { seed } from '../../test/support/harness/seeds.ts'
-import { goMissing } from '../support/go.ts'
-import { judgeByPorcupine } from './porcupine.ts'
+import { isLinearizable, type Operation, type Values } from '../support/checkers/linearizability.ts'
+import { judgeByPorcupine } from '../support/checkers/porcupine/porcupine.ts'
+import { goMissing } from '../support/harness/go.ts'
+import { seed } from '../support/harness/seeds.ts'
+import { ClusterRun } from './cluster-run.ts'
+import type { StoreClients } from './store-clients.ts'
 
 if (goMissing) console.error(`SKIPPED the comparison with porcupine: ${goMissing}`)
 
