@@ -67,6 +67,27 @@ test.each([
   ],
 ])('a form with %s yields %s', async (_, code, body) => expect(await parse(body)).toBe(code))
 
+test.each(['x', '-x', ' ', '--', '--x', '', 'x: y\r\nContent-Disposition: form-data; name="a"\r\n'])(
+  'a file with a line of the boundary and %j is refused, not cut short',
+  async rest => {
+    for (const partBytes of [1, 5, 1_000])
+      expect(await parse(formOf({}, `a\r\n--edge${rest}\r\nb`), partBytes)).toBe('MalformedPOSTRequest')
+  },
+)
+
+test('a form that is cut off is refused until the boundary after its file is whole', async () => {
+  const body = `${partOf('key', 'k')}${partOf('file', 'a')}--edge--`
+  for (let length = 0; length < body.length; length++)
+    expect(await parse(body.slice(0, length))).toBe('IncompleteBody')
+})
+
+test.each(['Content-Type: text/plain', ' Content-Disposition: form-data; name="acl"'])(
+  'a field with the header %j is refused, not dropped',
+  async header => {
+    expect(await parse(`--edge\r\n${header}\r\n\r\nx\r\n${formOf({}, 'a')}`)).toBe('MalformedPOSTRequest')
+  },
+)
+
 test.each([
   ['', ''],
   ['filename="a\\"b.txt"; ', 'a"b.txt'],
