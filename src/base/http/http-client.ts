@@ -9,11 +9,15 @@
  * - No redirect is followed, so a secret reaches only the server for which it is meant.
  */
 import type { Clock, Timer } from '../clock.ts'
-import { ConnectionStream } from '../connection-stream.ts'
 import { type Address, addressOfUrl, type Connection, type Network } from '../network.ts'
 import type { TlsClient, TlsContext } from '../tls.ts'
 import { isHeaderName } from './http.ts'
-import { httpRoundTrip, type IncomingResponse, type OutgoingRequest } from './http-round-trip.ts'
+import {
+  HttpClientStream,
+  httpRoundTrip,
+  type IncomingResponse,
+  type OutgoingRequest,
+} from './http-round-trip.ts'
 
 export interface HttpClientOptions {
   readonly network: Pick<Network, 'connect' | 'lookUp'>
@@ -50,7 +54,7 @@ interface Exchange {
 }
 
 interface PooledConnection {
-  readonly stream: ConnectionStream
+  readonly stream: HttpClientStream
   readonly origin: string
   readonly openedMs: number
   /** The time at which its last response ended. */
@@ -155,7 +159,7 @@ export class HttpClient {
   }
 
   #adopt(connection: Connection, origin: string): PooledConnection {
-    const stream = new ConnectionStream(connection)
+    const stream = new HttpClientStream(connection)
     const pooled: PooledConnection = { stream, origin, openedMs: this.#options.clock.mono(), state: 'idle' }
     const discard = () => this.#discard(pooled)
     stream.on('error', discard).on('close', discard)

@@ -1,8 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { ConnectionStream } from '../connection-stream.ts'
 import type { Connection } from '../network.ts'
-import { httpRoundTrip } from './http-round-trip.ts'
+import { HttpClientStream, httpRoundTrip } from './http-round-trip.ts'
 
 const OK = 'HTTP/1.1 200 OK\r\n'
 const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`
@@ -16,7 +15,7 @@ async function parse(text: string, pieceBytes = text.length) {
     end() {},
     destroy() {},
   }
-  const stream = new ConnectionStream(connection as Connection)
+  const stream = new HttpClientStream(connection as Connection)
   let isFree = false
   stream.on('free', () => (isFree = true))
   const request = { method: 'GET', url: new URL('http://a/'), headers: [], body: Buffer.alloc(0) }
@@ -54,10 +53,12 @@ test.each([
   for (const pieceBytes of [1, 2, 7, text.length]) expect(await parse(text, pieceBytes)).toEqual(expected)
 })
 
-test.each(['more', `${OK}content-length: 1\r\n\r\nb`])(
+test.each(['more', 'H', '\r\n', 'HTTP/1.1 2', OK, `${OK}content-length: 1\r\n\r\nb`])(
   'a connection with %j after the response is not used again',
   async rest => {
+    expect(await parse(`${OK}content-length: 0\r\n\r\n${rest}`)).toEqual([200, '', false])
     expect(await parse(`${OK}content-length: 1\r\n\r\na${rest}`)).toEqual([200, 'a', false])
+    expect(await parse(`${CHUNKED}1\r\na\r\n0\r\n\r\n${rest}`)).toEqual([200, 'a', false])
   },
 )
 

@@ -6,7 +6,7 @@
  * are read for it.
  */
 import { type ClientRequest, request as createRequest, type IncomingMessage } from 'node:http'
-import type { ConnectionStream } from '../connection-stream.ts'
+import { ConnectionStream } from '../connection-stream.ts'
 
 /** A body whose pieces are made only as fast as the server reads them. It may be made twice. */
 export interface StreamedBody {
@@ -41,9 +41,21 @@ const HEAD_BYTES_MAX = 64 << 10
 /** A chunk of one byte takes six on the wire. */
 const WIRE_BYTES_PER_BODY_BYTE = 6
 
+/**
+ * Node does not tell where in a chunk a response has ended, and drops a rest that may begin another one. So
+ * the last byte of each chunk comes alone: if the response is complete without it, there are stray bytes.
+ */
+export class HttpClientStream extends ConnectionStream {
+  override push(chunk: Buffer | null): boolean {
+    if (!chunk || chunk.length < 2) return super.push(chunk)
+    super.push(chunk.subarray(0, -1))
+    return super.push(chunk.subarray(-1))
+  }
+}
+
 /** Returns the response. Before that, the stream emits `free` if it can carry another request. */
 export function httpRoundTrip(
-  stream: ConnectionStream,
+  stream: HttpClientStream,
   { method, url, path = url.pathname + url.search, headers, body }: OutgoingRequest,
   bodyBytesMax: number,
 ): Promise<IncomingResponse> {
@@ -81,7 +93,7 @@ async function writeBody(request: ClientRequest, body: OutgoingRequest['body']):
 }
 
 async function readResponse(
-  stream: ConnectionStream,
+  stream: HttpClientStream,
   request: ClientRequest,
   bodyBytesMax: number,
 ): Promise<IncomingResponse> {
@@ -90,14 +102,17 @@ async function readResponse(
   let response: IncomingMessage | undefined
   let bodyBytes = 0
   let wireBytes = 0
-  const limitWireBytes = ({ length }: Buffer) => {
+  let wasComplete = false
+  const checkChunk = ({ length }: Buffer) => {
+    if (wasComplete) stream.destroy()
+    wasComplete = response?.complete ?? false
     wireBytes += length
     const parsedBytes = bodyBytes + (response?.readableLength ?? 0)
     if (wireBytes > HEAD_BYTES_MAX + parsedBytes * WIRE_BYTES_PER_BODY_BYTE)
       stop(malformed(`its head has more than ${HEAD_BYTES_MAX} bytes`))
   }
   // By this event, Node's parser listens, and so sees each chunk first.
-  request.once('socket', () => stream.on('data', limitWireBytes))
+  request.once('socket', () => stream.on('data', checkChunk))
   request.on('error', stop).once('close', stop)
   request.once('response', incoming => {
     response = incoming
@@ -110,7 +125,7 @@ async function readResponse(
     })
   })
   const error = await stopped
-  stream.off('data', limitWireBytes)
+  stream.off('data', checkChunk)
   while (response?.read()) {} // emits the parts that are parsed but still buffered
   // An error after the end of the response costs only the connection.
   if (response && (response.complete || bodyBytes >= bodyBytesMax)) {
