@@ -26,6 +26,16 @@ export interface MetricSample {
  */
 export type MetricReader = () => number | Iterable<MetricSample>
 
+/** The names of the fields of `T` that a metric can report. */
+export type MetricField<T> = {
+  [K in keyof T]-?: T[K] extends number | boolean | undefined ? K : never
+}[keyof T]
+
+/** Returns one sample for each entry, with the entry's key as the value of `label`. */
+export function samplesBy(label: string, entries: Iterable<readonly [string, number]>): MetricSample[] {
+  return Array.from(entries, ([key, value]) => ({ labels: { [label]: key }, value }))
+}
+
 /** A metric whose name is known only when the metrics are requested. */
 export interface MetricFamily {
   name: string

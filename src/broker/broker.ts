@@ -100,7 +100,6 @@ import { loadMeter } from './metrics/load-meter.ts'
 import { LoopMonitor } from './metrics/loop-monitor.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
 import { RecentLosses } from './metrics/recent-losses.ts'
-import { registerRemoteMetrics } from './metrics/remote-metrics.ts'
 import { openThrottle } from './quotas/throttle.ts'
 import { AckDeadlines } from './requests/ack-deadlines.ts'
 import { AppendTraces } from './requests/append-traces.ts'
@@ -285,7 +284,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const cluster = await openCluster(start, storage)
   const readiness = readinessOf(start, cluster)
   start.stops.push(() => readiness.close())
-  const { config, clock, topicTable: table } = start
+  const { config, clock, disk, losses, topicTable: table } = start
   const { topicCreation, engines, housekeeping } = cluster
   const internalTopics = new InternalTopics({ table, config, clock, cluster: cluster.cluster, topicCreation })
   internalTopics.onReplica.subscribe(topic => start.extensions?.onReplica(topic))
@@ -305,15 +304,10 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster))
   start.stops.push(() => overtaken.close())
   const forClients = config.listeners.length > 0 ? server : undefined
-  const health = () =>
-    healthOf({
-      server: forClients,
-      readiness,
-      overtaken,
-      disk: start.disk,
-      losses: start.losses,
-      ...context,
-    }).concat(...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []))
+  const health = () => [
+    ...healthOf({ context, server: forClients, readiness, overtaken, disk, losses }),
+    ...[tiering, start.certificates, start.extensions].flatMap(part => part?.health() ?? []),
+  ]
   const introspection = new Introspection({ context, health, allowsFaults, server, engines, housekeeping })
   context.health = () => reasonsOf(health())
   context.problemsOf = nodeId => introspection.problemsOf(nodeId)
@@ -326,7 +320,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     registry: metrics,
     logins: open.logins,
     tiering,
-    losses: start.losses,
+    losses,
     allowsFaults,
     introspection,
     metrics: () => metrics.text(),
@@ -494,21 +488,11 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories, time }: OpenStorage,
-  {
-    cluster,
-    authorizer,
-    settings,
-    agreement,
-    housekeeping,
-    ignored,
-    protection,
-    topicCreation,
-    users,
-    signedLogins,
-  }: OpenCluster,
+  opened: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, tasks, random, logger, limitHits, stops } = start
+  const { cluster, settings, housekeeping, ignored, protection, topicCreation, users } = opened
   const keys = TopicKeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
   const tokens = new DelegationTokenIssuer({ config, cluster, users, clock, tasks, time, random, logger })
@@ -527,7 +511,7 @@ function contextOf(
   const context: BrokerContext = {
     config,
     settings,
-    agreement,
+    agreement: opened.agreement,
     alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, protection }),
     certificates,
     logLevels,
@@ -535,8 +519,8 @@ function contextOf(
     apis: includeOwn => advertisedApis(handlers, context, includeOwn),
     cluster,
     users,
-    signedLogins,
-    authorizer,
+    signedLogins: opened.signedLogins,
+    authorizer: opened.authorizer,
     tokens,
     directories,
     space: housekeeping.space,
@@ -571,20 +555,22 @@ function contextOf(
 }
 
 async function listen(start: Start, { pool }: OpenStorage, context: BrokerContext) {
-  const { config, clock, network, logger, limiter, limitHits, stops } = start
+  const { config, clock, random, network, readDocument, logger, limiter, limitHits, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
-  const onClose = (close: Stop) => stops.push(close)
-  const { random, readDocument } = start
-  const forMechanisms = {
-    credentials,
-    users: context.users,
-    tokens: context.tokens,
+  const { users, tokens } = context
+  const logins = new BrokerAuthenticator({
+    config,
+    clock,
     random,
+    logger,
+    dispatcher,
+    credentials,
+    users,
+    tokens,
     readDocument,
-    onClose,
-  }
-  const logins = new BrokerAuthenticator({ config, clock, logger, dispatcher, ...forMechanisms })
+    onClose: close => stops.push(close),
+  })
   const server = new SocketServer({
     config,
     clock,
@@ -624,12 +610,12 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
 
 function registerMetrics(
   start: Start,
-  storage: OpenStorage,
+  { pool, cache, producers }: OpenStorage,
   { engines, housekeeping }: OpenCluster,
   context: BrokerContext,
-  open: OpenServer,
+  { server, dispatcher, logins }: OpenServer,
 ): MetricRegistry {
-  const { config, clock, logger, host, stops } = start
+  const { config, clock, logger, host, limiter, rebalances, stops } = start
   const loop = new LoopMonitor({ clock, logger, blockMs: config.value('loggerhead.request.block.ms') })
   loop.start()
   stops.push(() => loop.close())
@@ -639,23 +625,21 @@ function registerMetrics(
     samplesMax: config.value('loggerhead.metrics.series.max'),
     pause: () => nextTurn(clock),
   })
-  const { pool, cache, producers } = storage
-  const parts = {
-    ...context,
-    ...open,
+  registerBrokerMetrics(metrics, {
+    context,
     host,
-    limiter: start.limiter,
-    rebalances: start.rebalances,
+    server,
+    dispatcher,
+    logins,
+    limiter,
+    rebalances,
     pool,
     cache,
     producers: producers.limit,
     engines,
     housekeeping,
     loop,
-  }
-  registerBrokerMetrics(metrics, parts)
-  registerRemoteMetrics(metrics, context)
-  start.tasks.registerMetrics(metrics)
+  })
   return metrics
 }
 

@@ -7,35 +7,21 @@
  */
 
 import type { BufferPool } from '../../base/buffer-pool.ts'
-import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
-import type { MetricRegistry, MetricSample, Metrics } from '../../base/metrics.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import { type MetricRegistry, type Metrics, samplesBy } from '../../base/metrics.ts'
 import { partitionsOn, topicsMaxOf } from '../../cluster/controller/limits.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
-import type { Authorizer } from '../../security/authorizer.ts'
-import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { Config } from '../../settings/load.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { TailCache } from '../../storage/log/tail-cache.ts'
 import type { Housekeeping } from '../admin/housekeeping.ts'
 import type { TopicKeyCounter } from '../admin/topic-key-counter.ts'
-import type { BrokerAuthenticator } from '../connections/broker-authenticator.ts'
 import type { ConnectionLimiter } from '../connections/connection-limiter.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
-import type { FetchSessions } from '../fetching/fetch-sessions.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 import { TRACKED_CLIENTS_MAX } from '../quotas/quota-accounts.ts'
-import type { Throttle } from '../quotas/throttle.ts'
-import type { RequestResources } from '../requests/request-resources.ts'
-import type { ResponseMemory } from '../requests/response-memory.ts'
-import type { ShareGroupRuntime } from '../share-groups/open-share-groups.ts'
-import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
 import { registerCertificateMetrics } from './certificate-metrics.ts'
 import { registerEngineMetrics } from './engine-metrics.ts'
@@ -44,83 +30,67 @@ import { type RebalanceTimes, registerGroupMetrics } from './group-metrics.ts'
 import { registerHousekeepingMetrics } from './housekeeping-metrics.ts'
 import { registerKafkaMetrics } from './kafka-metrics.ts'
 import { registerKvMetrics } from './kv-metrics.ts'
-import { registerLimitMetrics } from './limit-metrics.ts'
-import { registerLoginMetrics } from './login-metrics.ts'
-import type { LoopMonitor } from './loop-monitor.ts'
+import { type LimitMetricSources, registerLimitMetrics } from './limit-metrics.ts'
 import { registerPeerMetrics } from './peer-metrics.ts'
 import { registerProcessMetrics } from './process-metrics.ts'
+import { registerRemoteMetrics } from './remote-metrics.ts'
 import { ReplicaStates } from './replica-states.ts'
 import { registerShareMetrics } from './share-metrics.ts'
 import { registerTelemetryMetrics } from './telemetry-metrics.ts'
 
 /** The parts of the broker that the metrics describe. */
-export interface BrokerMetricSources extends Pick<BrokerContext, 'certificates'> {
-  config: Config
-  clock: Clock
+export interface BrokerMetricSources extends LimitMetricSources {
   host: HostProcess
-  server: SocketServer
   limiter: ConnectionLimiter
   dispatcher: Dispatcher
-  logins: BrokerAuthenticator
   pool: BufferPool
   cache: TailCache
-  producers: ProducerLimit
-  directories: readonly LogDirectory[]
-  cluster: Cluster
-  authorizer: Authorizer | undefined
   engines: StateEngines
-  groups: GroupCoordinator
   rebalances: RebalanceTimes
-  shareGroups: ShareGroupRuntime
-  fetchSessions: FetchSessions
-  throttle: Throttle
-  telemetry: ClientTelemetry
-  responses: ResponseMemory
-  resources: RequestResources
-  limitHits: LimitHits
-  loop: LoopMonitor
   housekeeping: Housekeeping
-  store: LazyKvNode
-  keys: TopicKeyCounter
 }
 
 export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetricSources): void {
-  const { config, host, directories, server } = parts
+  const { context, host, server, dispatcher, rebalances } = parts
+  const { config, clock, cluster, directories, groups, shareGroups } = context
   const isOffline = ({ log }: Partition) =>
     log.damage !== undefined || directories.some(({ root, isOffline }) => isOffline && root === log.root)
-  const states = new ReplicaStates(parts.cluster, isOffline)
-  registerKafkaMetrics(metrics, { ...parts, states, isOffline })
-  registerExporterMetrics(metrics, {
-    ...parts,
-    states,
-    address: () => addressOf(config, server),
-    seriesMax: config.value('loggerhead.metrics.series.max'),
-  })
-  registerGroupMetrics(metrics, parts)
-  registerShareMetrics(metrics, parts.shareGroups)
+  const states = new ReplicaStates(cluster, isOffline)
+  registerKafkaMetrics(metrics, { clock, cluster, server, dispatcher, directories, states, isOffline })
+  const address = () => addressOf(config, server)
+  const seriesMax = config.value('loggerhead.metrics.series.max')
+  registerExporterMetrics(metrics, { clock, cluster, groups, shareGroups, states, address, seriesMax })
+  registerGroupMetrics(metrics, { groups, rebalances })
+  registerShareMetrics(metrics, shareGroups)
   registerConnections(metrics, parts)
-  registerCertificateMetrics(metrics, parts.certificates)
-  registerLoginMetrics(metrics, parts.logins)
+  registerCertificateMetrics(metrics, context.certificates)
+  metrics.counter(
+    'loggerhead_logins_total',
+    'Logins of clients, by outcome. An expired one took longer than loggerhead.login.ms.',
+    () => samplesBy('outcome', Object.entries(parts.logins.counters)),
+  )
   registerRequests(metrics, parts)
   registerThrottling(metrics, parts)
   registerMemory(metrics, parts)
   registerLogs(metrics, parts)
-  registerKeys(metrics, parts.keys)
-  registerDirectories(metrics, parts)
+  registerKeys(metrics, context.keys)
+  registerDirectories(metrics, context)
   registerEngineMetrics(metrics, parts.engines)
   registerHousekeepingMetrics(metrics, parts.housekeeping)
-  registerAccessMetrics(metrics, parts)
+  registerAccessMetrics(metrics, context)
   registerLimitMetrics(metrics, parts)
-  registerKvMetrics(metrics, () => parts.store.stats)
-  registerPeerMetrics(metrics, parts.cluster)
+  registerKvMetrics(metrics, () => context.store.stats)
+  registerPeerMetrics(metrics, cluster)
   registerProcessMetrics(metrics, host)
-  metrics.gauge('loggerhead_timers', 'Active timers.', () => parts.clock.timers)
-  registerTelemetryMetrics(metrics, parts.telemetry)
+  metrics.gauge('loggerhead_timers', 'Active timers.', () => clock.timers)
+  registerTelemetryMetrics(metrics, context.telemetry)
   metrics.gauge(
     'loggerhead_metrics_left_out',
     'Series of a metric that the last scrape left out, because there were too many.',
-    () => Array.from(metrics.leftOut, ([metric, value]) => ({ labels: { metric }, value })),
+    () => samplesBy('metric', metrics.leftOut),
   )
+  registerRemoteMetrics(metrics, context)
+  context.tasks.registerMetrics(metrics)
 }
 
 /** Returns the address that the first listener advertises to clients. */
@@ -169,23 +139,16 @@ function registerConnections(metrics: Metrics, { server, limiter }: BrokerMetric
   )
 }
 
-function registerRequests(
-  metrics: Metrics,
-  { config, server, dispatcher, fetchSessions }: BrokerMetricSources,
-): void {
-  metrics.counter('loggerhead_requests_total', 'Requests served, by API.', () => {
-    const samples: MetricSample[] = []
-    for (const { api, requests } of dispatcher.traffic)
-      if (requests > 0) samples.push({ labels: { api }, value: requests })
-    return samples
-  })
+function registerRequests(metrics: Metrics, { context, server, dispatcher }: BrokerMetricSources): void {
+  const { config, fetchSessions } = context
+  const used = () => dispatcher.traffic.filter(({ requests }) => requests > 0)
+  metrics.counter('loggerhead_requests_total', 'Requests served, by API.', () =>
+    used().map(({ api, requests }) => ({ labels: { api }, value: requests })),
+  )
   metrics.histogram(
     'loggerhead_request_seconds',
     'Time from the arrival of a request to its response, by API. Includes the waiting time of long polls.',
-    () =>
-      [...dispatcher.traffic]
-        .filter(({ requests }) => requests > 0)
-        .map(({ api, seconds }) => ({ labels: { api }, histogram: seconds })),
+    () => used().map(({ api, seconds }) => ({ labels: { api }, histogram: seconds })),
   )
   const { memory } = server
   metrics.gauge('loggerhead_request_bytes_held', 'Bytes of requests in memory.', () => memory.bytes)
@@ -217,7 +180,7 @@ function registerRequests(
   )
 }
 
-function registerThrottling(metrics: Metrics, { server, throttle }: BrokerMetricSources): void {
+function registerThrottling(metrics: Metrics, { server, context: { throttle } }: BrokerMetricSources): void {
   const ofEach = (read: (one: { times: number; ms: number }) => number) => () =>
     Object.entries(throttle.counters).map(([kind, one]) => ({ labels: { kind }, value: read(one) }))
   metrics.counter(
@@ -247,14 +210,14 @@ function registerThrottling(metrics: Metrics, { server, throttle }: BrokerMetric
   )
 }
 
-function registerMemory(metrics: Metrics, { config, pool, cache }: BrokerMetricSources): void {
+function registerMemory(metrics: Metrics, { context, pool, cache }: BrokerMetricSources): void {
   metrics.gauge(
     'loggerhead_tail_cache_bytes',
     'Bytes of the newest records that are cached in memory.',
     () => cache.bytes,
   )
   metrics.gauge('loggerhead_tail_cache_bytes_max', 'The setting loggerhead.tail.cache.bytes.', () =>
-    config.value('loggerhead.tail.cache.bytes'),
+    context.config.value('loggerhead.tail.cache.bytes'),
   )
   metrics.gauge(
     'loggerhead_buffer_pool_free_bytes',
@@ -271,7 +234,8 @@ function registerMemory(metrics: Metrics, { config, pool, cache }: BrokerMetricS
   )
 }
 
-function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: BrokerMetricSources): void {
+function registerLogs(metrics: Metrics, { context, producers }: BrokerMetricSources): void {
+  const { config, cluster, groups } = context
   const { metadata, partitions } = cluster
   metrics.gauge('loggerhead_topics', 'Topics.', () => metadata.topicCount)
   metrics.gauge(
@@ -290,14 +254,12 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
     'Partitions that are being moved to another log directory.',
     () => cluster.moves.count,
   )
-  metrics.gauge('loggerhead_log_bytes', 'Size of all logs of a topic.', () => {
-    const samples: MetricSample[] = []
-    for (const [name, own] of partitions.byTopic) {
-      const value = own.reduce((sum, { log }) => sum + log.sizeBytes, 0)
-      samples.push({ labels: { topic: name }, value })
-    }
-    return samples
-  })
+  metrics.gauge('loggerhead_log_bytes', 'Size of all logs of a topic.', () =>
+    Array.from(partitions.byTopic, ([topic, own]) => ({
+      labels: { topic },
+      value: own.reduce((sum, { log }) => sum + log.sizeBytes, 0),
+    })),
+  )
   metrics.gauge(
     'loggerhead_logs_damaged',
     'Logs that are offline because of damage, or have damaged segments that are not repaired yet.',
@@ -342,7 +304,7 @@ function registerKeys(metrics: Metrics, keys: TopicKeyCounter): void {
   )
 }
 
-function registerDirectories(metrics: Metrics, { directories }: BrokerMetricSources): void {
+function registerDirectories(metrics: Metrics, { directories }: BrokerContext): void {
   const ofEach = (read: (directory: LogDirectory) => number) => () =>
     directories.map(directory => ({ labels: { directory: directory.root }, value: read(directory) }))
   metrics.gauge(

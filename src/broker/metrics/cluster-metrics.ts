@@ -6,7 +6,7 @@
  * controller, because its view is then the only one.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Metrics } from '../../base/metrics.ts'
+import type { MetricField, Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ScrapeRate } from './scrape-rate.ts'
@@ -62,12 +62,11 @@ function registerController(metrics: Metrics, { cluster, isOffline }: ClusterMet
   )
   gauge('globaltopiccount', 'Topics in the cluster.', () => metadata.topicCount)
   gauge('globalpartitioncount', 'Partitions in the cluster.', () => metadata.partitionCount)
-  gauge('offlinepartitionscount', 'Partitions without a leader.', () => {
-    if (leaderCounts) return leaderCounts.leaderless
-    let count = 0
-    for (const partition of partitions) if (isOffline(partition)) count++
-    return count
-  })
+  gauge(
+    'offlinepartitionscount',
+    'Partitions without a leader.',
+    () => leaderCounts?.leaderless ?? [...partitions].filter(isOffline).length,
+  )
   gauge(
     'preferredreplicaimbalancecount',
     'Partitions whose leader is not the preferred replica.',
@@ -143,14 +142,14 @@ function roleOf({ isController, controllerId }: Cluster): string {
 
 /** Registers the traffic between brokers. Unlike in Kafka, it includes the records of all partitions. */
 function registerRaftChannel(metrics: Metrics, { cluster: { quorum } }: ClusterMetricSources): void {
-  const counter = (name: string, help: string, read: (peer: Traffic) => number) =>
+  const counter = (name: string, help: string, field: MetricField<Traffic>) =>
     metrics.counter(`kafka_server_raftchannelmetrics_${name}_total`, help, () =>
-      (quorum?.traffic ?? []).reduce((sum, peer) => sum + read(peer), 0),
+      (quorum?.traffic ?? []).reduce((sum, peer) => sum + Number(peer[field]), 0),
     )
-  counter('incoming_byte', 'Bytes received from other brokers.', one => one.receivedBytes)
-  counter('outgoing_byte', 'Bytes sent to other brokers.', one => one.sentBytes)
-  counter('request', 'Frames sent to other brokers.', one => one.sentFrames)
-  counter('response', 'Frames received from other brokers.', one => one.receivedFrames)
+  counter('incoming_byte', 'Bytes received from other brokers.', 'receivedBytes')
+  counter('outgoing_byte', 'Bytes sent to other brokers.', 'sentBytes')
+  counter('request', 'Frames sent to other brokers.', 'sentFrames')
+  counter('response', 'Frames received from other brokers.', 'receivedFrames')
 }
 
 type Traffic = NonNullable<Cluster['quorum']>['traffic'][number]

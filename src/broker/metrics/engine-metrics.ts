@@ -3,42 +3,38 @@
  * directory. To get the write amplification of an engine, divide the bytes written to its files by the bytes
  * of data written to the engine.
  */
-import type { Metrics } from '../../base/metrics.ts'
+import type { MetricField, Metrics } from '../../base/metrics.ts'
 import type { EngineStats } from '../../storage/engine.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 
 export function registerEngineMetrics(metrics: Metrics, engines: StateEngines): void {
-  const ofEach = (read: (stats: EngineStats) => number) => () =>
-    Array.from(engines.stats(), ({ root, stats }) => ({ labels: { directory: root }, value: read(stats) }))
+  const ofEach = (field: MetricField<EngineStats>) => () =>
+    Array.from(engines.stats(), ({ root, stats }) => ({ labels: { directory: root }, value: stats[field] }))
   metrics.gauge(
     'loggerhead_engine_memory_bytes',
     'Memory of the caches and buffers of the engine that holds groups and offsets.',
-    ofEach(stats => stats.memoryBytes),
+    ofEach('memoryBytes'),
   )
-  metrics.gauge(
-    'loggerhead_engine_disk_bytes',
-    'Size of the files of that engine.',
-    ofEach(stats => stats.diskBytes),
-  )
+  metrics.gauge('loggerhead_engine_disk_bytes', 'Size of the files of that engine.', ofEach('diskBytes'))
   metrics.counter(
     'loggerhead_engine_data_bytes_total',
     'Bytes of keys and values written to that engine.',
-    ofEach(stats => stats.writtenBytes),
+    ofEach('writtenBytes'),
   )
   metrics.counter(
     'loggerhead_engine_disk_written_bytes_total',
     'Bytes written to the files of that engine.',
-    ofEach(stats => stats.diskWrittenBytes),
+    ofEach('diskWrittenBytes'),
   )
   metrics.counter(
     'loggerhead_engine_reads_total',
     'Lookups in that engine, and entries returned by scans.',
-    ofEach(stats => stats.reads),
+    ofEach('reads'),
   )
   metrics.counter(
     'loggerhead_engine_disk_reads_total',
     'Reads from the files of that engine.',
-    ofEach(stats => stats.diskReads),
+    ofEach('diskReads'),
   )
   metrics.counter(
     'loggerhead_engine_cache_total',
@@ -52,11 +48,11 @@ export function registerEngineMetrics(metrics: Metrics, engines: StateEngines): 
   metrics.counter(
     'loggerhead_engine_cache_evictions_total',
     'Blocks or pages evicted from the cache of that engine.',
-    ofEach(stats => stats.cacheEvictions),
+    ofEach('cacheEvictions'),
   )
   metrics.counter(
     'loggerhead_engine_write_backs_total',
     'Changed pages written back to disk by that engine. Always 0 for the LSM tree.',
-    ofEach(stats => stats.writeBacks),
+    ofEach('writeBacks'),
   )
 }

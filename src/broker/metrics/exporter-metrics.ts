@@ -28,7 +28,7 @@ export function registerExporterMetrics(metrics: Metrics, parts: ExporterMetricS
   const { cluster, address } = parts
   metrics.gauge('kafka_brokers', 'Brokers in the cluster that can be reached.', () => {
     if (!speaksForCluster(cluster)) return []
-    return [{ labels: {}, value: cluster.quorum ? cluster.nodes.length : 1 }]
+    return cluster.quorum ? cluster.nodes.length : 1
   })
   metrics.gauge('kafka_broker_info', 'Id and address of each broker. The value is always 1.', () => {
     if (!speaksForCluster(cluster)) return []

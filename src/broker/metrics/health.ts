@@ -9,16 +9,14 @@
 
 import type { Disk } from '../../base/disk.ts'
 import type { HealthCheck } from '../../base/health-check.ts'
-import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
 import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
-import type { SettingsAgreement } from '../../settings/agreement.ts'
-import type { DiskSpaceMonitor } from '../../storage/directory/disk-space-monitor.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { RecentLosses } from './recent-losses.ts'
 
 /** The state of a cluster, as far as one of its nodes knows it. */
@@ -35,37 +33,28 @@ const NAMES_MAX = 10
 /** The text may have come from the store. */
 const REASON_LENGTH_MAX = 2_000
 
-interface BrokerParts {
+export interface HealthParts {
   /** Undefined on a node that is only a controller, which has no listener for clients. */
   server: Pick<SocketServer, 'isListening'> | undefined
   directories: readonly Pick<LogDirectory, 'root' | 'isOffline'>[]
   groups: { readonly runtime: { readonly isLoading: boolean } }
-}
-
-interface ClusterParts {
-  cluster: Cluster
-  readiness: Pick<Readiness, 'reason'>
-  agreement: SettingsAgreement
-  time: RetentionClock
-}
-
-export interface HealthParts extends BrokerParts {
   /** Undefined if the broker runs alone. */
   clusterHealth: KnownClusterHealth | undefined
 }
 
-interface WarningParts extends ClusterParts {
-  directories: readonly LogDirectory[]
+interface HealthSources extends Pick<HealthParts, 'server'> {
+  context: BrokerContext
+  readiness: Pick<Readiness, 'reason'>
   disk: Disk
-  space: DiskSpaceMonitor
   losses: RecentLosses
-  store: { readonly problem: string | undefined }
   overtaken: { readonly problem: string | undefined }
 }
 
-export function healthOf(parts: BrokerParts & WarningParts): readonly HealthCheck[] {
+export function healthOf(parts: HealthSources): readonly HealthCheck[] {
+  const { directories, groups, cluster } = parts.context
+  const clusterHealth = clusterHealthOf(cluster, parts)
   return [
-    ...healthChecksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
+    ...healthChecksOf({ server: parts.server, directories, groups, clusterHealth }),
     ...warningsOf(parts).flatMap(([name, reason]) => (reason ? { name, ok: true, reason } : [])),
   ]
 }
@@ -78,29 +67,29 @@ export function reasonsOf(checks: readonly HealthCheck[]): Record<'name' | 'reas
 }
 
 /** Lists the problems with which the broker stays ready, so that a rollout can go on and fix them. */
-function warningsOf(parts: WarningParts): [name: string, reason: string | undefined][] {
-  const { cluster, directories, space } = parts
+function warningsOf(parts: HealthSources): [name: string, reason: string | undefined][] {
+  const { cluster, directories, space, agreement, time, store } = parts.context
   const damaged = namesOfLogs(directories, log => !log.damagedSegments.isEmpty)
   return [
     ['segments', damaged && `damaged and not repaired yet: ${damaged}`],
     ['journal', directories.find(({ problem }) => problem)?.problem],
     ['records', findLosses(cluster.partitions)],
     ['cluster id', cluster.quorum?.twins.problem],
-    ['settings', parts.agreement.problem],
+    ['settings', agreement.problem],
     ['data folder', cluster.folderDoubt],
-    ['clock', parts.time.problem],
+    ['clock', time.problem],
     ['disk space', directories.flatMap(({ root }) => space.refusalOf(root) ?? []).join('; ')],
-    ['damaged copies', findDamagedCopies(parts)],
+    ['damaged copies', findDamagedCopies(parts.context)],
     ['disk speed', directories.flatMap(directory => findSlowness(directory) ?? []).join('; ')],
     ['syncs', findUnsynced(parts)],
-    ['regions', parts.store.problem],
+    ['regions', store.problem],
     ['groups', parts.overtaken.problem],
     ...parts.losses.warnings,
   ]
 }
 
 /** The broker keeps such a copy, because the other replicas may have damage that no read has found yet. */
-function findDamagedCopies({ directories, space }: WarningParts): string | undefined {
+function findDamagedCopies({ directories, space }: BrokerContext): string | undefined {
   const paths = directories.flatMap(({ root, brokenPaths }) =>
     space.find(root)?.isAlerting || space.refusalOf(root) ? brokenPaths : [],
   )
@@ -113,12 +102,12 @@ function findSlowness({ root, journal: { syncMs } }: LogDirectory): string | und
   return isSlow ? `${root} takes about ${Math.round(syncMs)} ms for a write` : undefined
 }
 
-function findUnsynced({ disk, directories }: WarningParts): string | undefined {
+function findUnsynced({ disk, context }: HealthSources): string | undefined {
   if (disk.durability === 'none') return undefined
   const logs =
     disk.durability === 'unsynced'
       ? 'all partitions'
-      : namesOfLogs(directories, log => log.settings.syncEveryRecords > 1)
+      : namesOfLogs(context.directories, log => log.settings.syncEveryRecords > 1)
   return (
     logs &&
     `a power failure loses acknowledged records of ${logs}, because of development mode or flush.messages`
@@ -150,7 +139,7 @@ export function healthChecksOf({
 }
 
 /** Returns undefined if the broker runs alone. */
-function clusterHealthOf({ cluster, readiness }: ClusterParts): KnownClusterHealth | undefined {
+function clusterHealthOf(cluster: Cluster, { readiness }: HealthSources): KnownClusterHealth | undefined {
   const { leaderCounts, metadata, isRegistered, controllerId } = cluster
   if (!leaderCounts) return undefined
   const { leaderless } = leaderCounts

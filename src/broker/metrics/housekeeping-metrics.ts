@@ -1,30 +1,30 @@
 /** Registers the metrics of disk space, retention, compaction, the scrubber and patches. */
-import type { Metrics } from '../../base/metrics.ts'
+import type { MetricField, Metrics } from '../../base/metrics.ts'
 import type { DirectorySpace } from '../../storage/directory/disk-space-monitor.ts'
 import type { Housekeeping } from '../admin/housekeeping.ts'
 
 export function registerHousekeepingMetrics(metrics: Metrics, { space, ...workers }: Housekeeping): void {
-  const ofEach = (read: (directory: DirectorySpace) => number) => () =>
-    Array.from(space.directories, one => ({ labels: { directory: one.root }, value: read(one) }))
+  const ofEach = (field: MetricField<DirectorySpace>) => () =>
+    Array.from(space.directories, disk => ({ labels: { directory: disk.root }, value: Number(disk[field]) }))
   metrics.gauge(
     'loggerhead_disk_available_bytes',
     'Free space on the disk of a log directory.',
-    ofEach(one => one.availableBytes),
+    ofEach('availableBytes'),
   )
   metrics.gauge(
     'loggerhead_disk_reserve_bytes',
     'Free space below which producers are refused.',
-    ofEach(one => one.reserveBytes),
+    ofEach('reserveBytes'),
   )
   metrics.gauge(
     'loggerhead_disk_alert',
     '1 while more of the disk is used than loggerhead.disk.alert.ratio allows, and less than loggerhead.disk.alert.bytes is free.',
-    ofEach(one => Number(one.isAlerting)),
+    ofEach('isAlerting'),
   )
   metrics.gauge(
     'loggerhead_disk_refusing',
     '1 while producers are refused for lack of disk space.',
-    ofEach(one => Number(one.isRefusing)),
+    ofEach('isRefusing'),
   )
   registerWorkers(metrics, workers)
   registerRepairs(metrics, workers)

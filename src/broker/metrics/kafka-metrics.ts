@@ -5,26 +5,21 @@
  * Only the leader of a partition knows which replicas are in sync. Followers report 0 for what they do not
  * know, as in Kafka, so the sum over all brokers is right.
  */
-import type { Clock } from '../../base/clock.ts'
-import type { MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import type { MetricField, MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
-import { registerClusterMetrics } from './cluster-metrics.ts'
+import { type ClusterMetricSources, registerClusterMetrics } from './cluster-metrics.ts'
 import { partitionSamples } from './exporter-metrics.ts'
 import type { ReplicaStates } from './replica-states.ts'
 
-export interface KafkaMetricSources {
-  clock: Clock
-  cluster: Cluster
+export interface KafkaMetricSources extends ClusterMetricSources {
   server: SocketServer
   dispatcher: Dispatcher
   directories: readonly LogDirectory[]
   states: ReplicaStates
-  isOffline: (partition: Partition) => boolean
 }
 
 export function registerKafkaMetrics(metrics: Metrics, parts: KafkaMetricSources): void {
@@ -39,71 +34,50 @@ export function registerKafkaMetrics(metrics: Metrics, parts: KafkaMetricSources
 
 function registerTraffic(metrics: Metrics, { cluster }: KafkaMetricSources): void {
   const { metadata, partitions } = cluster
-  const counter = (name: string, help: string, read: (traffic: TopicTraffic) => number) =>
+  const counter = (name: string, help: string, field: MetricField<TopicTraffic>) =>
     metrics.counter(`kafka_server_brokertopicmetrics_${name}_total`, `${help} Total, and by topic.`, () => {
       const all = new TopicTraffic()
       all.add(partitions.unknownTopicTraffic)
       const samples: MetricSample[] = []
       for (const [topic, traffic] of partitions.traffic) {
         all.add(traffic)
-        if (metadata.findTopic(topic)) samples.push({ labels: { topic }, value: read(traffic) })
+        if (metadata.findTopic(topic)) samples.push({ labels: { topic }, value: traffic[field] })
       }
-      return [{ labels: {}, value: read(all) }, ...samples]
+      return [{ labels: {}, value: all[field] }, ...samples]
     })
-  counter('messagesin', 'Records appended by clients.', one => one.messagesIn)
-  counter('bytesin', 'Bytes of record batches appended by clients.', one => one.bytesIn)
-  counter('bytesout', 'Bytes of record batches sent to clients.', one => one.bytesOut)
-  counter('totalproducerequests', 'Partitions in Produce requests.', one => one.produceRequests)
-  counter(
-    'failedproducerequests',
-    'Partitions in Produce requests that failed.',
-    one => one.failedProduceRequests,
-  )
-  counter('totalfetchrequests', 'Partitions in Fetch responses.', one => one.fetchRequests)
-  counter(
-    'failedfetchrequests',
-    'Partitions in Fetch responses with an error.',
-    one => one.failedFetchRequests,
-  )
+  counter('messagesin', 'Records appended by clients.', 'messagesIn')
+  counter('bytesin', 'Bytes of record batches appended by clients.', 'bytesIn')
+  counter('bytesout', 'Bytes of record batches sent to clients.', 'bytesOut')
+  counter('totalproducerequests', 'Partitions in Produce requests.', 'produceRequests')
+  counter('failedproducerequests', 'Partitions in Produce requests that failed.', 'failedProduceRequests')
+  counter('totalfetchrequests', 'Partitions in Fetch responses.', 'fetchRequests')
+  counter('failedfetchrequests', 'Partitions in Fetch responses with an error.', 'failedFetchRequests')
 }
 
 function registerReplicas(metrics: Metrics, { cluster, states, isOffline }: KafkaMetricSources): void {
   const { partitions } = cluster
-  const count = (isCounted: (partition: Partition) => boolean) => () => {
-    let sum = 0
-    for (const partition of partitions) if (isCounted(partition)) sum++
-    return sum
-  }
-  const gauge = (name: string, help: string, read: () => number) =>
-    metrics.gauge(`kafka_server_replicamanager_${name}`, help, read)
-  gauge(
-    'leadercount',
-    'Partitions that this broker leads.',
-    count(one => states.isLedHere(one)),
-  )
-  gauge(
-    'partitioncount',
-    'Partitions that this broker holds.',
-    count(() => true),
-  )
-  gauge('offlinereplicacount', 'Partitions that are offline.', count(isOffline))
-  gauge(
+  const count = (name: string, help: string, isCounted: (partition: Partition) => boolean) =>
+    metrics.gauge(`kafka_server_replicamanager_${name}`, help, () => [...partitions].filter(isCounted).length)
+  count('leadercount', 'Partitions that this broker leads.', one => states.isLedHere(one))
+  count('partitioncount', 'Partitions that this broker holds.', () => true)
+  count('offlinereplicacount', 'Partitions that are offline.', isOffline)
+  count(
     'underreplicatedpartitions',
     'Partitions that this broker leads with replicas that are not in sync.',
-    count(one => states.isUnderReplicated(one)),
+    one => states.isUnderReplicated(one),
   )
-  gauge(
+  count(
     'underminisrpartitioncount',
     'Partitions that this broker leads with fewer replicas in sync than min.insync.replicas.',
-    count(one => isBelowMin(states.spareOf(one))),
+    one => isBelowMin(states.spareOf(one)),
   )
-  gauge(
+  count(
     'atminisrpartitioncount',
     'Partitions that this broker leads with exactly min.insync.replicas replicas in sync.',
-    count(one => states.spareOf(one) === 0),
+    one => states.spareOf(one) === 0,
   )
-  gauge(
-    'reassigningpartitions',
+  metrics.gauge(
+    'kafka_server_replicamanager_reassigningpartitions',
     'Partitions that this broker leads, and that are moving to other brokers.',
     () => cluster.assignments.movingCount,
   )

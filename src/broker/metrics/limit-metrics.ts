@@ -3,38 +3,28 @@
  * show the current usage. docs/reference/limits.md lists all limits.
  */
 
-import type { Metrics } from '../../base/metrics.ts'
-import type { LimitHits } from '../../settings/limit-hits.ts'
-import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { type Metrics, samplesBy } from '../../base/metrics.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { BrokerAuthenticator } from '../connections/broker-authenticator.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
-import type { FetchSessions } from '../fetching/fetch-sessions.ts'
-import type { RequestResources } from '../requests/request-resources.ts'
-import type { ResponseMemory } from '../requests/response-memory.ts'
-import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { LoopMonitor } from './loop-monitor.ts'
 
 export interface LimitMetricSources {
   server: SocketServer
   producers: ProducerLimit
-  directories: readonly LogDirectory[]
-  fetchSessions: FetchSessions
-  telemetry: ClientTelemetry
-  responses: ResponseMemory
-  resources: RequestResources
-  limitHits: LimitHits
+  context: BrokerContext
   logins: BrokerAuthenticator
   loop: LoopMonitor
 }
 
 export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources): void {
   readHits(parts)
-  const { limitHits, responses, resources, loop } = parts
+  const { limitHits, responses, resources } = parts.context
   metrics.counter(
     'loggerhead_limit_hits_total',
     'How often each limit was reached, by the setting that defines it.',
-    () => Array.from(limitHits, ([limit, value]) => ({ labels: { limit }, value })),
+    () => samplesBy('limit', limitHits),
   )
   metrics.gauge(
     'loggerhead_response_bytes_held',
@@ -54,12 +44,12 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources
   metrics.counter(
     'loggerhead_event_loop_blocked_total',
     'How often the event loop was blocked for longer than loggerhead.request.block.ms, for any reason.',
-    () => loop.timesBlocked,
+    () => parts.loop.timesBlocked,
   )
   metrics.gauge(
     'loggerhead_event_loop_blocked_seconds_max',
     'The longest time for which the event loop was blocked.',
-    () => loop.longestMs / 1_000,
+    () => parts.loop.longestMs / 1_000,
   )
 }
 
@@ -67,16 +57,8 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources
  * Tells `LimitHits` where to read how often some limits were reached. These limits are counted by the code
  * that enforces them.
  */
-function readHits({
-  limitHits,
-  logins,
-  server,
-  fetchSessions,
-  producers,
-  directories,
-  telemetry,
-  responses,
-}: LimitMetricSources) {
+function readHits({ context, logins, server, producers }: LimitMetricSources) {
+  const { limitHits, fetchSessions, directories, telemetry, responses } = context
   const { counters, memory } = server
   limitHits.readFrom('connections.max.idle.ms', () => counters.idle)
   limitHits.readFrom('loggerhead.login.ms', () => logins.counters.expired)

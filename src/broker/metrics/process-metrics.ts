@@ -6,14 +6,10 @@
  * loop, covers the time since the previous scrape.
  */
 import type { HostProcess, ProcessUsage } from '../../base/host-process.ts'
-import type { MetricSample, Metrics } from '../../base/metrics.ts'
+import type { MetricField, MetricReader, Metrics } from '../../base/metrics.ts'
 
-type Read = (field: (usage: ProcessUsage) => number) => () => number
-/**
- * Returns a function that reads one value for a metric. If the operating system does not report the value,
- * the function returns no sample.
- */
-type ReadKnown = (field: (usage: ProcessUsage) => number | undefined) => () => MetricSample[]
+/** Returns the reader of a value. It has no sample if the operating system does not report the value. */
+type Read = (field: MetricField<ProcessUsage>) => MetricReader
 
 export function registerProcessMetrics(metrics: Metrics, host: HostProcess): void {
   let usage: ProcessUsage | undefined
@@ -23,105 +19,59 @@ export function registerProcessMetrics(metrics: Metrics, host: HostProcess): voi
     usage = host.usage()
     idleShare = idleShareBetween(before, usage)
   })
-  const read: Read = field => () => (usage ? field(usage) : 0)
-  const readKnown: ReadKnown = field => () => {
-    const value = usage && field(usage)
-    return value === undefined ? [] : [{ labels: {}, value }]
-  }
-  registerProcess(metrics, read, readKnown)
+  const read: Read = field => () => usage?.[field] ?? []
+  registerProcess(metrics, read, () => (usage ? usage.userSeconds + usage.systemSeconds : 0))
   registerNode(metrics, read, () => idleShare)
+  const delay = (kind: 'mean' | 'p99' | 'max', help: string) =>
+    metrics.gauge(`nodejs_eventloop_lag_${kind}_seconds`, help, () => usage?.loopDelay[`${kind}Seconds`] ?? 0)
+  delay('mean', 'Mean delay of the event loop since the previous scrape.')
+  delay('p99', '99th percentile of the delay of the event loop since the previous scrape.')
+  delay('max', 'Longest delay of the event loop since the previous scrape.')
   metrics.gauge('nodejs_version_info', 'Version of Node. The value is always 1.', () =>
     usage ? [{ labels: { version: usage.nodeVersion }, value: 1 }] : [],
   )
-  registerKafkaNames(metrics, readKnown, () => idleShare)
+  registerKafkaNames(metrics, read, () => idleShare)
 }
 
-function registerProcess(metrics: Metrics, read: Read, readKnown: ReadKnown): void {
-  metrics.counter(
-    'process_cpu_user_seconds_total',
-    'CPU time spent in user mode.',
-    read(one => one.userSeconds),
-  )
-  metrics.counter(
-    'process_cpu_system_seconds_total',
-    'CPU time spent in system mode.',
-    read(one => one.systemSeconds),
-  )
-  metrics.counter(
-    'process_cpu_seconds_total',
-    'CPU time in total.',
-    read(one => one.userSeconds + one.systemSeconds),
-  )
+function registerProcess(metrics: Metrics, read: Read, cpuSeconds: () => number): void {
+  metrics.counter('process_cpu_user_seconds_total', 'CPU time spent in user mode.', read('userSeconds'))
+  metrics.counter('process_cpu_system_seconds_total', 'CPU time spent in system mode.', read('systemSeconds'))
+  metrics.counter('process_cpu_seconds_total', 'CPU time in total.', cpuSeconds)
   metrics.gauge(
     'process_start_time_seconds',
     'Start of the process, in seconds since 1970.',
-    read(one => one.startedAtSeconds),
+    read('startedAtSeconds'),
   )
-  metrics.gauge(
-    'process_resident_memory_bytes',
-    'Resident memory of the process.',
-    read(one => one.residentBytes),
-  )
-  metrics.gauge(
-    'process_open_fds',
-    'Open file descriptors.',
-    readKnown(one => one.openFiles),
-  )
+  metrics.gauge('process_resident_memory_bytes', 'Resident memory of the process.', read('residentBytes'))
+  metrics.gauge('process_open_fds', 'Open file descriptors.', read('openFiles'))
   metrics.gauge(
     'process_max_fds',
     'The most file descriptors that the process may open.',
-    readKnown(one => one.openFilesMax),
+    read('openFilesMax'),
   )
 }
 
 function registerNode(metrics: Metrics, read: Read, idleShare: () => number): void {
-  metrics.gauge(
-    'nodejs_heap_size_used_bytes',
-    'Used part of the V8 heap.',
-    read(one => one.heapUsedBytes),
-  )
-  metrics.gauge(
-    'nodejs_heap_size_total_bytes',
-    'Size of the V8 heap.',
-    read(one => one.heapTotalBytes),
-  )
-  metrics.gauge(
-    'nodejs_external_memory_bytes',
-    'Memory of buffers outside the heap.',
-    read(one => one.externalBytes),
-  )
+  metrics.gauge('nodejs_heap_size_used_bytes', 'Used part of the V8 heap.', read('heapUsedBytes'))
+  metrics.gauge('nodejs_heap_size_total_bytes', 'Size of the V8 heap.', read('heapTotalBytes'))
+  metrics.gauge('nodejs_external_memory_bytes', 'Memory of buffers outside the heap.', read('externalBytes'))
   metrics.gauge(
     'nodejs_eventloop_utilization',
     'Share of time in which the event loop is busy.',
     () => 1 - idleShare(),
   )
-  metrics.gauge(
-    'nodejs_eventloop_lag_mean_seconds',
-    'Mean delay of the event loop since the previous scrape.',
-    read(one => one.loopDelay.meanSeconds),
-  )
-  metrics.gauge(
-    'nodejs_eventloop_lag_p99_seconds',
-    '99th percentile of the delay of the event loop since the previous scrape.',
-    read(one => one.loopDelay.p99Seconds),
-  )
-  metrics.gauge(
-    'nodejs_eventloop_lag_max_seconds',
-    'Longest delay of the event loop since the previous scrape.',
-    read(one => one.loopDelay.maxSeconds),
-  )
 }
 
-function registerKafkaNames(metrics: Metrics, readKnown: ReadKnown, idleShare: () => number): void {
+function registerKafkaNames(metrics: Metrics, read: Read, idleShare: () => number): void {
   metrics.gauge(
     'kafka_server_kafkaserver_linux_disk_read_bytes',
     'Bytes read from disk by the process.',
-    readKnown(one => one.diskReadBytes),
+    read('diskReadBytes'),
   )
   metrics.gauge(
     'kafka_server_kafkaserver_linux_disk_write_bytes',
     'Bytes written to disk by the process.',
-    readKnown(one => one.diskWrittenBytes),
+    read('diskWrittenBytes'),
   )
   const help =
     'Share of time in which the event loop is idle. It does the work of both network and request threads.'

@@ -1,5 +1,5 @@
 /** Registers the metrics that clients have pushed, and metrics about the pushes themselves. */
-import type { Metrics } from '../../base/metrics.ts'
+import { type Metrics, samplesBy } from '../../base/metrics.ts'
 import { type ClientTelemetry, INSTANCES_MAX } from '../telemetry/client-telemetry.ts'
 
 export function registerTelemetryMetrics(metrics: Metrics, telemetry: ClientTelemetry): void {
@@ -26,7 +26,7 @@ export function registerTelemetryMetrics(metrics: Metrics, telemetry: ClientTele
     () => series.leftOutCount,
   )
   metrics.counter('loggerhead_telemetry_pushes_total', 'Pushes by clients, by result.', () =>
-    Object.entries(counters).map(([result, value]) => ({ labels: { result }, value })),
+    samplesBy('result', Object.entries(counters)),
   )
   metrics.beforeReading(() => telemetry.forgetSilent())
   metrics.families(() => series.families())

@@ -4,21 +4,16 @@
  */
 
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { InterBrokerClient } from '../../cluster/inter-broker-client.ts'
 import { ShareCoordinator } from '../../coordinator/share-coordinator.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
-import type { Authorizer } from '../../security/authorizer.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
-import type { LimitHits } from '../../settings/limit-hits.ts'
-import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 import type { TopicCreation } from '../admin/topic-creation.ts'
 import type { Users } from '../authentication/users.ts'
 import { withEvent } from '../groups/event-logger.ts'
+import type { BrokerCore } from '../requests/request-context.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { ShareOffsets } from './share-offsets.ts'
 import { ShareQueues } from './share-queues.ts'
@@ -26,18 +21,13 @@ import { ShareSessions } from './share-sessions.ts'
 import { ShareStateClient } from './share-state-client.ts'
 import { withNotices } from './state-notices.ts'
 
-export interface ShareGroupParts {
-  readonly clock: Clock
+export interface ShareGroupParts
+  extends Pick<BrokerCore, 'clock' | 'logger' | 'limitHits' | 'cluster' | 'authorizer' | 'internalTopics'> {
   readonly tasks: BackgroundTasks
   readonly host: HostProcess
-  readonly logger: Logger
-  readonly limitHits: LimitHits
-  readonly cluster: Cluster
   readonly users: Users
-  readonly authorizer: Authorizer | undefined
   readonly agreement: SettingsAgreement
   readonly settings: SettingsReader
-  readonly internalTopics: InternalTopics
   readonly topicCreation: TopicCreation
   /** Resolves when this broker knows all topics that exist. */
   readonly confirmMetadata: () => Promise<void>

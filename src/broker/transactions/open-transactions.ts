@@ -1,7 +1,6 @@
 /** Builds the parts of a broker that serve transactions, and connects them with its cluster. */
 
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock } from '../../base/clock.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
@@ -12,20 +11,15 @@ import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
-import type { LimitHits } from '../../settings/limit-hits.ts'
-import type { Config } from '../../settings/load.ts'
 import type { AskController } from '../admin/topic-creation.ts'
+import type { BrokerCore } from '../requests/request-context.ts'
 import { HangingTransactions } from './hanging-transactions.ts'
 import { TransactionParticipants } from './transaction-participants.ts'
 
-export interface TransactionParts {
-  readonly config: Config
+export interface TransactionParts extends Pick<BrokerCore, 'config' | 'clock' | 'limitHits' | 'cluster'> {
   readonly agreement: SettingsAgreement
-  readonly clock: Clock
   readonly tasks: BackgroundTasks
   readonly time: RetentionClock
-  readonly limitHits: LimitHits
-  readonly cluster: Cluster
   readonly groups: GroupCoordinator
   readonly askController: AskController
   /** Resolves when this broker knows all topics that exist. */
