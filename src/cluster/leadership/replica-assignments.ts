@@ -4,8 +4,7 @@
  * The `ReplicaController` and the `Balancer` decide, `Reassignments` and `MetadataVoters` carry out what
  * takes time, and `follow` adapts the replicas of this broker. A broker without others has nothing to change.
  */
-import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import { type Clock, nextTurn } from '../../base/clock.ts'
+import { nextTurn } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Balancer } from '../balance/balancer.ts'
@@ -13,15 +12,10 @@ import type { BalanceSettings } from '../balance/goal.ts'
 import type { NewTopicSpec, Placement } from '../controller/controller.ts'
 import { reservedNameOf } from '../controller/placement.ts'
 import { MemberChanges } from '../membership/member-changes.ts'
-import { MetadataVoters } from '../membership/metadata-voters.ts'
+import { MetadataVoters, type MetadataVotersOptions } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { VoterChanges } from '../membership/voter-changes.ts'
-import {
-  DRAINED_BROKERS,
-  listOnlyIn,
-  type MetadataImage,
-  type TopicImage,
-} from '../metadata/metadata-image.ts'
+import { DRAINED_BROKERS, listOnlyIn, type TopicImage } from '../metadata/metadata-image.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
@@ -35,23 +29,16 @@ export type ChangeMetadata = <T>(
   decide: () => { changes: readonly MetadataChange[]; result: T },
 ) => Promise<T>
 
-export interface ReplicaAssignmentsOptions {
-  nodeId: number
-  metadata: MetadataImage
+export interface ReplicaAssignmentsOptions
+  extends Omit<MetadataVotersOptions, 'replica' | 'quorum' | 'change'> {
   partitions: Partitions
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
   firstLeaders: FirstLeaders
-  /** The names of the topics whose partitions all brokers need. */
-  everywhereTopics: readonly string[]
   /** The names of the topics that get five replicas when five nodes vote. */
   growingTopics: readonly string[]
   mayGrowWithVoters: (topic: string) => boolean
-  /** Returns the value of `loggerhead.metadata.voters`. */
-  chosenVoters: () => readonly string[]
   balance: () => BalanceSettings
-  clock: Clock
-  tasks: BackgroundTasks
   logger: Logger
   /** Returns the brokers that can get replicas. */
   placement: () => Placement

@@ -20,14 +20,13 @@
  */
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
 import { logListenerError } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Histogram } from '../../base/metrics.ts'
-import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../base/network.ts'
-import type { Random } from '../../base/random.ts'
+import type { Address, Connection, ConnectionEvents, Listener } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { Reassembly } from './fragments.ts'
@@ -39,8 +38,8 @@ import {
   type AddressSource,
   HANDSHAKE_BYTES_MAX,
   HANDSHAKE_TIMEOUTS,
-  type OwnIdentity,
   PeerLink,
+  type PeerLinkOptions,
 } from './peer-link.ts'
 import { PreAuthLimiter } from './pre-auth-limiter.ts'
 import { nodeAt, type Seed, Seeds } from './seeds.ts'
@@ -58,8 +57,7 @@ const STRANGER_FAILURES = 25
 const LATE_SHARE = 0.02
 const PONG = encodeFrame(FrameKind.PONG, () => {})
 
-export interface PeerLinksOptions {
-  own: OwnIdentity
+export interface PeerLinksOptions extends Pick<PeerLinkOptions, 'own' | 'network' | 'clock' | 'random'> {
   /** The nodes that the settings list, perhaps with this one. One without an id is a seed; see `seeds`. */
   servers: readonly { readonly nodeId: number | null; readonly host: string; readonly port: number }[]
   /** More seeds, which found no cluster. */
@@ -72,9 +70,6 @@ export interface PeerLinksOptions {
   isRegistered: (nodeId: number) => boolean
   /** Where this broker accepts connections of the others. */
   listener: { readonly bindHosts: readonly string[]; readonly port: number }
-  network: Network
-  clock: Clock
-  random: Random
   logger: Logger
   pool: BufferPool
   /** A broker that is silent for this time counts as lost. */

@@ -5,12 +5,10 @@
  * it, and carries the calls between brokers. The controller is the broker that leads the metadata log.
  */
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
+import type { Timer } from '../../base/clock.ts'
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
-import type { Logger } from '../../base/logger.ts'
-import { type Address, formatAddress, type Network } from '../../base/network.ts'
-import type { Random } from '../../base/random.ts'
+import { type Address, formatAddress } from '../../base/network.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, decodeFrom, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
@@ -20,14 +18,11 @@ import { ForeignFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import { Gossip } from '../gossip/gossip.ts'
-import type { ClusterId } from '../links/cluster-id.ts'
 import { PeerAdmission, type PeerClaim } from '../links/peer-admission.ts'
 import { decodeGroups, encodePeerMessage, FrameKind, type PeerFrame } from '../links/peer-frame.ts'
-import type { PeerLevels } from '../links/peer-levels.ts'
-import { REDIAL_MS_MAX } from '../links/peer-link.ts'
+import { type OwnIdentity, REDIAL_MS_MAX } from '../links/peer-link.ts'
 import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/peer-links.ts'
 import { Introduction } from '../links/peer-messages.ts'
-import type { PeerTls } from '../links/peer-tls.ts'
 import { type PeerMetadata, Peers } from '../links/peers.ts'
 import { nodeAt } from '../links/seeds.ts'
 import { levelsOf } from '../metadata/feature-level.ts'
@@ -35,10 +30,9 @@ import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import type { BrokerImage } from '../metadata/metadata-records.ts'
 import { isMajority, type ReplicaId, type Voters } from '../raft/voters.ts'
 import { PatchPeers } from '../replica/patch-peers.ts'
-import type { CopyLimits } from '../replica/recent-records.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
-import { Replicas } from '../replica/replicas.ts'
+import { Replicas, type ReplicasOptions } from '../replica/replicas.ts'
 import { type BootstrapMember, decideBootstrap, firstLevelOf, initialVoterIdsOf } from './bootstrap.ts'
 import { ClusterIdConflicts } from './cluster-id-conflicts.ts'
 import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
@@ -46,7 +40,9 @@ import { QuorumEventLog } from './quorum-event-log.ts'
 import { RollbackDetector } from './rollback-detector.ts'
 
 export interface QuorumOptions
-  extends Pick<PeerLinksOptions, 'servers' | 'seeds' | 'listener' | 'timeoutMs' | 'onMisfit'> {
+  extends Omit<PeerLinksOptions, 'own' | 'hasController' | 'isRegistered' | 'isWatched'>,
+    Pick<OwnIdentity, 'nodeId' | 'clusterId' | 'secret' | 'tls' | 'levels'>,
+    Pick<ReplicasOptions, 'lagMs' | 'throttle' | 'canServe'> {
   /** Where others connect to this node. An empty host and port 0 are filled in when they are known. */
   address: Address
   /** False if the settings show that this node is not one of the first voters. */
@@ -58,29 +54,12 @@ export interface QuorumOptions
   peerMetadata: PeerMetadata
   /** Returns whether the metadata says that a voter of a partition no longer votes. */
   isLost: (group: LogIdentity, voter: ReplicaId) => boolean
-  /** Returns false if the settings of a broker keep it from serving all of a partition. */
-  canServe: (group: LogIdentity, nodeId: number) => boolean
   directories: readonly LogDirectory[]
-  nodeId: number
-  clusterId: ClusterId
   /** Called if this broker must not continue. */
   onBroken: (error: Error) => void
   /** Called with the wall clock of another node. */
   onClock: (nodeId: number, wallMs: number) => void
-  secret: string | null
-  /** How the links are encrypted; null if they are not. */
-  tls: PeerTls | null
-  /** Returns the feature levels of this broker and its cluster. */
-  levels: () => PeerLevels
-  network: Network
-  clock: Clock
   tasks: BackgroundTasks
-  random: Random
-  logger: Logger
-  pool: BufferPool
-  lagMs: () => number
-  /** Limits how fast this broker fills new replicas. */
-  throttle: CopyLimits
 }
 
 /** A broker that replicates the metadata, as far as the controller knows it. */

@@ -1,8 +1,4 @@
 /** Opens this broker's replica of the metadata log at the start, and replays it. */
-import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { Random } from '../../base/random.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { requireStandalone } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -11,24 +7,16 @@ import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { firstVoters } from '../membership/metadata-voters.ts'
 import { metadataReplicaId, type Quorum } from '../membership/quorum.ts'
 import { checkHistory, hasLostMetadata } from '../metadata/metadata-folder.ts'
-import type { MetadataImage } from '../metadata/metadata-image.ts'
 import { type ApplyMetadata, METADATA_LOG, MetadataLog } from '../metadata/metadata-log.ts'
 import { Replica } from '../replica/replica.ts'
-import { MetadataRepair } from './metadata-repair.ts'
+import { MetadataRepair, type MetadataRepairOptions } from './metadata-repair.ts'
 
-export interface MetadataStartOptions {
-  nodeId: number
-  /** The directory with the metadata log. */
-  holder: LogDirectory
+export interface MetadataStartOptions
+  extends Omit<MetadataRepairOptions, 'quorum' | 'onNewLog' | 'onFailure'> {
   directories: readonly LogDirectory[]
   metadataLog: LogSettings
   /** Undefined if this broker is alone. */
   quorum: Quorum | undefined
-  metadata: MetadataImage
-  clock: Clock
-  tasks: BackgroundTasks
-  random: Random
-  logger: Logger
   replay: ApplyMetadata
   /** Called when a new replica has taken the place of one that was lost. */
   onReplaced: (replica: Replica) => void

@@ -23,7 +23,7 @@ import type { ReadLeases } from './read-leases.ts'
 import type { Replica } from './replica.ts'
 import { nodeOf } from './replica-id.ts'
 
-interface ReadIndexLinks {
+export interface ReadIndexLinks {
   readonly alive: readonly number[]
   readonly roundTripMs: number
   isAlive(nodeId: number): boolean

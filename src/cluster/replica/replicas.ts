@@ -42,7 +42,7 @@ import { GroupFrames } from './group-frames.ts'
 import { LeaderCounters } from './leader-counters.ts'
 import { LeadershipTransfers } from './leadership-transfers.ts'
 import { OwnClaims } from './own-claims.ts'
-import { ReadIndex } from './read-index.ts'
+import { ReadIndex, type ReadIndexLinks } from './read-index.ts'
 import { ReadLeases } from './read-leases.ts'
 import type { CopyLimits } from './recent-records.ts'
 import type { Replica, ReplicaNetwork } from './replica.ts'
@@ -50,12 +50,8 @@ import { nodeOf } from './replica-id.ts'
 import { ReplicationPartners } from './replication-partners.ts'
 
 /** The part of `PeerLinks` that replicas use. */
-export interface ReplicaLinks {
-  readonly alive: readonly number[]
-  readonly roundTripMs: number
-  isAlive(nodeId: number): boolean
+export interface ReplicaLinks extends ReadIndexLinks {
   loadOf(nodeId: number): LinkLoad | undefined
-  send(nodeId: number, parts: readonly Buffer[], onSent?: () => void, stream?: string): boolean
   findSilent(): void
 }
 

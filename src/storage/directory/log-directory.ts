@@ -13,10 +13,8 @@
  * another directory. A replica that the metadata does not know is kept, but nobody can use it. If a new topic
  * gets the same name, the folder of the unknown replica is renamed.
  */
-import type { BufferPool } from '../../base/buffer-pool.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
 import type { CorruptionError, Disk } from '../../base/disk.ts'
-import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { DecompressionLimits } from '../../protocol/compression.ts'
@@ -29,7 +27,6 @@ import { readLogStarts } from '../log/checkpoint-file.ts'
 import type { LogEnvironment } from '../log/log-environment.ts'
 import { KEEP_EVERYTHING, type LogSettings } from '../log/log-settings.ts'
 import { PartitionLog } from '../log/partition-log.ts'
-import type { ProducerStateOptions } from '../log/producers/producer-state.ts'
 import { ReadAhead } from '../log/read-ahead.ts'
 import { recoverLog } from '../log/recovery/recovery.ts'
 import {
@@ -42,7 +39,6 @@ import {
 import { folderName } from '../log/segment-names.ts'
 import { LogSweep } from '../log/tail/log-sweep.ts'
 import { SlabAllocator } from '../log/tail/slab-allocator.ts'
-import type { TailCache } from '../log/tail-cache.ts'
 import { BackgroundWork } from './background-work.ts'
 import type { BrokerRun, RollbackState } from './checkpoint.ts'
 import { CheckpointWriter } from './checkpoint-writer.ts'
@@ -60,16 +56,10 @@ import { releaseLog } from './release-log.ts'
 import { ReplicaCatalogue } from './replica-catalogue.ts'
 import { ReplicaCopy } from './replica-copy.ts'
 
-export interface LogDirectoryOptions {
-  disk: Disk
-  clock: Clock
+export interface LogDirectoryOptions
+  extends Pick<LogEnvironment, 'disk' | 'clock' | 'logger' | 'pool' | 'cache' | 'producers' | 'root'> {
   /** The broker's retention clock. Checkpoints store its time. Defaults to a new clock. */
   time?: RetentionClock
-  logger: Logger
-  pool: BufferPool
-  cache: TailCache
-  producers: ProducerStateOptions
-  root: string
   /** 16 random bytes that identify the directory. */
   directoryId: Buffer
   /**
