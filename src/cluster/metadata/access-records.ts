@@ -1,5 +1,5 @@
 /** Converts the changes of users, access rules and certificates to metadata records, and back. */
-import { decode, encode } from '../../protocol/codec.ts'
+import { decode } from '../../protocol/codec.ts'
 import {
   AccessKeyMetadataKey,
   AccessKeyMetadataValue,
@@ -31,7 +31,7 @@ import type { ScramCredential } from '../../security/credentials.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import type { KvPermission } from '../../security/kv-auth-state.ts'
 import type { Logouts } from '../../security/login-records.ts'
-import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
+import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 
 /** A change of who may do what. A null value removes the object. */
 export type AccessChange =
@@ -55,93 +55,72 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
     case 'scramCredential': {
       const { user, mechanism, value } = change
       return {
-        key: withNumberPrefix(
-          MetadataRecordType.SCRAM_CREDENTIAL,
-          encode(ScramCredentialMetadataKey, VERSION, { user, mechanism }),
-        ),
-        value: value && withNumberPrefix(VERSION, encode(ScramCredentialMetadataValue, VERSION, value)),
+        key: encodeMetadataKey(MetadataRecordType.SCRAM_CREDENTIAL, ScramCredentialMetadataKey, {
+          user,
+          mechanism,
+        }),
+        value: value && encodeMetadataValue(ScramCredentialMetadataValue, value),
       }
     }
     case 'acl':
       return {
-        key: withNumberPrefix(MetadataRecordType.ACL, encode(AclMetadataKey, VERSION, change.acl)),
-        value: change.isRemoved
-          ? null
-          : withNumberPrefix(VERSION, encode(AclMetadataValue, VERSION, NOTHING)),
+        key: encodeMetadataKey(MetadataRecordType.ACL, AclMetadataKey, change.acl),
+        value: change.isRemoved ? null : encodeMetadataValue(AclMetadataValue, NOTHING),
       }
     case 'delegationToken': {
       const { tokenId, value } = change
       return {
-        key: withNumberPrefix(
-          MetadataRecordType.DELEGATION_TOKEN,
-          encode(DelegationTokenMetadataKey, VERSION, { tokenId }),
-        ),
-        value: value && withNumberPrefix(VERSION, encode(DelegationTokenMetadataValue, VERSION, value)),
+        key: encodeMetadataKey(MetadataRecordType.DELEGATION_TOKEN, DelegationTokenMetadataKey, { tokenId }),
+        value: value && encodeMetadataValue(DelegationTokenMetadataValue, value),
       }
     }
     case 'accessKey':
       return {
-        key: withNumberPrefix(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
-        value:
-          change.value && withNumberPrefix(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
+        key: encodeMetadataKey(MetadataRecordType.ACCESS_KEY, AccessKeyMetadataKey, change),
+        value: change.value && encodeMetadataValue(AccessKeyMetadataValue, change.value),
       }
     case 'loginKeys':
       return {
-        key: withNumberPrefix(MetadataRecordType.LOGIN_KEYS, encode(LoginKeysMetadataKey, VERSION, change)),
-        value:
-          change.value &&
-          withNumberPrefix(VERSION, encode(LoginKeysMetadataValue, VERSION, { keys: change.value })),
+        key: encodeMetadataKey(MetadataRecordType.LOGIN_KEYS, LoginKeysMetadataKey, change),
+        value: change.value && encodeMetadataValue(LoginKeysMetadataValue, { keys: change.value }),
       }
     case 'logouts':
       return {
-        key: withNumberPrefix(MetadataRecordType.LOGOUTS, encode(LogoutsMetadataKey, VERSION, change)),
-        value: change.value && withNumberPrefix(VERSION, encode(LogoutsMetadataValue, VERSION, change.value)),
+        key: encodeMetadataKey(MetadataRecordType.LOGOUTS, LogoutsMetadataKey, change),
+        value: change.value && encodeMetadataValue(LogoutsMetadataValue, change.value),
       }
     case 'revocations': {
       const { value: count } = change
       return {
-        key: withNumberPrefix(
-          MetadataRecordType.REVOCATIONS,
-          encode(RevocationsMetadataKey, VERSION, change),
-        ),
-        value:
-          count === null
-            ? null
-            : withNumberPrefix(VERSION, encode(RevocationsMetadataValue, VERSION, { count })),
+        key: encodeMetadataKey(MetadataRecordType.REVOCATIONS, RevocationsMetadataKey, change),
+        value: count === null ? null : encodeMetadataValue(RevocationsMetadataValue, { count }),
       }
     }
     case 'certificate': {
       const json = change.value && Buffer.from(JSON.stringify(change.value))
       return {
-        key: withNumberPrefix(
-          MetadataRecordType.CERTIFICATE,
-          encode(CertificateMetadataKey, VERSION, change),
-        ),
-        value: json && withNumberPrefix(VERSION, encode(CertificateMetadataValue, VERSION, { json })),
+        key: encodeMetadataKey(MetadataRecordType.CERTIFICATE, CertificateMetadataKey, change),
+        value: json && encodeMetadataValue(CertificateMetadataValue, { json }),
       }
     }
     case 'storeRole': {
       const { name, value: permissions } = change
       return {
-        key: withNumberPrefix(MetadataRecordType.STORE_ROLE, encode(KvRoleMetadataKey, VERSION, { name })),
-        value:
-          permissions && withNumberPrefix(VERSION, encode(KvRoleMetadataValue, VERSION, { permissions })),
+        key: encodeMetadataKey(MetadataRecordType.STORE_ROLE, KvRoleMetadataKey, { name }),
+        value: permissions && encodeMetadataValue(KvRoleMetadataValue, { permissions }),
       }
     }
     case 'storeUser': {
       const { name, value: roles } = change
       return {
-        key: withNumberPrefix(MetadataRecordType.STORE_USER, encode(KvUserMetadataKey, VERSION, { name })),
-        value: roles && withNumberPrefix(VERSION, encode(KvUserMetadataValue, VERSION, { roles })),
+        key: encodeMetadataKey(MetadataRecordType.STORE_USER, KvUserMetadataKey, { name }),
+        value: roles && encodeMetadataValue(KvUserMetadataValue, { roles }),
       }
     }
     case 'storeLogin':
       return {
-        key: withNumberPrefix(MetadataRecordType.STORE_LOGIN, encode(KvLoginMetadataKey, VERSION, NOTHING)),
-        value: withNumberPrefix(
-          VERSION,
-          encode(KvLoginMetadataValue, VERSION, { isEnabled: change.isEnabled }),
-        ),
+        key: encodeMetadataKey(MetadataRecordType.STORE_LOGIN, KvLoginMetadataKey, NOTHING),
+        value: encodeMetadataValue(KvLoginMetadataValue, { isEnabled: change.isEnabled }),
       }
   }
 }

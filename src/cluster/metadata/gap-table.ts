@@ -2,14 +2,14 @@
  * The part of the metadata that lists the gaps in the offsets of partitions (`protocol/offset-gaps`), and its
  * records. A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
  */
-import { decode, encode } from '../../protocol/codec.ts'
+import { decode } from '../../protocol/codec.ts'
 import {
   GapsMetadataValue,
   MetadataRecordType,
   PartitionMetadataKey,
 } from '../../protocol/internal/cluster-metadata.ts'
 import { NO_GAPS, type OffsetGap } from '../../protocol/offset-gaps.ts'
-import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
+import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 
 interface RecordedGaps {
   readonly gaps: readonly OffsetGap[]
@@ -51,11 +51,8 @@ export class GapTable {
 }
 
 export function encodeGaps({ topicId, index: partitionIndex, value }: GapsChange): KeyedBytes {
-  const key = withNumberPrefix(
-    MetadataRecordType.GAPS,
-    encode(PartitionMetadataKey, 0, { topicId, partitionIndex }),
-  )
-  return { key, value: value && withNumberPrefix(0, encode(GapsMetadataValue, 0, value)) }
+  const key = encodeMetadataKey(MetadataRecordType.GAPS, PartitionMetadataKey, { topicId, partitionIndex })
+  return { key, value: value && encodeMetadataValue(GapsMetadataValue, value) }
 }
 
 export function decodeGaps(key: Buffer, value: Buffer | undefined): GapsChange {

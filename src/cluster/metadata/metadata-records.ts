@@ -4,7 +4,7 @@
  * `protocol/internal/cluster-metadata` describes the formats of the records.
  */
 
-import { decode, encode } from '../../protocol/codec.ts'
+import { decode } from '../../protocol/codec.ts'
 import {
   BrokerMetadataKey,
   BrokerMetadataValue,
@@ -29,7 +29,7 @@ import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
 import { decodeGaps, encodeGaps, type GapsChange } from './gap-table.ts'
-import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
+import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 import type { ResourceConfigChange } from './resource-configs.ts'
 import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
 
@@ -132,81 +132,52 @@ const versions: Readonly<Partial<Record<number, number>>> = {
 export function encodeMetadataChange(change: MetadataChange): KeyedBytes {
   switch (change.type) {
     case 'topic': {
-      const key = withNumberPrefix(
-        MetadataRecordType.TOPIC,
-        encode(TopicMetadataKey, VERSION, { topicId: change.topicId }),
-      )
+      const key = encodeMetadataKey(MetadataRecordType.TOPIC, TopicMetadataKey, { topicId: change.topicId })
       const value = change.value && { name: change.value.name, owner: change.value.owner ?? null }
-      return {
-        key,
-        value: value && withNumberPrefix(TOPIC_VERSION, encode(TopicMetadataValue, TOPIC_VERSION, value)),
-      }
+      return { key, value: value && encodeMetadataValue(TopicMetadataValue, value, TOPIC_VERSION) }
     }
     case 'partition': {
       const { topicId, index: partitionIndex, value } = change
-      const key = encode(PartitionMetadataKey, VERSION, { topicId, partitionIndex })
+      const key = encodeMetadataKey(MetadataRecordType.PARTITION, PartitionMetadataKey, {
+        topicId,
+        partitionIndex,
+      })
       const version = value ? versionOf(value) : VERSION
-      return {
-        key: withNumberPrefix(MetadataRecordType.PARTITION, key),
-        value: value && withNumberPrefix(version, encode(PartitionMetadataValue, version, value)),
-      }
+      return { key, value: value && encodeMetadataValue(PartitionMetadataValue, value, version) }
     }
     case 'broker': {
       const { nodeId, value } = change
-      const key = withNumberPrefix(MetadataRecordType.BROKER, encode(BrokerMetadataKey, VERSION, { nodeId }))
-      return { key, value: value && withNumberPrefix(VERSION, encode(BrokerMetadataValue, VERSION, value)) }
+      const key = encodeMetadataKey(MetadataRecordType.BROKER, BrokerMetadataKey, { nodeId })
+      return { key, value: value && encodeMetadataValue(BrokerMetadataValue, value) }
     }
     case 'featureLevel': {
       const { name, level } = change
-      const key = withNumberPrefix(
-        MetadataRecordType.FEATURE_LEVEL,
-        encode(FeatureLevelMetadataKey, VERSION, { name }),
-      )
-      return { key, value: withNumberPrefix(VERSION, encode(FeatureLevelMetadataValue, VERSION, { level })) }
+      const key = encodeMetadataKey(MetadataRecordType.FEATURE_LEVEL, FeatureLevelMetadataKey, { name })
+      return { key, value: encodeMetadataValue(FeatureLevelMetadataValue, { level }) }
     }
     case 'clusterUuid': {
-      const key = withNumberPrefix(
-        MetadataRecordType.CLUSTER_UUID,
-        encode(ClusterUuidMetadataKey, VERSION, {}),
-      )
-      return { key, value: withNumberPrefix(VERSION, encode(ClusterUuidMetadataValue, VERSION, change)) }
+      const key = encodeMetadataKey(MetadataRecordType.CLUSTER_UUID, ClusterUuidMetadataKey, {})
+      return { key, value: encodeMetadataValue(ClusterUuidMetadataValue, change) }
     }
     case 'config': {
       const { resourceType, resourceName, value, owner = null, runAs = null } = change
-      const key = withNumberPrefix(
-        MetadataRecordType.CONFIG,
-        encode(ConfigMetadataKey, VERSION, { resourceType, resourceName }),
-      )
+      const key = encodeMetadataKey(MetadataRecordType.CONFIG, ConfigMetadataKey, {
+        resourceType,
+        resourceName,
+      })
       const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
-      return {
-        key,
-        value:
-          configs &&
-          withNumberPrefix(VERSION, encode(ConfigMetadataValue, VERSION, { configs, owner, runAs })),
-      }
+      return { key, value: configs && encodeMetadataValue(ConfigMetadataValue, { configs, owner, runAs }) }
     }
     case 'producerIds': {
-      const key = withNumberPrefix(
-        MetadataRecordType.PRODUCER_IDS,
-        encode(ProducerIdsMetadataKey, VERSION, {}),
-      )
+      const key = encodeMetadataKey(MetadataRecordType.PRODUCER_IDS, ProducerIdsMetadataKey, {})
       const { nextProducerId } = change
-      return {
-        key,
-        value: withNumberPrefix(VERSION, encode(ProducerIdsMetadataValue, VERSION, { nextProducerId })),
-      }
+      return { key, value: encodeMetadataValue(ProducerIdsMetadataValue, { nextProducerId }) }
     }
     case 'clientQuota': {
       const entity = Array.from(change.entity, ([entityType, entityName]) => ({ entityType, entityName }))
-      const key = withNumberPrefix(
-        MetadataRecordType.CLIENT_QUOTA,
-        encode(ClientQuotaMetadataKey, VERSION, { entity }),
-      )
+      const key = encodeMetadataKey(MetadataRecordType.CLIENT_QUOTA, ClientQuotaMetadataKey, { entity })
       const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
-      return {
-        key,
-        value: values && withNumberPrefix(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })),
-      }
+      return { key, value: values && encodeMetadataValue(ClientQuotaMetadataValue, { values }) }
     }
     case 'gaps':
       return encodeGaps(change)

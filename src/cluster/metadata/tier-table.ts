@@ -8,7 +8,7 @@
  * `controller/tier-changes` decides how they change.
  */
 import { Subscribers } from '../../base/subscribers.ts'
-import { decode, encode } from '../../protocol/codec.ts'
+import { decode } from '../../protocol/codec.ts'
 import {
   MetadataRecordType,
   PartitionMetadataKey,
@@ -17,7 +17,7 @@ import {
   TopicMetadataKey,
 } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { type KeyedBytes, withNumberPrefix } from './record-bytes.ts'
+import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 
 export type TierRecord = Readonly<DecodedOf<typeof TierMetadataValue>>
 export type Purge = Readonly<DecodedOf<typeof PurgeMetadataValue>>
@@ -106,12 +106,15 @@ export class TierTable {
 export function encodeTierChange(change: TierChange): KeyedBytes {
   const { topicId } = change
   if (change.type === 'purge') {
-    const key = withNumberPrefix(MetadataRecordType.PURGE, encode(TopicMetadataKey, 0, { topicId }))
-    return { key, value: change.value && withNumberPrefix(0, encode(PurgeMetadataValue, 0, change.value)) }
+    const key = encodeMetadataKey(MetadataRecordType.PURGE, TopicMetadataKey, { topicId })
+    return { key, value: change.value && encodeMetadataValue(PurgeMetadataValue, change.value) }
   }
-  const key = encode(PartitionMetadataKey, 0, { topicId, partitionIndex: change.index })
-  const value = change.value && withNumberPrefix(0, encode(TierMetadataValue, 0, change.value))
-  return { key: withNumberPrefix(MetadataRecordType.TIER, key), value }
+  const key = encodeMetadataKey(MetadataRecordType.TIER, PartitionMetadataKey, {
+    topicId,
+    partitionIndex: change.index,
+  })
+  const value = change.value && encodeMetadataValue(TierMetadataValue, change.value)
+  return { key, value }
 }
 
 /** Returns undefined if the type is not one of these. */
