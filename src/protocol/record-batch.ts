@@ -10,7 +10,8 @@
  *     23 last offset delta int32    61 records
  *
  * The functions take a buffer and the position `at` of the first byte of the batch. They allocate no memory.
- * They assume that the header is complete: call `checkBatch` or `findDamage` (record-batch-check.ts) first.
+ * They assume that the header is complete: call `checkBatch` or `findCorruption` (record-batch-check.ts)
+ * first.
  *
  * The checksum covers everything from the attributes to the end of the batch. So the base offset and the
  * leader epoch can be changed without computing the checksum again. docs/formats/record-batch.md describes

@@ -2,7 +2,7 @@
  * Tells handlers what the client of a request may do. Without an authorizer, it may do everything,
  * except with the logs of state machines and services.
  *
- * So may the internal principal, with which a broker asks on its own behalf (`sender`).
+ * So may the internal principal, with which a broker asks on its own behalf (`request-sender`).
  */
 
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'

@@ -83,7 +83,7 @@ interface EncodeOptions extends ClusterFlags {
 type Parts = Pick<TaggedRecord, RecordPart>
 
 /**
- * Returns a function that encodes the next record. It throws an `SchemaMismatchError` if that does not fit.
+ * Returns a function that encodes the next record. It throws a `SchemaMismatchError` if that does not fit.
  */
 export async function openEncoder(
   topic: string,

@@ -1,7 +1,7 @@
 /**
  * The frames of gossip.
  *
- *     GOSSIP                            a message of SWIM (`message`)
+ *     GOSSIP                            a message of SWIM (`swim-message`)
  *     CLAIMS_DIGEST ─► RELAYED_CLAIMS   how far the sender knows each broker's claims; the claims of a broker
  *                                       that the sender of the digest cannot reach (`leader-hints`)
  */

@@ -21,7 +21,7 @@ export interface SnapshotOwner {
 export class MachineSnapshot implements EngineReader {
   readonly #snapshot: EngineSnapshot
   readonly #owner: SnapshotOwner
-  /** The generation of the `KeyCounter` to which the entries belong. */
+  /** The generation of the `SpanKeyCounter` to which the entries belong. */
   readonly generation: number
   /** The reader, and the lookups that wait for the disk. */
   #users = 1

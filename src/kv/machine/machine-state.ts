@@ -39,7 +39,7 @@ export function decodeState(stored: Buffer): KvMachineState {
   return decodeStored(KvMachineState, stored)
 }
 
-/** Returns a state as `Machine.adopt` needs it. */
+/** Returns a state as `KvMachine.adopt` needs it. */
 export function encodeState(state: KvMachineState): Buffer {
   return encodeMessage(KvMachineState, state)
 }

@@ -61,7 +61,7 @@ export class WriteSet implements MvccView {
   readonly #puts = new Map<string, KeyVersion>()
   readonly #deleted = new SpanSet()
 
-  /** The numbers of the changes, if other regions have changes of this revision too; see `Share`. */
+  /** The numbers of the changes, if other regions have changes of this revision too; see `DecisionShare`. */
   readonly #runs: readonly number[]
 
   /** `view` shows the state before the command. It may also show the parts that are taken from here. */

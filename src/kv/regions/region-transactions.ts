@@ -3,7 +3,7 @@
  *
  *     no write in any branch   read at the oracle's newest revision
  *     keys of one region       one stamped command
- *     anything else            lock, evaluate here, and commit; see `commit`
+ *     anything else            lock, evaluate here, and commit; see `two-phase-committer`
  *
  * Leases and sessions are in the root, so a write that names one takes the third way.
  *

@@ -48,8 +48,8 @@ export interface RegionLog {
   /** Grows with each change of the leader. */
   readonly term: number
   /**
-   * Lets the region on the leading node answer a question; see `Region.answer`. The leader has led after the
-   * call.
+   * Lets the region on the leading node answer a question; see `RegionReplica.answer`. The leader has led
+   * after the call.
    */
   callLeader(question: Buffer): Promise<Buffer>
   /**

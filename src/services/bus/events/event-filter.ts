@@ -57,7 +57,7 @@ const condition = v.pipe(
 )
 const conditions = v.array(nested, 'use a list of conditions, such as [{"prefix":{"type":"order."}}]')
 
-/** The conditions that an event must all meet. `EventFilter.findFault` checks the expressions in them. */
+/** The conditions that an event must all meet. `EventFilter.validate` checks the expressions in them. */
 export const filtersSchema: v.GenericSchema<EventCondition[]> = v.lazy(input => {
   const fault = validateShape(input)
   return fault ? v.never(fault) : conditions

@@ -36,7 +36,7 @@ import {
 } from './stream-entries.ts'
 import type { FeedChunk, StreamFeed } from './stream-feed.ts'
 
-/** A position, a time in milliseconds since 1970, or a `OffsetSpec`. */
+/** A position, a time in milliseconds since 1970, or an `OffsetSpec`. */
 export type StreamStart = StreamPosition | number
 
 export interface SseStreamOptions {

@@ -1,4 +1,4 @@
-/** The method of etcd's service `LsmMaintenance` that shows, raises and ends alarms. */
+/** The method of etcd's service `Maintenance` that shows, raises and ends alarms. */
 import { AlarmType } from '../../../kv/machine/alarms.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { int64, message, repeated, unsignedId64 } from '../../../protocol/protobuf/protobuf-message.ts'

@@ -1,4 +1,4 @@
-/** The part of etcd's service `LsmMaintenance` that shows the state of a member, and moves the leader. */
+/** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
 
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
 import type { RpcCaller } from '../../../base/rpc.ts'

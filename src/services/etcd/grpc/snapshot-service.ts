@@ -1,4 +1,4 @@
-/** The part of etcd's service `LsmMaintenance` that copies the whole store. */
+/** The part of etcd's service `Maintenance` that copies the whole store. */
 import { Semaphore } from '../../../base/semaphore.ts'
 import { sendSnapshot } from '../../../kv/backup/send-snapshot.ts'
 import { STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'

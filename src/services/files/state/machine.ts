@@ -54,7 +54,7 @@ export const fileSystemMachine = {
 export type FileSystemMachine = typeof fileSystemMachine
 export type FileSystem = BlobLog<FileSystemMachine>
 
-export interface Configuration {
+export interface FileSystemConfig {
   readonly rules: readonly ExportRule[]
   /** Null means no quota. */
   readonly quotaBytes?: number | null | undefined
@@ -67,7 +67,7 @@ type Root = Partial<Record<'uid' | 'gid' | 'mode', number | undefined>>
  * By default everybody may write in the root directory, because a squashed root could not allow that later.
  * It is not sticky, so that programs with different users can replace each other's files.
  */
-async function initialize(transaction: BlobTransaction, input: Configuration & Root): Promise<void> {
+async function initialize(transaction: BlobTransaction, input: FileSystemConfig & Root): Promise<void> {
   const { uid = 0, gid = 0, mode = 0o777 } = input
   if (await transaction.has(FILE_SYSTEM_HEADER))
     throw new CommandError('AlreadyExists', 'the file system exists')
@@ -84,7 +84,7 @@ async function initialize(transaction: BlobTransaction, input: Configuration & R
 }
 
 /** Replaces the address list or the quota. */
-async function configure(transaction: BlobTransaction, change: Partial<Configuration>): Promise<void> {
+async function configure(transaction: BlobTransaction, change: Partial<FileSystemConfig>): Promise<void> {
   const header = await requireHeader(transaction)
   const { rules = header.rules, quotaBytes = header.quotaBytes } = change
   putHeader(transaction, { rules, quotaBytes })
@@ -103,7 +103,7 @@ async function requireHeader(view: BlobView): Promise<FileSystemHeader> {
   return header
 }
 
-function putHeader(transaction: BlobTransaction, { rules, quotaBytes }: Configuration): void {
+function putHeader(transaction: BlobTransaction, { rules, quotaBytes }: FileSystemConfig): void {
   requireNumber('the quota', quotaBytes ?? 0, Number.MAX_SAFE_INTEGER)
   putJson(transaction, FILE_SYSTEM_HEADER, {
     rules: toStoredRules(rules),

@@ -79,7 +79,7 @@ export interface S3Call extends S3Context {
   authorize(right: BucketRight, bucketName: string, key?: string): Promise<void>
   /** Returns the body. It gets a checksum with `algorithm`, if the client has sent none. Call it once. */
   payload(algorithm?: ChecksumAlgorithm): S3Payload
-  /** Returns a whole body, which is checked like a `S3Payload`. Call this instead of `payload`. */
+  /** Returns a whole body, which is checked like an `S3Payload`. Call this instead of `payload`. */
   readBody(bytesMax: number): Promise<Buffer>
 }
 

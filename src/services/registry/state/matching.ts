@@ -1,6 +1,6 @@
 /**
  * Compares a schema that a client has sent with the versions of a subject: whether one of them is the same,
- * and whether it is compatible with them. An `SchemaAnalyzer` does all work on texts.
+ * and whether it is compatible with them. A `SchemaAnalyzer` does all work on texts.
  */
 import type { SchemaDifference, SchemaStrictness } from '../../../schemas/format.ts'
 import type { CompatibilityDirections } from '../../../schemas/tasks.ts'

@@ -45,12 +45,12 @@ export const volumeMachine = {
 export type VolumeMachine = typeof volumeMachine
 export type Volume = BlobLog<VolumeMachine>
 
-export interface Configuration {
+export interface VolumeConfig {
   readonly size: number
   readonly rules: readonly ExportRule[]
 }
 
-async function initialize(transaction: BlobTransaction, { size, rules }: Configuration): Promise<void> {
+async function initialize(transaction: BlobTransaction, { size, rules }: VolumeConfig): Promise<void> {
   if (await findHeader(transaction)) failVolume('AlreadyExists', 'the volume exists')
   requireSize(size)
   const epoch = transaction.offset
@@ -60,7 +60,7 @@ async function initialize(transaction: BlobTransaction, { size, rules }: Configu
 }
 
 /** Lets a volume grow, or replaces its address list. */
-async function configure(transaction: BlobTransaction, change: Partial<Configuration>): Promise<void> {
+async function configure(transaction: BlobTransaction, change: Partial<VolumeConfig>): Promise<void> {
   const header = await requireHeader(transaction)
   const { size = header.size, rules = header.rules } = change
   requireSize(size)

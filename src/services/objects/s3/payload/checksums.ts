@@ -41,7 +41,7 @@ export function algorithmOf(name: string): ChecksumAlgorithm {
   )
 }
 
-/** Returns a stream that has nothing to check as a `S3Payload`, such as the source of a copy. */
+/** Returns a stream that has nothing to check as an `S3Payload`, such as the source of a copy. */
 export function digesting(
   source: AsyncIterable<Buffer>,
   algorithm: ChecksumAlgorithm | undefined,
