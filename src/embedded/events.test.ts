@@ -1,4 +1,8 @@
-/** Tests the event bus of embedded brokers and clusters, and its helpers. */
+/**
+ * Tests the event bus of embedded brokers and clusters, and its helpers.
+ *
+ * @module-tag system
+ */
 import { setTimeout } from 'node:timers/promises'
 import { expect, expectTypeOf, test } from 'vitest'
 import { openLiveSink } from '../../test/support/fakes/live-sink.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { parseAddress } from '../client/address.ts'

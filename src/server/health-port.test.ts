@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'

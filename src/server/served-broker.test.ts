@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { connect } from 'node:http2'

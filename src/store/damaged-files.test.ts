@@ -1,4 +1,8 @@
-/** Damages each file of a store in turn. The store has all durable writes, or says that it is damaged. */
+/**
+ * Damages each file of a store in turn. The store has all durable writes, or says that it is damaged.
+ *
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'

@@ -1,4 +1,8 @@
-/** Follows each kind of derived credential through whole clusters: forgery, logout, restarts and deletion. */
+/**
+ * Follows each kind of derived credential through whole clusters: forgery, logout, restarts and deletion.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { createToken } from '../../src/client/admin/delegation-tokens.ts'
 import { deleteUser, listUsers, setPassword } from '../../src/client/admin/users.ts'

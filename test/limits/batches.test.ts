@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
 import { Compression, type CompressionName, compress } from '../../src/protocol/compression.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, onTestFinished, test } from 'vitest'
 import { readFetched } from '../../src/client/fetched-records.ts'
 import { AcquiredReader } from '../../src/client/share/acquired-records.ts'

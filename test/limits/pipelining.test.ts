@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { connect } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Decompressor } from '../../src/protocol/decompressor.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Partition } from '../../src/cluster/partitions/partition.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { gaugeOf, hitsOf, until } from '../support/checkers/limit-hits.ts'

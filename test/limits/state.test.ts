@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import type { BrokerOptions } from '../../src/index.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'

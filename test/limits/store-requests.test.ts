@@ -1,4 +1,8 @@
-/** Checks what a request to the key-value store may cost, before and after the login. */
+/**
+ * Checks what a request to the key-value store may cost, before and after the login.
+ *
+ * @module-tag system
+ */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixOf } from '../../src/base/grpc/grpc-messages.ts'
 import { parseLosslessJson } from '../../src/base/json/json-parser.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'

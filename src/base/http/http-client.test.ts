@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { createServer } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { admitAll } from '../../../test/support/fakes/admit-all.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { createServer } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { certificateText } from '../../../test/support/fixtures/certificates.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { bareContext } from '../../../test/support/fakes/bare-context.ts'
 import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
 import {

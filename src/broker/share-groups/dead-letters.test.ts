@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { AUTHORIZER, type Grant, grant } from '../../../test/support/fixtures/console-users.ts'
 import { QueueFixture } from '../../../test/support/fixtures/queue-fixture.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { QueueFixture } from '../../../test/support/fixtures/queue-fixture.ts'
 import { alterQuotas } from '../../client/admin/quotas.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,8 @@
-/** Changes metadata and claims at random, and compares the kept counts with those of a look at everything. */
+/**
+ * Changes metadata and claims at random, and compares the kept counts with those of a look at everything.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { seedsOf } from '../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../base/random.ts'

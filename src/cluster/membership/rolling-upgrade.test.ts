@@ -1,4 +1,8 @@
-/** Tests clusters of two builds, with whole brokers in virtual time. */
+/**
+ * Tests clusters of two builds, with whole brokers in virtual time.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'

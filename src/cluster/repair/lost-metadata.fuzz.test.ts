@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { createTopic, move, openOneNode } from '../../../test/support/fixtures/one-node.ts'
 import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/fixtures/restored-metadata.ts'

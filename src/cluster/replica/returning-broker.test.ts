@@ -1,4 +1,8 @@
-/** Tests what a broker learns after it was away, when the others have removed records in the meantime. */
+/**
+ * Tests what a broker learns after it was away, when the others have removed records in the meantime.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/support/checkers/replica-contents.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'

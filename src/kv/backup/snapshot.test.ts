@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { describe, expect, test } from 'vitest'
 import type { File } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { beforeEach, expect, test } from 'vitest'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { EngineOperation, KeyValueEngine } from '../../storage/engine.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
 import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { post } from '../../../test/support/clients/store-calls.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'

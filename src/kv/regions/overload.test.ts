@@ -1,4 +1,8 @@
-/** Counts the work of a store with regions while many requests compete. */
+/**
+ * Counts the work of a store with regions while many requests compete.
+ *
+ * @module-tag system
+ */
 import { beforeEach, expect, test, vi } from 'vitest'
 import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
 import { nextTurn } from '../../base/clock.ts'

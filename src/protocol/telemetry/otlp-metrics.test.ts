@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { part, writeMetrics } from '../../../test/support/clients/otlp-writer.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'

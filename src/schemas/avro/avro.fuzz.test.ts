@@ -1,4 +1,8 @@
-/** Tests the format on random schemas and values, with the library avsc as a second opinion. */
+/**
+ * Tests the format on random schemas and values, with the library avsc as a second opinion.
+ *
+ * @module-tag system
+ */
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { unlessRefused } from '../../../test/support/checkers/registry-verdicts.ts'

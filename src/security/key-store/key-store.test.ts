@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

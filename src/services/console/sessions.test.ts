@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { signedLoginsOn } from '../../../test/support/fakes/signed-logins.ts'
 import { type Caller, ConsoleFixture } from '../../../test/support/fixtures/console-fixture.ts'

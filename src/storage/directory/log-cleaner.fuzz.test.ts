@@ -2,6 +2,8 @@
  * Compares compacted logs with a model. Each run appends records with random keys, tombstones, codecs and
  * producers. Between the appends, it moves the log start, restarts the log, kills the process, or cuts the
  * power at a random change to the disk. The estimated number of keys must always fit the log as it is then.
+ *
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
 import {

@@ -1,4 +1,8 @@
-/** Tests of what a log knows of its transactions, whatever has happened to its files. */
+/**
+ * Tests of what a log knows of its transactions, whatever has happened to its files.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import {

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
 import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/fixtures/one-log.ts'

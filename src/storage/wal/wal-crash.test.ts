@@ -2,6 +2,8 @@
  * Tests that power cuts do no harm to a write-ahead log. The first test repeats one script, which appends,
  * syncs and makes checkpoints. Each time, it cuts the power before a different change to the disk. The second
  * test runs random scripts with power cuts at random moments.
+ *
+ * @module-tag system
  */
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { describeHttpServer } from '../../../src/base/http/http.contract.ts'
 import { MemoryNetwork } from '../../../src/base/memory/memory-network.ts'

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'

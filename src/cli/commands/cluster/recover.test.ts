@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { execFileSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'

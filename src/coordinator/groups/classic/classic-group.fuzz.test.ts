@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { GroupWorld } from '../../../../test/support/fixtures/group-world.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'

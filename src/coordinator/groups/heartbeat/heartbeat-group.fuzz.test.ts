@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import type { ScriptedMember } from '../../../../test/support/clients/scripted-members.ts'
 import { CoordinatorScript } from '../../../../test/support/harness/coordinator-script.ts'

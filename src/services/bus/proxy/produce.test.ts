@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { BUS_PORT, type BusClient, BusFixture } from '../../../../test/support/fixtures/bus-fixture.ts'
 

@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'

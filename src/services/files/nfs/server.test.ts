@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { encodeCall, marked, NfsClient } from '../../../../test/support/clients/nfs-client.ts'
 import {

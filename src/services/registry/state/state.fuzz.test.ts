@@ -1,4 +1,8 @@
-/** Plays random commands on a log in memory, and compacts that log in random ways. */
+/**
+ * Plays random commands on a log in memory, and compacts that log in random ways.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { casesByEffort } from '../../../../test/support/harness/effort.ts'
 import { forEachSeed } from '../../../../test/support/harness/seeds.ts'

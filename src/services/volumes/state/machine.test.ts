@@ -1,4 +1,8 @@
-/** Compares a volume with byte arrays, and counts the work of its commands. */
+/**
+ * Compares a volume with byte arrays, and counts the work of its commands.
+ *
+ * @module-tag system
+ */
 import { expect, test } from 'vitest'
 import { MemoryBlobLog } from '../../../../test/support/fakes/memory-blob-log.ts'
 import { byEffort } from '../../../../test/support/harness/effort.ts'

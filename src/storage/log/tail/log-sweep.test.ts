@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { openOneLog } from '../../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../../protocol/record.ts'

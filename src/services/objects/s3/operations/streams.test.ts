@@ -1,3 +1,6 @@
+/**
+ * @module-tag system
+ */
 import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../../../test/support/fakes/manual-clock.ts'
 import { MemoryBucket } from '../../../../../test/support/fakes/memory-bucket.ts'
