@@ -8,16 +8,15 @@
  * - Between `freeze` and `resume`, the broker notices nothing, as after SIGSTOP. Its connections stay open.
  */
 import type { DnsRecords } from '../base/certificates/dns-records.ts'
-import type { Clock, Timer } from '../base/clock.ts'
-import type { DirectoryLock, Disk, DiskSpace, File, FileOpenOptions, LockOptions } from '../base/disk.ts'
+import type { Clock } from '../base/clock.ts'
+import type { DirectoryLock, Disk, File } from '../base/disk.ts'
 import type { ReadDocument } from '../base/documents.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { HttpHandler, HttpServer } from '../base/http/http.ts'
-import type { Address, Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
+import type { Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { ObjectStore } from '../base/objects/object-store.ts'
 import type { Random } from '../base/random.ts'
 import type { Thread } from '../base/thread.ts'
-import type { TlsClient, TlsServer } from '../base/tls.ts'
 import type { World } from '../base/world.ts'
 
 type Close = () => unknown
@@ -128,10 +127,10 @@ export class KillableWorld implements World {
   constructor(world: World) {
     const { clock, random, disk, network, http, readDocument, readAsset, host, openThread, openBucket } =
       world
-    this.clock = new LifeClock(this.#life, clock)
+    this.clock = clockOf(this.#life, clock)
     this.random = random
-    this.disk = new LifeDisk(this.#life, disk)
-    this.network = new LifeNetwork(this.#life, network)
+    this.disk = diskOf(this.#life, disk)
+    this.network = networkOf(this.#life, network)
     this.http = {
       serve: (address, options) =>
         this.#life.wait(async () => {
@@ -177,106 +176,76 @@ export class KillableWorld implements World {
   }
 }
 
-class LifeClock implements Clock {
-  readonly #life: Life
-  readonly #clock: Clock
-
-  constructor(life: Life, clock: Clock) {
-    this.#life = life
-    this.#clock = clock
-  }
-
-  mono(): number {
-    return this.#clock.mono()
-  }
-
-  wall(): number {
-    return this.#clock.wall()
-  }
-
-  get timers(): number {
-    return this.#clock.timers
-  }
-
-  after(delayMs: number, run: () => void, tag: string): Timer {
-    if (this.#life.isOver) return { cancel() {} }
-    let isCancelled = false
-    const fire = () => {
-      forget()
-      if (!isCancelled) run()
-    }
-    const timer = this.#clock.after(delayMs, () => this.#life.deliver(fire), tag)
-    const cancel = () => {
-      isCancelled = true
-      forget()
-      timer.cancel()
-    }
-    const forget = this.#life.hold(cancel)
-    return { cancel }
-  }
-
-  soon(run: () => void): void {
-    this.#clock.soon(() => this.#life.deliver(run))
+function clockOf(life: Life, clock: Clock): Clock {
+  return {
+    mono: () => clock.mono(),
+    wall: () => clock.wall(),
+    get timers() {
+      return clock.timers
+    },
+    after(delayMs, run, tag) {
+      if (life.isOver) return { cancel() {} }
+      let isCancelled = false
+      const fire = () => {
+        forget()
+        if (!isCancelled) run()
+      }
+      const timer = clock.after(delayMs, () => life.deliver(fire), tag)
+      const cancel = () => {
+        isCancelled = true
+        forget()
+        timer.cancel()
+      }
+      const forget = life.hold(cancel)
+      return { cancel }
+    },
+    soon: run => clock.soon(() => life.deliver(run)),
   }
 }
 
-class LifeNetwork implements Network {
-  readonly #life: Life
-  readonly #network: Network
-
-  constructor(life: Life, network: Network) {
-    this.#life = life
-    this.#network = network
+function networkOf(life: Life, network: Network): Network {
+  return {
+    listen: (address, accept, failed, tls) =>
+      life.wait(async () => {
+        const listener = await network.listen(
+          address,
+          connection => eventsOf(life, connection, accept),
+          failed,
+          tls,
+        )
+        return listenerOf(life, listener)
+      }),
+    connect: (address, begin, signal, tls) =>
+      life.wait(() => network.connect(address, connection => eventsOf(life, connection, begin), signal, tls)),
+    lookUp: host => life.wait(() => network.lookUp(host)),
   }
+}
 
-  listen(
-    address: Address,
-    accept: (connection: Connection) => ConnectionEvents,
-    failed?: (error: Error) => void,
-    tls?: TlsServer,
-  ): Promise<Listener> {
-    return this.#life.wait(async () => {
-      const listener = await this.#network.listen(address, one => this.#begin(one, accept), failed, tls)
-      return listenerOf(this.#life, listener)
-    })
-  }
-
-  connect(
-    address: Address,
-    begin: (connection: Connection) => ConnectionEvents,
-    signal?: AbortSignal,
-    tls?: TlsClient,
-  ): Promise<Connection> {
-    return this.#life.wait(() => this.#network.connect(address, one => this.#begin(one, begin), signal, tls))
-  }
-
-  lookUp(host: string): Promise<string[]> {
-    return this.#life.wait(() => this.#network.lookUp(host))
-  }
-
-  #begin(connection: Connection, begin: (connection: Connection) => ConnectionEvents): ConnectionEvents {
-    const life = this.#life
-    const forget = life.hold(() => connection.destroy())
-    if (life.isOver) connection.destroy()
-    const events = life.isOver ? undefined : begin(connection)
-    return {
-      secured: () => life.deliver(() => events?.secured?.()),
-      data(bytes) {
-        if (life.isOver) return
-        if (!life.isFrozen) return events?.data(bytes)
-        const copy = Buffer.from(bytes)
-        connection.pause()
-        life.deliver(() => {
-          connection.resume()
-          events?.data(copy)
-        })
-      },
-      drain: () => life.deliver(() => events?.drain()),
-      close: () => {
-        forget()
-        life.deliver(() => events?.close())
-      },
-    }
+function eventsOf(
+  life: Life,
+  connection: Connection,
+  begin: (connection: Connection) => ConnectionEvents,
+): ConnectionEvents {
+  const forget = life.hold(() => connection.destroy())
+  if (life.isOver) connection.destroy()
+  const events = life.isOver ? undefined : begin(connection)
+  return {
+    secured: () => life.deliver(() => events?.secured?.()),
+    data(bytes) {
+      if (life.isOver) return
+      if (!life.isFrozen) return events?.data(bytes)
+      const copy = Buffer.from(bytes)
+      connection.pause()
+      life.deliver(() => {
+        connection.resume()
+        events?.data(copy)
+      })
+    },
+    drain: () => life.deliver(() => events?.drain()),
+    close: () => {
+      forget()
+      life.deliver(() => events?.close())
+    },
   }
 }
 
@@ -323,135 +292,59 @@ function dnsOf(life: Life, dns: DnsRecords): DnsRecords {
   }
 }
 
-class LifeDisk implements Disk {
-  readonly #life: Life
-  readonly #disk: Disk
-  readonly offload?: NonNullable<Disk['offload']>
-  readonly durability: Disk['durability']
-
-  constructor(life: Life, disk: Disk) {
-    this.durability = disk.durability
-    this.#life = life
-    this.#disk = disk
-    if (!disk.offload) return
-    this.offload = (task, input, signal, guard) =>
-      life.wait(() => disk.offload!(task, input, AbortSignal.any([signal, life.aborting.signal]), guard))
-  }
-
-  get isSyncing(): boolean {
-    return this.#disk.isSyncing
-  }
-
-  absolute(path: string): string {
-    return this.#disk.absolute(path)
-  }
-
-  open(path: string, options: FileOpenOptions): Promise<File> {
-    return this.#life.wait(async () => new LifeFile(this.#life, await this.#disk.open(path, options)))
-  }
-
-  rename(from: string, to: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.rename(from, to))
-  }
-
-  remove(path: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.remove(path))
-  }
-
-  removeDirectory(path: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.removeDirectory(path))
-  }
-
-  removeEmptyDirectory(path: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.removeEmptyDirectory(path))
-  }
-
-  list(path: string): Promise<string[]> {
-    return this.#life.wait(() => this.#disk.list(path))
-  }
-
-  makeDirectory(path: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.makeDirectory(path))
-  }
-
-  exists(path: string): Promise<boolean> {
-    return this.#life.wait(() => this.#disk.exists(path))
-  }
-
-  birthTimeOf(path: string): Promise<string | undefined> {
-    return this.#life.wait(() => this.#disk.birthTimeOf(path))
-  }
-
-  syncDirectory(path: string): Promise<void> {
-    return this.#life.wait(() => this.#disk.syncDirectory(path))
-  }
-
-  space(path: string): Promise<DiskSpace> {
-    return this.#life.wait(() => this.#disk.space(path))
-  }
-
-  lock(path: string, holder: string, options?: LockOptions): Promise<DirectoryLock> {
-    const life = this.#life
-    return life.wait(async () => {
-      const lock = await this.#disk.lock(path, holder, options)
-      const forget = life.hold(() => lock.release())
-      const release = () => {
-        forget()
-        return life.wait(() => lock.release())
-      }
-      return { renew: () => life.wait(() => lock.renew()), release }
-    })
+function diskOf(life: Life, disk: Disk): Disk {
+  const offload: Disk['offload'] = (task, input, signal, guard) =>
+    life.wait(() => disk.offload!(task, input, AbortSignal.any([signal, life.aborting.signal]), guard))
+  return {
+    durability: disk.durability,
+    get isSyncing() {
+      return disk.isSyncing
+    },
+    absolute: path => disk.absolute(path),
+    open: (path, options) => life.wait(async () => fileOf(life, await disk.open(path, options))),
+    rename: (from, to) => life.wait(() => disk.rename(from, to)),
+    remove: path => life.wait(() => disk.remove(path)),
+    removeDirectory: path => life.wait(() => disk.removeDirectory(path)),
+    removeEmptyDirectory: path => life.wait(() => disk.removeEmptyDirectory(path)),
+    list: path => life.wait(() => disk.list(path)),
+    makeDirectory: path => life.wait(() => disk.makeDirectory(path)),
+    exists: path => life.wait(() => disk.exists(path)),
+    birthTimeOf: path => life.wait(() => disk.birthTimeOf(path)),
+    syncDirectory: path => life.wait(() => disk.syncDirectory(path)),
+    space: path => life.wait(() => disk.space(path)),
+    lock: (path, holder, options) =>
+      life.wait(async () => lockOf(life, await disk.lock(path, holder, options))),
+    ...(disk.offload && { offload }),
   }
 }
 
-class LifeFile implements File {
-  readonly path: string
-  readonly #life: Life
-  readonly #file: File
-  readonly #forget: () => void
-
-  constructor(life: Life, file: File) {
-    this.path = file.path
-    this.#life = life
-    this.#file = file
-    this.#forget = life.hold(() => file.close())
+function lockOf(life: Life, lock: DirectoryLock): DirectoryLock {
+  const forget = life.hold(() => lock.release())
+  const release = () => {
+    forget()
+    return life.wait(() => lock.release())
   }
+  return { renew: () => life.wait(() => lock.renew()), release }
+}
 
-  read(position: number, into: Uint8Array): Promise<number> {
-    return this.#life.wait(() => this.#file.read(position, into))
-  }
-
-  /** Throws after the end of the node's life, because its files are closed then. */
-  readNow(position: number, into: Uint8Array): number {
-    return this.#file.readNow(position, into)
-  }
-
-  preload(position: number, bytes: number): Promise<number> {
-    return this.#life.wait(() => this.#file.preload(position, bytes))
-  }
-
-  write(position: number, parts: readonly Uint8Array[]): Promise<void> {
-    return this.#life.wait(() => this.#file.write(position, parts))
-  }
-
-  writeNow(position: number, bytes: Uint8Array): void {
-    if (!this.#life.isOver) this.#file.writeNow(position, bytes)
-  }
-
-  sync(): Promise<void> {
-    return this.#life.wait(() => this.#file.sync())
-  }
-
-  truncate(size: number): Promise<void> {
-    return this.#life.wait(() => this.#file.truncate(size))
-  }
-
-  size(): Promise<number> {
-    return this.#life.wait(() => this.#file.size())
-  }
-
-  close(): Promise<void> {
-    this.#forget()
-    return this.#life.wait(() => this.#file.close())
+function fileOf(life: Life, file: File): File {
+  const forget = life.hold(() => file.close())
+  return {
+    path: file.path,
+    read: (position, into) => life.wait(() => file.read(position, into)),
+    // Throws after the end of the node's life, because its files are closed then.
+    readNow: (position, into) => file.readNow(position, into),
+    preload: (position, bytes) => life.wait(() => file.preload(position, bytes)),
+    write: (position, parts) => life.wait(() => file.write(position, parts)),
+    writeNow(position, bytes) {
+      if (!life.isOver) file.writeNow(position, bytes)
+    },
+    sync: () => life.wait(() => file.sync()),
+    truncate: size => life.wait(() => file.truncate(size)),
+    size: () => life.wait(() => file.size()),
+    close() {
+      forget()
+      return life.wait(() => file.close())
+    },
   }
 }
