@@ -1,6 +1,7 @@
 /** Reads the input of commands: standard input line by line, and files in chunks. */
 import { createInterface } from 'node:readline'
 import type { Disk } from '../base/disk.ts'
+import { InputError } from './failure.ts'
 
 /**
  * Yields the result of `convert` for each line of standard input, except blank lines. Lines are read no
@@ -34,4 +35,13 @@ export async function* fileChunks(disk: Disk, path: string, from = 0): AsyncGene
 export async function fileSizeOf(disk: Disk, path: string): Promise<number> {
   const file = await disk.open(path, { mode: 'read' })
   return file.size().finally(() => file.close())
+}
+
+/** Parses JSON from a command line or a file. */
+export function parseJsonInput<Value>(text: string, origin = 'this'): Value {
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    throw new InputError(`${origin} is not JSON: ${(error as Error).message}`)
+  }
 }

@@ -7,17 +7,19 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { topicPartitionKey } from '../../client/topic-partition.ts'
 import type { PlacedPartition } from '../../cluster/balance/replica-layout.ts'
 import { InputError } from '../failure.ts'
+import { parseJsonInput } from '../input.ts'
 
 const EXAMPLE = '{"topic": "orders", "partition": 0, "replicas": [2, 3, 4]}'
 
 /** Returns the partitions of a plan. There is at least one, and none is there twice. */
 export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
-  const entries = parseJson((await readWhole(new NodeDisk(), path)).toString('utf8'), path)?.partitions
+  const text = (await readWhole(new NodeDisk(), path)).toString('utf8')
+  const entries = parseJsonInput<{ partitions?: unknown } | null>(text, path)?.partitions
   if (!Array.isArray(entries) || entries.length === 0)
     throw new InputError(`${path}: must have the form {"partitions": [${EXAMPLE}]}`)
   const seen = new Set<string>()
   return entries.map((entry, at) => {
-    const refusal = (text: string) => new InputError(`${path}: entry ${at + 1} ${text}`)
+    const refusal = (reason: string) => new InputError(`${path}: entry ${at + 1} ${reason}`)
     const { topic, partition, replicas, log_dirs: dirs = [] } = entry ?? {}
     const hasBrokers = Array.isArray(replicas) && replicas.length > 0 && replicas.every(isId)
     if (typeof topic !== 'string' || !isId(partition) || !hasBrokers)
@@ -28,14 +30,6 @@ export async function readPlanFile(path: string): Promise<PlacedPartition[]> {
     seen.add(topicPartitionKey({ topic, partition }))
     return { topic, partition, replicas }
   })
-}
-
-function parseJson(text: string, path: string): { partitions?: unknown } | null {
-  try {
-    return JSON.parse(text)
-  } catch (error) {
-    throw new InputError(`${path} is not JSON: ${(error as Error).message}`)
-  }
 }
 
 function isId(value: unknown): value is number {

@@ -1,8 +1,8 @@
 /** `loggerhead encode NAME VERSION JSON`: prints the bytes of a Kafka message as hex. */
 import type { Command } from 'commander'
-import { encodeHexMessage, encodeLine, parseJsonInput, parseVersion } from '../dump/message-lines.ts'
+import { encodeHexMessage, encodeLine, parseVersion } from '../dump/message-lines.ts'
 import { UsageError } from '../failure.ts'
-import { inputLines } from '../input.ts'
+import { inputLines, parseJsonInput } from '../input.ts'
 import { printLines } from '../output/output.ts'
 
 const examples = `

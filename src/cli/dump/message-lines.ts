@@ -11,6 +11,7 @@ import { DecodeError } from '../../protocol/reader.ts'
 import type { AnyMessage } from '../../protocol/schema.ts'
 import { EncodeError } from '../../protocol/writer.ts'
 import { InputError } from '../failure.ts'
+import { parseJsonInput } from '../input.ts'
 
 /**
  * Decodes a message from hex to JSON. If this fails, the function throws an `InputError` that says in one
@@ -55,15 +56,6 @@ export function encodeLine(line: string): string {
   })
 }
 
-/** Parses JSON from a command line or a file. */
-export function parseJsonInput(text: string): MessageJson {
-  try {
-    return JSON.parse(text)
-  } catch (error) {
-    throw new InputError(`this is not JSON: ${(error as Error).message}`)
-  }
-}
-
 /** Parses the version of a message from a command line. */
 export function parseVersion(text: string): number {
   if (!/^\d{1,5}$/.test(text)) throw new InputError(`version ${text} is not a whole number`)
@@ -75,7 +67,7 @@ type Line = Readonly<Record<string, MessageJson>>
 function withAdded(text: string, part: 'hex' | 'message', convert: (line: Line) => MessageJson): string {
   let line: Line = {}
   try {
-    const json = parseJsonInput(text)
+    const json = parseJsonInput<MessageJson>(text)
     if (typeof json !== 'object' || json === null || Array.isArray(json)) {
       throw new InputError('the line is not a JSON object')
     }

@@ -1,7 +1,7 @@
 /** The parts that the commands for users and roles have in common. */
 import type { AuthChangeResponse } from './auth-procedures.ts'
-import { changeView } from './auth-views.ts'
 import type { EtcdClient } from './etcd-client.ts'
+import { changeView } from './header-view.ts'
 import { badArguments } from './kv-failure.ts'
 import type { KvSession } from './kv-session.ts'
 
@@ -22,5 +22,5 @@ export async function change(
   make: (client: EtcdClient) => Promise<AuthChangeResponse>,
 ): Promise<void> {
   const answer = await make(await session.connect())
-  await session.print(changeView(done, answer, session.isHex))
+  await session.print(changeView(done, answer.header, session.isHex))
 }

@@ -1,18 +1,10 @@
 /** The output of `auth`, `user` and `role`. */
 import { PermissionKind } from '../../kv/access/key-rights.ts'
-import type { AuthChangeResponse, AuthStatusResponse, PermissionView } from './auth-procedures.ts'
+import type { AuthStatusResponse, PermissionView } from './auth-procedures.ts'
 import { goQuote } from './go-text.ts'
 import { type EtcdctlHeader, headerFields, headerJson } from './header-view.ts'
 import { type EtcdctlRange, etcdctlPrefixRange } from './key-range.ts'
 import type { EtcdctlView } from './output.ts'
-
-export function changeView(text: string, { header }: AuthChangeResponse, isHex: boolean): EtcdctlView {
-  return {
-    simple: () => [text],
-    fields: () => headerFields(header, isHex),
-    json: () => ({ header: headerJson(header) }),
-  }
-}
 
 export function authStatusView({ header, enabled, authRevision }: AuthStatusResponse): EtcdctlView {
   return {

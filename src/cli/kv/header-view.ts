@@ -3,6 +3,7 @@ import { ResponseHeader } from '../../kv/messages.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { messageJson } from './message-json.ts'
+import type { EtcdctlView } from './output.ts'
 
 export type EtcdctlHeader = DecodedMessage<typeof ResponseHeader> | undefined
 
@@ -27,4 +28,13 @@ export function leaseText(id: bigint, isHex = true): string {
 
 export function headerJson(header: EtcdctlHeader): Record<string, unknown> {
   return messageJson(ResponseHeader, header) ?? {}
+}
+
+/** Shows the answer to a change, which has nothing but its header. */
+export function changeView(text: string, header: EtcdctlHeader, isHex: boolean): EtcdctlView {
+  return {
+    simple: () => [text],
+    fields: () => headerFields(header, isHex),
+    json: () => ({ header: headerJson(header) }),
+  }
 }

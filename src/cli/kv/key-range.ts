@@ -1,4 +1,6 @@
 /** The range of keys that a command names by a key, a prefix or two ends. */
+
+import { endOfPrefix } from '../../kv/server/items.ts'
 import { badArguments } from './kv-failure.ts'
 
 export interface EtcdctlRange {
@@ -12,12 +14,7 @@ const NONE = Buffer.alloc(0)
 
 /** Returns the keys that begin with a prefix. An empty prefix is that of all keys. */
 export function etcdctlPrefixRange(prefix: Buffer): EtcdctlRange {
-  if (prefix.length === 0) return { key: ZERO, rangeEnd: ZERO }
-  const last = prefix.findLastIndex(byte => byte < 0xff)
-  if (last < 0) return { key: prefix, rangeEnd: ZERO }
-  const rangeEnd = Buffer.from(prefix.subarray(0, last + 1))
-  rangeEnd[last]!++
-  return { key: prefix, rangeEnd }
+  return { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: endOfPrefix(prefix) }
 }
 
 export function keyRange(

@@ -4,7 +4,6 @@ import type {
   LeaseGrantResponse,
   LeaseKeepAliveResponse,
   LeaseLeasesResponse,
-  LeaseRevokeResponse,
   LeaseTimeToLiveResponse,
 } from '../../services/etcd/grpc/lease-service.ts'
 import { goQuote } from './go-text.ts'
@@ -19,18 +18,6 @@ export function grantView(
     simple: () => [`lease ${leaseText(id)} granted with TTL(${ttl}s)`],
     fields: () => [...headerFields(header, isHex), `"ID" : ${leaseText(id, isHex)}`, `"TTL" : ${ttl}`],
     json: () => ({ ...headerJson(header), ID: id, TTL: ttl, Error: error }),
-  }
-}
-
-export function revokeView(
-  id: bigint,
-  { header }: DecodedMessage<typeof LeaseRevokeResponse>,
-  isHex: boolean,
-): EtcdctlView {
-  return {
-    simple: () => [`lease ${leaseText(id)} revoked`],
-    fields: () => headerFields(header, isHex),
-    json: () => ({ header: headerJson(header) }),
   }
 }
 

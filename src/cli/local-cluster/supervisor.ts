@@ -9,15 +9,11 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Address } from '../../base/network.ts'
 import type { BrokerState, ControlledBroker } from '../../services/outages.ts'
+import type { ReadyAddresses } from '../start-log.ts'
 
 /** The addresses of a node that is ready. */
-export interface NodeAddresses {
-  readonly listeners: readonly Address[]
-  readonly http: readonly Address[]
-  readonly ports: Readonly<Record<string, readonly Address[]>>
-}
+export type NodeAddresses = Omit<ReadyAddresses, 'data'>
 
 /** Receives the reports of a node that runs. */
 export interface NodeReports {
@@ -54,10 +50,12 @@ const STEADY_MS = 60_000
 const LINES_MAX = 100
 
 export class Supervisor {
+  readonly #ready = Promise.withResolvers<readonly NodeAddresses[]>()
+  readonly #refused = Promise.withResolvers<NodeStartFailure>()
   /** Resolves with the addresses of all nodes when each of them has been ready. */
-  readonly ready: Promise<readonly NodeAddresses[]>
+  readonly ready = this.#ready.promise
   /** Resolves if a node refuses to start before the cluster was ready. */
-  readonly refused: Promise<NodeStartFailure>
+  readonly refused = this.#refused.promise
   readonly #options: SupervisorOptions
   readonly #places = new Map<number, NodeAddresses>()
   readonly #processes = new Map<number, NodeProcess>()
@@ -67,18 +65,10 @@ export class Supervisor {
   /** The nodes that were ended on purpose. Each starts again when its promise resolves. */
   readonly #holds = new Map<number, PromiseWithResolvers<void>>()
   readonly #runs: readonly Promise<void>[]
-  #reportReady!: (places: readonly NodeAddresses[]) => void
-  #reportRefusal!: (refusal: NodeStartFailure) => void
   #isStopping = false
 
   constructor(options: SupervisorOptions) {
     this.#options = options
-    this.ready = new Promise(resolve => {
-      this.#reportReady = resolve
-    })
-    this.refused = new Promise(resolve => {
-      this.#reportRefusal = resolve
-    })
     this.#runs = options.nodeIds.map(nodeId => this.#keepRunning(nodeId))
   }
 
@@ -176,7 +166,7 @@ export class Supervisor {
     if (this.#isStopping) return 'stopped'
     if (!isReady && code !== null && !this.#wasReady) {
       this.#isStopping = true
-      this.#reportRefusal({ lines, exitCode: code || 1 })
+      this.#refused.resolve({ lines, exitCode: code || 1 })
       return 'refused'
     }
     for (const line of lines) complaint(line)
@@ -196,7 +186,7 @@ export class Supervisor {
       this.#options.logger.info({ event: 'node-ready', node: nodeId }, `node ${nodeId} is ready again`)
     }
     if (!wasReady && this.#wasReady) {
-      this.#reportReady(this.#options.nodeIds.map(id => this.#places.get(id)!))
+      this.#ready.resolve(this.#options.nodeIds.map(id => this.#places.get(id)!))
     }
   }
 

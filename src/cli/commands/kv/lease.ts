@@ -2,11 +2,11 @@
 import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { parseInteger } from '../../kv/go-text.ts'
-import { leaseText } from '../../kv/header-view.ts'
+import { changeView, leaseText } from '../../kv/header-view.ts'
 import { keepLease } from '../../kv/kept-lease.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { grantView, keepAliveView, leasesView, revokeView, timeToLiveView } from '../../kv/lease-views.ts'
+import { grantView, keepAliveView, leasesView, timeToLiveView } from '../../kv/lease-views.ts'
 import { leaseIdOf } from '../../kv/operations.ts'
 import type { Terminal } from '../../terminal.ts'
 
@@ -56,7 +56,7 @@ async function revoke(session: KvSession, args: readonly string[]): Promise<void
   const answer = await client
     .call(procedures.revokeLease, { id })
     .catch(error => Promise.reject(new KvFailure(`failed to revoke lease (${reasonOf(error)})`)))
-  await session.print(revokeView(id, answer, session.isHex))
+  await session.print(changeView(`lease ${leaseText(id)} revoked`, answer.header, session.isHex))
 }
 
 async function showTimeToLive(
