@@ -7,10 +7,7 @@
  * value.
  */
 
-import type { BufferPool } from '../base/buffer-pool.ts'
-import type { Clock, TurnBudget } from '../base/clock.ts'
 import { CorruptionError } from '../base/disk.ts'
-import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Semaphore } from '../base/semaphore.ts'
 import type { Subscribers } from '../base/subscribers.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
@@ -21,19 +18,16 @@ import type { PartitionState } from '../storage/state/partition-state.ts'
 import { BlobGarbageCollector, type BlobGarbageCollectorOptions } from './blob-garbage-collector.ts'
 import { BlobIndex, type IndexView } from './blob-index.ts'
 import type { BlobMachine, BlobTransaction, BlobUsage, BlobView } from './blob-log.ts'
-import { type BlobDiskSpace, CommandRunner } from './command-runner.ts'
+import { CommandRunner, type CommandRunnerOptions } from './command-runner.ts'
 import { OpenViews } from './open-views.ts'
 import { type CommandTicket, forgetReceipts } from './receipts.ts'
 
-export interface BlobReplicaOptions extends Pick<BlobGarbageCollectorOptions, 'cleaner'> {
+export interface BlobReplicaOptions
+  extends Pick<BlobGarbageCollectorOptions, 'cleaner'>,
+    Pick<CommandRunnerOptions, 'room' | 'pool' | 'clock' | 'time' | 'turnBudget'> {
   readonly log: PartitionReplicatedLog
   readonly state: PartitionState
   readonly machine: BlobMachine
-  readonly room: BlobDiskSpace
-  readonly pool: BufferPool
-  readonly clock: Clock
-  readonly time: RetentionClock
-  readonly turnBudget: TurnBudget
   /** Limits the `listings` of all replicas, and with them their memory and their part of a turn. */
   readonly runListing: (list: () => Promise<unknown>) => Promise<unknown>
   readonly readSlots: Semaphore

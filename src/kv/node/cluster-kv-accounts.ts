@@ -5,10 +5,6 @@
  * outcome itself.
  */
 
-import type { Clock } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
-import type { Random } from '../../base/random.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { isFailoverError, wasNotApplied } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
@@ -17,8 +13,6 @@ import { credentialFrom, ScramMechanism, saltPassword } from '../../security/cre
 import type { KvAuthState } from '../../security/kv-auth-state.ts'
 import { TooManyLoginsError } from '../../security/login-throttle.ts'
 import { type LoginOrigin, parseBasicAuth } from '../../security/password-authenticator.ts'
-import type { SignedLogins } from '../../security/signed-login.ts'
-import type { Config } from '../../settings/load.ts'
 import { superUsersOf } from '../../settings/security/super-users.ts'
 import {
   AccessCommand,
@@ -30,17 +24,12 @@ import type { KvAccounts } from '../access/kv-accounts.ts'
 import { LoginTokens } from '../access/login-tokens.ts'
 import { KvError } from '../errors.ts'
 import { kvErrorCodec } from './kv-error-codec.ts'
-import type { ClusterUsers } from './kv-node-options.ts'
+import type { KvNodeOptions } from './kv-node-options.ts'
 
-export interface ClusterKvAccountsOptions {
-  readonly config: Config
-  readonly cluster: Cluster
-  readonly clock: Clock
-  readonly random: Random
-  readonly logger: Logger
-  readonly users: ClusterUsers
-  readonly signedLogins: SignedLogins
-}
+export type ClusterKvAccountsOptions = Pick<
+  KvNodeOptions,
+  'config' | 'cluster' | 'clock' | 'random' | 'logger' | 'users' | 'signedLogins'
+>
 
 /** Takes an encoded `AccessCommand`. */
 const changeAccessMethod = peerMethod<Buffer>('kv.changeAccess', { input: bytesCodec, errors: kvErrorCodec })

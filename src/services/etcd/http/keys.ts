@@ -9,7 +9,6 @@
 import type { Clock } from '../../../base/clock.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../../base/http/http.ts'
 import { rpcCallerOf } from '../../../base/rpc.ts'
-import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   Compare,
   CompareResult,
@@ -22,13 +21,13 @@ import {
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import type { InteractiveTransaction } from '../../../kv/server/interactive-transaction.ts'
 import { endOfPrefix, type KvItem, readItems } from '../../../kv/server/items.ts'
-import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { AuditLog } from '../../../security/audit-log.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import type { Routes } from '../../router.ts'
 import { checkPut } from '../grpc/authorize.ts'
 import { leaseOfHex, readConsistencyOf, sessionOf } from '../grpc/call-options.ts'
+import type { TransactionRequest } from './http-transactions.ts'
 import { kvJsonResponse, RequestError } from './responses.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
@@ -40,14 +39,9 @@ const LIMIT = 1_000
 /** Longest time that a client can wait for a change. Then it asks again. */
 const WAIT_MS = 60_000
 
-export interface KeyRequest {
-  readonly request: HttpRequest<Buffer>
-  readonly query: URLSearchParams
-  readonly store: KvStore
+export interface KeyRequest extends TransactionRequest {
   readonly clock: Clock
-  readonly authorizer: KvAuthorizer
   readonly audit: AuditLog
-  readonly rights: ClientRights
   /** The transaction to which the request belongs. */
   readonly transaction: InteractiveTransaction | undefined
 }

@@ -1,26 +1,18 @@
 /** The reads and writes that the registry offers to its API and to the check of records. */
 
-import type { BackgroundTasks } from '../../../base/background-tasks.ts'
-import { type Clock, TurnBudget } from '../../../base/clock.ts'
-import type { Logger } from '../../../base/logger.ts'
+import { TurnBudget } from '../../../base/clock.ts'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
-import type { SharedLog } from '../../../state-machines/shared-log.ts'
-import type { HostLeaders, PastTopics } from '../../service.ts'
+import type { HostLeaders } from '../../service.ts'
 import { decide, type RegistryCommand } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'
 import type { AnalyzerView, SchemaAnalyzer } from '../state/matching.ts'
 import type { RegistryView } from '../state/queries.ts'
 import type { RegistryState, SubjectVersion } from '../state/state.ts'
-import { RegistryFollower } from './registry-follower.ts'
+import { RegistryFollower, type RegistryFollowerOptions } from './registry-follower.ts'
 import { DECISION_MS, RegistryWriter } from './registry-writer.ts'
 
-export interface SchemaStoreOptions extends Omit<RegistryView, 'state'> {
-  readonly log: SharedLog
+export interface SchemaStoreOptions extends Omit<RegistryView, 'state'>, RegistryFollowerOptions {
   readonly leaders: HostLeaders
-  readonly clock: Clock
-  readonly tasks: BackgroundTasks
-  readonly logger: Logger
-  readonly pastTopics: PastTopics
   analyzerUntil(deadlineMs: number, signal?: AbortSignal): SchemaAnalyzer
 }
 
@@ -40,8 +32,8 @@ export class SchemaStore {
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
-    const { log, clock, tasks, logger, pastTopics } = options
-    const follower = new RegistryFollower({ log, clock, tasks, logger, pastTopics })
+    const { log, clock, logger } = options
+    const follower = new RegistryFollower(options)
     this.#options = options
     this.#follower = follower
     this.#turns = new TurnBudget(clock)
