@@ -94,6 +94,8 @@ export class Introspection {
       suspect.isWanted = true
       return late
     }
+    const { clock } = this.#parts.context
+    const askedAt = clock.mono()
     try {
       return {
         nodeId,
@@ -104,7 +106,9 @@ export class Introspection {
       const { error: code, message } = error
       if (!isFailoverError(error))
         return { nodeId, silence: code === 'UNSUPPORTED_VERSION' ? 'level' : 'failed', message }
-      if (code !== 'REQUEST_TIMED_OUT' || !quorum?.isAlive(nodeId)) return down
+      // A call fails at once if its link has just closed, which is before the broker counts as lost.
+      const hasWaited = code === 'REQUEST_TIMED_OUT' && clock.mono() - askedAt > timeoutMs / 2
+      if (!hasWaited || !quorum?.isAlive(nodeId)) return down
       if (!this.#suspects.has(nodeId)) void this.#suspect(nodeId)
       return late
     }
