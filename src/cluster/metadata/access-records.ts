@@ -53,12 +53,9 @@ const NOTHING = {}
 export function encodeAccessChange(change: AccessChange): KeyedBytes {
   switch (change.type) {
     case 'scramCredential': {
-      const { user, mechanism, value } = change
+      const { value } = change
       return {
-        key: encodeMetadataKey(MetadataRecordType.SCRAM_CREDENTIAL, ScramCredentialMetadataKey, {
-          user,
-          mechanism,
-        }),
+        key: encodeMetadataKey(MetadataRecordType.SCRAM_CREDENTIAL, ScramCredentialMetadataKey, change),
         value: value && encodeMetadataValue(ScramCredentialMetadataValue, value),
       }
     }

@@ -160,11 +160,8 @@ export function encodeMetadataChange(change: MetadataChange): KeyedBytes {
       return { key, value: encodeMetadataValue(ClusterUuidMetadataValue, change) }
     }
     case 'config': {
-      const { resourceType, resourceName, value, owner = null, runAs = null } = change
-      const key = encodeMetadataKey(MetadataRecordType.CONFIG, ConfigMetadataKey, {
-        resourceType,
-        resourceName,
-      })
+      const { value, owner = null, runAs = null } = change
+      const key = encodeMetadataKey(MetadataRecordType.CONFIG, ConfigMetadataKey, change)
       const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
       return { key, value: configs && encodeMetadataValue(ConfigMetadataValue, { configs, owner, runAs }) }
     }

@@ -6,13 +6,13 @@
  * offsets in version 4. An offset with its own expiry time is written in version 1, because later versions
  * have no such field.
  */
-import { decode, encoderOf } from '../../protocol/codec.ts'
+
+import { decode } from '../../protocol/codec.ts'
 import { GroupMetadataKey, GroupMetadataValue } from '../../protocol/internal/classic-group-records.ts'
 import { groupRecords, readRecordValue } from '../../protocol/internal/coordinator-records.ts'
 import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offset-records.ts'
+import { encodeWithPrefix } from '../../protocol/internal/prefixed-message.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
-import type { Encodable, Fields, Message } from '../../protocol/schema.ts'
-import { Writer } from '../../protocol/writer.ts'
 import type { GroupRecord } from './classic/group-record.ts'
 
 const OFFSET_KEY = 1
@@ -44,8 +44,8 @@ export type GroupRecordKey =
 
 export function groupRecord(groupId: string, group: GroupRecord | null): KeyedRecord {
   return {
-    key: encodeAfter(GROUP_KEY, GroupMetadataKey, 0, { group: groupId }),
-    value: group && encodeAfter(GROUP_VERSION, GroupMetadataValue, GROUP_VERSION, group),
+    key: encodeWithPrefix(GROUP_KEY, GroupMetadataKey, 0, { group: groupId }),
+    value: group && encodeWithPrefix(GROUP_VERSION, GroupMetadataValue, GROUP_VERSION, group),
   }
 }
 
@@ -56,7 +56,7 @@ export function offsetRecord(
   committed: CommittedOffset | null,
 ): KeyedRecord {
   return {
-    key: encodeAfter(OFFSET_KEY, OffsetCommitKey, 0, { group: groupId, topic, partition }),
+    key: encodeWithPrefix(OFFSET_KEY, OffsetCommitKey, 0, { group: groupId, topic, partition }),
     value: committed && encodeOffset(committed),
   }
 }
@@ -98,21 +98,5 @@ export function readOffset(value: Buffer): CommittedOffset {
 
 function encodeOffset(committed: CommittedOffset): Buffer {
   const version = committed.expireTimestamp >= 0 ? EXPIRING_OFFSET_VERSION : OFFSET_VERSION
-  return encodeAfter(version, OffsetCommitValue, version, {
-    ...committed,
-    topicId: committed.topicId,
-  })
-}
-
-function encodeAfter<F extends Fields>(
-  prefix: number,
-  message: Message<F>,
-  version: number,
-  value: Encodable<F>,
-): Buffer {
-  const writer = new Writer()
-  writer.int16(prefix)
-  encoderOf(message, version)(writer, value)
-  const parts = writer.finish()
-  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+  return encodeWithPrefix(version, OffsetCommitValue, version, committed)
 }

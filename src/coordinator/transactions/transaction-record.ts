@@ -4,8 +4,10 @@
  *
  * A key begins with an int16 type, which is 0, and a value with an int16 version.
  */
-import { decode, encode } from '../../protocol/codec.ts'
+
+import { decode } from '../../protocol/codec.ts'
 import { readRecordValue, transactionRecords } from '../../protocol/internal/coordinator-records.ts'
+import { encodeWithPrefix } from '../../protocol/internal/prefixed-message.ts'
 import { TransactionLogKey, TransactionLogValue } from '../../protocol/internal/transaction-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { NO_PRODUCER_EPOCH } from '../../protocol/record-batch.ts'
@@ -17,7 +19,7 @@ const VERSION = 1
 /** Returns the record of a state, or the tombstone of a transactional id without one. */
 export function transactionRecord(transactionalId: string, state: TransactionState | null): KeyedRecord {
   return {
-    key: Buffer.concat([int16(KEY_TYPE), encode(TransactionLogKey, 0, { transactionalId })]),
+    key: encodeWithPrefix(KEY_TYPE, TransactionLogKey, 0, { transactionalId }),
     value: state && encodeState(state),
   }
 }
@@ -30,7 +32,7 @@ export function readTransactionalId(key: Buffer): string | undefined {
 
 function encodeState(state: TransactionState): Buffer {
   const { partitions, status } = state
-  const value = encode(TransactionLogValue, VERSION, {
+  return encodeWithPrefix(VERSION, TransactionLogValue, VERSION, {
     ...state,
     transactionTimeoutMs: state.timeoutMs,
     transactionStatus: TRANSACTION_STATUSES.indexOf(status),
@@ -42,7 +44,6 @@ function encodeState(state: TransactionState): Buffer {
     transactionStartTimestampMs: state.startedAt,
     clientTransactionVersion: state.version,
   })
-  return Buffer.concat([int16(VERSION), value])
 }
 
 export function readTransactionState(bytes: Buffer): TransactionState {
@@ -61,10 +62,4 @@ export function readTransactionState(bytes: Buffer): TransactionState {
     updatedAt: value.transactionLastUpdateTimestampMs,
     version: value.clientTransactionVersion,
   }
-}
-
-function int16(value: number): Buffer {
-  const bytes = Buffer.alloc(2)
-  bytes.writeInt16BE(value)
-  return bytes
 }
