@@ -27,7 +27,7 @@ const changes: readonly (readonly [file: string, before: string, after: string])
   [
     'metadata/metadata-records.ts',
     '  switch (change.type) {',
-    "  switch (change.type) {\n    case 'note': return { key: tagged(99, Buffer.alloc(0)), value: tagged(0, Buffer.alloc(0)) }",
+    "  switch (change.type) {\n    case 'note': return { key: Buffer.of(0, 99), value: Buffer.of(0, 0) }",
   ],
   [
     'metadata/metadata-records.ts',

@@ -632,6 +632,20 @@ test('a class, function or type has a name of what it is', () => {
   expect(findings).toEqual([])
 })
 
+test('no two files export a class or a type of the same name', () => {
+  const exported = product.flatMap(({ path, bare }) =>
+    Array.from(bare.matchAll(/^export (?:abstract )?(?:class|interface|type) (\w+)/gm), ([, name]) => ({
+      name,
+      path,
+    })),
+  )
+  // `ReadOptions` is public in two entry points of the package.
+  const repeated = [...Map.groupBy(exported, ({ name }) => name)].filter(
+    ([name, all]) => all.length > 1 && name !== 'ReadOptions',
+  )
+  expect(repeated.flatMap(([, all]) => all)).toEqual([])
+})
+
 test('every handler has a message of the same name', () => {
   const findings = files
     .filter(path => /^src\/broker\/handlers\/[^/]+\.ts$/.test(path) && !/\.(test|contract)\.ts$/.test(path))
