@@ -8,6 +8,7 @@
  */
 
 import { pause } from '../base/clock.ts'
+import { addToList } from '../base/collections/maps.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
 import { sizesOn } from '../client/admin/log-dirs.ts'
 import { listReassignments } from '../client/admin/reassignments.ts'
@@ -240,8 +241,7 @@ async function findLagging(
   const asked = new Map<number, NamedPartition[]>()
   for (const one of led) {
     const missing = missingOf(one)
-    for (const id of missing.length > 0 ? [one.leader, ...missing] : [])
-      asked.set(id, [...(asked.get(id) ?? []), one])
+    for (const id of missing.length > 0 ? [one.leader, ...missing] : []) addToList(asked, id, one)
   }
   const sizes = new Map(
     await Promise.all(

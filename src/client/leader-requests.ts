@@ -2,6 +2,7 @@
  * Sends each part of a request to the leader of its partition. Parts with a temporary error, for example
  * because the leader has moved, are retried with new metadata until the client's timeout.
  */
+import { addToList } from '../base/collections/maps.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'
 import { ConnectionError } from './connection-error.ts'
@@ -82,9 +83,7 @@ function byLeader<Item extends TopicPartition>(
       outcomes.set(item, error)
       continue
     }
-    const part = leaders.get(partition!.leader)
-    if (part) part.push(item)
-    else leaders.set(partition!.leader, [item])
+    addToList(leaders, partition!.leader, item)
   }
   return leaders
 }

@@ -20,13 +20,7 @@ export function topicPartitionKey({ topic, partition }: TopicPartition): string 
 }
 
 export function byTopic<Item extends { readonly topic: string }>(items: Iterable<Item>): Map<string, Item[]> {
-  const topics = new Map<string, Item[]>()
-  for (const item of items) {
-    const found = topics.get(item.topic)
-    if (found) found.push(item)
-    else topics.set(item.topic, [item])
-  }
-  return topics
+  return Map.groupBy(items, item => item.topic)
 }
 
 /** Returns the partition numbers of each topic, as many requests list them. */

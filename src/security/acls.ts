@@ -5,6 +5,7 @@
  * have to correct, so removing a rule never affects another one. Apache Kafka had this defect
  * (CVE-2024-27309).
  */
+import { adjustCount, setOrPrune } from '../base/collections/maps.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
 import { type Acl, PatternType } from './acl.ts'
 
@@ -82,7 +83,7 @@ export class Acls {
     else this.#rules.set(key, rule)
     this.#changes++
     this.#bytes += isRemoved ? -aclBytes(acl) : aclBytes(acl)
-    count(this.#addresses, rule.address, isRemoved)
+    adjustCount(this.#addresses, rule.address, isRemoved ? -1 : 1)
     index(this.#byPrincipal, `${acl.resourceType} ${acl.principal}`, rule, isRemoved)
     index(this.#byType, `${acl.resourceType}`, rule, isRemoved)
   }
@@ -129,9 +130,8 @@ export class PatternIndex {
     const rules = byName.get(resourceName) ?? new Set()
     if (isRemoved) rules.delete(rule)
     else rules.add(rule)
-    if (rules.size > 0) byName.set(resourceName, rules)
-    else byName.delete(resourceName)
-    if (isPrefix) count(this.#lengths, resourceName.length, isRemoved)
+    setOrPrune(byName, resourceName, rules)
+    if (isPrefix) adjustCount(this.#lengths, resourceName.length, isRemoved ? -1 : 1)
   }
 }
 
@@ -156,10 +156,4 @@ function index(indexes: Map<string, PatternIndex>, key: string, rule: IndexedAcl
   rules.replay(rule, isRemoved)
   if (rules.isEmpty) indexes.delete(key)
   else indexes.set(key, rules)
-}
-
-function count<Key>(counts: Map<Key, number>, key: Key, isRemoved: boolean): void {
-  const sum = (counts.get(key) ?? 0) + (isRemoved ? -1 : 1)
-  if (sum > 0) counts.set(key, sum)
-  else counts.delete(key)
 }

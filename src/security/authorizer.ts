@@ -5,6 +5,7 @@
  * until the rules change, because a producer needs one for each partition of each request.
  */
 
+import { adjustCount, getOrCreate } from '../base/collections/maps.ts'
 import type { Logger } from '../base/logger.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { truncateMessage } from '../protocol/errors.ts'
@@ -101,9 +102,9 @@ export class Authorizer {
     const operations = this.#decide(user, place, resourceType, rules => rules.find(resourceName))
     if (resourceName.length <= NAME_LENGTH_MAX) {
       this.#remember()
-      const byPlace = entryOf(this.#decisions, user, () => new Map<string, Map<number, Decisions>>())
-      const byType = entryOf(byPlace, place, () => new Map<number, Decisions>())
-      entryOf(byType, resourceType, () => new Map<string, number>()).set(resourceName, operations)
+      const byPlace = getOrCreate(this.#decisions, user, () => new Map<string, Map<number, Decisions>>())
+      const byType = getOrCreate(byPlace, place, () => new Map<number, Decisions>())
+      getOrCreate(byType, resourceType, () => new Map<string, number>()).set(resourceName, operations)
     }
     return operations
   }
@@ -133,7 +134,7 @@ export class Authorizer {
     const attempt = { user, host, operation, resourceType, name, isNamed }
     this.log?.add(attempt, this.explain(attempt))
     const type = aclCodeName(ResourceType, resourceType)
-    this.refusals.set(type, (this.refusals.get(type) ?? 0) + 1)
+    adjustCount(this.refusals, type, 1)
     const what = aclCodeName(AclOperation, operation)
     const resource = truncateMessage(name)
     this.#logger.limited(
@@ -217,16 +218,6 @@ function principalOf(user: string): string {
 function operationsOf({ operation, permission }: Acl): number {
   const included = (permission === AclPermission.ALLOW && INCLUDED.get(operation)) || operation
   return operation === AclOperation.ALL ? ALL_OPERATIONS : (1 << operation) | (1 << included)
-}
-
-/** Returns the value of a key. If there is none, adds the one that `create` returns. */
-function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
-  let value = map.get(key)
-  if (value === undefined) {
-    value = create()
-    map.set(key, value)
-  }
-  return value
 }
 
 /** Returns who owns the state that a user creates. Clients without a login cannot be told apart. */

@@ -5,6 +5,7 @@
  * it: a decoy. Its salt is always the same, on every broker and after each restart, because it depends only
  * on the name and on a secret in the metadata.
  */
+import { setOrPrune } from '../base/collections/maps.ts'
 import type { Random } from '../base/random.ts'
 import { type HashName, hash, hashPassword, hmac, isSameSecret } from './hashes.ts'
 
@@ -140,8 +141,7 @@ export class Credentials {
       credentials.set(mechanism, credential)
       this.#newest.set(mechanism, credential)
     }
-    if (credentials.size > 0) this.#users.set(user, credentials)
-    else this.#users.delete(user)
+    setOrPrune(this.#users, user, credentials)
   }
 }
 

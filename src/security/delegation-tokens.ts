@@ -3,6 +3,7 @@
  *
  * Every user may create tokens, and every broker keeps all of them in memory. So they are limited in bytes.
  */
+import { adjustCount } from '../base/collections/maps.ts'
 
 export interface DelegationToken {
   /** Principals, as `User:NAME`. */
@@ -68,11 +69,7 @@ export class DelegationTokens {
 
   #charge(token: DelegationToken, bytes: number): void {
     this.#bytes += bytes
-    for (const principal of holdersOf(token)) {
-      const total = (this.#bytesByUser.get(principal) ?? 0) + bytes
-      if (total > 0) this.#bytesByUser.set(principal, total)
-      else this.#bytesByUser.delete(principal)
-    }
+    for (const principal of holdersOf(token)) adjustCount(this.#bytesByUser, principal, bytes)
   }
 }
 

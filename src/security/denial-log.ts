@@ -6,7 +6,7 @@
  * - Each user has room of its own, so a user who is refused very often displaces no refusal of another one.
  */
 import type { Clock } from '../base/clock.ts'
-import { setNewest } from '../base/collections/bounded-map.ts'
+import { setNewest } from '../base/collections/maps.ts'
 import { truncateName } from '../protocol/errors.ts'
 import type { Acl } from './acl.ts'
 

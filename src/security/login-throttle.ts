@@ -12,7 +12,7 @@
  * Whatever clients send, the memory is limited, and they cannot make the broker forget their failures: names
  * and networks share a fixed number of counts. Which ones share a count depends on a secret.
  */
-import { setNewest } from '../base/collections/bounded-map.ts'
+import { getOrCreate, setNewest } from '../base/collections/maps.ts'
 import { onAbort } from '../base/connection-fault.ts'
 import { canonicalIp, networkOf } from '../base/ip-address.ts'
 import type { Random } from '../base/random.ts'
@@ -156,12 +156,7 @@ class Counts {
 
   of(name: string): Attempts {
     const place = hmac('sha256', this.#secret, name).readUInt32BE() % COUNTS
-    let attempts = this.#all.get(place)
-    if (!attempts) {
-      attempts = newAttempts()
-      this.#all.set(place, attempts)
-    }
-    return attempts
+    return getOrCreate(this.#all, place, newAttempts)
   }
 }
 

@@ -11,7 +11,7 @@
  */
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
-import { setNewest } from '../base/collections/bounded-map.ts'
+import { setNewest } from '../base/collections/maps.ts'
 import type { Random } from '../base/random.ts'
 import { CLIENT_HOST, CONNECTION_ID, type RpcHeaders } from '../base/rpc.ts'
 import { type Credentials, isPasswordOf, type ScramCredential, ScramMechanism } from './credentials.ts'

@@ -11,7 +11,7 @@
  * Invariant: nothing that a broker stores or sends to another broker can sign a token.
  */
 import type { Clock } from '../base/clock.ts'
-import { setNewest } from '../base/collections/bounded-map.ts'
+import { setNewest } from '../base/collections/maps.ts'
 import type { Random } from '../base/random.ts'
 import { type ScramCredential, sourceOfUser } from './credentials.ts'
 import { crypto, fingerprint } from './hashes.ts'

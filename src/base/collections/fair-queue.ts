@@ -4,13 +4,14 @@
  *
  * Invariant: the items of a flow leave in the order of their arrival.
  */
+import { addToSet } from './maps.ts'
 export class FairQueue<T> {
   /** The flows that have items. The first one is next. */
   readonly #flows = new Map<string, Set<T>>()
   length = 0
 
   push(flow: string, item: T): void {
-    this.#flows.set(flow, (this.#flows.get(flow) ?? new Set<T>()).add(item))
+    addToSet(this.#flows, flow, item)
     this.length++
   }
 

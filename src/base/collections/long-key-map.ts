@@ -5,6 +5,8 @@
  * keys, one lookup compares them all, which takes 25 ms. Here they are found by their SHA-256. Other keys
  * cost the same as in a plain `Map`.
  */
+import { addToList } from './maps.ts'
+
 const HASHED_LENGTH_MAX = 16_383
 
 /** Stands for a long key in the underlying map, which hashes an object by its identity. */
@@ -21,12 +23,7 @@ export class LongKeyMap<Value, Key extends string | null = string> extends Map<K
 
   static grouping<Item, Key extends string | null>(items: Iterable<Item>, keyOf: (item: Item) => Key) {
     const groups = new LongKeyMap<Item[], Key>()
-    for (const item of items) {
-      const key = keyOf(item)
-      const group = groups.get(key)
-      if (group) group.push(item)
-      else groups.set(key, [item])
-    }
+    for (const item of items) addToList(groups, keyOf(item), item)
     return groups
   }
 

@@ -12,7 +12,7 @@
 import type { LookupAddress } from 'node:dns'
 import { isIP, type LookupFunction } from 'node:net'
 import { type Clock, withTimeout } from '../clock.ts'
-import { setNewest } from '../collections/bounded-map.ts'
+import { setNewest } from '../collections/maps.ts'
 import { lookUpHost } from './host-lookup.ts'
 import { NodeClock } from './node-clock.ts'
 

@@ -4,6 +4,7 @@
  */
 import { isIP } from 'node:net'
 import type * as Tls from 'node:tls'
+import { getOrCreate } from '../collections/maps.ts'
 import type { Address } from '../network.ts'
 import { type TlsClient, type TlsContext, TlsError, type TlsProblem } from '../tls.ts'
 import { DIAL_OPTIONS } from './dns-cache.ts'
@@ -40,8 +41,7 @@ export function tlsOptionsOf(name: string, client: TlsClient): Tls.ConnectionOpt
 
 function secureContextOf(context: TlsContext): Tls.SecureContext {
   const { key, certificate, authorities, versions, ciphers } = context
-  const secureContext =
-    secureContexts.get(context) ??
+  return getOrCreate(secureContexts, context, () =>
     tls().createSecureContext({
       key,
       cert: certificate,
@@ -50,9 +50,8 @@ function secureContextOf(context: TlsContext): Tls.SecureContext {
       minVersion: versions.oldest,
       maxVersion: versions.newest,
       ciphers,
-    })
-  secureContexts.set(context, secureContext)
-  return secureContext
+    }),
+  )
 }
 
 /** Returns the authorities of the operating system, or else those of Node, and NODE_EXTRA_CA_CERTS. */

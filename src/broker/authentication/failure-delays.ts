@@ -5,7 +5,7 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
-import { setNewest } from '../../base/collections/bounded-map.ts'
+import { setNewest } from '../../base/collections/maps.ts'
 import { isLoopbackIp, networkOf } from '../../base/ip-address.ts'
 
 /** The longest delay. Clients wait longer than this for an answer, so they still learn what is wrong. */

@@ -5,6 +5,7 @@
  * learns of the next one. A right password waits only behind wrong ones from its own network.
  */
 import type { Clock } from '../../base/clock.ts'
+import { adjustCount } from '../../base/collections/maps.ts'
 import type { Logger } from '../../base/logger.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
@@ -73,13 +74,11 @@ export class BrokerAuthenticator implements LoginOutcomes {
   }
 
   begun(client: string): void {
-    this.#waiting.set(client, (this.#waiting.get(client) ?? 0) + 1)
+    adjustCount(this.#waiting, client, 1)
   }
 
   ended(client: string): void {
-    const count = this.#waiting.get(client)! - 1
-    if (count > 0) this.#waiting.set(client, count)
-    else this.#waiting.delete(client)
+    adjustCount(this.#waiting, client, -1)
   }
 
   succeeded(client: string, user: string, mechanism: string): void {

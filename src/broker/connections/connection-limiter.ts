@@ -9,6 +9,7 @@
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
  */
 import type { Clock } from '../../base/clock.ts'
+import { adjustCount } from '../../base/collections/maps.ts'
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { AdmitConnection, Connection, ConnectionEvents, Network } from '../../base/network.ts'
@@ -51,9 +52,7 @@ class ConnectionCounts {
 
   add(host: string, change: 1 | -1): void {
     this.total += change
-    const count = (this.byAddress.get(host) ?? 0) + change
-    if (count > 0) this.byAddress.set(host, count)
-    else this.byAddress.delete(host)
+    adjustCount(this.byAddress, host, change)
   }
 }
 

@@ -3,6 +3,7 @@
  * group looks at the changes, and not at all topics, when one topic is created.
  */
 
+import { getOrCreate } from '../../base/collections/maps.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { type MetadataImage, nodesOf, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { isRecentlyRestored } from '../../cluster/metadata/recent-restore.ts'
@@ -50,9 +51,7 @@ export class ClusterTopics implements TopicDirectory {
     const topic = this.#metadata.findTopic(name)
     if (!topic) return undefined
     this.#followRacks()
-    const layout = this.#layouts.get(topic) ?? this.#layoutOf(topic)
-    this.#layouts.set(topic, layout)
-    return layout
+    return getOrCreate(this.#layouts, topic, () => this.#layoutOf(topic))
   }
 
   names(): Iterable<string> {

@@ -13,6 +13,7 @@
  * how many different keys the topics have.
  */
 
+import { addToList, getOrCreate } from '../../base/collections/maps.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -56,11 +57,8 @@ function wantedBy(topics: Topics): (topic: string, partition: number) => boolean
 function replicasOf(cluster: Cluster, isWanted: (topic: string, partition: number) => boolean): Replicas {
   const replicas: Replicas = new Map()
   const add = (root: string, topic: string, described: Described) => {
-    const byTopic = replicas.get(root) ?? new Map<string, Described[]>()
-    replicas.set(root, byTopic)
-    const partitions = byTopic.get(topic) ?? []
-    byTopic.set(topic, partitions)
-    partitions.push(described)
+    const byTopic = getOrCreate(replicas, root, () => new Map())
+    addToList(byTopic, topic, described)
   }
   for (const { topic, index, log, tier } of cluster.partitions) {
     if (!isWanted(topic, index)) continue

@@ -12,6 +12,7 @@
  * updates the maps when the cluster's quotas change.
  */
 
+import { deleteNested } from '../../base/collections/maps.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import {
@@ -122,8 +123,7 @@ class ClientLimits {
   }
 
   delete(user: Name, clientId: Name): void {
-    const ofUser = this.#byUser.get(user)
-    if (ofUser?.delete(clientId) && ofUser.size === 0) this.#byUser.delete(user)
+    deleteNested(this.#byUser, user, clientId)
   }
 
   find(user: string, clientId: string): QuotaLimit | undefined {

@@ -9,6 +9,7 @@
  *   takes all other room that becomes free. So the flows that were refused take turns at one extra place.
  */
 import type { Clock } from '../../base/clock.ts'
+import { adjustCount } from '../../base/collections/maps.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
 /** A request takes up to 200 times its size on the heap, and so this is about 50 MiB. */
@@ -77,9 +78,7 @@ export class ForwardedLoad {
   }
 
   #count(flow: string, frameBytes: number): void {
-    const total = (this.#bytesByFlow.get(flow) ?? 0) + frameBytes
-    if (total > 0) this.#bytesByFlow.set(flow, total)
-    else this.#bytesByFlow.delete(flow)
+    adjustCount(this.#bytesByFlow, flow, frameBytes)
     this.#frameBytes += frameBytes
   }
 }

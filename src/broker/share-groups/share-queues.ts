@@ -4,7 +4,7 @@
  * when no session uses it and all its work is done.
  */
 
-import { setNewest } from '../../base/collections/bounded-map.ts'
+import { addToSet, setNewest } from '../../base/collections/maps.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
@@ -116,7 +116,7 @@ export class ShareQueues {
     const queue = new ShareQueue(group, partition, this.#world)
     this.groups.set(groupId, group)
     group.queues.set(partition, queue)
-    this.#byPartition.set(partition, (this.#byPartition.get(partition) ?? new Set<ShareQueue>()).add(queue))
+    addToSet(this.#byPartition, partition, queue)
     this.#owners.set(queue, owner)
     this.#quota.add(owner, 1)
     return queue

@@ -9,6 +9,7 @@
  * the marker of the producer's next transaction. Within an epoch, a repetition never overtakes its marker.
  */
 import { type Clock, withTimeout } from '../../base/clock.ts'
+import { addToList, addToSet } from '../../base/collections/maps.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { askBroker } from '../../cluster/inter-broker-client.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -201,14 +202,13 @@ export class TransactionParticipants {
       const image = metadata.findTopic(topic)
       for (const index of indexes) {
         if (!image?.partitions[index]) {
-          addPartitionTo(unknown, topic, index)
+          addToSet(unknown, topic, index)
           continue
         }
         const { leaderId, leaderEpoch } = cluster.leadershipOf(image, index)
         const target = { topic, index, leaderEpoch }
-        if (leaderId < 0) addPartitionTo(left, topic, index)
-        else if (byLeader.has(leaderId)) byLeader.get(leaderId)!.push(target)
-        else byLeader.set(leaderId, [target])
+        if (leaderId < 0) addToSet(left, topic, index)
+        else addToList(byLeader, leaderId, target)
       }
     }
     const write = async ([leaderId, targets]: [number, Target[]]) => {
@@ -217,7 +217,7 @@ export class TransactionParticipants {
       for (const { name, partitionIndexes } of topics)
         for (const [i, index] of partitionIndexes.entries()) {
           const code = codes?.get(name)?.[i] ?? ErrorCode.UNKNOWN_SERVER_ERROR
-          if (code !== ErrorCode.NONE && !REPLACED.has(code)) addPartitionTo(left, name, index)
+          if (code !== ErrorCode.NONE && !REPLACED.has(code)) addToSet(left, name, index)
         }
     }
     await Promise.all([this.#recordUnknown(unknown, left), ...Array.from(byLeader, write)])
@@ -236,7 +236,7 @@ export class TransactionParticipants {
     for (const [topic, indexes] of unknown)
       for (const index of indexes) {
         const isThere = cluster.metadata.findTopic(topic)?.partitions[index] !== undefined
-        if (isThere || !isConfirmed) addPartitionTo(left, topic, index)
+        if (isThere || !isConfirmed) addToSet(left, topic, index)
       }
   }
 
@@ -292,12 +292,6 @@ function succeeds(attempt: Promise<void>): Promise<boolean> {
     () => true,
     () => false,
   )
-}
-
-function addPartitionTo(partitions: Map<string, Set<number>>, topic: string, index: number): void {
-  const indexes = partitions.get(topic)
-  if (indexes) indexes.add(index)
-  else partitions.set(topic, new Set([index]))
 }
 
 function topicsOf(targets: readonly Target[]): MarkedTopic[] {

@@ -11,6 +11,7 @@
  * more of them than one broker has made.
  */
 import { Interner } from '../../base/collections/interner.ts'
+import { addToSet } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { readUuid } from '../../protocol/uuid.ts'
@@ -144,7 +145,7 @@ export class LeaderTable {
       topic.count--
     }
     if (after) {
-      this.#byBroker.set(after.nodeId, (this.#byBroker.get(after.nodeId) ?? new Set<Entry>()).add(after))
+      addToSet(this.#byBroker, after.nodeId, after)
       topic.count++
     }
     if (topic.count === 0) this.#byTopic.delete(topic.topicId)

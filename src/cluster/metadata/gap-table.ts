@@ -2,6 +2,8 @@
  * The part of the metadata that lists the gaps in the offsets of partitions (`protocol/offset-gaps`), and its
  * records. A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
  */
+
+import { setOrPrune } from '../../base/collections/maps.ts'
 import { decode } from '../../protocol/codec.ts'
 import {
   GapsMetadataValue,
@@ -45,8 +47,7 @@ export class GapTable {
     const partitions = this.#byTopic.get(topicId) ?? new Map<number, RecordedGaps>()
     if (value) partitions.set(index, value)
     else partitions.delete(index)
-    if (partitions.size > 0) this.#byTopic.set(topicId, partitions)
-    else this.#byTopic.delete(topicId)
+    setOrPrune(this.#byTopic, topicId, partitions)
   }
 }
 

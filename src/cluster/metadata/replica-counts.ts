@@ -4,6 +4,7 @@
  *
  * Invariant: no map has a count of 0, or an empty collection.
  */
+import { adjustCount, setOrPrune } from '../../base/collections/maps.ts'
 import type { PartitionImage } from './metadata-records.ts'
 import { isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
@@ -44,27 +45,16 @@ export class ReplicaCounts {
   count(topicId: string, index: number, image: PartitionImage, step: 1 | -1): void {
     this.#partitions += step
     if (image.voters.length > 1) this.#replicated += step
-    for (const nodeId of nodesOf(image)) add(this.#byBroker, nodeId, step)
+    for (const nodeId of nodesOf(image)) adjustCount(this.#byBroker, nodeId, step)
     for (const { nodeId, directoryId } of replicasOf(image)) {
       const directories = this.#byDirectory.get(nodeId) ?? new Map<string, number>()
-      add(directories, directoryId, step)
-      keep(this.#byDirectory, nodeId, directories)
+      adjustCount(directories, directoryId, step)
+      setOrPrune(this.#byDirectory, nodeId, directories)
     }
     if (!isReassigning(image)) return
     const indexes = this.#moving.get(topicId) ?? new Set<number>()
     if (step > 0) indexes.add(index)
     else indexes.delete(index)
-    keep(this.#moving, topicId, indexes)
+    setOrPrune(this.#moving, topicId, indexes)
   }
-}
-
-function add<Key>(counts: Map<Key, number>, key: Key, step: number): void {
-  const count = (counts.get(key) ?? 0) + step
-  if (count === 0) counts.delete(key)
-  else counts.set(key, count)
-}
-
-function keep<Key, Value extends { size: number }>(map: Map<Key, Value>, key: Key, value: Value): void {
-  if (value.size === 0) map.delete(key)
-  else map.set(key, value)
 }

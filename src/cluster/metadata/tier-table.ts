@@ -7,6 +7,7 @@
  *
  * `controller/tier-changes` decides how they change.
  */
+import { setOrPrune } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode } from '../../protocol/codec.ts'
 import {
@@ -94,8 +95,7 @@ export class TierTable {
       const records = this.#byTopic.get(topicId) ?? new Map<number, TierRecord>()
       if (change.value) records.set(change.index, change.value)
       else records.delete(change.index)
-      if (records.size > 0) this.#byTopic.set(topicId, records)
-      else this.#byTopic.delete(topicId)
+      setOrPrune(this.#byTopic, topicId, records)
     } else if (change.value) {
       this.#purges.set(topicId, change.value)
       this.onPurge.notify()

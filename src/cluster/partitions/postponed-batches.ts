@@ -7,7 +7,7 @@
  * Invariant: all partitions share one limit, and each entry expires.
  */
 import type { Clock } from '../../base/clock.ts'
-import { setNewest } from '../../base/collections/bounded-map.ts'
+import { setNewest } from '../../base/collections/maps.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { isRetriable, KafkaError } from '../../protocol/errors.ts'
 import {

@@ -6,6 +6,7 @@
  * partitions cost the metadata log one batch.
  */
 import { type Clock, withTimeout } from '../../base/clock.ts'
+import { getOrCreate } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
@@ -119,14 +120,12 @@ export class TierRecords {
   }
 
   #replayedEndOf(nodeId: number): Promise<number> {
-    const asking =
-      this.#replayedEnds.get(nodeId) ??
+    return getOrCreate(this.#replayedEnds, nodeId, () =>
       this.#options.peers
         .call(nodeId, replayedEndMethod, undefined, { timeoutMs: TIMEOUT_MS })
         .catch(error => (error instanceof KafkaError ? -1 : Promise.reject(error)))
-        .finally(() => this.#replayedEnds.delete(nodeId))
-    this.#replayedEnds.set(nodeId, asking)
-    return asking
+        .finally(() => this.#replayedEnds.delete(nodeId)),
+    )
   }
 
   /** Updates a purge, or ends it with null, unless another has taken its place. Only the controller can. */

@@ -11,6 +11,7 @@
  * get their records a little later.
  */
 import type { Clock } from '../../base/clock.ts'
+import { addToList } from '../../base/collections/maps.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import type { LeaderTable } from '../links/leader-table.ts'
 import { encodePeerMessage, FrameKind, groupKey } from '../links/peer-frame.ts'
@@ -69,7 +70,7 @@ export class FollowerReads {
       const asked = this.#asked.get(replica)
       if (asked?.term === term && now - asked.at < ASK_MS) continue
       this.#asked.set(replica, { term, at: now })
-      add(groups, leaderId, groupFields(replica.identity, term))
+      addToList(groups, leaderId, groupFields(replica.identity, term))
     }
     for (const [leaderId, named] of groups)
       this.#options.links.send(
@@ -121,7 +122,7 @@ export class FollowerReads {
       const group = { ...groupFields(replica.identity, replica.term), committedEnd }
       for (const [nodeId, until] of audience.until) {
         if (until < now || !replica.isServing) audience.until.delete(nodeId)
-        else add(news, nodeId, group)
+        else addToList(news, nodeId, group)
       }
       audience.toldEnd = committedEnd
       if (audience.until.size > 0) continue
@@ -132,10 +133,4 @@ export class FollowerReads {
     for (const [nodeId, groups] of news)
       this.#options.links.send(nodeId, encodePeerMessage(FrameKind.COMMITTED, CommittedEnds, { groups }))
   }
-}
-
-function add<T>(lists: Map<number, T[]>, key: number, item: T): void {
-  const list = lists.get(key)
-  if (list) list.push(item)
-  else lists.set(key, [item])
 }

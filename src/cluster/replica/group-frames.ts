@@ -7,6 +7,7 @@
  * Invariant: the appends of a group keep their order, and so do all other messages. Raft is safe in any
  * order, but a follower refuses an append that has overtaken another, and both would have to be sent again.
  */
+import { addToList } from '../../base/collections/maps.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import {
   encodeGroups,
@@ -44,9 +45,7 @@ export class GroupFrames {
   add(sender: Replica, message: RaftMessage, attachment: FrameAttachment | null): void {
     const nodeId = nodeOf(message.to)
     const outgoing = { sender, group: sender.identity, message, attachment }
-    const messages = this.#gathered.get(nodeId)
-    if (messages) messages.push(outgoing)
-    else this.#gathered.set(nodeId, [outgoing])
+    addToList(this.#gathered, nodeId, outgoing)
   }
 
   /** Sends what was added. Takes time in proportion to the number of messages and of their parts. */

@@ -7,6 +7,7 @@
  * The list of damaged replicas is advice. It shows in Metadata, and a leader prefers other successors. It
  * decides no vote.
  */
+import { setOrPrune } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
@@ -104,8 +105,7 @@ export class PatchPeers {
       decodeFrom(reader, DamagedReplicas, 0).groups.map(group => groupKey(namedGroup(group))),
     )
     this.revision++
-    if (keys.size > 0) this.#damaged.set(nodeId, keys)
-    else this.#damaged.delete(nodeId)
+    setOrPrune(this.#damaged, nodeId, keys)
     for (const key of keys) {
       const replica = before?.has(key) ? undefined : this.#options.find(key)
       if (replica) this.onPeerDamaged.notify(replica.log)

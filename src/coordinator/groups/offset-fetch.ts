@@ -1,5 +1,6 @@
 /** Reads the committed offsets of a group for OffsetFetch. */
 
+import { getOrCreate } from '../../base/collections/maps.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type {
   OffsetFetchGroup,
@@ -86,11 +87,11 @@ async function fetchAll(
     const presentId = topics.findTopic(topic)?.topicId
     // If clients use topic ids, the response cannot contain a deleted topic, because its id is unknown.
     if (presentId === undefined ? byId : !isOfTopic(committed, presentId)) continue
-    let result = results.get(topic)
-    if (result === undefined) {
-      result = { name: topic, topicId: byId ? presentId : ZERO_UUID, partitions: [] }
-      results.set(topic, result)
-    }
+    const result = getOrCreate(results, topic, () => ({
+      name: topic,
+      topicId: byId ? presentId : ZERO_UUID,
+      partitions: [],
+    }))
     result.partitions.push(
       budget.charge(
         isUnstable(topic, partitionIndex)

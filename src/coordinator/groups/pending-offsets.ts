@@ -7,6 +7,7 @@
  */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
+import { addToSet, deleteNested, getOrCreate } from '../../base/collections/maps.ts'
 import { OwnerQuota } from '../../base/owner-quota.ts'
 
 interface PendingOffset {
@@ -39,26 +40,18 @@ export class PendingOffsets {
   add(producerId: number, key: Buffer): void {
     const group = groupOf(key)
     const name = key.toString('latin1')
-    const ofGroup = this.#groups.get(group) ?? new LongKeyMap<PendingOffset>()
-    this.#groups.set(group, ofGroup)
-    const offset = ofGroup.get(name) ?? { key, producers: new Set() }
-    ofGroup.set(name, offset)
+    const ofGroup = getOrCreate(this.#groups, group, () => new LongKeyMap())
+    const offset = getOrCreate(ofGroup, name, () => ({ key, producers: new Set<number>() }))
     if (!offset.producers.has(producerId)) this.#bytes.add(group, pendingBytesOf(key))
     offset.producers.add(producerId)
-    const transaction = this.#transactions.get(producerId)
-    if (transaction) transaction.add(offset)
-    else this.#transactions.set(producerId, new Set([offset]))
+    addToSet(this.#transactions, producerId, offset)
   }
 
   /** Removes an offset from all transactions. Returns the ids of the producers that had it. */
   remove(key: Buffer): number[] {
     const offset = this.#find(key)
     if (!offset) return []
-    for (const id of offset.producers) {
-      const transaction = this.#transactions.get(id)!
-      transaction.delete(offset)
-      if (transaction.size === 0) this.#transactions.delete(id)
-    }
+    for (const id of offset.producers) deleteNested(this.#transactions, id, offset)
     this.#bytes.add(groupOf(key), -offset.producers.size * pendingBytesOf(key))
     this.#forget(offset)
     return [...offset.producers]
@@ -107,9 +100,7 @@ export class PendingOffsets {
 
   #forget({ key }: PendingOffset): void {
     const group = groupOf(key)
-    const ofGroup = this.#groups.get(group)!
-    ofGroup.delete(key.toString('latin1'))
-    if (ofGroup.size === 0) this.#groups.delete(group)
+    deleteNested(this.#groups, group, key.toString('latin1'))
   }
 }
 

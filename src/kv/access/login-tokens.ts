@@ -7,7 +7,7 @@
  * after each use, as etcd does, because many clients log in only once.
  */
 import type { Clock } from '../../base/clock.ts'
-import { setNewest } from '../../base/collections/bounded-map.ts'
+import { setNewest } from '../../base/collections/maps.ts'
 import type { Credentials } from '../../security/credentials.ts'
 import { findCredential } from '../../security/password-authenticator.ts'
 import {

@@ -8,6 +8,7 @@
  * finds it alive, and puts it into a later one. So a round costs as much as the leases that are due in it.
  */
 import { type Clock, nextTurn, pause, type Timer } from '../../base/clock.ts'
+import { addToSet, deleteNested } from '../../base/collections/maps.ts'
 import { isFairShare, OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 
 interface Lease {
@@ -140,12 +141,11 @@ export class Lessor {
   #plan(lease: Lease, at: number): void {
     this.#unplan(lease)
     lease.round = Math.max(this.#nextRound, Math.ceil(at / ROUND_MS))
-    this.#wheel.set(lease.round, (this.#wheel.get(lease.round) ?? new Set<Lease>()).add(lease))
+    addToSet(this.#wheel, lease.round, lease)
   }
 
   #unplan(lease: Lease): void {
-    const round = this.#wheel.get(lease.round)
-    if (round?.delete(lease) && round.size === 0) this.#wheel.delete(lease.round)
+    deleteNested(this.#wheel, lease.round, lease)
   }
 
   #runLater(): Timer {

@@ -18,6 +18,7 @@
  * newest version.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import { addToList } from '../../base/collections/maps.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
 import { type Compare, CompareTarget, type KeyValue } from '../messages.ts'
@@ -240,9 +241,7 @@ export class ContendedKey {
 
   #keepPlace(caller: RpcCaller | undefined, since: number): void {
     const connection = caller?.connection ?? ANY_CONNECTION
-    const kept = this.#keptPlaces.get(connection)
-    if (kept) kept.push(since)
-    else this.#keptPlaces.set(connection, [since])
+    addToList(this.#keptPlaces, connection, since)
   }
 
   #arrive(

@@ -5,6 +5,7 @@
  * ends recursion. Kinds are those of Confluent's registry. Where it only says that a union lacks a branch,
  * the path and the advice here name the cause inside that branch.
  */
+import { getOrCreate } from '../../base/collections/maps.ts'
 import type { SchemaBudget, SchemaDifference } from '../format.ts'
 import {
   type AvroEnum,
@@ -123,11 +124,7 @@ class Resolution {
   }
 
   #once(reader: AvroNamedType, writer: AvroNamedType, depth: number): Differences {
-    let results = this.#results.get(reader)
-    if (!results) {
-      results = new Map()
-      this.#results.set(reader, results)
-    }
+    const results = getOrCreate(this.#results, reader, () => new Map())
     const known = results.get(writer)
     if (known) return known
     results.set(writer, NONE)

@@ -7,7 +7,8 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import { addToSet } from '../../../base/collections/maps.ts'
+import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
 import { type AssignorMember, subscribersByTopic } from './assignor.ts'
@@ -27,7 +28,7 @@ export function* assignRanges(members: readonly AssignorMember[]): SlicedWork<Ta
     const own = new Set(readers.get(topics[0]!)!.map(i => subscriptions[i]))
     const subscribers = ordered.filter(member => own.has(member.topics))
     for (const [number, owner] of ownersOf(topics, subscribers).entries()) {
-      for (const { topicId } of topics) addItem(targets.get(owner)!, topicId, number)
+      for (const { topicId } of topics) addToSet(targets.get(owner)!, topicId, number)
       yield
     }
   }

@@ -5,7 +5,8 @@
  * In Kafka it has a single member if there are enough partitions. A move costs nothing, because members need
  * not give a partition up, so this assignor does not try to avoid moves.
  */
-import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import { addToSet } from '../../../base/collections/maps.ts'
+import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 
 export interface RoundRobinTopic {
@@ -33,7 +34,7 @@ export function* assignRoundRobin(
     const copies = membersPerPartition(partitions.size, readers.length)
     for (const partition of partitions) {
       for (let i = 0; i < copies; i++)
-        addItem(targets[readers[turn++ % readers.length]!]!, topicId, partition)
+        addToSet(targets[readers[turn++ % readers.length]!]!, topicId, partition)
       yield
     }
   }

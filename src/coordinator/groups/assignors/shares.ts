@@ -6,6 +6,7 @@
  * and load balancing"). No chain of moves can take a partition from a member, and add one to a member that
  * has two fewer. The shares start from what the cohorts hold, and change only for that balance.
  */
+import { adjustCount } from '../../../base/collections/maps.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import { subscribersByTopic } from './assignor.ts'
 
@@ -101,10 +102,7 @@ function leastLoaded<T>(nodes: readonly Node<T>[]): Node<T> | undefined {
 }
 
 function addShare<T>(node: Node<T>, topic: T, count: number): void {
-  const { shares } = node.cohort
-  const share = (shares.get(topic) ?? 0) + count
-  if (share > 0) shares.set(topic, share)
-  else shares.delete(topic)
+  adjustCount(node.cohort.shares, topic, count)
   addLoad(node, count)
 }
 

@@ -11,8 +11,9 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
+import { addToSet } from '../../../base/collections/maps.ts'
 import { Heap } from '../../../base/heap.ts'
-import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 
 export interface SubtopologySpec {
@@ -225,5 +226,5 @@ function place(task: Task, slot: Slot, tasks: Map<string, Set<number>>): void {
   task.copies.push(slot)
   slot.load++
   slot.instance.load++
-  addItem(tasks, task.subtopology.id, task.partition)
+  addToSet(tasks, task.subtopology.id, task.partition)
 }

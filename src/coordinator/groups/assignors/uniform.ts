@@ -10,7 +10,8 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import { addToSet, adjustCount } from '../../../base/collections/maps.ts'
+import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
 import { type AssignorMember, subscribersByTopic } from './assignor.ts'
@@ -98,7 +99,7 @@ class MemberCohort implements Cohort<TopicLayout> {
         for (const number of numbers) {
           if (flags[number] !== 0) continue
           flags[number] = 1
-          this.shares.set(topic, (this.shares.get(topic) ?? 0) + 1)
+          adjustCount(this.shares, topic, 1)
           const isNear = rackId !== null && topic.racks[number]?.includes(rackId)
           ;(isNear ? near : slot.held).push({ topic, number })
         }
@@ -160,7 +161,7 @@ class MemberCohort implements Cohort<TopicLayout> {
   #give(slot: Slot, topic: TopicLayout, number: number): void {
     if (slot.count++ === this.#quota) this.#extras--
     this.shares.set(topic, this.shares.get(topic)! - 1)
-    addItem(slot.target, topic.topicId, number)
+    addToSet(slot.target, topic.topicId, number)
   }
 }
 

@@ -8,6 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { LongKeyMap, LongKeySet } from '../../../base/collections/long-key-map.ts'
+import { adjustCount } from '../../../base/collections/maps.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { PENDING_MEMBERS_PER_MEMBER } from '../group-settings.ts'
 import { type ClassicMember, classicMemberBytes, NO_BYTES } from './classic-member.ts'
@@ -219,7 +220,7 @@ export class ClassicMembership {
     for (const { protocols } of this.#members.values()) {
       const vote = protocols.find(({ name }) => this.#supporters.get(name) === this.#members.size)
       assert(vote, 'members were admitted only with a protocol that all support')
-      votes.set(vote.name, (votes.get(vote.name) ?? 0) + 1)
+      adjustCount(votes, vote.name, 1)
     }
     const [first, ...others] = votes
     assert(first, 'a protocol is selected among members')
@@ -229,10 +230,6 @@ export class ClassicMembership {
   #count(member: ClassicMember, change: number): void {
     this.#memberBytes += change * classicMemberBytes(member)
     this.#assignmentBytes += change * member.assignment.length
-    for (const { name } of member.protocols) {
-      const count = (this.#supporters.get(name) ?? 0) + change
-      if (count === 0) this.#supporters.delete(name)
-      else this.#supporters.set(name, count)
-    }
+    for (const { name } of member.protocols) adjustCount(this.#supporters, name, change)
   }
 }

@@ -4,11 +4,12 @@
  *
  * Invariant: a member keeps its partitions through a conversion, and its generation is its epoch.
  */
+import { addToSet } from '../../../base/collections/maps.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ClassicGroup } from '../classic/classic-group.ts'
 import { NO_BYTES } from '../classic/classic-member.ts'
 import type { GroupRecord, MemberRecord } from '../classic/group-record.ts'
-import { addItem, assignedAt, hasItem, type TargetAssignment } from '../heartbeat/assignment.ts'
+import { assignedAt, hasItem, type TargetAssignment } from '../heartbeat/assignment.ts'
 import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
 import { newHeartbeatMember, requireStorable } from '../heartbeat/record-format.ts'
 import { ConsumerGroup, type ConsumerGroupMember } from './consumer-group.ts'
@@ -67,8 +68,8 @@ function take(items: TargetAssignment, taken: Map<string, Set<number>>): TargetA
   for (const [key, numbers] of items) {
     for (const number of numbers) {
       if (hasItem(taken, key, number)) continue
-      addItem(taken, key, number)
-      addItem(own, key, number)
+      addToSet(taken, key, number)
+      addToSet(own, key, number)
     }
   }
   return own

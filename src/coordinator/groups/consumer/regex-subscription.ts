@@ -6,6 +6,7 @@
  * happens in slices, because a cluster may have many topics, and a client may send a costly expression.
  * `topics` changes only at the end of a scan.
  */
+import { getOrCreate } from '../../../base/collections/maps.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { GroupWorld } from '../heartbeat/heartbeat-group.ts'
@@ -84,8 +85,7 @@ export class RegexSubscription {
     if (this.#members.get(member) === viewer.name) return
     this.removeMember(member)
     this.#members.set(member, viewer.name)
-    const known = this.#viewers.get(viewer.name) ?? { viewer, members: 0 }
-    this.#viewers.set(viewer.name, known)
+    const known = getOrCreate(this.#viewers, viewer.name, () => ({ viewer, members: 0 }))
     if (known.members++ === 0) this.#revision = this.#scan = undefined
     try {
       if (this.#pattern === undefined) this.#pattern = pattern ?? compileRegex(this.#source)

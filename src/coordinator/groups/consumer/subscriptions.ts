@@ -4,6 +4,7 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
+import { adjustCount } from '../../../base/collections/maps.ts'
 import { fitsTopicName } from '../../../storage/log/segment-names.ts'
 import { estimateHeapBytes } from '../group-memory.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
@@ -102,12 +103,4 @@ export class ConsumerSubscriptions {
     }
     return result
   }
-}
-
-/** Changes a count, and returns the new one. A count of 0 has no entry. */
-export function adjustCount(counts: Map<string, number>, key: string, change: number): number {
-  const sum = (counts.get(key) ?? 0) + change
-  if (sum > 0) counts.set(key, sum)
-  else counts.delete(key)
-  return sum
 }

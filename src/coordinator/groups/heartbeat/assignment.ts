@@ -4,6 +4,7 @@
  *
  * Invariant: a set has no key without numbers, so it is empty exactly if its size is 0.
  */
+import { addToSet } from '../../../base/collections/maps.ts'
 
 /** Any set of items. */
 export type ItemSet = ReadonlyMap<
@@ -19,12 +20,6 @@ export type AssignedItems = ReadonlyMap<string, ReadonlyMap<number, number>>
 
 export const NO_ITEMS: ReadonlyMap<string, never> = new Map<string, never>()
 
-export function addItem(target: Map<string, Set<number>>, key: string, number: number): void {
-  const numbers = target.get(key)
-  if (numbers) numbers.add(number)
-  else target.set(key, new Set([number]))
-}
-
 export function assignItem(
   assignment: Map<string, Map<number, number>>,
   key: string,
@@ -34,11 +29,6 @@ export function assignItem(
   const epochs = assignment.get(key)
   if (epochs) epochs.set(number, epoch)
   else assignment.set(key, new Map([[number, epoch]]))
-}
-
-export function removeItem(assignment: Map<string, Map<number, number>>, key: string, number: number): void {
-  const epochs = assignment.get(key)
-  if (epochs?.delete(number) && epochs.size === 0) assignment.delete(key)
 }
 
 /** Returns all items of two sets. */
@@ -83,7 +73,7 @@ export interface ItemList {
 
 export function targetFrom(lists: readonly ItemList[]): TargetAssignment {
   const target = new Map<string, Set<number>>()
-  for (const { key, partitions } of lists) for (const number of partitions) addItem(target, key, number)
+  for (const { key, partitions } of lists) for (const number of partitions) addToSet(target, key, number)
   return target
 }
 

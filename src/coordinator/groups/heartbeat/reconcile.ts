@@ -11,15 +11,8 @@
  *   Only a task that changes its role is given up and granted in one step.
  * - A member gets an item only when the item is free. So an item never has two owners.
  */
-import {
-  type AssignedItems,
-  assignItem,
-  hasItem,
-  type ItemSet,
-  NO_ITEMS,
-  removeItem,
-  someItem,
-} from './assignment.ts'
+import { deleteNested } from '../../../base/collections/maps.ts'
+import { type AssignedItems, assignItem, hasItem, type ItemSet, NO_ITEMS, someItem } from './assignment.ts'
 
 /** The states of a member, in the order of their numbers in Kafka's records. */
 export const MEMBER_STATES = ['stable', 'unrevoked', 'unreleased'] as const
@@ -87,7 +80,7 @@ export function reconcile(current: CurrentAssignment, goal: ReconcileInput): Cur
   for (const { key, number, epoch, activeKey } of promotions) {
     if (!hasItem(assigned, activeKey, number)) continue
     // The member may miss this response, so the standby task is its own until it reports otherwise.
-    removeItem(assigned, key, number)
+    deleteNested(assigned, key, number)
     assignItem(revoking, key, number, epoch)
     state = 'unrevoked'
   }

@@ -11,6 +11,7 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
+import { adjustCount } from '../../../base/collections/maps.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import {
   encodeRecordValue,
@@ -26,7 +27,6 @@ import { assignRoundRobin, membersPerPartition } from '../assignors/round-robin.
 import { topicPartitionsOf } from '../consumer/consumer-records.ts'
 import { classicDescriptionOf } from '../consumer/description.ts'
 import { withTopicNames } from '../consumer/embedded-protocol.ts'
-import { adjustCount } from '../consumer/subscriptions.ts'
 import type { ClassicDescription } from '../group.ts'
 import { MEMORY_RETRY_MS } from '../group-memory.ts'
 import { NO_ITEMS, type TargetAssignment } from '../heartbeat/assignment.ts'

@@ -10,6 +10,7 @@
  * - A process has a task at most once, in any role, because its threads share one folder of state.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { addToSet } from '../../../base/collections/maps.ts'
 import { ErrorCode, KafkaError, truncateMessage } from '../../../protocol/errors.ts'
 import {
   encodeRecordValue,
@@ -25,7 +26,6 @@ import { classicDescriptionOf } from '../consumer/description.ts'
 import type { ClassicDescription, CommittedPartition } from '../group.ts'
 import { estimateHeapBytes, MEMORY_RETRY_MS } from '../group-memory.ts'
 import {
-  addItem,
   areSameItems,
   hasItem,
   type ItemSet,
@@ -239,7 +239,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       const { processId, clientTags } = member.metadata
       const stored = new Map<string, Set<number>>()
       for (const one of this.reports.of(member.id).taskOffsets)
-        addItem(stored, one.subtopologyId, one.partition)
+        addToSet(stored, one.subtopologyId, one.partition)
       const tags = rackAwareTags.map(name => clientTags.find(({ key }) => key === name)?.value)
       const { target } = member
       const [active, standby] = [inRole(target, TaskRole.ACTIVE), inRole(target, TaskRole.STANDBY)]

@@ -14,6 +14,7 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
+import { addToSet, deleteNested } from '../../../base/collections/maps.ts'
 import { partitionPoint, SortedSet } from '../../../base/collections/sorted-set.ts'
 import { jumpFrom } from '../../../base/counter-jump.ts'
 import type { RegistryMode, ScopeConfig } from './config.ts'
@@ -319,8 +320,7 @@ export class RegistryState {
     const at = partitionPoint(namesakes, one => (compare(one.context, context) || one.id - id) < 0)
     this.#byGuid.set(guid, namesakes.toSpliced(at, 0, schema))
     this.#byId.set(context, (this.#byId.get(context) ?? new Map()).set(id, schema))
-    for (const target of targetsOf(schema))
-      this.#referrers.set(target, (this.#referrers.get(target) ?? new Set()).add(schema))
+    for (const target of targetsOf(schema)) addToSet(this.#referrers, target, schema)
     this.#trackId(context, id)
     this.bytes += definitionBytesOf(wanted)
     return schema
@@ -331,8 +331,8 @@ export class RegistryState {
     const others = this.findByGuid(guid).filter(one => one !== schema)
     if (others.length > 0) this.#byGuid.set(guid, others)
     else this.#byGuid.delete(guid)
-    deleteFrom(this.#byId, context, id)
-    for (const target of targetsOf(schema)) deleteFrom(this.#referrers, target, schema)
+    deleteNested(this.#byId, context, id)
+    for (const target of targetsOf(schema)) deleteNested(this.#referrers, target, schema)
     this.bytes -= definitionBytesOf(schema.definition)
   }
 
@@ -348,8 +348,8 @@ export class RegistryState {
 
   #trackSpelling(ours: string, spelling: string, hasValue: boolean): void {
     if (spelling === ours) return
-    if (hasValue) this.#spellings.set(ours, (this.#spellings.get(ours) ?? new Set()).add(spelling))
-    else deleteFrom(this.#spellings, ours, spelling)
+    if (hasValue) addToSet(this.#spellings, ours, spelling)
+    else deleteNested(this.#spellings, ours, spelling)
   }
 }
 
@@ -385,14 +385,4 @@ function targetsOf({ context, definition }: StoredSchema): string[] {
   return (definition.references ?? NONE).map(
     ({ subject, version }) => `${version} ${qualifySubject(subject, context)}`,
   )
-}
-
-/** Deletes an element from one of some collections, and then that collection if it is empty. */
-function deleteFrom<Element>(
-  map: Map<string, Set<Element> | Map<Element, unknown>>,
-  name: string,
-  element: Element,
-): void {
-  const elements = map.get(name)
-  if (elements?.delete(element) && elements.size === 0) map.delete(name)
 }
