@@ -50,19 +50,6 @@ export interface StreamedBytes {
 
 export type RpcMessage = Buffer | StreamedBytes
 
-/** Returns a whole response, for a caller in this process. */
-export async function collectRpcMessage(message: RpcMessage): Promise<Buffer> {
-  if (Buffer.isBuffer(message)) return message
-  try {
-    const length = await message.measure(Infinity)
-    const parts: Buffer[] = []
-    for await (const part of message.parts()) parts.push(part)
-    return Buffer.concat(parts, length)
-  } finally {
-    message.release()
-  }
-}
-
 export interface RpcStream {
   readonly headers: RpcHeaders
   readonly requests: AsyncIterable<Buffer>

@@ -14,12 +14,6 @@ export interface Subscriber {
   readonly topics: readonly string[]
 }
 
-/** Returns the partitions of each member, by member id. */
-export type ClientAssignor = (
-  members: readonly Subscriber[],
-  partitionCounts: ReadonlyMap<string, number>,
-) => Map<string, TopicPartition[]>
-
 export const assignors = { range: assignRanges, roundrobin: assignRoundRobin } as const
 export type AssignorName = keyof typeof assignors
 

@@ -11,8 +11,8 @@ import {
   vectors,
 } from '../../test/support/fixtures/kafka-reference.ts'
 import { allMessages, findAnyMessage } from './catalogue.ts'
-import { apis, findApi, findMessage } from './messages/index.ts'
-import { Produce } from './messages/produce.ts'
+import { apis } from './messages/index.ts'
+import type { Produce } from './messages/produce.ts'
 import {
   type AnyField,
   type AnyMessage,
@@ -131,14 +131,6 @@ describe('the catalogue', () => {
       served.map(api => [api.key, api.name, api.min, api.max]),
     )
     expect(served.filter(api => api.listeners.includes('BROKER'))).toHaveLength(79)
-  })
-
-  test('finds messages by name and APIs by key', () => {
-    expect(findMessage('ProduceRequest')).toEqual({ message: Produce.request, api: Produce, side: 'request' })
-    expect(findMessage('ProduceResponse')?.side).toBe('response')
-    expect(findMessage('constructor')).toBeUndefined()
-    expect(findApi(0)).toBe(Produce)
-    expect(findApi(4)).toBeUndefined()
   })
 })
 

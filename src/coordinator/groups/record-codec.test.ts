@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { groupRecord, offsetRecord, readGroup, readGroupRecordKey, readOffset } from './record-codec.ts'
+import { decode } from '../../protocol/codec.ts'
+import { GroupMetadataKey } from '../../protocol/internal/classic-group-records.ts'
+import { OffsetCommitKey } from '../../protocol/internal/offset-records.ts'
+import { groupKeyTypeOf, groupRecord, offsetRecord, readGroup, readOffset } from './record-codec.ts'
 
 /** Keys and values as Apache Kafka 4.3.0 wrote them to `__consumer_offsets`. */
 const written = {
@@ -24,13 +27,21 @@ const written = {
   'a deleted offset': ['000100000002743100000000', null],
 } as const
 
+function readGroupRecordKey(key: Buffer) {
+  const type = groupKeyTypeOf(key)
+  if (type === 'unknown' || type === 'part') return { type }
+  if (type === 'group') return { type, groupId: decode(GroupMetadataKey, 0, key.subarray(2)).group }
+  const { group, topic, partition } = decode(OffsetCommitKey, 0, key.subarray(2))
+  return { type, groupId: group, topic, partitionIndex: partition }
+}
+
 describe('records of __consumer_offsets', () => {
   test.each(Object.entries(written))(
     '%s is decoded, and encoded to the same bytes',
     (_, [keyHex, valueHex]) => {
       const key = readGroupRecordKey(Buffer.from(keyHex, 'hex'))
       const value = valueHex === null ? null : Buffer.from(valueHex, 'hex')
-      if (key.type === 'unknown' || key.type === 'part') throw new Error('a type that is known')
+      if (key.type !== 'group' && key.type !== 'offset') throw new Error('a type that is known')
       const record =
         key.type === 'group'
           ? groupRecord(key.groupId, value && readGroup(value))

@@ -34,14 +34,6 @@ export interface CommittedOffset {
   topicId: string
 }
 
-export type GroupRecordKey =
-  | { type: 'group'; groupId: string }
-  | { type: 'offset'; groupId: string; topic: string; partitionIndex: number }
-  /** One of the many records of a group that is not classic. */
-  | { type: 'part' }
-  /** A record of a later Kafka version. */
-  | { type: 'unknown' }
-
 export function groupRecord(groupId: string, group: GroupRecord | null): KeyedRecord {
   return {
     key: encodeWithPrefix(GROUP_KEY, GroupMetadataKey, 0, { group: groupId }),
@@ -61,7 +53,8 @@ export function offsetRecord(
   }
 }
 
-export function groupKeyTypeOf(key: Buffer): GroupRecordKey['type'] {
+/** A `part` is one of the records of a group that is not classic. A later Kafka wrote an `unknown` one. */
+export function groupKeyTypeOf(key: Buffer): 'group' | 'offset' | 'part' | 'unknown' {
   const apiKey = key.length < 2 ? -1 : key.readInt16BE(0)
   if (apiKey === GROUP_KEY) return 'group'
   if (apiKey === OFFSET_KEY || apiKey === OLD_OFFSET_KEY) return 'offset'
@@ -78,14 +71,6 @@ const LAST_TYPES = [
 /** Returns whether the tombstone of this key is the last one of a group that is not classic. */
 export function isLastOfGroup(key: Buffer): boolean {
   return LAST_TYPES.includes(key.readInt16BE(0))
-}
-
-export function readGroupRecordKey(key: Buffer): GroupRecordKey {
-  const type = groupKeyTypeOf(key)
-  if (type === 'unknown' || type === 'part') return { type }
-  if (type === 'group') return { type, groupId: decode(GroupMetadataKey, 0, key.subarray(2)).group }
-  const { group, topic, partition } = decode(OffsetCommitKey, 0, key.subarray(2))
-  return { type, groupId: group, topic, partitionIndex: partition }
 }
 
 export function readGroup(value: Buffer): GroupRecord {

@@ -5,17 +5,7 @@
  * which a request can have several transactions. Instead of adding partitions, a broker can also ask whether
  * they already belong to a transaction. v5 adds the error TRANSACTION_ABORTABLE (KIP-890).
  */
-import {
-  api,
-  arrayOf,
-  bool,
-  int16,
-  int32,
-  int64,
-  type RequestOf,
-  type ResponseOf,
-  string,
-} from '../schema.ts'
+import { api, arrayOf, bool, int16, int32, int64, type RequestOf, string } from '../schema.ts'
 
 const addPartitionsToTxnTopic = {
   name: string,
@@ -58,8 +48,4 @@ export const AddPartitionsToTxn = api(24, 'AddPartitionsToTxn', {
   },
 })
 
-export type AddPartitionsToTxnTransaction = RequestOf<typeof AddPartitionsToTxn>['transactions'][number]
 export type AddPartitionsToTxnTopic = RequestOf<typeof AddPartitionsToTxn>['v3AndBelowTopics'][number]
-export type AddPartitionsToTxnTopicResult = NonNullable<
-  ResponseOf<typeof AddPartitionsToTxn>['resultsByTopicV3AndBelow']
->[number]

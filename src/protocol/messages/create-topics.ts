@@ -61,7 +61,4 @@ export const CreateTopics = api(19, 'CreateTopics', {
 })
 
 export type CreatableTopic = RequestOf<typeof CreateTopics>['topics'][number]
-export type CreatableTopicConfig = CreatableTopic['configs'][number]
-export type CreatableReplicaAssignment = CreatableTopic['assignments'][number]
 export type CreatableTopicResult = ResponseOf<typeof CreateTopics>['topics'][number]
-export type CreatableTopicResultConfig = NonNullable<CreatableTopicResult['configs']>[number]

@@ -1,5 +1,5 @@
 /** DeleteGroups: deletes groups without members, and their committed offsets. v3 adds error messages. */
-import { api, arrayOf, int16, int32, type ResponseOf, string } from '../schema.ts'
+import { api, arrayOf, int16, int32, string } from '../schema.ts'
 
 export const DeleteGroups = api(42, 'DeleteGroups', {
   versions: [0, 3],
@@ -16,5 +16,3 @@ export const DeleteGroups = api(42, 'DeleteGroups', {
     }),
   },
 })
-
-export type DeletableGroupResult = ResponseOf<typeof DeleteGroups>['results'][number]

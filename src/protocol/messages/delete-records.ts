@@ -26,4 +26,3 @@ export const DeleteRecords = api(21, 'DeleteRecords', {
 export type DeleteRecordsTopic = RequestOf<typeof DeleteRecords>['topics'][number]
 export type DeleteRecordsPartition = DeleteRecordsTopic['partitions'][number]
 export type DeleteRecordsTopicResult = ResponseOf<typeof DeleteRecords>['topics'][number]
-export type DeleteRecordsPartitionResult = DeleteRecordsTopicResult['partitions'][number]

@@ -6,7 +6,6 @@ import {
   int16,
   int32,
   OWN_TAGS,
-  type RequestOf,
   type ResponseOf,
   string,
   uuid,
@@ -36,5 +35,4 @@ export const DeleteTopics = api(20, 'DeleteTopics', {
   },
 })
 
-export type DeletableTopic = RequestOf<typeof DeleteTopics>['topics'][number]
 export type DeletableTopicResult = ResponseOf<typeof DeleteTopics>['responses'][number]

@@ -13,7 +13,6 @@ import {
   int32,
   int64,
   OWN_TAGS,
-  type ResponseOf,
   string,
   struct,
 } from '../schema.ts'
@@ -64,4 +63,3 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
 })
 
 export type DescribeClusterMember = DecodedResponseOf<typeof DescribeCluster>['members'][number]
-export type DescribeClusterBroker = ResponseOf<typeof DescribeCluster>['brokers'][number]

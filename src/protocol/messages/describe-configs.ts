@@ -42,4 +42,3 @@ export const DescribeConfigs = api(32, 'DescribeConfigs', {
 export type DescribeConfigsResource = RequestOf<typeof DescribeConfigs>['resources'][number]
 export type DescribeConfigsResult = ResponseOf<typeof DescribeConfigs>['results'][number]
 export type DescribeConfigsEntry = DescribeConfigsResult['configs'][number]
-export type DescribeConfigsSynonym = DescribeConfigsEntry['synonyms'][number]

@@ -40,4 +40,3 @@ export const DescribeGroups = api(15, 'DescribeGroups', {
 })
 
 export type DescribedGroup = ResponseOf<typeof DescribeGroups>['groups'][number]
-export type DescribedGroupMember = DescribedGroup['members'][number]

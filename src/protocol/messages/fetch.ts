@@ -109,7 +109,5 @@ export const Fetch = api(1, 'Fetch', {
 
 export type FetchTopic = RequestOf<typeof Fetch>['topics'][number]
 export type FetchPartition = FetchTopic['partitions'][number]
-export type ForgottenTopic = RequestOf<typeof Fetch>['forgottenTopicsData'][number]
 export type FetchTopicResult = ResponseOf<typeof Fetch>['responses'][number]
 export type FetchPartitionResult = FetchTopicResult['partitions'][number]
-export type FetchNodeEndpoint = NonNullable<ResponseOf<typeof Fetch>['nodeEndpoints']>[number]

@@ -4,7 +4,7 @@
  * Only tools and tests use this file. The broker imports only the APIs that it serves, each from its own
  * file.
  */
-import type { AnyApi, AnyMessage } from '../schema.ts'
+import type { AnyApi } from '../schema.ts'
 import { AddOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { AddPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { AddRaftVoter } from './add-raft-voter.ts'
@@ -284,26 +284,3 @@ export const apis: readonly AnyApi[] = [
   StreamsGroupTopologyDescriptionUpdate,
   UnregisterController,
 ]
-
-export interface NamedMessage {
-  message: AnyMessage
-  api: AnyApi
-  side: 'request' | 'response'
-}
-
-const byName = new Map<string, NamedMessage>()
-const byKey = new Map<number, AnyApi>()
-for (const api of apis) {
-  byKey.set(api.key, api)
-  byName.set(api.request.name, { message: api.request, api, side: 'request' })
-  byName.set(api.response.name, { message: api.response, api, side: 'response' })
-}
-
-/** Returns the request or response with this name in Kafka, such as `FetchRequest`. */
-export function findMessage(name: string): NamedMessage | undefined {
-  return byName.get(name)
-}
-
-export function findApi(key: number): AnyApi | undefined {
-  return byKey.get(key)
-}

@@ -10,7 +10,7 @@
  * - v8: reason for joining
  * - v9: the response can tell the leader of the group to keep the current assignment (KIP-814)
  */
-import { api, arrayOf, bool, bytes, int16, int32, type ResponseOf, string } from '../schema.ts'
+import { api, arrayOf, bool, bytes, int16, int32, string } from '../schema.ts'
 
 export const JoinGroup = api(11, 'JoinGroup', {
   versions: [0, 9],
@@ -41,5 +41,3 @@ export const JoinGroup = api(11, 'JoinGroup', {
     }),
   },
 })
-
-export type JoinGroupMember = ResponseOf<typeof JoinGroup>['members'][number]

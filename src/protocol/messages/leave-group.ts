@@ -2,7 +2,7 @@
  * LeaveGroup: removes members from a classic group. From v3 on, a request can remove several members,
  * including static ones. v5 adds a reason.
  */
-import { api, arrayOf, int16, int32, type RequestOf, type ResponseOf, string } from '../schema.ts'
+import { api, arrayOf, int16, int32, string } from '../schema.ts'
 
 export const LeaveGroup = api(13, 'LeaveGroup', {
   versions: [0, 5],
@@ -26,6 +26,3 @@ export const LeaveGroup = api(13, 'LeaveGroup', {
       .default([]),
   },
 })
-
-export type LeaveGroupMember = RequestOf<typeof LeaveGroup>['members'][number]
-export type LeaveGroupMemberResult = NonNullable<ResponseOf<typeof LeaveGroup>['members']>[number]

@@ -2,7 +2,7 @@
  * ListGroups: returns the groups that this broker coordinates. v4 adds a filter by state. v5 adds group types
  * and a filter by type.
  */
-import { api, arrayOf, int16, int32, type ResponseOf, string } from '../schema.ts'
+import { api, arrayOf, int16, int32, string } from '../schema.ts'
 
 export const ListGroups = api(16, 'ListGroups', {
   versions: [0, 5],
@@ -22,5 +22,3 @@ export const ListGroups = api(16, 'ListGroups', {
     }),
   },
 })
-
-export type ListedGroup = ResponseOf<typeof ListGroups>['groups'][number]

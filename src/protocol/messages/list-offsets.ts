@@ -67,4 +67,3 @@ export const ListOffsets = api(2, 'ListOffsets', {
 export type ListOffsetsTopic = RequestOf<typeof ListOffsets>['topics'][number]
 export type ListOffsetsPartition = ListOffsetsTopic['partitions'][number]
 export type ListOffsetsTopicResult = ResponseOf<typeof ListOffsets>['topics'][number]
-export type ListOffsetsPartitionResult = ListOffsetsTopicResult['partitions'][number]

@@ -24,7 +24,6 @@ import {
   message,
   OWN_TAGS,
   type RequestOf,
-  type ResponseOf,
   string,
   uuid,
   ZERO_UUID,
@@ -82,6 +81,4 @@ export const MetadataResponseTopic = message('MetadataResponseTopic', {
 })
 
 export type MetadataRequestTopic = NonNullable<RequestOf<typeof Metadata>['topics']>[number]
-export type MetadataBroker = ResponseOf<typeof Metadata>['brokers'][number]
 export type MetadataTopic = EncodableOf<typeof MetadataResponseTopic>
-export type MetadataPartition = MetadataTopic['partitions'][number]

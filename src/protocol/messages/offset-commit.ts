@@ -55,4 +55,3 @@ export const OffsetCommit = api(8, 'OffsetCommit', {
 export type OffsetCommitTopic = RequestOf<typeof OffsetCommit>['topics'][number]
 export type OffsetCommitPartition = OffsetCommitTopic['partitions'][number]
 export type OffsetCommitTopicResult = ResponseOf<typeof OffsetCommit>['topics'][number]
-export type OffsetCommitPartitionResult = OffsetCommitTopicResult['partitions'][number]

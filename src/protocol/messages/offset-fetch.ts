@@ -83,7 +83,5 @@ export const OffsetFetch = api(9, 'OffsetFetch', {
 })
 
 export type OffsetFetchGroup = RequestOf<typeof OffsetFetch>['groups'][number]
-export type OffsetFetchTopic = NonNullable<OffsetFetchGroup['topics']>[number]
 export type OffsetFetchGroupResult = NonNullable<ResponseOf<typeof OffsetFetch>['groups']>[number]
 export type OffsetFetchTopicResult = OffsetFetchGroupResult['topics'][number]
-export type OffsetFetchPartitionResult = OffsetFetchTopicResult['partitions'][number]

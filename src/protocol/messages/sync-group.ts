@@ -4,7 +4,7 @@
  *
  * v3 adds static members. v5 adds the protocol type and the protocol name.
  */
-import { api, arrayOf, bytes, int16, int32, type RequestOf, string } from '../schema.ts'
+import { api, arrayOf, bytes, int16, int32, string } from '../schema.ts'
 
 export const SyncGroup = api(14, 'SyncGroup', {
   versions: [0, 5],
@@ -26,5 +26,3 @@ export const SyncGroup = api(14, 'SyncGroup', {
     assignment: bytes,
   },
 })
-
-export type SyncGroupAssignment = RequestOf<typeof SyncGroup>['assignments'][number]

@@ -9,18 +9,7 @@
  * - v5: the first request for a group can also add the group to the transaction (KIP-890)
  * - v6: topic ids instead of names, and the errors of the new kinds of groups (KIP-1319)
  */
-import {
-  api,
-  arrayOf,
-  int16,
-  int32,
-  int64,
-  type RequestOf,
-  type ResponseOf,
-  string,
-  uuid,
-  ZERO_UUID,
-} from '../schema.ts'
+import { api, arrayOf, int16, int32, int64, type RequestOf, string, uuid, ZERO_UUID } from '../schema.ts'
 
 export const TxnOffsetCommit = api(28, 'TxnOffsetCommit', {
   versions: [0, 6],
@@ -55,4 +44,3 @@ export const TxnOffsetCommit = api(28, 'TxnOffsetCommit', {
 })
 
 export type TxnOffsetCommitTopic = RequestOf<typeof TxnOffsetCommit>['topics'][number]
-export type TxnOffsetCommitTopicResult = ResponseOf<typeof TxnOffsetCommit>['topics'][number]

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { collectRpcMessage } from '../../base/rpc.ts'
+import { collectRpcMessage } from '../../../test/support/clients/rpc-message.ts'
 import { protobufToJson } from './json-message.ts'
 import {
   bytes,

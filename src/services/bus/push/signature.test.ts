@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../../base/random.ts'
-import { isWebhookSecret, newWebhookSecret, WebhookSigner, webhookIdOf } from './signature.ts'
+import { newWebhookSecret, WebhookSigner, webhookIdOf } from './signature.ts'
 
 test('the signature is the one in the test vector of Standard Webhooks, once for each secret', () => {
   const secret = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'
@@ -11,10 +11,8 @@ test('the signature is the one in the test vector of Standard Webhooks, once for
   ).toBe(`${expected} ${expected}`)
 })
 
-test('a secret is whsec_ and 24 to 64 bytes in base64', () => {
-  const of = (bytes: number) => `whsec_${Buffer.alloc(bytes).toString('base64')}`
-  expect([newWebhookSecret(new SeededRandom(1)), of(24), of(64)].every(isWebhookSecret)).toBe(true)
-  expect([of(23), of(65), `${of(24)}!`, of(30).slice(6)].some(isWebhookSecret)).toBe(false)
+test('a secret is whsec_ and 32 bytes in base64', () => {
+  expect(newWebhookSecret(new SeededRandom(1))).toMatch(/^whsec_[A-Za-z0-9+/]{43}=$/)
 })
 
 test('an id has no dot, and differs for each subscription, topic, partition and offset', () => {

@@ -10,18 +10,10 @@ import type { Random } from '../../../base/random.ts'
 import { crypto, fingerprint } from '../../../security/hashes.ts'
 
 const PREFIX = 'whsec_'
-const KEY_BYTES = { min: 24, usual: 32, max: 64 }
+const KEY_BYTES = 32
 
 export function newWebhookSecret(random: Random): string {
-  return PREFIX + random.bytes(KEY_BYTES.usual).toString('base64')
-}
-
-/** Returns whether a text is `whsec_` and 24 to 64 bytes in base64. */
-export function isWebhookSecret(text: string): boolean {
-  const key = keyOf(text)
-  return (
-    text === PREFIX + key.toString('base64') && key.length >= KEY_BYTES.min && key.length <= KEY_BYTES.max
-  )
+  return PREFIX + random.bytes(KEY_BYTES).toString('base64')
 }
 
 /** Returns the id by which a sink recognizes an event that it gets again. Every broker finds the same one. */

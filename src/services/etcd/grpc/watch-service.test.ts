@@ -1,10 +1,12 @@
 /**
  * @module-tag system
  */
+
 import { describe, expect, test, vi } from 'vitest'
+import { collectRpcMessage } from '../../../../test/support/clients/rpc-message.ts'
 import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory-region.ts'
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
-import { collectRpcMessage, type RpcMessage } from '../../../base/rpc.ts'
+import type { RpcMessage } from '../../../base/rpc.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import type { KvLimitValues } from '../../../kv/limits.ts'
 import { bumpRevision } from '../../../kv/machine/restore.ts'
