@@ -13,6 +13,10 @@ export function isError(value: unknown): value is Error {
   return typeof (value as Error | null | undefined)?.stack === 'string'
 }
 
+export function errorMessageOf(thrown: unknown): string {
+  return isError(thrown) ? thrown.message : String(thrown)
+}
+
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as { then?: unknown } | null | undefined)?.then === 'function'
 }

@@ -63,6 +63,19 @@ export function pause(clock: Clock, delayMs: number, tag = 'pause'): Promise<voi
   return new Promise(resolve => clock.after(delayMs, resolve, tag))
 }
 
+/** Like `pause`. While it lasts, `ends` holds a function that ends it early. */
+export function interruptiblePause(clock: Clock, delayMs: number, tag: string, ends: Set<() => void>) {
+  return new Promise<void>(resolve => {
+    const end = () => {
+      timer.cancel()
+      ends.delete(end)
+      resolve()
+    }
+    const timer = clock.after(delayMs, end, tag)
+    ends.add(end)
+  })
+}
+
 /** Resolves after the event loop has processed all input that has already arrived. */
 export function nextTurn(clock: Pick<Clock, 'soon'>): Promise<void> {
   return new Promise(resolve => clock.soon(resolve))

@@ -14,7 +14,7 @@ import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { ConfigError } from '../settings/load.ts'
-import { isWildcard, registeredAddress } from '../settings/quorum.ts'
+import { allListenersOf, isWildcard, registeredAddress } from '../settings/quorum.ts'
 import {
   certificateSourceOf,
   hasKeyStore,
@@ -266,10 +266,6 @@ export class Certificates {
     ]
     return [...new Set(hosts.filter(one => !isWildcard(one)).map(canonicalName))]
   }
-}
-
-function allListenersOf({ listeners, quorum }: Config): readonly ListenerConfig[] {
-  return quorum ? [...listeners, quorum.listener] : listeners
 }
 
 /** Returns the hosts of which one is the name by which others reach a listener. Empty if it is not known. */

@@ -1,7 +1,7 @@
 /** Encodes requests of Kafka's protocol that go from one broker to another, and decodes the responses. */
 
 import { decodeFrom } from '../protocol/codec.ts'
-import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
+import { ErrorCode, errorFromCode, KafkaError } from '../protocol/errors.ts'
 import { encodeRequest, readResponseHeader } from '../protocol/header.ts'
 import { bytesCodec, peerMethod } from '../protocol/peer-method.ts'
 import { Reader } from '../protocol/reader.ts'
@@ -85,8 +85,5 @@ export class InterBrokerClient {
 /** Returns a part of a response, or throws its error. */
 export function requireSuccess<T extends { errorCode: number; errorMessage?: string | null }>(result: T): T {
   if (result.errorCode === ErrorCode.NONE) return result
-  throw new KafkaError(
-    errorName(result.errorCode) ?? 'UNKNOWN_SERVER_ERROR',
-    result.errorMessage ?? undefined,
-  )
+  throw errorFromCode(result.errorCode, result.errorMessage)
 }

@@ -303,3 +303,8 @@ export class InvalidRecordsError extends KafkaError {
 export function isRetriable(code: number): boolean {
   return retriable.has(names.get(code) ?? '')
 }
+
+/** Returns the error that a broker has reported with a code. */
+export function errorFromCode(code: number, message?: string | null): KafkaError {
+  return new KafkaError(errorName(code) ?? 'UNKNOWN_SERVER_ERROR', message ?? undefined)
+}

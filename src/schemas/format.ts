@@ -144,3 +144,8 @@ export class SchemaBudget {
     if (depth > this.limits.depthMax) throw new SchemaLimitError('depthMax', this.limits.depthMax)
   }
 }
+
+/** Returns a text in backticks for a message. A long one is cut, so that a hundred messages stay small. */
+export function cite(text: string): string {
+  return `\`${text.length > 120 ? `${text.slice(0, 120)}…` : text}\``
+}

@@ -8,7 +8,7 @@
  * Without access rules, everyone who can reach the port can read the metrics. So the default is to listen on
  * the loopback addresses only.
  */
-import { isError } from '../base/built-ins.ts'
+import { errorMessageOf } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
 import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/admission.ts'
 import { httpScheme } from '../services/endpoints.ts'
@@ -27,7 +27,7 @@ const TEXTS: Omit<PortTexts, 'isOpen'> = {
   isInUse: ({ port }) =>
     `${SETTING}=${port} is in use: stop the program that uses it, or choose another port, 0 for any free port, or -1 for none`,
   cannotListen: ({ host, port }, error) =>
-    `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${isError(error) ? error.message : error}): choose another address, or port -1 for none`,
+    `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${errorMessageOf(error)}): choose another address, or port -1 for none`,
 }
 
 export function isMonitoringPath(path: string): boolean {

@@ -67,7 +67,7 @@ function linkWarnings(settings: NodeSettings, quorum: QuorumConfig): string[] {
   }
   const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
   return [
-    `${setting}${sourceOf(settings, setting)} names nodes on other machines, but without a secret this node accepts only nodes on its own machine: ${remedy}`,
+    `${setting}${originNoteOf(settings, setting)} names nodes on other machines, but without a secret this node accepts only nodes on its own machine: ${remedy}`,
   ]
 }
 
@@ -106,7 +106,7 @@ function availabilityWarnings(settings: NodeSettings): string[] {
   if (brokerCountOf(settings) === 2) {
     const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
     return [
-      `${setting}${sourceOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
+      `${setting}${originNoteOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
     ]
   }
   const needsBoth = 'a partition with two replicas needs both, so it is less available than with one'
@@ -133,11 +133,11 @@ function brokerCountOf(settings: NodeSettings): number | undefined {
 }
 
 function shown(settings: NodeSettings, name: string): string {
-  return `${name}=${settings.text(name)}${sourceOf(settings, name)}`
+  return `${name}=${settings.text(name)}${originNoteOf(settings, name)}`
 }
 
 /** Returns the source of a value in brackets, or an empty text for a default. */
-function sourceOf(settings: NodeSettings, name: string): string {
+export function originNoteOf(settings: NodeSettings, name: string): string {
   const origin = settings.origin(name)
   return origin === undefined ? '' : ` (${origin})`
 }

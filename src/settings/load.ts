@@ -18,7 +18,7 @@ import {
   type SettingValueOf,
   settingsTable,
 } from './broker-settings.ts'
-import { clusterWarnings } from './cluster-warnings.ts'
+import { clusterWarnings, originNoteOf } from './cluster-warnings.ts'
 import { containerSettings, type EnvironmentSetting, environmentSettings } from './environment.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
 import {
@@ -309,7 +309,7 @@ export class Config implements SettingsReader {
       return { listeners, quorum, notices: [...texts, ...this.#unserved(listeners)] }
     } catch (error) {
       if (!(error instanceof SettingError)) throw error
-      problems.push(`${error.setting}${sourceOf(this, error.setting)} ${error.message}`)
+      problems.push(`${error.setting}${originNoteOf(this, error.setting)} ${error.message}`)
       return { listeners: [], quorum: null, notices: [] }
     }
   }
@@ -331,7 +331,7 @@ export class Config implements SettingsReader {
    */
   #unserved(listeners: readonly ListenerConfig[]): StartupNotice[] {
     if (this.value('loggerhead.container')) return []
-    const setting = `advertised.listeners${sourceOf(this, 'advertised.listeners')}`
+    const setting = `advertised.listeners${originNoteOf(this, 'advertised.listeners')}`
     return unservedEndpoints(listeners).map(({ advertised, listener }) => ({
       level: 'warn',
       text: `${setting} sends clients to ${advertised}, where the broker does not listen: set listeners=${listener}, unless something else forwards that port`,
@@ -405,15 +405,6 @@ export function isSecretSetting(name: string, table = settingsTable): boolean {
   return entry === undefined || entry.setting.type === 'PASSWORD'
 }
 
-/**
- * Returns the source of a value for a message, such as ` (KAFKA_LOG_DIRS)`. Returns an empty string for a
- * default.
- */
-function sourceOf(config: Config, name: string): string {
-  const origin = config.origin(name)
-  return origin === undefined ? '' : ` (${origin})`
-}
-
 const defaultValues = new Map<Setting, unknown>()
 
 function defaultValue(setting: Setting): unknown {
@@ -425,7 +416,7 @@ function defaultValue(setting: Setting): unknown {
 /** Returns the problems with settings that are allowed individually, but not together. */
 function contradictions(config: Config): string[] {
   const problems: string[] = []
-  const shown = (name: EffectiveName) => `${name}=${config.text(name)}${sourceOf(config, name)}`
+  const shown = (name: EffectiveName) => `${name}=${config.text(name)}${originNoteOf(config, name)}`
   const refuse = (name: EffectiveName, why: string) => problems.push(`${shown(name)}: ${why}`)
   if (
     config.isGiven('node.id') &&

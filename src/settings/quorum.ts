@@ -234,3 +234,11 @@ function fnv128(text: string): bigint {
   }
   return hash
 }
+
+/** Returns the listeners for clients, and the one for other brokers if there is a quorum. */
+export function allListenersOf(config: {
+  listeners: readonly ListenerConfig[]
+  quorum: QuorumConfig | null
+}) {
+  return config.quorum ? [...config.listeners, config.quorum.listener] : config.listeners
+}

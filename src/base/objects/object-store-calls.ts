@@ -3,7 +3,7 @@
  * long, or when the store is closed, even if its work still hangs. A slow call that makes progress may take
  * any time.
  */
-import type { Clock } from '../clock.ts'
+import { type Clock, interruptiblePause } from '../clock.ts'
 import { ObjectStoreError } from './object-store.ts'
 
 export interface ObjectStoreCall {
@@ -16,7 +16,7 @@ export interface ObjectStoreCall {
 export class ObjectStoreCalls {
   readonly #clock: Clock
   readonly #timeoutMs: number
-  readonly #open = new Set<(reason: string) => void>()
+  readonly #open = new Set<() => void>()
   #isClosed = false
 
   constructor(clock: Clock, timeoutMs: number) {
@@ -33,7 +33,7 @@ export class ObjectStoreCalls {
     if (this.#isClosed) throw new ObjectStoreError('unavailable', `${what}: the store is closed`)
     const aborting = new AbortController()
     const aborted = Promise.withResolvers<never>()
-    const abort = (reason: string) => {
+    const abort = (reason = 'the store is closed') => {
       const error = new ObjectStoreError('unavailable', `${what}: ${reason}`)
       aborted.reject(error)
       aborting.abort(error)
@@ -62,20 +62,12 @@ export class ObjectStoreCalls {
 
   /** Waits for `delayMs`, or until the store is closed. */
   pause(delayMs: number): Promise<void> {
-    return new Promise(resolve => {
-      const end = () => {
-        timer.cancel()
-        this.#open.delete(end)
-        resolve()
-      }
-      const timer = this.#clock.after(delayMs, end, 'store back-off')
-      this.#open.add(end)
-    })
+    return interruptiblePause(this.#clock, delayMs, 'store back-off', this.#open)
   }
 
   close(): void {
     this.#isClosed = true
-    for (const abort of this.#open) abort('the store is closed')
+    for (const abort of this.#open) abort()
   }
 }
 

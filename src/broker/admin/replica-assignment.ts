@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { retryAtLeader } from '../../cluster/leader-router.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, errorFromCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import type { AskController } from './topic-creation.ts'
@@ -29,7 +29,7 @@ export async function reportAssignment(
   const request = { brokerId, brokerEpoch: -1, directories: [{ id: directoryId, topics }] }
   await retryAtLeader(clock, RETRIES, async () => {
     const code = await askController(AssignReplicasToDirs, 0, request).then(codeOf, errorCodeOf)
-    if (code !== ErrorCode.NONE) throw new KafkaError(errorName(code) ?? 'UNKNOWN_SERVER_ERROR')
+    if (code !== ErrorCode.NONE) throw errorFromCode(code)
   })
 }
 

@@ -4,7 +4,7 @@ import type { QuotaOwner } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { ChargeMutations } from '../../cluster/controller/controller.ts'
 import { ConfigResourceCode, type TopicImage } from '../../cluster/metadata/metadata-image.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, errorFromCode, KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -111,7 +111,7 @@ export class TopicCreation implements TopicAdmin {
     const answer = await this.#askController(DeleteTopics, 6, request)
     const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
     if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
-      throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
+      throw errorFromCode(errorCode)
   }
 
   #parseSettings({ name, configs, partitions, assignments }: RequestedTopic): TopicOverrides {
@@ -143,8 +143,7 @@ export class TopicCreation implements TopicAdmin {
     const answer = await this.#askController(CreateTopics, version, request, owner)
     const [result] = (answer as DecodedResponseOf<typeof CreateTopics>).topics
     const { errorCode, errorMessage } = result!
-    if (errorCode !== ErrorCode.NONE)
-      return new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR', errorMessage ?? undefined)
+    if (errorCode !== ErrorCode.NONE) return errorFromCode(errorCode, errorMessage)
     const created = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
     return created ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic was deleted at once')
   }

@@ -27,7 +27,7 @@
 
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
-import { isError, isPromise } from '../../base/built-ins.ts'
+import { errorMessageOf, isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ConnectionClock } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
@@ -601,7 +601,7 @@ export class ClientConnection implements ClientSession, MonitoredConnection {
     const { logger, counters, limitHits } = this.#options
     counters.refusedRequests++
     limitHits.recordError(error)
-    const reason = isError(error) ? error.message : String(error)
+    const reason = errorMessageOf(error)
     logger.limited(
       this.clientHost,
       { event: 'connection-refused', client: this.clientHost, reason },

@@ -261,10 +261,7 @@ class FaultInjector implements Faults, Interceptor {
     if (!earlier && !faults.some(({ effect }) => effect.kind === 'delay')) {
       return { response: responseTo(call, faults, shape) }
     }
-    let begin = () => {}
-    const turn = new Promise<void>(resolve => {
-      begin = resolve
-    })
+    const { promise: turn, resolve: begin } = Promise.withResolvers<void>()
     this.#turns.set(session, turn)
     this.#install()
     try {

@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, errorFromCode } from '../../protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
@@ -72,6 +72,6 @@ async function takeProducerId(cluster: Cluster, askController: AskController): P
   const { errorCode, producerId } = (await askController(InitProducerId, 5, request)) as DecodedResponseOf<
     typeof InitProducerId
   >
-  if (errorCode !== ErrorCode.NONE) throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
+  if (errorCode !== ErrorCode.NONE) throw errorFromCode(errorCode)
   return producerId
 }

@@ -18,7 +18,7 @@ import { coordinatorPartition, type GroupCoordinator } from '../../coordinator/g
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import type { TopicPartitions } from '../../coordinator/transactions/transaction.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, errorFromCode, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
@@ -112,7 +112,7 @@ export class TransactionParticipants {
     const answer = await this.#askCoordinator(transactionalId, request)
     const [result] = answer.resultsByTransaction?.[0]?.topicResults ?? []
     const code = answer.errorCode || (result?.resultsByPartition[0]?.partitionErrorCode ?? ErrorCode.NONE)
-    if (code !== ErrorCode.NONE) throw new KafkaError(errorName(code) ?? 'UNKNOWN_SERVER_ERROR')
+    if (code !== ErrorCode.NONE) throw errorFromCode(code)
   }
 
   #askCoordinator(

@@ -4,7 +4,7 @@
  */
 
 import { Command } from 'commander'
-import { isError } from '../../base/built-ins.ts'
+import { errorMessageOf } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
 import type { KvSummary } from '../../kv/machine/kv-check.ts'
 import type { RegionSummary } from '../../kv/regions/regions-check.ts'
@@ -101,7 +101,7 @@ async function readStore(world: World, dir: string, problems: string[]): Promise
     others = await openFound(world, `${dir}/${REGIONS_ENGINE_FOLDER}`)
     return { regions: await checkRegions(root, summary, others, report) }
   } catch (error) {
-    problems.push(isError(error) ? error.message : String(error))
+    problems.push(errorMessageOf(error))
     return undefined
   } finally {
     await root.close()

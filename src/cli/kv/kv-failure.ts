@@ -1,5 +1,5 @@
 /** The failures of `loggerhead kv`, with the texts and exit codes of etcdctl. */
-import { isError } from '../../base/built-ins.ts'
+import { errorMessageOf } from '../../base/built-ins.ts'
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
 import type { TlsProblem } from '../../base/tls.ts'
 
@@ -75,7 +75,7 @@ export function reasonOf(error: unknown): string {
     if (error.message.startsWith('etcdserver: ')) return error.message
     return `rpc error: code = ${STATUS_NAMES[error.code] ?? error.code} desc = ${error.message}`
   }
-  return isError(error) ? error.message : String(error)
+  return errorMessageOf(error)
 }
 
 /** Tells whether the server does not know the procedure. */

@@ -7,7 +7,7 @@
  *   nodes are stopped. Trying again would not help, and the user is still there to read the reason.
  */
 import { backoffMs } from '../../base/backoff.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, interruptiblePause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { BrokerState, ControlledBroker } from '../../services/outages.ts'
 import type { ReadyAddresses } from '../start-log.ts'
@@ -138,7 +138,7 @@ export class Supervisor {
       const pauseMs = backoffMs(restarts++, BACKOFF)
       const fields = { event: 'node-ended', node: nodeId, pauseMs }
       logger.warn(fields, `node ${nodeId} has ended (${end}); it starts again in ${pauseMs / 1_000} s`)
-      await this.#pause(pauseMs)
+      await interruptiblePause(this.#options.clock, pauseMs, 'node-restart', this.#pauses)
     }
   }
 
@@ -188,17 +188,5 @@ export class Supervisor {
     if (!wasReady && this.#wasReady) {
       this.#ready.resolve(this.#options.nodeIds.map(id => this.#places.get(id)!))
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise(resolve => {
-      const end = () => {
-        timer.cancel()
-        this.#pauses.delete(end)
-        resolve()
-      }
-      const timer = this.#options.clock.after(ms, end, 'node-restart')
-      this.#pauses.add(end)
-    })
   }
 }

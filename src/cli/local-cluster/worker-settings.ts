@@ -9,7 +9,7 @@
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { ListenerConfig } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
-import { isWildcard, registeredAddress } from '../../settings/quorum.ts'
+import { allListenersOf, isWildcard, registeredAddress } from '../../settings/quorum.ts'
 import { UsageError } from '../failure.ts'
 import type { LocalClusterIdentity } from './cluster-folder.ts'
 import { type NodeSettings, nodeFolders, nodeServicePortsOf } from './node-settings.ts'
@@ -38,7 +38,7 @@ export function parseWorkers(text: string): number {
 export function requireRoomForPorts(config: Config, count: number): void {
   if (config.listeners.length === 0)
     throw new UsageError('--workers needs a broker: add broker to process.roles, or leave the option out')
-  const bound = listenersOf(config).filter(({ port }) => port > 0)
+  const bound = allListenersOf(config).filter(({ port }) => port > 0)
   const sorted = bound.toSorted((a, b) => a.port - b.port)
   for (const [at, { name, port }] of sorted.entries()) {
     const next = sorted.slice(at + 1).find(other => other.port > port)
@@ -70,7 +70,7 @@ export function workerSettings(
     const host = listener.advertised?.host || (isWildcard(listener.host) ? machineName : listener.host)
     return { host, port: listener.advertised?.port || listener.port }
   }
-  const listeners = listenersOf(config).map(one => textOf(one.name, one))
+  const listeners = allListenersOf(config).map(one => textOf(one.name, one))
   const advertised = config.listeners.map(one => textOf(one.name, announced(one)))
   if (quorum?.listener.advertised) advertised.push(textOf(quorum.listener.name, quorum.listener.advertised))
   if (!quorum) listeners.push(`${CONTROLLER}://127.0.0.1:${controllerPorts[number - 1]}`)
@@ -114,8 +114,4 @@ export function dependentWorkerSettings(
     ...nodeServicePortsOf(number, config),
     ...Object.fromEntries(defaults),
   }
-}
-
-function listenersOf({ listeners, quorum }: Config): readonly ListenerConfig[] {
-  return quorum ? [...listeners, quorum.listener] : listeners
 }

@@ -5,6 +5,7 @@
  */
 import { type Json, JsonError, JsonParser, printJson } from '../../base/json/json-parser.ts'
 import {
+  cite,
   type JsonStyle,
   type MessageIndexes,
   type Schema,
@@ -18,7 +19,7 @@ import {
 } from '../format.ts'
 import { AvroDecoder } from './decode.ts'
 import { encodeAvro } from './encode.ts'
-import { type AvroType, isNamedType, labelOf, quoteName } from './model.ts'
+import { type AvroType, isNamedType, labelOf } from './model.ts'
 import { normalizeAvro } from './normalize.ts'
 import { AvroParser } from './parse.ts'
 import { printAvro } from './print.ts'
@@ -52,7 +53,7 @@ class AvroSchema implements Schema {
         return labelOf(parser.parse(readJson(text, budget)))
       } catch (error) {
         if (!(error instanceof SchemaError) || error instanceof SchemaLimitError) throw error
-        throw new SchemaError(`the reference ${quoteName(name)} is invalid: ${error.message}`)
+        throw new SchemaError(`the reference ${cite(name)} is invalid: ${error.message}`)
       }
     })
     this.root = parser.parse(json)

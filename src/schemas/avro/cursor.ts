@@ -3,8 +3,8 @@
  *
  * Every method throws a `SchemaError` if the bytes are invalid, and trusts no length or count.
  */
-import { SchemaError } from '../format.ts'
-import { type AvroField, quoteName } from './model.ts'
+import { cite, SchemaError } from '../format.ts'
+import type { AvroField } from './model.ts'
 
 /** The items that a payload may have beyond one for each byte. Only null and empty types take no byte. */
 const EMPTY_ITEMS_MAX = 10_000
@@ -131,7 +131,7 @@ export class AvroCursor {
   }
 
   #fail(problem: string): never {
-    const field = this.field ? `, in the field ${quoteName(this.field.name)}` : ''
+    const field = this.field ? `, in the field ${cite(this.field.name)}` : ''
     throw new SchemaError(`${problem} (at byte ${this.#position}${field})`)
   }
 }

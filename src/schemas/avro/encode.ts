@@ -5,11 +5,11 @@
  * Only floats and doubles are rounded.
  */
 import { type Json, JsonNumber, type JsonObject, printJson } from '../../base/json/json-parser.ts'
-import { type SchemaBudget, SchemaError } from '../format.ts'
+import { cite, type SchemaBudget, SchemaError } from '../format.ts'
 import { fits, plainBranch, wrappedBranch } from './branches.ts'
 import { decimalBytes, digitsOf, isMistakenForBytes, unpadNumeral } from './decimal.ts'
 import { isValidDefault } from './defaults.ts'
-import { type AvroRecord, type AvroType, type AvroUnion, describeType, labelOf, quoteName } from './model.ts'
+import { type AvroRecord, type AvroType, type AvroUnion, describeType, labelOf } from './model.ts'
 import { doubleOf } from './numbers.ts'
 
 const CHOICES_SHOWN = 10
@@ -73,7 +73,7 @@ class Encoder {
       case 'fixed':
         if (!isDefault && typeof value === 'string' && isMistakenForBytes(type, value))
           this.#fail(
-            `is ${quoteName(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
+            `is ${cite(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
           )
         this.#text(decimalBytes(type, value) ?? unpadNumeral(type, value as string), type.kind)
         break
@@ -99,12 +99,12 @@ class Encoder {
   #record(type: AvroRecord, value: JsonObject, isDefault: boolean): void {
     const unknown = isDefault ? undefined : value.keys().find(key => !type.fieldsByName.has(key))
     if (unknown !== undefined)
-      this.#fail(`has the field ${quoteName(unknown)}, which the ${describeType(type)} lacks`)
+      this.#fail(`has the field ${cite(unknown)}, which the ${describeType(type)} lacks`)
     for (const field of type.fields) {
       const given = value.get(field.name)
       if (given !== undefined) this.#member(field.name, field.type, given, isDefault)
       else if (field.default !== undefined) this.#member(field.name, field.type, field.default, true)
-      else this.#fail(`lacks the field ${quoteName(field.name)}, which has no default`)
+      else this.#fail(`lacks the field ${cite(field.name)}, which has no default`)
     }
   }
 
@@ -157,12 +157,12 @@ class Encoder {
   }
 
   #refuse(value: Json, expected: string): never {
-    this.#fail(`must be ${expected}, but is ${quoteName(printJson(value))}`)
+    this.#fail(`must be ${expected}, but is ${cite(printJson(value))}`)
   }
 
   #fail(problem: string): never {
     const path = this.#path.map(key => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')
-    throw new SchemaError(`${path ? quoteName(path.replace(/^\./, '')) : 'the value'} ${problem}`)
+    throw new SchemaError(`${path ? cite(path.replace(/^\./, '')) : 'the value'} ${problem}`)
   }
 }
 
@@ -176,5 +176,5 @@ function expectationOf(type: AvroType): string {
 }
 
 function listOf(names: readonly string[]): string {
-  return names.slice(0, CHOICES_SHOWN).map(quoteName).join(', ') + (names.length > CHOICES_SHOWN ? ', …' : '')
+  return names.slice(0, CHOICES_SHOWN).map(cite).join(', ') + (names.length > CHOICES_SHOWN ? ', …' : '')
 }

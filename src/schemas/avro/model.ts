@@ -5,6 +5,7 @@
  * after the parser has returned it.
  */
 import type { Json, JsonObject } from '../../base/json/json-parser.ts'
+import { cite } from '../format.ts'
 
 export const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
 
@@ -84,12 +85,7 @@ export function labelOf(type: AvroType): string {
   return isNamedType(type) ? type.name.full : type.kind
 }
 
-/** Returns a name for a message. A long one is cut, so that a hundred messages stay small. */
-export function quoteName(name: string): string {
-  return `\`${name.length > 120 ? `${name.slice(0, 120)}…` : name}\``
-}
-
 /** Returns a type for a message, such as "string" or "record `shop.Order`". */
 export function describeType(type: AvroType): string {
-  return isNamedType(type) ? `${type.kind} ${quoteName(type.name.full)}` : type.kind
+  return isNamedType(type) ? `${type.kind} ${cite(type.name.full)}` : type.kind
 }

@@ -12,16 +12,9 @@ import {
   JsonNumber,
   type JsonObject,
 } from '../../base/json/json-parser.ts'
-import { SchemaError } from '../format.ts'
+import { cite, SchemaError } from '../format.ts'
 import { logicalKeys } from './logical.ts'
-import {
-  type AvroField,
-  type AvroNamedType,
-  type AvroType,
-  ELEMENT_KEYS,
-  isNamedType,
-  quoteName,
-} from './model.ts'
+import { type AvroField, type AvroNamedType, type AvroType, ELEMENT_KEYS, isNamedType } from './model.ts'
 import { doubleOf, hasHugeInteger, isInteger, javaDouble, shortestFloat } from './numbers.ts'
 import { sortKeys } from './print.ts'
 
@@ -46,9 +39,7 @@ export function normalizeAvro(root: AvroType, imported: Iterable<string>): Json 
   }
   const fieldOf = (field: AvroField): Json => {
     if (field.type.kind === 'union' && field.type.branches.length === 0)
-      throw new SchemaError(
-        `the field ${quoteName(field.name)} cannot be normalized: add a branch to its union`,
-      )
+      throw new SchemaError(`the field ${cite(field.name)} cannot be normalized: add a branch to its union`)
     const attributes: Attributes = [
       ['name', field.name],
       ['type', typeOf(field.type)],
@@ -90,7 +81,7 @@ function convert(value: Json, declared: AvroType | undefined, field: AvroField):
   const type = declared?.kind === 'union' ? declared.branches[0] : declared
   const fail = (): never => {
     const remedy = 'make it fit the first branch of each union, and remove unknown fields'
-    throw new SchemaError(`the default of the field ${quoteName(field.name)} cannot be normalized: ${remedy}`)
+    throw new SchemaError(`the default of the field ${cite(field.name)} cannot be normalized: ${remedy}`)
   }
   const inner = (member: Json, type: AvroType | undefined) => {
     const converted = convert(member, type, field)

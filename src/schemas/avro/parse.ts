@@ -6,7 +6,7 @@
  * shape is the same.
  */
 import { isJsonArray, isJsonObject, type Json, type JsonObject } from '../../base/json/json-parser.ts'
-import { type SchemaBudget, SchemaError } from '../format.ts'
+import { cite, type SchemaBudget, SchemaError } from '../format.ts'
 import { isValidDefault } from './defaults.ts'
 import { logicalKeys } from './logical.ts'
 import {
@@ -25,7 +25,6 @@ import {
   ELEMENT_KEYS,
   labelOf,
   PRIMITIVES,
-  quoteName,
 } from './model.ts'
 import { hasHugeInteger, isInt, javaDouble, withJavaNumbers } from './numbers.ts'
 import { printAvro } from './print.ts'
@@ -134,7 +133,7 @@ export class AvroParser {
     const name = this.#placeholders.get(type)
     if (name === undefined) return type
     const remedy = 'define it, or add a reference to the schema that does'
-    return this.#defined.get(name) ?? this.#fail(`the type ${quoteName(name)} is unknown: ${remedy}`)
+    return this.#defined.get(name) ?? this.#fail(`the type ${cite(name)} is unknown: ${remedy}`)
   }
 
   #later(actions: (() => void)[], action: () => void): void {
@@ -252,7 +251,7 @@ export class AvroParser {
     }
     if (isValidDefault(type, value!, this.#budget, refuseOpen)) return
     const awaited = this.#placeholders.get(type)
-    if (awaited) this.#fail(`the field has a default, so define the type ${quoteName(awaited)} before it`)
+    if (awaited) this.#fail(`the field has a default, so define the type ${cite(awaited)} before it`)
     if (value === null)
       this.#fail('the default is null: make the type a union with "null", or change the default')
     const expected = type.kind === 'union' ? 'any branch of the union' : `the type ${describeType(type)}`
@@ -265,7 +264,7 @@ export class AvroParser {
     if (ordinals.size < symbols.length) this.#indexOf(symbols, symbol => symbol, 'it has the symbol')
     const fallback = textOf(json, 'default')
     if (fallback !== undefined && !ordinals.has(fallback))
-      this.#fail(`the default ${quoteName(fallback)} is none of its symbols`)
+      this.#fail(`the default ${cite(fallback)} is none of its symbols`)
     return { kind: 'enum', ...named, symbols, ordinals, default: fallback }
   }
 
@@ -284,17 +283,13 @@ export class AvroParser {
     // A text may inherit a long namespace many times, and some printed forms repeat it each time.
     this.#budget.spend(1 + (namespace.length >> 4))
     if (namespace.length + short.length > NAME_LENGTH_MAX)
-      this.#fail(
-        `the name ${quoteName(short)} and its namespace have more than ${NAME_LENGTH_MAX} characters`,
-      )
+      this.#fail(`the name ${cite(short)} and its namespace have more than ${NAME_LENGTH_MAX} characters`)
     return { short, namespace, full: namespace ? `${namespace}.${short}` : short }
   }
 
   #identifier(text: string, what: string): string {
     if (IDENTIFIER.test(text) || (this.#isLenient && LENIENT_IDENTIFIER.test(text))) return text
-    this.#fail(
-      `${quoteName(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`,
-    )
+    this.#fail(`${cite(text)} is no valid ${what}: use only A-Z, a-z, 0-9 and _, and begin with no digit`)
   }
 
   #aliases(json: JsonObject): readonly string[] {
@@ -328,7 +323,7 @@ export class AvroParser {
   #indexOf<Item>(items: readonly Item[], keyOf: (item: Item) => string, what: string): Map<string, Item> {
     const index = new Map<string, Item>()
     for (const item of items) {
-      if (index.has(keyOf(item))) this.#fail(`${what} ${quoteName(keyOf(item))} twice`)
+      if (index.has(keyOf(item))) this.#fail(`${what} ${cite(keyOf(item))} twice`)
       index.set(keyOf(item), item)
     }
     return index
@@ -337,9 +332,7 @@ export class AvroParser {
   #fail(problem: string): never {
     if (!this.#place) throw new SchemaError(problem)
     const { owner, field } = this.#place
-    throw new SchemaError(
-      `in ${field ? `the field ${quoteName(field)} of ` : ''}${quoteName(owner.full)}, ${problem}`,
-    )
+    throw new SchemaError(`in ${field ? `the field ${cite(field)} of ` : ''}${cite(owner.full)}, ${problem}`)
   }
 }
 

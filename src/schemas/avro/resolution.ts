@@ -6,7 +6,7 @@
  * the path and the advice here name the cause inside that branch.
  */
 import { getOrCreate } from '../../base/collections/maps.ts'
-import type { SchemaBudget, SchemaDifference } from '../format.ts'
+import { cite, type SchemaBudget, type SchemaDifference } from '../format.ts'
 import {
   type AvroEnum,
   type AvroField,
@@ -17,7 +17,6 @@ import {
   describeType,
   ELEMENT_KEYS,
   isNamedType,
-  quoteName,
 } from './model.ts'
 
 type Differences = readonly SchemaDifference[]
@@ -138,7 +137,7 @@ class Resolution {
   #names(reader: AvroNamedType, writer: AvroNamedType): Differences {
     this.#budget.spend(1 + reader.aliases.length)
     if (reader.name.short === writer.name.short || aliasesOf(reader).includes(writer.name.full)) return NONE
-    const [ofReader, ofWriter] = [quoteName(reader.name.full), quoteName(writer.name.full)]
+    const [ofReader, ofWriter] = [cite(reader.name.full), cite(writer.name.full)]
     const canAlias = writer.name.namespace || !reader.name.namespace
     return this.#found(
       'NAME_MISMATCH',
@@ -165,7 +164,7 @@ class Resolution {
     const missing = writer.symbols.filter(symbol => !reader.ordinals.has(symbol))
     if (missing.length === 0) return NONE
     const more = missing.length > SYMBOLS_SHOWN ? ` and ${missing.length - SYMBOLS_SHOWN} more` : ''
-    const list = missing.slice(0, SYMBOLS_SHOWN).map(quoteName).join(', ') + more
+    const list = missing.slice(0, SYMBOLS_SHOWN).map(cite).join(', ') + more
     return this.#found(
       'MISSING_ENUM_SYMBOLS',
       `the ${describeType(reader)} lacks symbols that old data may have: keep ${list}, or add a default to the enum`,
@@ -199,11 +198,11 @@ class Resolution {
     for (const alias of field.aliases) {
       const other = writer.fieldsByName.get(alias)
       if (source && other && !this.ambiguity) {
-        const problem = `${this.#place()} matches both ${quoteName(source.name)} and ${quoteName(alias)}`
+        const problem = `${this.#place()} matches both ${cite(source.name)} and ${cite(alias)}`
         this.ambiguity = this.#found(
           'INCOMPATIBLE',
-          `${problem} of the old schema: remove its alias ${quoteName(alias)}`,
-          `in the old schema, ${problem} of the new one, because of an alias: rename ${quoteName(alias)}`,
+          `${problem} of the old schema: remove its alias ${cite(alias)}`,
+          `in the old schema, ${problem} of the new one, because of an alias: rename ${cite(alias)}`,
         )[0]
       }
       source ??= other
@@ -214,7 +213,7 @@ class Resolution {
   #missing(field: AvroField, reader: AvroRecord): Differences {
     // An enum's own default does not help here, but Confluent reports such a field under another kind.
     const hasEnumDefault = field.type.kind === 'enum' && field.type.default !== undefined
-    const place = `${this.#place()} of ${quoteName(reader.name.full)}`
+    const place = `${this.#place()} of ${cite(reader.name.full)}`
     return this.#found(
       hasEnumDefault ? 'TYPE_MISMATCH' : 'READER_FIELD_MISSING_DEFAULT_VALUE',
       `add a default to ${place}, because old data lacks this field`,
@@ -232,7 +231,7 @@ class Resolution {
   }
 
   #place(): string {
-    const owner = this.#field ? `the field ${quoteName(this.#field.name)}` : 'the schema'
+    const owner = this.#field ? `the field ${cite(this.#field.name)}` : 'the schema'
     const last = this.#path.findLast(step => typeof step === 'string')
     if (last === 'items') return `an item in ${owner}`
     return last === 'values' ? `a value in ${owner}` : owner

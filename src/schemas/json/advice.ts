@@ -6,8 +6,8 @@
  * dependencies.
  */
 import { isJsonObject } from '../../base/json/json-parser.ts'
-import type { SchemaDifference } from '../format.ts'
-import { cite, printJsonSchema } from './json-text.ts'
+import { cite, type SchemaDifference } from '../format.ts'
+import { printJsonSchema } from './json-text.ts'
 import { pointerOf } from './references.ts'
 import { isSplit, type SchemaShape } from './shapes.ts'
 

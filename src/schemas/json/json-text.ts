@@ -82,8 +82,3 @@ function spell({ text }: JsonNumber): string {
   const padded = digits.padStart(scale + 1, '0')
   return `${sign}${padded.slice(0, -scale)}.${padded.slice(-scale)}`
 }
-
-/** Returns a text in backticks for a message. It cuts a long one. */
-export function cite(text: string): string {
-  return `\`${text.length > 120 ? `${text.slice(0, 120)}…` : text}\``
-}

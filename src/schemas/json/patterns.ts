@@ -6,8 +6,7 @@
  */
 import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
 import { CompiledCache } from '../compiled-cache.ts'
-import type { SchemaBudget } from '../format.ts'
-import { cite } from './json-text.ts'
+import { cite, type SchemaBudget } from '../format.ts'
 
 /** A quoted text, an escape, or any other character. */
 const ATOM = String.raw`\\Q.*?(?:\\E|$)|\\(?:[pPxN]\{[^{}]*\}|x[\da-fA-F]{2}|u[\da-fA-F]{4}|k<\w+>|0[0-7]{1,3}|[cpP].|.)|.`

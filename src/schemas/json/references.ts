@@ -6,8 +6,8 @@
  * in slightly different ways, and the draft of the main schema decides for all its dependencies.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import { type SchemaBudget, type SchemaDependency, SchemaError } from '../format.ts'
-import { CHARACTERS_PER_STEP, cite, readSchema } from './json-text.ts'
+import { cite, type SchemaBudget, type SchemaDependency, SchemaError } from '../format.ts'
+import { CHARACTERS_PER_STEP, readSchema } from './json-text.ts'
 
 /** Confluent makes no difference between 2019-09 and 2020-12. */
 export type JsonSchemaDraft = 4 | 6 | 7 | 2020

@@ -6,8 +6,8 @@
  * out. References are followed from a queue, so a long chain of them needs no deep stack.
  */
 import { isJsonArray, isJsonObject, type Json, JsonNumber } from '../../base/json/json-parser.ts'
-import { type SchemaBudget, type SchemaDependency, SchemaError, SchemaLimitError } from '../format.ts'
-import { cite, printJsonSchema } from './json-text.ts'
+import { cite, type SchemaBudget, type SchemaDependency, SchemaError, SchemaLimitError } from '../format.ts'
+import { printJsonSchema } from './json-text.ts'
 import { validatePattern } from './patterns.ts'
 import { failAt, type JsonSchemaDraft, SchemaDocuments, type SchemaLocation } from './references.ts'
 

@@ -14,9 +14,9 @@ import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
 
 import { type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import { CompiledCache } from '../compiled-cache.ts'
-import { SchemaBudget, SchemaError } from '../format.ts'
+import { cite, SchemaBudget, SchemaError } from '../format.ts'
 import { isMultiple } from './comparison.ts'
-import { CHARACTERS_PER_STEP, cite } from './json-text.ts'
+import { CHARACTERS_PER_STEP } from './json-text.ts'
 import { CompiledPatterns } from './patterns.ts'
 import { type Keywords, type Subschema, syntaxOf } from './subschemas.ts'
 

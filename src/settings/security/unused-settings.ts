@@ -7,6 +7,7 @@
 import type { SettingsTable } from '../broker-settings.ts'
 import { findMeantSetting, namesFor } from '../listener-settings.ts'
 import type { ListenerConfig } from '../listeners.ts'
+import { allListenersOf } from '../quorum.ts'
 import { type NodeSources, usesSource } from './certificate-sources.ts'
 
 /** The settings of a node, as `Config` has them. */
@@ -38,7 +39,7 @@ export function validateS3Key(given: NodeSettings['given']): string[] {
 
 /** Returns a warning for each kind of protection that the settings prepare, but do not turn on. */
 export function unusedSecurityWarnings(settings: NodeSettings): string[] {
-  const all = [...settings.listeners, ...(settings.quorum ? [settings.quorum.listener] : [])]
+  const all = allListenersOf(settings)
   const warn = (isIdle: boolean, isMeant: (name: string) => boolean, text: string): string[] => {
     const names = isIdle ? changedSettings(settings, isMeant) : []
     return names.length === 0 ? [] : [`${names.join(', ')}: without effect, because ${text}`]
