@@ -5,7 +5,7 @@
  * until the rules change, because a producer needs one for each partition of each request.
  */
 
-import { adjustCount, getOrCreate } from '../base/collections/maps.ts'
+import { adjustCount, ensureEntry } from '../base/collections/maps.ts'
 import type { Logger } from '../base/logger.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import { truncateMessage } from '../protocol/errors.ts'
@@ -102,9 +102,9 @@ export class Authorizer {
     const operations = this.#decide(user, place, resourceType, rules => rules.find(resourceName))
     if (resourceName.length <= NAME_LENGTH_MAX) {
       this.#remember()
-      const byPlace = getOrCreate(this.#decisions, user, () => new Map<string, Map<number, Decisions>>())
-      const byType = getOrCreate(byPlace, place, () => new Map<number, Decisions>())
-      getOrCreate(byType, resourceType, () => new Map<string, number>()).set(resourceName, operations)
+      const byPlace = ensureEntry(this.#decisions, user, () => new Map<string, Map<number, Decisions>>())
+      const byType = ensureEntry(byPlace, place, () => new Map<number, Decisions>())
+      ensureEntry(byType, resourceType, () => new Map<string, number>()).set(resourceName, operations)
     }
     return operations
   }

@@ -12,7 +12,7 @@
  * Whatever clients send, the memory is limited, and they cannot make the broker forget their failures: names
  * and networks share a fixed number of counts. Which ones share a count depends on a secret.
  */
-import { getOrCreate, setNewest } from '../base/collections/maps.ts'
+import { ensureEntry, setNewest } from '../base/collections/maps.ts'
 import { onAbort } from '../base/connection-fault.ts'
 import { canonicalIp, networkOf } from '../base/ip-address.ts'
 import type { Random } from '../base/random.ts'
@@ -156,7 +156,7 @@ class Counts {
 
   of(name: string): Attempts {
     const place = hmac('sha256', this.#secret, name).readUInt32BE() % COUNTS
-    return getOrCreate(this.#all, place, newAttempts)
+    return ensureEntry(this.#all, place, newAttempts)
   }
 }
 

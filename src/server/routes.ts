@@ -7,7 +7,7 @@
  *
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
-import { getOrCreate } from '../base/collections/maps.ts'
+import { ensureEntry } from '../base/collections/maps.ts'
 import { type HealthCheck, withoutReasons } from '../base/health-check.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
 import { jsonResponse, router } from '../services/router.ts'
@@ -54,7 +54,7 @@ export function healthRoutes(sources: MonitoringSources): HttpHandler {
       const rendering = sources.metrics()
       if (!rendering) return jsonResponse(503, { error: 'the broker is starting' })
       const text = await rendering
-      const body = getOrCreate(encoded, rendering, () => Buffer.from(text))
+      const body = ensureEntry(encoded, rendering, () => Buffer.from(text))
       return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
     },
   })

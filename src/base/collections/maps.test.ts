@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { addToSet, adjustCount, deleteNested, getOrCreate } from './maps.ts'
+import { addToSet, adjustCount, deleteNested, ensureEntry } from './maps.ts'
 
 test('a value is created only once, even if it is falsy', () => {
   const map = new Map<string, number>()
-  expect([getOrCreate(map, 'a', () => 0), getOrCreate(map, 'a', () => 1)]).toEqual([0, 0])
+  expect([ensureEntry(map, 'a', () => 0), ensureEntry(map, 'a', () => 1)]).toEqual([0, 0])
 })
 
 test('a key is deleted together with its last item', () => {

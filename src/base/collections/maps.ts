@@ -7,7 +7,7 @@ interface AnyMap<Key, Value> {
 }
 
 /** Returns the value of a key. If there is none, creates and stores it first. */
-export function getOrCreate<Key, Value>(
+export function ensureEntry<Key, Value>(
   map: AnyMap<Key, Value>,
   key: Key,
   create: () => NoInfer<Value>,

@@ -4,7 +4,7 @@
  */
 
 import { isError } from '../../base/built-ins.ts'
-import { getOrCreate } from '../../base/collections/maps.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import { isOwnApi } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
@@ -34,7 +34,7 @@ const entriesByBroker = new WeakMap<BrokerContext, Map<string, Entry>>()
 function entriesOf({ context, allowsFaults }: ViewContext): Map<string, Entry> {
   if (!allowsFaults)
     throw new KafkaError('POLICY_VIOLATION', `Broker ${context.cluster.nodeId} does not run with --dev.`)
-  const entries = getOrCreate(entriesByBroker, context, () => new Map())
+  const entries = ensureEntry(entriesByBroker, context, () => new Map())
   for (const [id, { endsAt }] of entries) if (endsAt <= context.clock.wall()) entries.delete(id)
   return entries
 }

@@ -3,7 +3,7 @@
  * between directories.
  */
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
-import { addToList, getOrCreate } from '../../base/collections/maps.ts'
+import { addToList, ensureEntry } from '../../base/collections/maps.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -177,7 +177,7 @@ function leadersOf(client: KafkaClient, topics: readonly string[]): Map<number, 
   for (const topic of topics)
     for (const { partition, leader } of client.view.topics.get(topic)?.partitions ?? []) {
       if (leader < 0) continue
-      const led = getOrCreate(leaders, leader, () => new Map())
+      const led = ensureEntry(leaders, leader, () => new Map())
       addToList(led, topic, partition)
     }
   return leaders

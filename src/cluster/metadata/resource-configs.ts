@@ -1,7 +1,7 @@
 /** The settings of all topics, groups and other resources, with the users who are responsible for them. */
 
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
-import { getOrCreate } from '../../base/collections/maps.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { Principal } from '../../security/authorizer.ts'
 
@@ -52,7 +52,7 @@ export class ResourceConfigs {
     const before = this.of(resourceType, resourceName)
     this.quota.add(before.owner, -configBytesOf(resourceName, before.value))
     if (before !== NONE) this.countsOf(resourceType).add(before.owner, -1)
-    const resources = getOrCreate(this.#byType, resourceType, () => new LongKeyMap())
+    const resources = ensureEntry(this.#byType, resourceType, () => new LongKeyMap())
     if (value?.size) {
       resources.set(resourceName, { value, owner, runAs })
       this.quota.add(owner, configBytesOf(resourceName, value))

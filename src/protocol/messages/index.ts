@@ -1,5 +1,5 @@
 /**
- * Lists all APIs of Kafka 4.4 by key, and finds messages by name (such as `FetchRequest`).
+ * Lists all APIs of Kafka 4.4 by key.
  *
  * Only tools and tests use this file. The broker imports only the APIs that it serves, each from its own
  * file.

@@ -5,7 +5,7 @@
  * group `GROUP.redrive`, which never expire, unlike committed offsets. It moves only after the new records
  * are stored. So a second run sends only newer letters, and a crash can repeat a record but not lose one.
  */
-import { getOrCreate } from '../../../base/collections/maps.ts'
+import { ensureEntry } from '../../../base/collections/maps.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
 import { listGroups, offsetsOfGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -113,7 +113,7 @@ class Redrive {
       const place = `${topic}-${partition}@${offset}`
       if (this.#seen.has(place)) continue
       this.#seen.add(place)
-      const count = getOrCreate(this.counts, topic, () => ({ topic, sent: 0, skipped: 0 }))
+      const count = ensureEntry(this.counts, topic, () => ({ topic, sent: 0, skipped: 0 }))
       const obstacle = await this.#sendOne(letter)
       count[obstacle ? 'skipped' : 'sent']++
       if (!obstacle) continue
