@@ -130,3 +130,16 @@ test('members are limited, leave their group when they are idle, and report a de
     },
     { settings: { 'loggerhead.events.queue.members.max': 1 } },
   ))
+
+test('idle members still leave their group after a reset', () =>
+  BusFixture.play(async fixture => {
+    const { sessions } = fixture.cluster.brokers.get(1)!.context.shareGroups
+    await fixture.console.createTopic('mails')
+    await receive(fixture)
+    await fixture.cluster.served.get(1)!.resetServices()
+    await fixture.console.produce('mails', ['a'])
+    await settle(fixture, 'ack', ...(await receive(fixture, { waitMs: 5_000 })))
+    expect(sessions.size).toBe(1)
+    await fixture.cluster.pause(36_000)
+    expect(sessions.size).toBe(0)
+  }))

@@ -118,14 +118,14 @@ export class QueueMembers {
     )
   }
 
-  reset(): Promise<void> {
-    return this.close()
+  async reset(): Promise<void> {
+    for (const key of this.#members.keys()) this.#retire(key)
+    await Promise.all(this.#leaving)
   }
 
-  async close(): Promise<void> {
-    for (const key of this.#members.keys()) this.#retire(key)
+  close(): Promise<void> {
     this.#expiry.stop()
-    await Promise.all(this.#leaving)
+    return this.reset()
   }
 
   async #join(key: string, principal: Principal, group: string, demand: Demand): Promise<QueueMember> {
