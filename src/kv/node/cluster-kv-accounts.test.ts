@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { callStore } from '../../../test/support/clients/store-calls.ts'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { signedLoginsOn } from '../../../test/support/fakes/signed-logins.ts'
@@ -70,6 +70,26 @@ test('a change is not sent again if its controller was deposed after the append'
       throw new KafkaError('NOT_CONTROLLER')
     }
     await expect(addRole('second')).rejects.toThrow('timed out')
+    await expect(addRole('second')).rejects.toThrow('already exists')
+  }))
+
+test('changes that wait for their turn at a stopping controller go to the next one', () =>
+  SimulatedCluster.play(async cluster => {
+    const { controllerId } = cluster.brokers.get(1)!.context.cluster
+    const { metadataLog, admin } = cluster.brokers.get(controllerId)!.context.cluster
+    const addRole = (name: string) =>
+      callStore(cluster.portOf((controllerId % 3) + 1), 'Auth/RoleAdd', [Login, {}], { name })
+    await addRole('first')
+    // An earlier change keeps its turn until the controller has begun to hand over.
+    const earlier = Promise.withResolvers<void>()
+    vi.spyOn(metadataLog, 'whenReplayed').mockReturnValueOnce(earlier.promise)
+    void admin.changeAccess(() => ({ changes: [], result: undefined }))
+    const adding = addRole('second')
+    await cluster.pause(100)
+    const closing = cluster.served.get(controllerId)!.close()
+    while (metadataLog.replica.isServing) await cluster.pause(0.1)
+    earlier.resolve()
+    await Promise.all([adding, closing])
     await expect(addRole('second')).rejects.toThrow('already exists')
   }))
 

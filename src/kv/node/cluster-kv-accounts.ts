@@ -5,7 +5,7 @@
  * outcome itself.
  */
 
-import { isFailoverError, wasNotApplied } from '../../protocol/call-error.ts'
+import { isFailoverError, rethrowAsNotApplied, wasNotApplied } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
@@ -176,10 +176,13 @@ export class ClusterKvAccounts implements KvAccounts {
     const { cluster, random } = this.#options
     const { credentials, storeAccess: access } = cluster.metadata
     const state = { access, credentials, hasSuperUsers: this.#superUsers.size > 0, random }
-    await cluster.admin.changeAccess(() => {
-      const changes = decideAccess(decodeMessage(AccessCommand, encoded), state)
-      return { changes, result: undefined }
+    let hasBegun = false
+    const changing = cluster.admin.changeAccess(() => {
+      hasBegun = true
+      return { changes: decideAccess(decodeMessage(AccessCommand, encoded), state), result: undefined }
     })
+    // The controller may hand over while this change waits for earlier ones.
+    await changing.catch(error => (hasBegun ? Promise.reject(error) : rethrowAsNotApplied(error)))
   }
 }
 
