@@ -1,8 +1,11 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { RawClient } from '../../../test/support/clients/raw-client.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { ClusterAdmin } from '../../cluster/admin.ts'
 import { createCluster } from '../../index.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 
@@ -38,4 +41,16 @@ test('a cluster has them on every broker, whichever creates them', async () => {
     expect(results).toMatchObject([{ user: 'alice', credentialInfos: [{ mechanism: 1 }, { mechanism: 2 }] }])
     await client.close()
   }
+})
+
+test('a cluster gets them although the first attempts meet a deposed controller', async () => {
+  using changeAccess = vi.spyOn(ClusterAdmin.prototype, 'changeAccess')
+  for (let i = 0; i < 3; i++) changeAccess.mockRejectedValueOnce(new KafkaError('NOT_CONTROLLER'))
+  await SimulatedCluster.play(
+    async ({ brokers }) => {
+      for (const { context } of brokers.values())
+        expect(context.cluster.metadata.credentials.credentialsOf('alice')?.size).toBe(2)
+    },
+    { ...config, 'loggerhead.users': 'alice:secret' },
+  )
 })

@@ -7,7 +7,10 @@ import {
   alterCredentials,
   type CredentialAlterations,
 } from '../../cluster/controller/credential-alteration.ts'
+import { retryAtLeader } from '../../cluster/leader-router.ts'
+import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
+import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { Config } from '../../settings/load.ts'
 import { type ConfiguredUser, parseUsers } from '../../settings/security/user-list.ts'
@@ -16,17 +19,30 @@ import type { BrokerCore } from '../requests/request-context.ts'
 import { INTERNAL_PRINCIPAL } from '../requests/request-sender.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
+/** Once any password is stored, no later start makes up for a failure. So this waits out an election. */
+const RETRIES = {
+  subject: 'the metadata',
+  idempotency: 'idempotent',
+  searchesAfterFailure: true,
+  backoff: { minMs: 100, maxMs: 1_000 },
+} as const
+
 /** Returns the names and passwords in the settings. */
 export function bootstrapUsersOf(config: Config): readonly ConfiguredUser[] {
   return parseUsers(config.value('loggerhead.users') ?? '') ?? []
 }
 
 export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
-  const { config, cluster, logger } = broker
+  const { config, cluster, clock, logger } = broker
+  const { credentials } = cluster.metadata
   const users = bootstrapUsersOf(config)
-  if (users.length === 0 || cluster.metadata.credentials.hasBeenUsed) return
+  if (users.length === 0 || credentials.hasBeenUsed) return
   try {
-    for (const mechanism of Object.values(ScramMechanism)) await setPasswords(broker, mechanism, users)
+    for (const mechanism of Object.values(ScramMechanism))
+      await retryAtLeader(clock, RETRIES, async () => {
+        const missing = users.filter(([name]) => !credentials.credentialsOf(name)?.has(mechanism))
+        if (missing.length > 0) await setPasswords(broker, mechanism, missing)
+      })
     logger.info({ event: 'first-users', users: users.map(([name]) => name) }, 'created the first users')
   } catch (error) {
     const { errorMessage } = wireErrorOf(error, broker)
@@ -52,7 +68,11 @@ export async function setPasswords(
 async function alter(broker: BrokerCore, request: CredentialAlterations): Promise<void> {
   const { cluster, random } = broker
   if (!cluster.isController) {
-    await askController(broker, AlterUserScramCredentials, 0, INTERNAL_PRINCIPAL, null, { ...request })
+    const api = AlterUserScramCredentials
+    const response = await askController(broker, api, 0, INTERNAL_PRINCIPAL, null, { ...request })
+    for (const { errorCode, errorMessage } of (response as DecodedResponseOf<typeof api>).results)
+      if (errorCode !== ErrorCode.NONE)
+        throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR', errorMessage ?? undefined)
     return
   }
   const altered = await cluster.admin.changeAccess(() =>
