@@ -438,7 +438,8 @@ test.each([['start.js', 'cluster-folder.js', 'broker.js'], ['embedded.js'], ['co
   (...names) => {
     const code = codeLoadedWith(...names)
     const sources = Array.from(code.matchAll(/^\/\/ src\/(.+\.ts)$/gm), ([, path]) => path!)
-    const light = /registry\/(?:definition|settings)|schemas\/(?:wire-format|registry-options)/
+    const light =
+      /registry\/(?:contract|definition|settings|topics)|schemas\/(?:wire-format|registry-options)/
     expect(sources.length).toBeGreaterThan(10)
     expect(sources.filter(path => /(?:^|\/)(?:registry|schemas)\//.test(path) && !light.test(path))).toEqual(
       [],
