@@ -58,6 +58,9 @@ const SESSION_OPTIONS = {
   streamResetBurst: UNLIMITED,
   streamResetRate: UNLIMITED,
   maxSessionInvalidFrames: UNLIMITED,
+  // Node never subtracts the unsent bytes of a cancelled stream. At any limit, it would in time refuse every
+  // call of a long-lived connection.
+  maxSessionMemory: UNLIMITED,
   maxHeaderListPairs: 2_000,
   // Otherwise Node silently drops a header with a space around its value.
   strictFieldWhitespaceValidation: false,
@@ -107,7 +110,6 @@ export class Http2Connection implements StreamConnection, PacedReader {
     this.#socket = new PacedStream(connection, clock, turns, this)
     this.session = performServerHandshake(this.#socket, {
       ...SESSION_OPTIONS,
-      maxSessionMemory: Math.min(UNLIMITED, Math.ceil(limits.memoryBytes / 1e6)),
       settings: { ...this.#announced, maxHeaderListSize: HEADERS_BYTES_MAX },
     })
     this.session.setLocalWindowSize(CONNECTION_WINDOW)

@@ -414,3 +414,17 @@ describe('requests', () => {
     expect(used()).toBeLessThan(MEMORY_BYTES / 3)
   })
 })
+
+test('a connection is still served after its client has cancelled more unread bytes than the memory holds', async () => {
+  const { clock, connect, used } = serve({ unary: async () => PART })
+  const client = connect(1)
+  for (const id of idsOf(MEMORY_BYTES / (64 << 10) + 100)) {
+    client.send(...callFrames(id, '/test/It', Buffer.alloc(0)))
+    await clock.settle()
+    const frames = client.receive()
+    expect([resetsOf(frames), contentOf(frames).length]).toEqual([[], 1])
+    client.send(numberFrame(RST_STREAM, id, Http2Error.CANCEL))
+  }
+  await clock.settle()
+  expect(used()).toBe(0)
+})
