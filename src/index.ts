@@ -150,6 +150,8 @@ async function issueFor({
   host = 'localhost',
 }: Pick<BrokerOptions, 'tls' | 'host'>): Promise<IssuedCertificate | undefined> {
   if (!tls) return undefined
+  const { loadAsn1 } = await import('./base/certificates/der-reader.ts')
+  loadAsn1() // must precede the next import
   const { newCertificate } = await import('./base/node/authority.ts')
   return newCertificate([host])
 }

@@ -1,6 +1,7 @@
 /** Keeps the certificates of all listeners and ports with TLS, from the start of the broker to its end. */
 
 import type { BackgroundTasks } from '../base/background-tasks.ts'
+import { loadAsn1 } from '../base/certificates/der-reader.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import { LOCAL_HOSTS } from '../base/ip-address.ts'
 import type { Logger } from '../base/logger.ts'
@@ -219,6 +220,7 @@ export class Certificates {
 
   async #openRenewer(): Promise<void> {
     const { config, disk } = this.#options
+    loadAsn1() // must precede the import
     const { CertificateRenewer } = await import('./certificate-renewer.ts')
     const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.authority') : null
     const read = (file: Buffer) => parseAuthorities(String(file))

@@ -24,7 +24,10 @@ export interface DerValue {
 const VALUES_MAX = 10_000
 const END_OF_CONTENTS_BYTES = 2
 
-/** Loads the parser, which takes 40 ms. */
+/**
+ * Loads the parser, which takes 40 ms. While brokers may run, call it before an `import()` of code that makes
+ * certificates. That imports asn1js too, and Node refuses to `require` a module whose import is under way.
+ */
 export const loadAsn1 = lazyLibrary<typeof Asn1>('asn1js')
 
 /** Returns the first value in the bytes. */
