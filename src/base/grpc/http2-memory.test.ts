@@ -11,7 +11,7 @@ import {
   type ReceivedFrame,
 } from '../../../test/support/clients/frame-client.ts'
 import { HeaderDecoder } from '../../../test/support/clients/http2/header-decoder.ts'
-import type { HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
+import { encodeHeaders, type HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
 import {
   Flag,
   FrameType,
@@ -427,4 +427,20 @@ test('a connection is still served after its client has cancelled more unread by
   }
   await clock.settle()
   expect(used()).toBe(0)
+})
+
+test.each([
+  [16, []],
+  [1_900, [Http2Error.ENHANCE_YOUR_CALM]],
+])('a waiting call with %i trailers gets the resets %j', async (count, resets) => {
+  const { clock, connect } = serve({ unary: async () => PART })
+  const client = connect(0)
+  const trailers = encodeHeaders(Array.from({ length: count }, () => ['a', '']))
+  client.send(
+    callHeaders(1, '/test/It'),
+    frameOf(DATA, 0, 1, frameMessage(Buffer.alloc(0))),
+    frameOf(HEADERS, Flag.END_HEADERS | Flag.END_STREAM, 1, trailers),
+  )
+  await clock.settle()
+  expect(resetsOf(client.receive())).toEqual(resets)
 })

@@ -37,6 +37,11 @@ const WRITE_BYTES_MAX = 64 << 10
 const WRITE_BYTES_MIN = 4 << 10
 const WRITING_BYTES_MAX = 256 << 10
 const FRAME_BYTES = 16 << 10
+/**
+ * Most trailers of a request. Nothing reads them, but Node keeps about 100 bytes for each until the stream
+ * closes, and a client can send one in a single byte.
+ */
+const TRAILERS_MAX = 16
 
 /** The headers of a request by name. Only the first of several headers with the same name is kept. */
 export class RequestHeaders extends Map<string, string> {
@@ -148,6 +153,10 @@ export class Http2Stream {
     const onClose = () => this.#guard(() => this.#onClose())
     raw.on('data', (bytes: Buffer) => this.#guard(() => this.#receive(bytes)))
     raw.on('end', () => this.#guard(() => this.#endRequest()))
+    raw.on('trailers', (_trailers, _flags, namesAndValues: string[] = []) => {
+      if (namesAndValues.length > 2 * TRAILERS_MAX)
+        this.#guard(() => this.reset(constants.NGHTTP2_ENHANCE_YOUR_CALM))
+    })
     raw.on('wantTrailers', () => this.#guard(() => this.#sendTrailers()))
     raw.on('aborted', onClose).on('close', onClose)
   }
