@@ -22,6 +22,8 @@ import type { Report } from '../support/harness/report.ts'
 import { checkEvents, eventPromises } from '../workloads/events/checker.ts'
 import { countsOf as countEvents } from '../workloads/events/history.ts'
 import { EventWorkload } from '../workloads/events/workload.ts'
+import { checkKvHistory, kvPromises } from '../workloads/kv/checker.ts'
+import type { KvHistory } from '../workloads/kv/history.ts'
 import { environmentOf, withBus, withRegistry } from '../workloads/process-environment.ts'
 import { recordPromises } from '../workloads/records/promises.ts'
 import { checkSchemas, schemaPromises } from '../workloads/schemas/checker.ts'
@@ -37,8 +39,6 @@ import { checkMetadata, metadataPromises } from './metadata-checker.ts'
 import { emptyMetadataHistory } from './metadata-history.ts'
 import { askEach, listRulesOf, listTopicsOf, readReplica, waitForReplicas } from './read-back.ts'
 import { findDisagreements } from './store/second-opinion.ts'
-import { checkStore, storePromises } from './store/store-checker.ts'
-import type { StoreHistory } from './store/store-history.ts'
 import { StoreWorkload } from './store/store-workload.ts'
 import { StoredLoad, storedPromises } from './stored-load.ts'
 import { TopicChurn } from './topic-churn.ts'
@@ -248,8 +248,8 @@ export class Round {
     await events.readLogs()
   }
 
-  async #judgeKeys(history: StoreHistory): Promise<boolean> {
-    const isRight = this.#judge(storePromises, checkStore(history))
+  async #judgeKeys(history: KvHistory): Promise<boolean> {
+    const isRight = this.#judge(kvPromises, checkKvHistory(history))
     const agreement = 'keys: porcupine, another checker, finds the same operations linearizable'
     if (goMissing) this.#report.skip(agreement, goMissing)
     const disagreements = goMissing ? [] : await findDisagreements(history)
@@ -367,17 +367,16 @@ export class Round {
     if (this.#stored) printCounts('stored', this.#stored.counts)
     if (this.#onlooker) printCounts('console', { answers: this.#onlooker.answers })
     if (!this.#store) return
-    const { operations, oldReads, watches, leases, audits } = this.#store.history
+    const { operations, oldReads, changes, leases } = this.#store.history
     const unanswered = operations.filter(({ revision }) => revision === undefined).length
-    const changes = watches[0]!.changes.length
     console.log(
       `        keys: ${operations.length + oldReads.length} requests, ${unanswered} without an answer`,
     )
-    console.log(`        keys: ${changes} changes, ${leases.length} leases`)
+    console.log(`        keys: ${changes.length} changes, ${leases.length} leases`)
     if (!this.#store.regions) return
     const { splits, merges, moves } = this.#store.regions.counts
     console.log(
-      `        regions: ${splits} splits, ${merges} merges, ${moves} moves, ${audits.length} audits`,
+      `        regions: ${splits} splits, ${merges} merges, ${moves} moves, ${this.#store.transfers} transfers`,
     )
   }
 }

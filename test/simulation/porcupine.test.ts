@@ -6,7 +6,12 @@
  */
 import { describe, expect, test } from 'vitest'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
-import { isLinearizable, type Operation, type Values } from '../support/checkers/linearizability.ts'
+import {
+  isLinearizable,
+  type Operation,
+  type Values,
+  withoutTrace,
+} from '../support/checkers/linearizability.ts'
 import { judgeByPorcupine } from '../support/checkers/porcupine/porcupine.ts'
 import { goMissing } from '../support/harness/go.ts'
 import { seed } from '../support/harness/seeds.ts'
@@ -79,7 +84,7 @@ describe.skipIf(goMissing)('our checker and porcupine agree', () => {
     let run = new ClusterRun(fixed)
     while (!run.workloads.has('store')) run = new ClusterRun(++fixed)
     await run.play()
-    const histories = [...(run.workloads.get('store') as StoreClients).histories.values()]
+    const histories = [withoutTrace((run.workloads.get('store') as StoreClients).history.operations)]
     expect(await compare(histories)).not.toContain(false)
     const random = new SeededRandom(fixed)
     const changed = Array.from({ length: 100 }, (_, at) =>

@@ -10,6 +10,7 @@
  *     npm run simulate -- --brokers 12            with brokers that join, observe, die and are removed
  *     npm run simulate -- --all                   with every workload at once
  *     npm run simulate -- --only workers          with a share group in every run, and no other clients
+ *     npm run simulate -- --only store            the same with the key-value store; or `records`
  *     npm run simulate -- --only schemas          the same with the clients of the schema registry
  *     npm run simulate -- --only events           the same with the event bus: streams, webhooks, a mirror
  *     npm run simulate -- --only objects          the same with clients of S3
@@ -46,7 +47,7 @@ const LAST_SEED = join(tmpdir(), 'loggerhead-simulation-seed')
 /** Tiered topics have runs of their own. One follows the run of each such seed. */
 const TIERS_EVERY = 3
 /** The workloads that can run alone. */
-const ALONE = ['workers', 'schemas', 'events', 'objects', 'volumes', 'files', 'tiers']
+const ALONE = ['records', 'store', 'workers', 'schemas', 'events', 'objects', 'volumes', 'files', 'tiers']
 const isNext = values.seed === undefined
 
 function previousSeed(): number {

@@ -8,7 +8,7 @@ import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { type Draw, drawFrom } from '../../support/harness/draw.ts'
 import { sleep } from '../../support/harness/process.ts'
-import type { LeaseLife, StoreHistory } from './store-history.ts'
+import type { KvRecorder, LeaseLife } from '../../workloads/kv/history.ts'
 
 const renewalMs = 300
 const heldMs = 12_000
@@ -23,7 +23,7 @@ export interface LeaseHolderOptions {
   readonly endpoints: readonly string[]
   readonly seed: number
   readonly prefix: string
-  readonly history: StoreHistory
+  readonly recorder: KvRecorder
 }
 
 export class LeaseHolder {
@@ -54,31 +54,34 @@ export class LeaseHolder {
   }
 
   async #run(): Promise<void> {
-    const { history, name } = this.#options
+    const { recorder, name } = this.#options
     while (!this.#isStopping) {
       try {
         await this.#hold()
       } catch (error) {
-        history.refusals.push(`${name}: ${error}`)
+        recorder.history.refusals.push(`${name}: ${error}`)
       }
       await sleep(renewalMs)
     }
   }
 
   async #hold(): Promise<void> {
-    const { history, name, prefix } = this.#options
+    const { recorder, name, prefix } = this.#options
     const grantedAt = performance.now()
     const request = { ttl: 2 + this.#draw(3) }
     const granted = await this.#connection.attempt(client => client.call(procedures.grantLease, request))
     if (!granted) return
     const { id, ttl } = granted
     const life: LeaseLife = {
-      key: `${leased}${name}.${++this.#leases}`,
+      key: `${prefix}${leased}${name}.${++this.#leases}`,
       ttlMs: ttl * 1_000,
       renewals: [grantedAt],
     }
-    history.leases.push(life)
-    const put = { key: Buffer.from(prefix + life.key), lease: id }
+    recorder.history.leases.push(life)
+    // For the checker, a lease that runs out is a revocation without an answer.
+    recorder.note({ revoke: Number(id) })
+    recorder.note({ put: { key: life.key, value: '', lease: Number(id) } })
+    const put = { key: Buffer.from(life.key), lease: id }
     // The lease may have ended before the node could answer.
     await this.#connection.attempt(client => client.call(procedures.put, put)).catch(() => {})
     const until = performance.now() + this.#draw(heldMs)
@@ -92,11 +95,11 @@ export class LeaseHolder {
   /** Asks every node to renew a lease that nobody has renewed for some time. */
   #askAgain(life: LeaseLife, id: bigint): void {
     if (this.#isStopping) return
-    const { endpoints, history, name } = this.#options
+    const { endpoints, recorder, name } = this.#options
     for (const endpoint of endpoints) {
       const connection = new StoreConnection([endpoint], 0, patienceMs)
       const asking = this.#renew(connection, life, id)
-        .catch(error => void history.refusals.push(`${name}: ${error}`))
+        .catch(error => void recorder.history.refusals.push(`${name}: ${error}`))
         .finally(() => {
           connection.renew()
           this.#late.delete(asking)

@@ -4,10 +4,11 @@
  */
 
 import { type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
-import { EventType } from '../../../src/kv/messages.ts'
 import { StoreConnection } from '../../support/clients/store-connection.ts'
 import { sleep, until } from '../../support/harness/process.ts'
-import type { StoreHistory, Watched } from './store-history.ts'
+import type { KvRecorder } from '../../workloads/kv/history.ts'
+import { ALL_KEYS, type Change } from '../../workloads/kv/model.ts'
+import { changeOf, type Delivery } from '../../workloads/kv/requests.ts'
 
 const pauseMs = 50
 
@@ -16,13 +17,14 @@ export interface SteadyWatcherOptions {
   /** The index of the endpoint that is used first. */
   readonly first: number
   readonly prefix: string
-  readonly history: StoreHistory
+  readonly recorder: KvRecorder
 }
 
 export class SteadyWatcher {
   readonly #options: SteadyWatcherOptions
   readonly #connection: StoreConnection
-  readonly #watched: Watched
+  readonly #name: string
+  #deliveries: Delivery[] = []
   #nextRevision = 1
   #cancel = () => {}
   #isStopping = false
@@ -31,8 +33,7 @@ export class SteadyWatcher {
   constructor(options: SteadyWatcherOptions) {
     this.#options = options
     this.#connection = new StoreConnection(options.endpoints, options.first)
-    this.#watched = { watcher: `watcher ${options.first + 1}`, changes: [] }
-    options.history.watches.push(this.#watched)
+    this.#name = `watcher ${options.first + 1}`
   }
 
   /** First revision whose changes have not arrived yet. */
@@ -42,12 +43,13 @@ export class SteadyWatcher {
 
   start(fromRevision: number): void {
     this.#nextRevision = fromRevision
+    this.#deliveries = this.#options.recorder.noteCompleteWatch(ALL_KEYS, fromRevision)
     this.#running = this.#run()
   }
 
   /** Waits until the changes of a revision have arrived. */
   async catchUp(revision: number, timeoutMs: number): Promise<void> {
-    const what = `${this.#watched.watcher} to hear of revision ${revision}`
+    const what = `${this.#name} to hear of revision ${revision}`
     await until(what, () => this.#nextRevision > revision, timeoutMs)
   }
 
@@ -63,7 +65,7 @@ export class SteadyWatcher {
       try {
         await this.#connection.attempt(client => this.#watch(client))
       } catch (error) {
-        this.#options.history.refusals.push(`${this.#watched.watcher}: ${error}`)
+        this.#options.recorder.history.refusals.push(`${this.#name}: ${error}`)
         return
       }
       await sleep(pauseMs)
@@ -75,19 +77,26 @@ export class SteadyWatcher {
     const call = client.converse(procedures.watch)
     this.#cancel = () => call.cancel()
     const [key, rangeEnd] = [Buffer.from(prefix), Buffer.from(`${prefix}\xff`, 'latin1')]
-    call.send({ create: { key, rangeEnd, startRevision: this.#nextRevision } })
+    call.send({ create: { key, rangeEnd, prevKv: true, startRevision: this.#nextRevision } })
     for await (const { canceled, compactRevision, cancelReason, events } of call.responses) {
       if (canceled)
         throw new Error(
           `cancelled at ${this.#nextRevision}: ${cancelReason}, compacted to ${compactRevision}`,
         )
-      const heardAt = performance.now()
-      for (const { type, kv } of events) {
-        const { key: name, value, modRevision: revision } = kv!
-        const change = { revision, key: String(name).slice(prefix.length), heardAt }
-        this.#watched.changes.push({ ...change, value: type === EventType.DELETE ? null : String(value) })
-        this.#nextRevision = revision + 1
-      }
+      if (events.length > 0) this.#note(events.map(event => changeOf({ ...event, kv: event.kv! })))
+    }
+  }
+
+  #note(changes: readonly Change[]): void {
+    const { recorder, first } = this.#options
+    const { revision } = changes.at(-1)!
+    this.#deliveries.push({ revision, changes })
+    this.#nextRevision = revision + 1
+    recorder.see(revision)
+    if (first === 0) recorder.history.changes.push(...changes)
+    for (const { key, entry } of changes) {
+      const lease = !entry && recorder.history.leases.find(life => life.key === key)
+      if (lease) lease.endedAt ??= performance.now()
     }
   }
 }

@@ -12,9 +12,9 @@ import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { SimulatedCluster } from '../../support/fixtures/simulated-cluster.ts'
 import { byEffort } from '../../support/harness/effort.ts'
 import { seedsOf } from '../../support/harness/seeds.ts'
-import { KEYS, RandomRequests } from './random-requests.ts'
-import { ALL_KEYS, type Answer, type Change, includes, type Keys } from './store-model.ts'
-import { send, watch } from './store-requests.ts'
+import { ALL_KEYS, type Answer, type Change, includes, type Keys } from '../../workloads/kv/model.ts'
+import { KEYS, RandomRequests } from '../../workloads/kv/random-requests.ts'
+import { send, watch } from '../../workloads/kv/requests.ts'
 
 const REQUESTS = 250
 const BORDERS = ['b', 'c+', 'e', 'f', 'h', 'j', 'k']

@@ -1,19 +1,21 @@
 /**
  * The clients of a store with regions. They write, read, transfer, lease, compact and watch through all
- * brokers, and note everything for the `judge`.
+ * brokers, and note everything for the checker.
  *
  * One watch records all changes, and goes on at another broker if its own fails. No compaction passes it.
  */
+
 import { type Clock, pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
 import type { WriteSession } from '../../../src/kv/machine/sessions.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
+import { type Call, KvRecorder, type Watch } from '../../workloads/kv/history.ts'
+import { ALL_KEYS, includes, type Keys, type Request } from '../../workloads/kv/model.ts'
+import { ACCOUNTS, KEYS, RandomRequests } from '../../workloads/kv/random-requests.ts'
+import { send, watch } from '../../workloads/kv/requests.ts'
+import { transfer } from '../../workloads/kv/transfer.ts'
 import type { ClusterNode } from '../cluster-nodes.ts'
-import type { Call, StoreHistory, Watch } from './checker.ts'
-import { ACCOUNTS, KEYS, RandomRequests } from './random-requests.ts'
 import type { StoreAccess } from './store-access.ts'
-import { ALL_KEYS, includes, type Keys, type Request } from './store-model.ts'
-import { send, watch } from './store-requests.ts'
 
 const REFUSALS = ['COMPACTED', 'KEY_NOT_FOUND', 'LEASE_NOT_FOUND']
 /** A client goes on after this time, so that a region without a leader does not leave the others idle. */
@@ -30,7 +32,8 @@ export interface Load {
 }
 
 export class RegionClients {
-  readonly history: StoreHistory = { calls: [], changes: [], watches: [] }
+  readonly #recorder = new KvRecorder(ACCOUNTS)
+  readonly history = this.#recorder.history
   /** Called when a write is sent to a node, which then coordinates it. */
   onWrite: (node: ClusterNode) => void = () => {}
   readonly #access: StoreAccess
@@ -41,9 +44,7 @@ export class RegionClients {
   readonly #fail: (text: string) => void
   readonly #work = new Set<Promise<unknown>>()
   readonly #openWatches = new Set<Watch>()
-  #seen = 0
   #compacting = 0
-  #compacted = 0
   #leases = 0
   #isStopped = false
 
@@ -134,18 +135,12 @@ export class RegionClients {
   }
 
   #see(revision: number): void {
-    if (revision > this.#seen) this.#requests.revisions.push(revision)
-    this.#seen = Math.max(this.#seen, revision)
-  }
-
-  #note(request: Request): Call {
-    const call = { request, floor: this.#seen, compacted: this.#compacted }
-    this.history.calls.push(call)
-    return call
+    if (revision > this.#recorder.seen) this.#requests.revisions.push(revision)
+    this.#recorder.see(revision)
   }
 
   #call(request: Request, node?: ClusterNode): Promise<Call> {
-    return this.#send(this.#note(request), undefined, node)
+    return this.#send(this.#recorder.note(request), undefined, node)
   }
 
   async #send(call: Call, session?: WriteSession, node = this.#access.anyNode()): Promise<Call> {
@@ -165,29 +160,15 @@ export class RegionClients {
     return call
   }
 
-  /** Moves money between two accounts, unless somebody else is faster. Returns whether it has. */
-  async #transfer(from = this.#requests.pick(ACCOUNTS)): Promise<boolean> {
-    const keys = [from, this.#requests.pick(ACCOUNTS.filter(key => key !== from))]
-    const reads = keys.map(key => ({ range: { key } }))
-    const { reply } = await this.#call({ txn: { compare: [], success: reads, failure: [] } })
-    if (!reply) return false
-    const found = reply.answer.answers!.map(({ entries }) => entries![0])
-    const amount = 1 + this.#random.below(100)
-    const compare = keys.map(
-      (key, at) => ({ key, field: 'mod', is: '=', number: found[at]?.mod ?? 0 }) as const,
-    )
-    const success = keys.map((key, at) => {
-      const balance = Number.parseInt(found[at]?.value ?? '0', 10) + (at === 0 ? -amount : amount)
-      return { put: { key, value: `${balance}:${this.#requests.value()}` } }
-    })
-    return (await this.#call({ txn: { compare, success, failure: reads } })).reply?.answer.succeeded === true
+  #transfer(from?: string): Promise<boolean> {
+    return transfer(async request => (await this.#call(request)).reply, this.#requests, ACCOUNTS, from)
   }
 
   /** Returns undefined if there is no answer. */
   async #grant(ttl: number): Promise<number | undefined> {
     const lease = ++this.#leases
-    // For the judge, a lease that may run out is a revocation without an answer.
-    if (ttl === SHORT_SECONDS) this.#note({ revoke: lease })
+    // For the checker, a lease that may run out is a revocation without an answer.
+    if (ttl === SHORT_SECONDS) this.#recorder.note({ revoke: lease })
     const { result } = await this.#access.call(
       store => store.propose({ grant: { lease: BigInt(lease), ttl } }),
       [],
@@ -211,7 +192,7 @@ export class RegionClients {
     while (!lease && !this.#isStopped) lease = await this.#grant(LONG_SECONDS)
     for (let sequence = 1; !this.#isStopped; sequence++) {
       const session = { lease: BigInt(lease!), sequence }
-      const call = this.#note(this.#requests.write())
+      const call = this.#recorder.note(this.#requests.write())
       let attempts = 0
       do {
         await pause(this.#clock, attempts++ > 0 ? RETRY_MS : 0)
@@ -237,7 +218,7 @@ export class RegionClients {
     if (revision <= this.#compacting) return
     this.#compacting = revision
     const { result } = await this.#access.call(store => store.compact(revision), ['COMPACTED'])
-    if (result) this.#compacted = Math.max(this.#compacted, revision)
+    if (result) this.#recorder.compacted = Math.max(this.#recorder.compacted, revision)
   }
 
   async #record(): Promise<void> {

@@ -3,16 +3,18 @@
  * The seed determines everything.
  *
  *     start ─► faults, and a hand-over every 200 ms ─► quiet: every key can be written, watches catch up,
- *                                                      no lock remains, the map is sound ─► `judge`
+ *                                                      no lock remains, the map is sound ─► the checker
  */
+
 import { pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
 import type { RegionAdmin } from '../../../src/kv/regions/region-admin.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { Simulation } from '../../support/harness/simulation/simulation.ts'
+import { findViolation } from '../../workloads/kv/checker.ts'
+import type { KvHistory } from '../../workloads/kv/history.ts'
+import { BORDERS } from '../../workloads/kv/random-requests.ts'
 import { ClusterNodes } from '../cluster-nodes.ts'
-import { findViolation, type StoreHistory } from './checker.ts'
-import { BORDERS } from './random-requests.ts'
 import { RegionClients } from './region-clients.ts'
 import { RegionFaults } from './region-faults.ts'
 import { StoreAccess } from './store-access.ts'
@@ -40,7 +42,7 @@ const SETTINGS = {
 }
 
 export interface RegionResult {
-  readonly history: StoreHistory
+  readonly history: KvHistory
   /** How often things have happened. They show whether a run has tested anything. */
   readonly counts: Readonly<Record<string, number>>
   /** A hash of everything that has happened. */

@@ -4,10 +4,12 @@
  *
  * @module-tag system
  */
+
 import { beforeAll, describe, expect, test } from 'vitest'
 import { byEffort } from '../../support/harness/effort.ts'
 import { seedsOf } from '../../support/harness/seeds.ts'
-import { type Call, findViolation, type StoreHistory } from './checker.ts'
+import { findViolation } from '../../workloads/kv/checker.ts'
+import type { Call, KvHistory } from '../../workloads/kv/history.ts'
 import { playRegions } from './region-run.ts'
 
 /** This run has compactions, and watches with many deliveries. */
@@ -22,21 +24,20 @@ test.each(seedsOf(byEffort({ quick: 1, ci: 1, long: 500 })))(
 )
 
 describe('the judge', () => {
-  let genuine: StoreHistory
+  let genuine: KvHistory
   beforeAll(async () => {
     genuine = (await playRegions(RICH_SEED)).history
   })
 
-  const judgeAfter = (falsify: (history: StoreHistory) => unknown) => {
+  const judgeAfter = (falsify: (history: KvHistory) => unknown) => {
     const history = structuredClone(genuine)
     falsify(history)
     return findViolation(history)
   }
-  const lastPut = ({ calls }: StoreHistory) =>
-    calls.findLast(({ request, reply }) => 'put' in request && reply)!
+  const lastPut = ({ calls }: KvHistory) => calls.findLast(({ request, reply }) => 'put' in request && reply)!
   /** The last call reads the whole store. */
-  const lastRead = ({ calls }: StoreHistory): Call => calls.at(-1)!
-  const longWatch = ({ watches }: StoreHistory) =>
+  const lastRead = ({ calls }: KvHistory): Call => calls.at(-1)!
+  const longWatch = ({ watches }: KvHistory) =>
     watches.find(({ deliveries }) => deliveries.filter(({ changes }) => changes.length > 0).length > 3)!
 
   test('accepts what has happened', () => {
@@ -50,7 +51,7 @@ describe('the judge', () => {
   })
 
   test('finds a read that was true, but before it was sent', () => {
-    const beEarly = (history: StoreHistory) => {
+    const beEarly = (history: KvHistory) => {
       lastRead(history).reply = { revision: 1, answer: { entries: [], count: 0, more: false } }
     }
     expect(judgeAfter(beEarly)).toMatch(/is stale/)
@@ -70,7 +71,7 @@ describe('the judge', () => {
   })
 
   test('finds a write without an answer that was carried out twice', () => {
-    const write = (times: number) => (history: StoreHistory) => {
+    const write = (times: number) => (history: KvHistory) => {
       const floor = lastRead(history).reply!.revision
       history.watches.length = 0
       history.calls.push({ request: { put: { key: 'new', value: 'once' } }, floor, compacted: 0 })
@@ -86,14 +87,14 @@ describe('the judge', () => {
   })
 
   test('finds an error without a reason', () => {
-    const fail = (history: StoreHistory) =>
+    const fail = (history: KvHistory) =>
       history.calls.push({ request: lastRead(history).request, floor: 0, compacted: 0, error: 'COMPACTED' })
     expect(judgeAfter(fail)).toMatch(/no reason for COMPACTED/)
   })
 
   test('finds a watch that skips or repeats a delivery', () => {
-    const skip = (history: StoreHistory) => longWatch(history).deliveries.splice(1, 2)
-    const repeat = (history: StoreHistory) =>
+    const skip = (history: KvHistory) => longWatch(history).deliveries.splice(1, 2)
+    const repeat = (history: KvHistory) =>
       longWatch(history).deliveries.push(...longWatch(history).deliveries)
     expect(judgeAfter(skip)).toMatch(/a watch has missed/)
     expect(judgeAfter(repeat)).toMatch(/a watch has missed/)

@@ -11,7 +11,7 @@ const connectMs = 1_000
 const shortMs = 2_000
 
 /** After these errors, the request may have been carried out or not. */
-const unknownOutcomes = new Set<number>([
+export const unknownOutcomes = new Set<number>([
   KvStatus.DEADLINE_EXCEEDED,
   KvStatus.UNAVAILABLE,
   KvStatus.RESOURCE_EXHAUSTED, // a full disk

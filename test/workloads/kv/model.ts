@@ -34,14 +34,15 @@ export interface Put {
   readonly key: string
   readonly value: string
   readonly lease?: number
+  readonly keepsValue?: boolean
   readonly keepsLease?: boolean
   readonly prevKv?: boolean
 }
 
 export interface Condition extends Keys {
-  readonly field: 'version' | 'create' | 'mod' | 'lease'
+  readonly field: 'version' | 'create' | 'mod' | 'lease' | 'value'
   readonly is: '=' | '>' | '<' | '!='
-  readonly number: number
+  readonly operand: number | string
 }
 
 export interface Txn {
@@ -91,16 +92,17 @@ export function operationsOf(request: Request): Request[] {
 export class Evaluation {
   readonly changes: Change[] = []
   readonly answer: Answer
-  /** Whether a put wants to keep the lease of a key that does not exist. The request fails then. */
+  /** Whether a put wants to keep the value or lease of a key that does not exist. The request fails then. */
   lacksKey = false
+  /** The state after the request. */
+  readonly state: Map<string, Entry>
   readonly #before: State
-  readonly #state: Map<string, Entry>
   readonly #revision: number
   readonly #stateAt: (revision: number) => State
 
   constructor(request: Request, before: State, revision: number, stateAt: (revision: number) => State) {
     this.#before = before
-    this.#state = new Map(before)
+    this.state = new Map(before)
     this.#revision = revision
     this.#stateAt = stateAt
     this.answer = this.#run(request)
@@ -116,17 +118,17 @@ export class Evaluation {
       return { succeeded, answers: (succeeded ? success : failure).map(one => this.#run(one)) }
     }
     if ('revoke' in request) {
-      this.#delete(entriesIn(ALL_KEYS, this.#state).filter(({ lease }) => lease === request.revoke))
+      this.#delete(entriesIn(ALL_KEYS, this.state).filter(({ lease }) => lease === request.revoke))
       return {}
     }
-    const found = entriesIn(request.remove, this.#state)
+    const found = entriesIn(request.remove, this.state)
     this.#delete(found)
     return { deleted: found.length, previous: request.remove.prevKv ? found : [] }
   }
 
   #range(range: Range): Answer {
     const { revision, sortBy = 'key', minMod = 0 } = range
-    const all = entriesIn(range, revision ? this.#stateAt(revision) : this.#state)
+    const all = entriesIn(range, revision ? this.#stateAt(revision) : this.state)
     const sign = range.isDescending ? -1 : 1
     const wanted = all
       .filter(({ mod }) => mod >= minMod && !range.countOnly)
@@ -135,25 +137,25 @@ export class Evaluation {
     return { entries, count: all.length, more: entries.length < wanted.length }
   }
 
-  #put({ key, value, lease = 0, keepsLease, prevKv }: Put): Answer {
-    const [previous, revision] = [this.#state.get(key), this.#revision]
-    if (keepsLease && !previous) this.lacksKey = true
+  #put({ key, value, lease = 0, keepsValue, keepsLease, prevKv }: Put): Answer {
+    const [previous, revision] = [this.state.get(key), this.#revision]
+    if ((keepsValue || keepsLease) && !previous) this.lacksKey = true
     const entry = {
       key,
-      value,
+      value: keepsValue ? (previous?.value ?? '') : value,
       create: previous?.create ?? revision,
       mod: revision,
       version: (previous?.version ?? 0) + 1,
       lease: keepsLease ? (previous?.lease ?? 0) : lease,
     }
-    this.#state.set(key, entry)
+    this.state.set(key, entry)
     this.changes.push({ revision, key, entry, previous })
     return { previous: prevKv && previous ? [previous] : [] }
   }
 
   #delete(entries: readonly Entry[]): void {
     for (const previous of entries) {
-      this.#state.delete(previous.key)
+      this.state.delete(previous.key)
       this.changes.push({ revision: this.#revision, key: previous.key, entry: undefined, previous })
     }
   }
@@ -168,9 +170,10 @@ function entriesIn(keys: Keys, state: State): Entry[] {
 }
 
 function holds(condition: Condition, state: State): boolean {
-  const { field, is, number } = condition
+  const { field, is, operand } = condition
   const found = entriesIn(condition, state).map(entry => entry[field])
-  const isTrue = (one: number) =>
-    ({ '=': one === number, '>': one > number, '<': one < number, '!=': one !== number })[is]
-  return found.length === 0 ? isTrue(0) : found.every(isTrue)
+  const isTrue = (actual: number | string) =>
+    ({ '=': actual === operand, '>': actual > operand, '<': actual < operand, '!=': actual !== operand })[is]
+  // The numbers of a missing key are 0, but it has no value to compare.
+  return found.length === 0 ? field !== 'value' && isTrue(0) : found.every(isTrue)
 }

@@ -15,8 +15,8 @@ import {
   type Put,
   type Range,
   type Txn,
-} from './store-model.ts'
-import { txnOf } from './store-requests.ts'
+} from './model.ts'
+import { txnOf } from './requests.ts'
 
 /** Random writes leave the accounts alone, so their sum stays the same. */
 export const ACCOUNTS = [...'012345']
@@ -51,6 +51,10 @@ export class RandomRequests {
     return `v${++this.#values}`
   }
 
+  amount(): number {
+    return 1 + this.#random.below(100)
+  }
+
   revision(): number {
     return this.pick(this.oneIn(4) ? this.revisions : this.revisions.slice(-RECENT))
   }
@@ -73,7 +77,7 @@ export class RandomRequests {
     if (this.oneIn(4)) return this.#insertion()
     for (;;) {
       const txn = this.#txn(() => this.#operation(1))
-      if (isValid(txn)) return { txn }
+      if (isValidTxn(txn)) return { txn }
     }
   }
 
@@ -106,8 +110,8 @@ export class RandomRequests {
   #insertion(): Operation {
     const keys = this.keys()
     const condition: Condition = this.oneIn(2)
-      ? { ...keys, field: 'create', is: '=', number: 0 }
-      : { ...keys, field: 'mod', is: '<', number: this.revisions.at(-1)! }
+      ? { ...keys, field: 'create', is: '=', operand: 0 }
+      : { ...keys, field: 'mod', is: '<', operand: this.revisions.at(-1)! }
     return { txn: { compare: [condition], success: [{ put: this.#put() }], failure: [] } }
   }
 
@@ -125,10 +129,10 @@ export class RandomRequests {
 
   #condition(): Condition {
     const field = this.pick(['version', 'create', 'mod', 'mod', 'lease'] as const)
-    const number = { version: this.#random.below(3), lease: this.lease(), create: 0, mod: this.revision() }[
+    const operand = { version: this.#random.below(3), lease: this.lease(), create: 0, mod: this.revision() }[
       field
     ]
-    return { ...this.keys(), field, is: this.pick(['=', '>', '<', '!='] as const), number }
+    return { ...this.keys(), field, is: this.pick(['=', '>', '<', '!='] as const), operand }
   }
 
   #operation(depth: number): Operation {
@@ -149,7 +153,7 @@ export class RandomRequests {
 }
 
 /** The store refuses a transaction that may change a key twice. */
-function isValid(txn: Txn): boolean {
+export function isValidTxn(txn: Txn): boolean {
   try {
     checkTxn(txnOf(txn), LIMITS)
     return true

@@ -1,4 +1,5 @@
-/** Sends the plain requests of `store-model` to a real store, and turns what comes back into plain data. */
+/** Sends the plain requests of `model` to a real store, and turns what comes back into plain data. */
+import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import type { WriteSession } from '../../../src/kv/machine/sessions.ts'
 import {
   CompareResult,
@@ -12,21 +13,15 @@ import {
   TxnResponse,
 } from '../../../src/kv/messages.ts'
 import { spanOf } from '../../../src/kv/mvcc/keys.ts'
-import type { KvEvent } from '../../../src/kv/mvcc/write-set.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
-import { decodeMessage, encodeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
-import type {
-  Answer,
-  Change,
-  Condition,
-  Entry,
-  Keys,
-  Operation,
-  Put,
-  Range,
-  Request,
-  Txn,
-} from './store-model.ts'
+import {
+  type DecodedMessage,
+  decodeMessage,
+  type EncodableMessage,
+  encodeMessage,
+  type ProtobufFields,
+} from '../../../src/protocol/protobuf/protobuf-message.ts'
+import type { Answer, Change, Condition, Entry, Keys, Operation, Put, Range, Request, Txn } from './model.ts'
 
 export interface Reply {
   readonly revision: number
@@ -44,6 +39,15 @@ export interface Sending {
   /** Values are filled up to this size, so that logs grow and get checkpoints. */
   readonly valueBytes?: number
 }
+
+export type KvHeaders = Readonly<Record<string, string>>
+
+/** Calls any broker with gRPC. Returns undefined if the outcome is unknown, and throws all other errors. */
+export type KvTransport = <Sent extends ProtobufFields, Received extends ProtobufFields>(
+  procedure: { readonly path: string; readonly request: Sent; readonly response: Received },
+  request: EncodableMessage<Sent>,
+  headers?: KvHeaders,
+) => Promise<DecodedMessage<Received> | undefined>
 
 const RESULTS = {
   '=': CompareResult.EQUAL,
@@ -68,6 +72,27 @@ export async function send(store: KvStore, request: Request, sending: Sending = 
   else response = { deleteRange: await store.deleteRange(removalOf(request.remove), session) }
   const { header } = (response.range ?? response.put ?? response.deleteRange)!
   return { revision: header!.revision!, answer: answerOf(response) }
+}
+
+/** Like `send`, over the network. Returns undefined if the outcome is unknown. */
+export async function sendOver(
+  transport: KvTransport,
+  request: Operation,
+  headers: KvHeaders = {},
+  valueBytes = 0,
+): Promise<Reply | undefined> {
+  if ('txn' in request) {
+    const response = await transport(procedures.transact, txnOf(request.txn, valueBytes), headers)
+    return response && { revision: response.header!.revision, answer: txnAnswerOf(response) }
+  }
+  let response: ResponseOp
+  if ('range' in request)
+    response = { range: await transport(procedures.range, rangeOf(request.range), headers) }
+  else if ('put' in request)
+    response = { put: await transport(procedures.put, putOf(request.put, valueBytes), headers) }
+  else response = { deleteRange: await transport(procedures.deleteRange, removalOf(request.remove), headers) }
+  const answered = response.range ?? response.put ?? response.deleteRange
+  return answered && { revision: answered.header!.revision!, answer: answerOf(response) }
 }
 
 /** Begins a watch. With 0 as `startRevision`, it reports what comes after the call. */
@@ -96,7 +121,7 @@ export function txnOf({ compare, success, failure }: Txn, valueBytes = 0): TxnRe
     return { txn: encodeMessage(TxnRequest, txnOf(one.txn, valueBytes)) }
   }
   const txn = {
-    compare: compare.map(compareOf),
+    compare: compare.map(condition => compareOf(condition, valueBytes)),
     success: success.map(operationOf),
     failure: failure.map(operationOf),
   }
@@ -119,24 +144,33 @@ function rangeOf(range: Range) {
   }
 }
 
-function putOf({ key, value, lease = 0, keepsLease = false, prevKv = false }: Put, valueBytes: number) {
-  const bytes = Buffer.from(value.padEnd(valueBytes))
-  return { key: Buffer.from(key), value: bytes, lease: BigInt(lease), ignoreLease: keepsLease, prevKv }
+function putOf(put: Put, valueBytes: number) {
+  const {
+    key,
+    lease = 0,
+    keepsValue: ignoreValue = false,
+    keepsLease: ignoreLease = false,
+    prevKv = false,
+  } = put
+  const value = Buffer.from(ignoreValue ? '' : put.value.padEnd(valueBytes))
+  return { key: Buffer.from(key), value, lease: BigInt(lease), ignoreValue, ignoreLease, prevKv }
 }
 
 function removalOf(remove: Keys & { readonly prevKv?: boolean }) {
   return { ...keysOf(remove), prevKv: remove.prevKv ?? false }
 }
 
-function compareOf(condition: Condition) {
-  const { field, is, number } = condition
-  const operand = {
+function compareOf(condition: Condition, valueBytes: number) {
+  const { field, is, operand } = condition
+  const number = field === 'value' ? 0 : Number(operand)
+  const targets = {
+    value: { target: CompareTarget.VALUE, value: Buffer.from(`${operand}`.padEnd(valueBytes)) },
     version: { target: CompareTarget.VERSION, version: number },
     create: { target: CompareTarget.CREATE, createRevision: number },
     mod: { target: CompareTarget.MOD, modRevision: number },
     lease: { target: CompareTarget.LEASE, lease: BigInt(number) },
   }
-  return { ...keysOf(condition), result: RESULTS[is], ...operand[field] }
+  return { ...keysOf(condition), result: RESULTS[is], ...targets[field] }
 }
 
 function txnAnswerOf({ succeeded = false, responses = [] }: TxnResponse): Answer {
@@ -164,7 +198,8 @@ function entryOf(found: object): Entry {
   }
 }
 
-function changeOf({ type, kv, prevKv }: KvEvent): Change {
+export function changeOf(event: { type: number; kv: KeyValue; prevKv?: KeyValue | undefined }): Change {
+  const { type, kv, prevKv } = event
   const entry = type === EventType.PUT ? entryOf(kv) : undefined
   return { revision: kv.modRevision, key: String(kv.key), entry, previous: prevKv && entryOf(prevKv) }
 }

@@ -1,59 +1,18 @@
 /**
  * Judges what the clients of a store have seen. It replays the changes in the order of their revisions on one
- * map (`store-model`), and compares every answer and every watch with that.
+ * map (`model`), and compares every answer and every watch with that.
  *
- * The changes come from one watch of the whole store. The judge does not trust it:
+ * The changes come from one watch of all keys of the workload. It is not trusted:
  * - Each revision must be exactly what one request does to the state before it, and no request has two.
  * - Each answer must be that of the map at its revision, so an answered change cannot be missing.
  * - A change has a higher revision than all that anybody had seen when it was sent. A request that changes
  *   nothing sees all changes up to those.
  */
+
 import { isDeepStrictEqual as same } from 'node:util'
-import { ACCOUNTS } from './random-requests.ts'
-import {
-  type Change,
-  Evaluation,
-  includes,
-  type Keys,
-  operationsOf,
-  type Request,
-  type State,
-} from './store-model.ts'
-import type { Delivery, Reply } from './store-requests.ts'
-
-/** A request. Its outcome is unknown if it has neither `reply` nor `error`. */
-export interface Call {
-  readonly request: Request
-  /** Highest revision that any client had seen when this one was first sent. */
-  readonly floor: number
-  /** Revision of the last compaction that was answered by then. */
-  readonly compacted: number
-  reply?: Reply
-  /** An error which says that nothing was changed. */
-  error?: string
-  /** Revision of the last compaction that was sent before the error came. */
-  compacting?: number
-  /** Number of calls that were sent before the error came. */
-  endedAt?: number
-}
-
-export interface Watch {
-  readonly keys: Keys
-  /** 0 if it wants what comes after its beginning. */
-  readonly start: number
-  /** Number of calls that were sent before it had begun. */
-  readonly begunAt: number
-  readonly deliveries: Delivery[]
-  /** Revision of the last compaction that was sent before its last delivery. */
-  compacting: number
-}
-
-export interface StoreHistory {
-  /** In the order in which they were sent. */
-  readonly calls: Call[]
-  readonly changes: Change[]
-  readonly watches: Watch[]
-}
+import type { Call, KvHistory, Watch } from './history.ts'
+import { type Change, Evaluation, includes, operationsOf, type State } from './model.ts'
+import type { Reply } from './requests.ts'
 
 interface Step {
   readonly revision: number
@@ -63,50 +22,66 @@ interface Step {
   call?: Call
 }
 
-class Misfit extends Error {}
+type Verdict = Record<
+  'answers' | 'fresh' | 'writes' | 'watches' | 'leases' | 'transfers' | 'refusals',
+  string[]
+>
 
-function check(isTrue: unknown, text: string, ...evidence: unknown[]): asserts isTrue {
-  if (!isTrue) throw new Misfit([text, ...evidence.map(one => JSON.stringify(one))].join('\n'))
+/** One defect can make every later answer wrong. */
+const VIOLATIONS_MAX = 20
+
+/** Returns the first things that one etcd could not have done, by the promise that they break. */
+export function replay(history: KvHistory): Verdict {
+  return new Replay(history).judge()
 }
 
-/** Returns the first thing that one etcd could not have done, or undefined. */
-export function findViolation(history: StoreHistory): string | undefined {
-  try {
-    new Judge(history).judge()
-    return undefined
-  } catch (error) {
-    if (error instanceof Misfit) return error.message
-    throw error
-  }
-}
-
-class Judge {
-  readonly #history: StoreHistory
+class Replay {
+  readonly #history: KvHistory
   readonly #steps: Step[] = [{ revision: 0, changes: [], state: new Map() }]
+  readonly #verdict: Verdict = {
+    answers: [],
+    fresh: [],
+    writes: [],
+    watches: [],
+    leases: [],
+    transfers: [],
+    refusals: [],
+  }
 
-  constructor(history: StoreHistory) {
+  constructor(history: KvHistory) {
     this.#history = history
   }
 
-  judge(): void {
-    const { calls, changes, watches } = this.#history
+  judge(): Verdict {
+    const { accounts, calls, changes, watches } = this.#history
     for (const change of changes) this.#replay(change)
     for (const call of calls) {
       if (call.reply) this.#checkReply(call, call.reply)
-      else if (call.error) check(this.#mayFail(call), `there is no reason for ${call.error}`, call)
+      else if (call.error)
+        this.#check('refusals', this.#mayFail(call), `there is no reason for ${call.error}`, call)
     }
     this.#checkUnanswered()
     for (const { revision, state } of this.#steps) {
-      const sum = ACCOUNTS.reduce((sum, key) => sum + Number.parseInt(state.get(key)?.value ?? '0', 10), 0)
-      check(sum === 0, `the accounts have the sum ${sum} at revision ${revision}`)
+      const sum = accounts.reduce((sum, key) => sum + Number.parseInt(state.get(key)?.value ?? '0', 10), 0)
+      this.#check('transfers', sum === 0, `the accounts have the sum ${sum} at revision ${revision}`)
     }
     for (const watch of watches) this.#checkWatch(watch)
+    return this.#verdict
+  }
+
+  #check(promise: keyof Verdict, isKept: unknown, text: string, ...evidence: unknown[]): void {
+    if (isKept || this.#verdict[promise].length >= VIOLATIONS_MAX) return
+    this.#verdict[promise].push([text, ...evidence.map(fact => JSON.stringify(fact))].join('\n'))
   }
 
   #replay(change: Change): void {
     const { revision, key, entry } = change
     const last = this.#steps.at(-1)!
-    check(revision >= last.revision, `a watch has delivered revision ${revision} after ${last.revision}`)
+    this.#check(
+      'watches',
+      revision >= last.revision,
+      `a watch has delivered revision ${revision} after ${last.revision}`,
+    )
     if (revision > last.revision) this.#steps.push({ revision, changes: [], state: new Map(last.state) })
     const { changes, state } = this.#steps.at(-1)!
     changes.push(change)
@@ -116,7 +91,13 @@ class Judge {
 
   /** Returns the number of the last change at or below a revision. */
   #rankOf(revision: number): number {
-    return this.#steps.findLastIndex(step => step.revision <= revision)
+    let [low, high] = [0, this.#steps.length - 1]
+    while (low < high) {
+      const middle = Math.ceil((low + high) / 2)
+      if (this.#steps[middle]!.revision <= revision) low = middle
+      else high = middle - 1
+    }
+    return low
   }
 
   /** Carries out a request after the change with a rank, as if it were the next change. */
@@ -139,7 +120,7 @@ class Judge {
       const late = this.#history.changes.find(
         one => one.revision > revision && one.entry?.lease === request.revoke,
       )
-      check(!late, 'a key has got a lease that had ended', call, late)
+      this.#check('leases', !late, 'a key has got a lease that had ended', call, late)
     }
     const after = this.#evaluate(call, rank)
     const isIdle = after.changes.length === 0 && !after.lacksKey && same(after.answer, answer)
@@ -147,14 +128,27 @@ class Judge {
     // The answer to a revocation does not tell whether it has deleted keys, so it is judged as unanswered.
     if (!isIdle) {
       const fits = before && this.#hasMade(call, rank) && same(before.answer, answer)
-      check(fits, `the answer at revision ${revision} is wrong`, call, before ?? after, step.changes)
-      check(!step.call, `two writes have the revision ${revision}`, call, step.call)
-      check(revision > floor, `write ${revision} was sent after ${floor} was seen`, call)
+      this.#check(
+        'answers',
+        fits,
+        `the answer at revision ${revision} is wrong`,
+        call,
+        before ?? after,
+        step.changes,
+      )
+      if (!fits) return
+      this.#check('writes', !step.call, `two writes have the revision ${revision}`, call, step.call)
+      this.#check('fresh', revision > floor, `write ${revision} was sent after ${floor} was seen`, call)
       step.call = call
     } else if (!('range' in request && request.range.serializable)) {
-      check(rank >= this.#rankOf(floor), `an answer at ${revision} is stale, because ${floor} was seen`, call)
+      this.#check(
+        'fresh',
+        rank >= this.#rankOf(floor),
+        `an answer at ${revision} is stale, because ${floor} was seen`,
+        call,
+      )
       const isKept = !('range' in request) || (request.range.revision ?? Infinity) >= call.compacted
-      check(isKept, 'a compacted revision was read', call)
+      this.#check('answers', isKept, 'a compacted revision was read', call)
     }
   }
 
@@ -203,7 +197,8 @@ class Judge {
       })
     for (const [rank, { revision, changes, call }] of this.#steps.entries()) {
       const isExplained = rank === 0 || call || assign(rank, new Set())
-      check(
+      this.#check(
+        'writes',
         isExplained,
         `revision ${revision} is the work of no request, or of one that has another`,
         changes,
@@ -211,19 +206,27 @@ class Judge {
     }
   }
 
-  #checkWatch({ keys, start, begunAt, deliveries, compacting }: Watch): void {
-    const { calls, changes } = this.#history
+  #checkWatch({ keys, start, begunAt, deliveries, compacting, isComplete }: Watch): void {
+    const { calls } = this.#history
     const later = new Set(calls.slice(begunAt))
     const firstLater = this.#steps.find(({ call }) => call && later.has(call))?.revision ?? Infinity
     let from = start || Math.min(firstLater, deliveries[0]?.changes[0]?.revision ?? Infinity)
     // What a change has replaced may be compacted.
     const plain = (one: Change) => (one.revision <= compacting ? { ...one, previous: undefined } : one)
-    for (const delivery of deliveries) {
-      const due = changes.filter(
-        ({ revision, key }) => revision >= from && revision <= delivery.revision && includes(keys, key),
-      )
+    const end = isComplete ? [{ revision: Infinity, changes: [] }] : []
+    for (const delivery of [...deliveries, ...end]) {
+      const due = this.#steps
+        .slice(this.#rankOf(from - 1) + 1, this.#rankOf(delivery.revision) + 1)
+        .flatMap(({ changes }) => changes.filter(({ key }) => includes(keys, key)))
       const text = 'a watch has missed, repeated or reordered a change'
-      check(same(delivery.changes.map(plain), due.map(plain)), text, { keys, start, from }, delivery, due)
+      this.#check(
+        'watches',
+        same(delivery.changes.map(plain), due.map(plain)),
+        text,
+        { keys, start, from },
+        delivery,
+        due,
+      )
       from = Math.max(from, delivery.revision + 1)
     }
   }
