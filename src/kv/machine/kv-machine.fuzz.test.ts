@@ -4,6 +4,9 @@ import { keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
 import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { seed } from '../../../test/support/harness/seeds.ts'
+import { ALL_KEYS, Evaluation, type Operation, type State } from '../../../test/workloads/kv/model.ts'
+import { isValidTxn, RandomRequests } from '../../../test/workloads/kv/random-requests.ts'
+import { send } from '../../../test/workloads/kv/requests.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
@@ -138,4 +141,78 @@ test(`large transactions have the same results if they are interrupted (LOGGERHE
     return hashes
   }
   expect(await hashesOf(crashing)).toEqual(await hashesOf(steady))
+})
+
+/** The model keeps everything in one map. It knows nothing of parts, deferred reads or repeated requests. */
+test(`large transactions have the results of a model of etcd (LOGGERHEAD_SEED=${seed})`, {
+  tags: 'system',
+}, async () => {
+  const engine = openMemoryEngine()
+  let memory = await MemoryStore.open({ engine })
+  await memory.store.propose({ grant: { lease: 1n, ttl: 60 } })
+  const requests = new RandomRequests(random)
+  requests.leases.push(1)
+  /** The state at each revision, from 1 on. */
+  const states: State[] = [new Map()]
+  let [sequence, crashes] = [0, 0]
+
+  async function compare(success: readonly Operation[], valueBytes = 0): Promise<void> {
+    const request = { txn: { compare: [], success, failure: [] } }
+    const model = new Evaluation(
+      request,
+      states.at(-1)!,
+      states.length + 1,
+      revision => states[revision - 1]!,
+    )
+    if (!model.lacksKey && model.changes.length > 0) requests.revisions.push(states.push(model.state))
+    const sending = { session: { lease: 1n, sequence: ++sequence }, valueBytes }
+    const attempt = () => send(memory.store, request, sending).catch((error: KvError) => error.error ?? error)
+    // Every second request ends the process after its first part, if it has one.
+    memory.region.machine.onPart = () => {
+      if (sequence % 2 === 0) throw new Error('the process ends')
+    }
+    let result = await attempt()
+    if (result === 'STOPPED') {
+      crashes++
+      memory = await MemoryStore.open({ engine, log: memory.log })
+      result = await attempt()
+    }
+    const expected = model.lacksKey ? 'KEY_NOT_FOUND' : { revision: states.length, answer: model.answer }
+    expect(result, JSON.stringify(request)).toEqual(expected)
+  }
+
+  const putOf = (number: number) => ({ key: String(keyOf(number, 'b/')), value: requests.value() })
+  async function fill(hasLargeValues: boolean): Promise<void> {
+    const [length, valueBytes] = hasLargeValues ? [1, 400_000] : [100, 0]
+    for (let batch = 0; batch < 8; batch++)
+      await compare(
+        Array.from({ length }, (_, index) => ({ put: putOf(batch * length + index) })),
+        valueBytes,
+      )
+  }
+  function step(): Operation {
+    const put = { ...putOf(one([0, 3, 600])), prevKv: true, keepsValue: flag() }
+    const span = { key: one([put.key, 'b']), end: 'c' }
+    const reads = [{ range: { key: put.key } }, { range: { ...span, limit: one([0, 1, 150]) } }]
+    return one([
+      ...reads,
+      { put },
+      { remove: { ...span, prevKv: flag() } },
+      requests.write(),
+      requests.read(),
+    ])
+  }
+
+  // Whatever the seed is, a transaction with reads on both sides of its parts is interrupted.
+  await fill(true)
+  await compare([{ range: ALL_KEYS }])
+  await compare([{ range: ALL_KEYS }, { remove: { key: 'b', end: 'c', prevKv: true } }, { range: ALL_KEYS }])
+  expect(crashes).toBe(1)
+  for (let round = 0; round < COMMANDS / 10; round++) {
+    if (round % 4 === 0) await fill(one([true, false]))
+    const success = [...list(step), step()]
+    if (isValidTxn({ compare: [], success, failure: [] })) await compare(success)
+    if (round % 4 === 3)
+      await compare([{ range: ALL_KEYS }, { range: { ...ALL_KEYS, revision: requests.revision() } }])
+  }
 })

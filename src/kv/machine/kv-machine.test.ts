@@ -1,12 +1,15 @@
 /**
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+
+import { describe, expect, test, vi } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { collectMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
+import { BATCH_BYTES_MAX } from '../../storage/engine.ts'
 import { CompareResult, CompareTarget, RangeRequest, RangeResponse, TxnRequest } from '../messages.ts'
+import { latestKey } from '../mvcc/keys.ts'
 import { decodeCommand, encodeCommand, type NewKvCommand } from './command.ts'
 import { type CommandOutcome, KvMachine } from './kv-machine.ts'
 import { KvResponder } from './kv-responder.ts'
@@ -60,6 +63,26 @@ test('the answer of a session without a user also counts when a user repeats the
   await apply({ txn, session: { lease: 1n, sequence: 1 } })
   const repeated = await apply({ txn, session: { lease: 1n, sequence: 1, user: 'alice' } })
   expect([repeated.error, repeated.revision, machine.revision]).toEqual([undefined, 2, 2])
+})
+
+test.each([
+  { what: 'the versions that it replaces', keys: 129, valueBytes: 0 },
+  { what: 'these and its own values', keys: 128, valueBytes: 2_000 },
+])('a restore is refused if no batch has room for $what', async ({ keys, valueBytes }) => {
+  const { machine, apply, put, read } = await openMachine()
+  await put('large', 'x'.repeat(BATCH_BYTES_MAX / 128 - 1_000))
+  // All keys seem to have this version, so the test needs no gigabyte of memory.
+  const stored = await machine.engine.get(latestKey(Buffer.from('large')))
+  const get = vi.spyOn(machine.engine, 'get').mockResolvedValue(stored)
+  const changes = Array.from({ length: keys }, (_, change) => ({
+    change,
+    kv: { key: Buffer.from(`key/${change}`), value: Buffer.alloc(valueBytes), modRevision: 3 },
+  }))
+  const { error } = await apply({ restore: { after: 2, revision: 3, changes } })
+  get.mockRestore()
+  expect([error, machine.revision]).toEqual(['CHANGE_TOO_LARGE', 2])
+  await put('large', 'small')
+  expect(await read()).toEqual(['large=small'])
 })
 
 describe('revisions', () => {
