@@ -1,5 +1,5 @@
 /**
- * Runs the clients of `test/workloads/kv` in a simulated cluster. They reach all brokers through the simulated
+ * Runs the clients of `test/workloads/kv` in a simulated cluster. They reach all brokers over the simulated
  * network, with gRPC. Others compete for a counter, which they read with HTTP.
  *
  * Nobody compacts the store, so in the end each broker can tell the checker of all changes.

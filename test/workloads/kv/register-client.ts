@@ -2,7 +2,7 @@
  * Reads and writes a few keys with gRPC, at all read levels, and records what it has seen. A client with a
  * session sends a write again if there is no answer. The store must carry it out once.
  *
- * Every value that is written is unique. The keys belong to a group, as in `17/a`. A group is used for a short
+ * Every value that is written is unique. The keys belong to groups, as in `17/a`. Each is used for a short
  * time, so that its history can be checked by trying all orders.
  */
 import type { Random } from '../../../src/base/random.ts'
