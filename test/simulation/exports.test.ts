@@ -12,7 +12,7 @@ import { findFailure } from './failure.ts'
 
 describe.each(['volumes', 'files'] as const)('%s', only => {
   test('the clients give each rule something to check', async () => {
-    const run = new ClusterRun(only === 'volumes' ? 3 : 1, { only })
+    const run = new ClusterRun(only === 'volumes' ? 2 : 1, { only })
     await run.play()
     expect(Object.entries(run.counts[only]!).filter(([, count]) => count === 0)).toEqual([])
   })
