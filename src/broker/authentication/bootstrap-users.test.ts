@@ -4,11 +4,15 @@ import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ClusterAdmin } from '../../cluster/admin.ts'
+import { alterCredentials } from '../../cluster/controller/credential-alteration.ts'
 import { createCluster } from '../../index.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
+import { createBootstrapUsers } from './bootstrap-users.ts'
 
+const salt = Buffer.from('salt')
+const newPassword = { name: 'bob', mechanism: 1, iterations: 4096, salt, saltedPassword: Buffer.alloc(32) }
 const config = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
@@ -54,3 +58,23 @@ test('a cluster gets them although the first attempts meet a deposed controller'
     { ...config, 'loggerhead.users': 'alice:secret' },
   )
 })
+
+test.each([
+  ['deleted', { deletions: [{ name: 'bob', mechanism: 1 }], upsertions: [] }, []],
+  ['given a new password', { deletions: [], upsertions: [newPassword] }, [1]],
+])('a retry does not restore the password of a user who was %s meanwhile', (_, request, mechanisms) =>
+  SimulatedCluster.play(async ({ brokers }) => {
+    const { context } = [...brokers.values()].find(broker => broker.context.cluster.isController)!
+    const { cluster, random } = context
+    const { credentials } = cluster.metadata
+    vi.spyOn(cluster.admin, 'changeAccess').mockImplementationOnce(async decide => {
+      await cluster.admin.changeAccess(decide)
+      await cluster.admin.changeAccess(() => alterCredentials(credentials, request, random))
+      throw new KafkaError('NOT_CONTROLLER')
+    })
+    vi.spyOn(context.config, 'value').mockReturnValueOnce('alice:a, bob:b')
+    await createBootstrapUsers(context)
+    expect(credentials.credentialsOf('alice')?.size).toBe(2)
+    expect([...(credentials.credentialsOf('bob')?.keys() ?? [])]).toEqual(mechanisms)
+  }, config),
+)

@@ -11,7 +11,7 @@ import { retryAtLeader } from '../../cluster/leader-router.ts'
 import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
-import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
+import { type Credentials, isPasswordOf, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { Config } from '../../settings/load.ts'
 import { type ConfiguredUser, parseUsers } from '../../settings/security/user-list.ts'
 import { askController } from '../requests/forward.ts'
@@ -37,11 +37,19 @@ export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
   const { credentials } = cluster.metadata
   const users = bootstrapUsersOf(config)
   if (users.length === 0 || credentials.hasBeenUsed) return
+  let hasFailed = false
   try {
     for (const mechanism of Object.values(ScramMechanism))
       await retryAtLeader(clock, RETRIES, async () => {
-        const missing = users.filter(([name]) => !credentials.credentialsOf(name)?.has(mechanism))
-        if (missing.length > 0) await setPasswords(broker, mechanism, missing)
+        // During the wait, another broker may have created the users, and a client may have changed them.
+        const due = hasFailed && credentials.hasBeenUsed ? await halfCreatedUsers(credentials, users) : users
+        const missing = due.filter(([name]) => !credentials.credentialsOf(name)?.has(mechanism))
+        try {
+          if (missing.length > 0) await setPasswords(broker, mechanism, missing)
+        } catch (error) {
+          hasFailed = true
+          throw error
+        }
       })
     logger.info({ event: 'first-users', users: users.map(([name]) => name) }, 'created the first users')
   } catch (error) {
@@ -51,6 +59,18 @@ export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
       'the users in loggerhead.users were not created',
     )
   }
+}
+
+/** Returns the users who have only their first credential, with the configured password. */
+async function halfCreatedUsers(credentials: Credentials, users: readonly ConfiguredUser[]) {
+  const halfCreated: ConfiguredUser[] = []
+  for (const [name, password] of users) {
+    const stored = credentials.credentialsOf(name)
+    const first = stored?.size === 1 && stored.get(ScramMechanism.SHA_256)
+    if (first && (await isPasswordOf(first, ScramMechanism.SHA_256, password)))
+      halfCreated.push([name, password])
+  }
+  return halfCreated
 }
 
 /** Sets the passwords of users for one mechanism of SCRAM. */
