@@ -171,7 +171,20 @@ async function openHttp2(
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
   loadWithRealTimers('node:http2')
+  if (areImmediatesFaked()) await requireWorkingHttp2()
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   return new GrpcServer(methods, clock, limits, handler)
+}
+
+async function requireWorkingHttp2(): Promise<void> {
+  const { probeHttp2 } = await import('../../grpc/http2-probe.ts')
+  const { duplexPair } = process.getBuiltinModule('node:stream')
+  if (await probeHttp2(duplexPair(), new NodeClock())) return
+  const error = new Error(
+    'Loggerhead cannot serve gRPC or HTTP/2: node:tls or node:http2 was loaded while setImmediate was faked. Import your clients before you fake timers, leave setImmediate real, or use the option thread: true.',
+  )
+  // The client learns only that its connection was closed.
+  process.emitWarning(error)
+  throw error
 }
