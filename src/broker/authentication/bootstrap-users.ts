@@ -42,6 +42,7 @@ export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
     for (const mechanism of Object.values(ScramMechanism))
       await retryAtLeader(clock, RETRIES, async () => {
         // During the wait, another broker may have created the users, and a client may have changed them.
+        if (hasFailed) await cluster.metadataReadIndex()
         const due = hasFailed && credentials.hasBeenUsed ? await halfCreatedUsers(credentials, users) : users
         const missing = due.filter(([name]) => !credentials.credentialsOf(name)?.has(mechanism))
         try {
