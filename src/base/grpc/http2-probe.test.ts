@@ -20,10 +20,12 @@ const CALL = `
   )
   process.stdout.write(outcome, () => process.exit())`
 const FAKE = `process.getBuiltinModule('node:timers').setImmediate = function fake() {}`
+const RESTORE = `process.getBuiltinModule('node:timers').setImmediate = setImmediate`
 
 test.for([
   ['nothing', 'served', FAKE],
   ['node:tls', 'refused', `${FAKE}; await import('node:tls')`],
+  ['node:tls, from an earlier test,', 'refused', `${FAKE}; await import('node:tls'); ${RESTORE}`],
   ['only node:http2', 'refused', `await import('node:tls'); ${FAKE}; await import('node:http2')`],
 ])('if %s has kept a fake setImmediate, a call is %s', async ([, outcome, setup], { signal }) => {
   const args = ['--input-type=module', '-e', setup + CALL]

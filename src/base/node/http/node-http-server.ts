@@ -171,7 +171,8 @@ async function openHttp2(
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
   loadWithRealTimers('node:http2')
-  if (areImmediatesFaked()) await requireWorkingHttp2()
+  // The timers may be real again by now. Other runtimes have their own HTTP/2.
+  if (!process.versions.bun && !process.versions.deno) await requireWorkingHttp2()
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   return new GrpcServer(methods, clock, limits, handler)
