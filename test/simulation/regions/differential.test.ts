@@ -98,7 +98,7 @@ class Client {
     )
     if (hasPut(reply.answer)) requests.revisions.push(reply.revision)
     return {
-      request: JSON.stringify(request, (name, value) => (/number|minMod|revision/.test(name) ? 0 : value)),
+      request: JSON.stringify(request, (name, value) => (/operand|minMod|revision/.test(name) ? 0 : value)),
       reply,
     }
   }
