@@ -2,6 +2,7 @@
  * Changes the settings of a running broker with kafka-configs, as operators do. raw-frames/configs.test.ts
  * tests the same requests without the tool.
  */
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { runTool } from '../support/tool-machine.ts'
 
@@ -21,10 +22,22 @@ async function configs(bootstrap: string, ...args: string[]) {
   return { code, lines: lines.map(line => line.trim()).sort() }
 }
 
+/** Describes an entity. Apache Kafka applies a change after its response, so only it gets time for that. */
+function describeWhen(
+  { bootstrap, kind }: { bootstrap: string; kind: string },
+  entity: readonly string[],
+  isApplied: (text: string) => boolean,
+) {
+  return until(`the changed settings of ${entity.join(' ')}`, async () => {
+    const described = await configs(bootstrap, ...entity, '--describe')
+    return (kind !== 'kafka' || isApplied(described.lines.join('\n'))) && described
+  })
+}
+
 suite('kafka-configs', scenario => {
   scenario(
     'changes settings of a topic',
-    async ({ bootstrap, name }) => {
+    async ({ bootstrap, kind, name }) => {
       const topic = name()
       await runTool(bootstrap, 'kafka-topics', [
         '--bootstrap-server',
@@ -37,7 +50,11 @@ suite('kafka-configs', scenario => {
       const added = await on('--alter', '--add-config', 'retention.ms=5000,cleanup.policy=[compact,delete]')
       const deleted = await on('--alter', '--delete-config', 'retention.ms')
       const refused = await on('--alter', '--add-config', 'segment.bytes=5')
-      const left = await on('--describe')
+      const left = await describeWhen(
+        { bootstrap, kind },
+        ['--topic', topic],
+        text => text.includes('compact') && !text.includes('=5000'),
+      )
       return {
         added,
         deleted,
@@ -51,14 +68,16 @@ suite('kafka-configs', scenario => {
 
   scenario(
     'changes settings of brokers',
-    async ({ bootstrap }) => {
+    async ({ bootstrap, kind }) => {
       const setting = 'log.cleaner.backoff.ms'
       const one = (...args: string[]) => configs(bootstrap, '--broker', '1', ...args)
       const all = (...args: string[]) => configs(bootstrap, '--broker-defaults', ...args)
       const forAll = await all('--alter', '--add-config', `${setting}=16000`)
       const forOne = await one('--alter', '--add-config', `${setting}=17000`)
       const readOnly = await one('--alter', '--add-config', 'num.partitions=3')
-      const described = await one('--describe')
+      const described = await describeWhen({ bootstrap, kind }, ['--broker', '1'], text =>
+        text.includes('=17000'),
+      )
       const deletedFromOne = await one('--alter', '--delete-config', setting)
       const deleted = await all('--alter', '--delete-config', setting)
       return {
@@ -75,7 +94,7 @@ suite('kafka-configs', scenario => {
 
   scenario(
     'changes settings of groups, client metrics and loggers',
-    async ({ bootstrap, name }) => {
+    async ({ bootstrap, kind, name }) => {
       const seen: Record<string, unknown> = {}
       for (const [what, entity, add] of [
         ['group', ['--group', name('group')], 'consumer.session.timeout.ms=50000'],
@@ -83,7 +102,9 @@ suite('kafka-configs', scenario => {
         ['loggers', ['--broker-logger', '1'], 'root=INFO'],
       ] as const) {
         const added = await configs(bootstrap, ...entity, '--alter', '--add-config', add)
-        const { lines } = await configs(bootstrap, ...entity, '--describe')
+        const { lines } = await describeWhen({ bootstrap, kind }, entity, text =>
+          text.includes(add.split(',').at(-1)!),
+        )
         // Only the root logger is compared. The other loggers of Loggerhead and Apache Kafka have different
         // names.
         seen[what] = {
