@@ -83,6 +83,7 @@ test('the list has every method', () => {
       "shared-log.readIndex",
       "tiers.propose",
       "transactions.findOpen",
+      "users.bootstrap",
     ]
   `)
 })

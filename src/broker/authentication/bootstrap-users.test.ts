@@ -4,15 +4,13 @@ import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ClusterAdmin } from '../../cluster/admin.ts'
-import { alterCredentials } from '../../cluster/controller/credential-alteration.ts'
 import { createCluster } from '../../index.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
-import { createBootstrapUsers } from './bootstrap-users.ts'
+import { credentialFrom } from '../../security/credentials.ts'
 
-const salt = Buffer.from('salt')
-const newPassword = { name: 'bob', mechanism: 1, iterations: 4096, salt, saltedPassword: Buffer.alloc(32) }
+const newPassword = { iterations: 4096, salt: Buffer.from('salt'), saltedPassword: Buffer.alloc(32) }
 const config = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
@@ -60,21 +58,35 @@ test('a cluster gets them although the first attempts meet a deposed controller'
 })
 
 test.each([
-  ['deleted', { deletions: [{ name: 'bob', mechanism: 1 }], upsertions: [] }, []],
-  ['given a new password', { deletions: [], upsertions: [newPassword] }, [1]],
-])('a retry does not restore the password of a user who was %s meanwhile', (_, request, mechanisms) =>
-  SimulatedCluster.play(async ({ brokers }) => {
-    const { context } = [...brokers.values()].find(broker => broker.context.cluster.isController)!
-    const { cluster, random } = context
-    const { credentials } = cluster.metadata
-    vi.spyOn(cluster.admin, 'changeAccess').mockImplementationOnce(async decide => {
-      await cluster.admin.changeAccess(decide)
-      await cluster.admin.changeAccess(() => alterCredentials(credentials, request, random))
-      throw new KafkaError('NOT_CONTROLLER')
-    })
-    vi.spyOn(context.config, 'value').mockReturnValueOnce('alice:a, bob:b')
-    await createBootstrapUsers(context)
-    expect(credentials.credentialsOf('alice')?.size).toBe(2)
-    expect([...(credentials.credentialsOf('bob')?.keys() ?? [])]).toEqual(mechanisms)
-  }, config),
-)
+  ['deleted', null],
+  ['changed', credentialFrom(1, newPassword)],
+])('neither a slower broker nor a retry restores a password that was %s meanwhile', async (_, value) => {
+  const { changeAccess } = ClusterAdmin.prototype
+  const changed = Promise.withResolvers<void>()
+  using spy = vi.spyOn(ClusterAdmin.prototype, 'changeAccess')
+  const later = Promise.withResolvers<void>()
+  // The first creation waits until another broker has asked too. A client's change follows it at once.
+  spy.mockImplementationOnce(async function (this: ClusterAdmin, decide) {
+    await later.promise
+    await changeAccess.call(this, decide)
+    const changes = [{ type: 'scramCredential', user: 'bob', mechanism: 1, value }] as const
+    await changeAccess.call(this, () => ({ changes, result: undefined }))
+    changed.resolve()
+    throw new KafkaError('NOT_CONTROLLER')
+  })
+  spy.mockImplementation(async function (this: ClusterAdmin, decide) {
+    later.resolve()
+    await changed.promise
+    return changeAccess.call(this, decide)
+  })
+  await SimulatedCluster.play(
+    async ({ brokers }) => {
+      for (const { context } of brokers.values()) {
+        const { credentials } = context.cluster.metadata
+        expect(credentials.credentialsOf('alice')?.size).toBe(2)
+        expect(credentials.credentialsOf('bob')?.get(1)?.salt).toEqual(value?.salt)
+      }
+    },
+    { ...config, 'loggerhead.users': 'alice:a, bob:b' },
+  )
+})

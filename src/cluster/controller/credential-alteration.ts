@@ -72,13 +72,11 @@ export function alterCredentials(
     })
   }
   for (const upsertion of upsertions) {
-    const { name: user, mechanism } = upsertion
-    decide(user, () => {
-      checkNames(user, mechanism)
-      checkPassword(upsertion)
-      if (!credentials.credentialsOf(user) && ++count > USERS_MAX)
+    decide(upsertion.name, () => {
+      const change = changeOf(upsertion)
+      if (!credentials.credentialsOf(upsertion.name) && ++count > USERS_MAX)
         throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
-      return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
+      return change
     })
   }
   let revokedNames = credentials.revocations.size
@@ -113,6 +111,23 @@ export function alterCredentials(
   if (changes.some(({ type }) => type === 'scramCredential') && !credentials.hasBeenUsed)
     changes.unshift(newDecoySecret(random))
   return { changes, result }
+}
+
+/** Returns the changes that set all these passwords at once. Throws if one of them is unacceptable. */
+export function upsertCredentials(
+  credentials: Credentials,
+  upsertions: readonly CredentialUpsertion[],
+  random: Random,
+): AccessChange[] {
+  const changes = upsertions.map(changeOf)
+  return credentials.hasBeenUsed || changes.length === 0 ? changes : [newDecoySecret(random), ...changes]
+}
+
+function changeOf(upsertion: CredentialUpsertion): AccessChange {
+  const { name: user, mechanism } = upsertion
+  checkNames(user, mechanism)
+  checkPassword(upsertion)
+  return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
 }
 
 function outcomeOf(change: () => AccessChange): AccessChange | KafkaError {

@@ -1,7 +1,8 @@
 /** The steps of a reset for users and their rights. */
 
-import { bootstrapUsersOf, setPasswords } from '../../broker/authentication/bootstrap-users.ts'
+import { bootstrapUsersOf, upsertionOf } from '../../broker/authentication/bootstrap-users.ts'
 import type { BrokerContext } from '../../broker/dispatch/broker-context.ts'
+import { upsertCredentials } from '../../cluster/controller/credential-alteration.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
 import type { ResetTarget } from './reset-target.ts'
@@ -23,14 +24,14 @@ export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
       user => ({ type: 'revocations', user, value: null }) as const,
     )
     await change(context, [...removals, ...revocations])
-    for (const mechanism of Object.values(ScramMechanism)) {
-      const changed = []
+    const changed = []
+    for (const mechanism of Object.values(ScramMechanism))
       for (const user of first) {
         const credential = credentials.credentialsOf(user[0])?.get(mechanism)
-        if (!credential || !(await isPasswordOf(credential, mechanism, user[1]))) changed.push(user)
+        if (!credential || !(await isPasswordOf(credential, mechanism, user[1])))
+          changed.push(await upsertionOf(user, mechanism, context.random))
       }
-      if (changed.length > 0) await setPasswords(context, mechanism, changed)
-    }
+    await change(context, upsertCredentials(credentials, changed, context.random))
   })
 }
 
