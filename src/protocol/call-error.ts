@@ -28,6 +28,9 @@ export class NotAppliedError extends CallError {
   }
 }
 
+/** The whole timeout has passed without a response. A closed link or a lost broker ends a call earlier. */
+export class CallTimeoutError extends CallError {}
+
 export function wasNotApplied(error: unknown): boolean {
   return error instanceof CallError && error.outcome === 'not-applied'
 }

@@ -9,7 +9,7 @@
  * - Only one question waits for a frozen broker. Later ones skip it until it responds again.
  */
 import { logBug } from '../../base/logger.ts'
-import { isFailoverError } from '../../protocol/call-error.ts'
+import { CallTimeoutError, isFailoverError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
 import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
@@ -94,8 +94,6 @@ export class Introspection {
       suspect.isWanted = true
       return late
     }
-    const { clock } = this.#parts.context
-    const askedAt = clock.mono()
     try {
       return {
         nodeId,
@@ -107,8 +105,7 @@ export class Introspection {
       if (!isFailoverError(error))
         return { nodeId, silence: code === 'UNSUPPORTED_VERSION' ? 'level' : 'failed', message }
       // A call fails at once if its link has just closed, which is before the broker counts as lost.
-      const hasWaited = code === 'REQUEST_TIMED_OUT' && clock.mono() - askedAt > timeoutMs / 2
-      if (!hasWaited || !quorum?.isAlive(nodeId)) return down
+      if (!(error instanceof CallTimeoutError) || !quorum?.isAlive(nodeId)) return down
       if (!this.#suspects.has(nodeId)) void this.#suspect(nodeId)
       return late
     }

@@ -17,7 +17,7 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
-import { CallError } from '../../protocol/call-error.ts'
+import { CallError, CallTimeoutError } from '../../protocol/call-error.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { type LinkLoad, SMALL_FRAME_BYTES } from './outbox.ts'
@@ -108,7 +108,7 @@ export class RpcTransport {
       resendUntil: now + Math.min(timeoutMs, RESEND_MS + transferMsOf(request)),
       sentAt: now,
       expiresAt: now,
-      timer: clock.after(timeoutMs, () => this.#fail(id, 'did not answer'), 'forwarded'),
+      timer: clock.after(timeoutMs, () => this.#fail(id, 'did not answer', CallTimeoutError), 'forwarded'),
     }
     this.#pending.set(id, pending)
     this.#send(id, pending)
@@ -193,11 +193,11 @@ export class RpcTransport {
     return pending
   }
 
-  #fail(id: number, reason: string): void {
+  #fail(id: number, reason: string, Failure = CallError): void {
     const pending = this.#take(id)
     if (!pending) return
     const text = `node ${pending.nodeId} ${reason}; the request may have been carried out`
-    pending.promise.reject(new CallError('REQUEST_TIMED_OUT', text, 'unknown'))
+    pending.promise.reject(new Failure('REQUEST_TIMED_OUT', text, 'unknown'))
   }
 }
 
