@@ -2,11 +2,13 @@
  * etcd's service `Cluster`. The brokers of the cluster are the members, and only `loggerhead etcd` lets
  * clients change them. Invalid requests are refused first, with the errors of etcd.
  */
+
 import { addressOfUrl } from '../../../base/network.ts'
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { addedNodeIdOf, nodeIdOf } from '../../../kv/member-id.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
+import { wasNotApplied } from '../../../protocol/call-error.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { bool, message, repeated, string, unsignedId64 } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { MemberChange } from '../../service.ts'
@@ -92,7 +94,7 @@ async function change({ changeMember }: KvServingNode, request: MemberChange): P
   if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
   const outcome = await changeMember(request).catch(error => {
     if (!(error instanceof KafkaError)) throw error
-    throw new KvError(error.error === 'NOT_CONTROLLER' ? 'NO_LEADER' : 'TIMED_OUT')
+    throw new KvError(wasNotApplied(error) ? 'NO_LEADER' : 'TIMED_OUT')
   })
   if (outcome !== 'done') throw new KvError(REFUSALS[outcome])
 }
