@@ -152,7 +152,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
       raw.destroy()
       return
     }
-    const refusal = this.#findRefusal(headers)
+    const refusal = this.#resetCodeFor(headers)
     if (refusal !== undefined) {
       raw.close(refusal)
       return
@@ -163,7 +163,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
   }
 
   /** Returns the error code with which a new request is refused, if it is. */
-  #findRefusal(headers: RequestHeaders): number | undefined {
+  #resetCodeFor(headers: RequestHeaders): number | undefined {
     if (!headers.has(':path')) return constants.NGHTTP2_PROTOCOL_ERROR // CONNECT
     const places = this.#limits.calls - this.#streams.size
     if (places <= 1) this.#limits.onCallLimit()
