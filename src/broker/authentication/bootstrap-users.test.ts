@@ -62,22 +62,19 @@ test.each([
   ['changed', credentialFrom(1, newPassword)],
 ])('neither a slower broker nor a retry restores a password that was %s meanwhile', async (_, value) => {
   const { changeAccess } = ClusterAdmin.prototype
-  const changed = Promise.withResolvers<void>()
+  let hasChanged = false
   using spy = vi.spyOn(ClusterAdmin.prototype, 'changeAccess')
-  const later = Promise.withResolvers<void>()
-  // The first creation waits until another broker has asked too. A client's change follows it at once.
-  spy.mockImplementationOnce(async function (this: ClusterAdmin, decide) {
-    await later.promise
-    await changeAccess.call(this, decide)
-    const changes = [{ type: 'scramCredential', user: 'bob', mechanism: 1, value }] as const
-    await changeAccess.call(this, () => ({ changes, result: undefined }))
-    changed.resolve()
-    throw new KafkaError('NOT_CONTROLLER')
-  })
+  // A client changes the password as soon as the users are complete, and their creator gets no response.
   spy.mockImplementation(async function (this: ClusterAdmin, decide) {
-    later.resolve()
-    await changed.promise
-    return changeAccess.call(this, decide)
+    const { changes, result } = await (changeAccess<ReturnType<typeof decide>>).call(this, () => {
+      const decision = decide()
+      return { ...decision, result: decision }
+    })
+    if (hasChanged || !changes.some(change => 'mechanism' in change && change.mechanism === 2)) return result
+    hasChanged = true
+    const change = { type: 'scramCredential', user: 'bob', mechanism: 1, value } as const
+    await changeAccess.call(this, () => ({ changes: [change], result: undefined }))
+    throw new KafkaError('NOT_CONTROLLER')
   })
   await SimulatedCluster.play(
     async ({ brokers }) => {

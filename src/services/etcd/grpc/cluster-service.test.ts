@@ -10,7 +10,9 @@ test.each([
   const changeMember = () => Promise.reject(new CallError('NOT_CONTROLLER', undefined, outcome))
   const { MemberAdd } = clusterMethods({ changeMember } as unknown as KvServingNode)
   assert(MemberAdd && 'unary' in MemberAdd)
-  await expect(MemberAdd.unary({ peerUrls: ['http://127.0.0.1:2380'] }, new Map())).rejects.toMatchObject({
+  await expect(
+    MemberAdd.unary({ peerUrls: ['http://127.0.0.1:2380'] }, () => undefined),
+  ).rejects.toMatchObject({
     error,
   })
 })
