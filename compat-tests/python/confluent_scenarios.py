@@ -77,7 +77,7 @@ def produce(client, topic, values, **options):
     for value in values:
         client.produce(topic, value, on_delivery=report, **options)
         client.poll(0)
-    client.flush(30)
+    client.flush(70)
     return reports
 
 
@@ -298,8 +298,11 @@ def too_large(name):
 
 def idempotent(name):
     create(name)
-    client = producer(enable_idempotence=True, batch_num_messages=10, max_in_flight=5)
+    # On a busy machine, these 500 round trips outlast the usual timeout, and the client drops the last records.
+    client = producer(enable_idempotence=True, batch_num_messages=10, max_in_flight=5, message_timeout_ms=60_000)
     reports = produce(client, name, numbers(0, 5_000))
+    errors = {report for report in reports if isinstance(report, str)}
+    assert not errors, f"not acknowledged: {errors}"
     messages = read(reader(name), 5_000)
     return {
         "reports": reports == list(range(5_000)),
