@@ -25,7 +25,7 @@ export function dumpDecoderOf(path: string): DumpDecoder | undefined {
 
 /** Leaves out the sealed keys. People pass dumps on, and a reader could guess at the passphrase. */
 function certificateText(key: Buffer | null, value: Buffer | null): string | undefined {
-  if (!key || key.length < 2 || key.readInt16BE(0) !== MetadataRecordType.CERTIFICATE) return undefined
+  if (!key || key.length < 2 || key.readInt16BE(0) !== MetadataRecordType.CERTIFICATE.number) return undefined
   const hide = (name: string, part: unknown) => (name === 'salt' || name === 'ciphertext' ? undefined : part)
   try {
     return JSON.stringify(decodeMetadataChange(key, value), hide)

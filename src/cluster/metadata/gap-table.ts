@@ -1,17 +1,10 @@
 /**
- * The part of the metadata that lists the gaps in the offsets of partitions (`protocol/offset-gaps`), and its
- * records. A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
+ * The part of the metadata that lists the gaps in the offsets of partitions (`protocol/offset-gaps`).
+ * A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
  */
 
 import { setOrPrune } from '../../base/collections/maps.ts'
-import { decode } from '../../protocol/codec.ts'
-import {
-  GapsMetadataValue,
-  MetadataRecordType,
-  PartitionMetadataKey,
-} from '../../protocol/internal/cluster-metadata.ts'
 import { NO_GAPS, type OffsetGap } from '../../protocol/offset-gaps.ts'
-import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 
 interface RecordedGaps {
   readonly gaps: readonly OffsetGap[]
@@ -49,14 +42,4 @@ export class GapTable {
     else partitions.delete(index)
     setOrPrune(this.#byTopic, topicId, partitions)
   }
-}
-
-export function encodeGaps({ topicId, index: partitionIndex, value }: GapsChange): KeyedBytes {
-  const key = encodeMetadataKey(MetadataRecordType.GAPS, PartitionMetadataKey, { topicId, partitionIndex })
-  return { key, value: value && encodeMetadataValue(GapsMetadataValue, value) }
-}
-
-export function decodeGaps(key: Buffer, value: Buffer | undefined): GapsChange {
-  const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, 0, key)
-  return { type: 'gaps', topicId, index, value: value ? decode(GapsMetadataValue, 0, value) : null }
 }

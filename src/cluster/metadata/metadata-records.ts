@@ -4,34 +4,15 @@
  * `protocol/internal/cluster-metadata` describes the formats of the records.
  */
 
-import { decode } from '../../protocol/codec.ts'
-import {
-  BrokerMetadataKey,
-  BrokerMetadataValue,
-  ClientQuotaMetadataKey,
-  ClientQuotaMetadataValue,
-  ClusterUuidMetadataKey,
-  ClusterUuidMetadataValue,
-  ConfigMetadataKey,
-  ConfigMetadataValue,
-  FeatureLevelMetadataKey,
-  FeatureLevelMetadataValue,
-  MetadataRecordType,
-  PartitionMetadataKey,
-  PartitionMetadataValue,
-  ProducerIdsMetadataKey,
-  ProducerIdsMetadataValue,
-  TopicMetadataKey,
-  TopicMetadataValue,
-} from '../../protocol/internal/cluster-metadata.ts'
+import { type BrokerMetadataValue, MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
-import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
+import type { AccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
-import { decodeGaps, encodeGaps, type GapsChange } from './gap-table.ts'
-import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
+import type { GapsChange } from './gap-table.ts'
+import { flatCodec, type KeyedBytes, type MetadataCodec, mappedCodec, plainCodec } from './record-bytes.ts'
 import type { ResourceConfigChange } from './resource-configs.ts'
-import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
+import type { TierChange } from './tier-table.ts'
 
 /** One change of the metadata. A null value removes the object. */
 export type MetadataChange =
@@ -59,7 +40,7 @@ export interface ReplicaImage {
   readonly joinedVersion: number
 }
 
-/** A partition as of the last replayed record; see `PartitionMetadataValue`. */
+/** A partition as of the last replayed record; see `MetadataRecordType.PARTITION`. */
 export interface PartitionImage {
   readonly incarnation: number
   readonly votersVersion: number
@@ -123,67 +104,104 @@ const TOPIC_VERSION = 1
 const REASSIGNED_VERSION = 1
 /** Version in which partitions with observers are written. */
 const OBSERVED_VERSION = 2
-/** Newest known version of each type of record. */
-const versions: Readonly<Partial<Record<number, number>>> = {
-  [MetadataRecordType.TOPIC]: TOPIC_VERSION,
-  [MetadataRecordType.PARTITION]: OBSERVED_VERSION,
+
+type Codecs = { readonly [Change in MetadataChange as Change['type']]: MetadataCodec<Omit<Change, 'type'>> }
+
+const CODECS: Codecs = {
+  broker: plainCodec(MetadataRecordType.BROKER),
+  tier: plainCodec(MetadataRecordType.TIER),
+  purge: plainCodec(MetadataRecordType.PURGE),
+  gaps: plainCodec(MetadataRecordType.GAPS),
+  scramCredential: plainCodec(MetadataRecordType.SCRAM_CREDENTIAL),
+  delegationToken: plainCodec(MetadataRecordType.DELEGATION_TOKEN),
+  accessKey: plainCodec(MetadataRecordType.ACCESS_KEY),
+  logouts: plainCodec(MetadataRecordType.LOGOUTS),
+
+  featureLevel: flatCodec(MetadataRecordType.FEATURE_LEVEL),
+  clusterUuid: flatCodec(MetadataRecordType.CLUSTER_UUID),
+  producerIds: flatCodec(MetadataRecordType.PRODUCER_IDS),
+  storeLogin: flatCodec(MetadataRecordType.STORE_LOGIN),
+
+  topic: mappedCodec(MetadataRecordType.TOPIC, {
+    write: ({ topicId, value }) => ({
+      key: { topicId },
+      value: value && { name: value.name, owner: value.owner ?? null },
+      version: TOPIC_VERSION,
+    }),
+    read({ topicId }, value) {
+      if (!value) return { topicId, value }
+      const { name, owner } = value
+      const partitions = value.partitions.map(({ replicas, incarnation }) => ({
+        ...newPartition(replicas),
+        incarnation,
+      }))
+      return { topicId, value: { name, ...(owner !== null && { owner }), partitions } }
+    },
+  }),
+  partition: mappedCodec(MetadataRecordType.PARTITION, {
+    write: ({ value, ...key }) => ({ key, value, version: value ? versionOf(value) : VERSION }),
+    read: ({ topicId, index }, image, version) => ({
+      topicId,
+      index,
+      value: image && version === VERSION ? { ...image, ...STABLE } : image,
+    }),
+  }),
+  config: mappedCodec(MetadataRecordType.CONFIG, {
+    write({ value, owner = null, runAs = null, ...key }) {
+      const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
+      return { key, value: configs && { configs, owner, runAs } }
+    },
+    read(key, value) {
+      if (!value) return { ...key, value }
+      const { configs, owner, runAs } = value
+      return {
+        ...key,
+        value: new Map(configs.map(config => [config.name, config.value])),
+        ...(owner !== null && { owner }),
+        ...(runAs && { runAs: { ...runAs, userId: runAs.userId ?? undefined } }),
+      }
+    },
+  }),
+  clientQuota: mappedCodec(MetadataRecordType.CLIENT_QUOTA, {
+    write: ({ entity, value: quotas }) => ({
+      key: { entity: Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName })) },
+      value: quotas && { values: Array.from(quotas, ([key, value]) => ({ key, value })) },
+    }),
+    read: ({ entity }, quotas) => ({
+      entity: new Map(entity.map(({ entityType, entityName }) => [entityType, entityName])),
+      value: quotas && new Map(quotas.values.map(({ key, value }) => [key, value])),
+    }),
+  }),
+  acl: mappedCodec(MetadataRecordType.ACL, {
+    write: ({ acl, isRemoved }) => ({ key: acl, value: isRemoved ? null : {} }),
+    read: (acl, value) => ({ acl, isRemoved: value === null }),
+  }),
+  loginKeys: mappedCodec(MetadataRecordType.LOGIN_KEYS, {
+    write: ({ value: keys, ...key }) => ({ key, value: keys && { keys } }),
+    read: (key, value) => ({ ...key, value: value?.keys ?? null }),
+  }),
+  revocations: mappedCodec(MetadataRecordType.REVOCATIONS, {
+    write: ({ value: count, ...key }) => ({ key, value: count === null ? null : { count } }),
+    read: (key, value) => ({ ...key, value: value?.count ?? null }),
+  }),
+  certificate: mappedCodec(MetadataRecordType.CERTIFICATE, {
+    write: ({ value, ...key }) => ({ key, value: value && { json: Buffer.from(JSON.stringify(value)) } }),
+    read: (key, value) => ({ ...key, value: value && JSON.parse(String(value.json)) }),
+  }),
+  storeRole: mappedCodec(MetadataRecordType.STORE_ROLE, {
+    write: ({ value: permissions, ...key }) => ({ key, value: permissions && { permissions } }),
+    read: (key, value) => ({ ...key, value: value?.permissions ?? null }),
+  }),
+  storeUser: mappedCodec(MetadataRecordType.STORE_USER, {
+    write: ({ value: roles, ...key }) => ({ key, value: roles && { roles } }),
+    read: (key, value) => ({ ...key, value: value?.roles ?? null }),
+  }),
 }
 
+const BY_NUMBER = new Map(Object.entries(CODECS).map(([type, codec]) => [codec.number, { type, ...codec }]))
+
 export function encodeMetadataChange(change: MetadataChange): KeyedBytes {
-  switch (change.type) {
-    case 'topic': {
-      const key = encodeMetadataKey(MetadataRecordType.TOPIC, TopicMetadataKey, { topicId: change.topicId })
-      const value = change.value && { name: change.value.name, owner: change.value.owner ?? null }
-      return { key, value: value && encodeMetadataValue(TopicMetadataValue, value, TOPIC_VERSION) }
-    }
-    case 'partition': {
-      const { topicId, index: partitionIndex, value } = change
-      const key = encodeMetadataKey(MetadataRecordType.PARTITION, PartitionMetadataKey, {
-        topicId,
-        partitionIndex,
-      })
-      const version = value ? versionOf(value) : VERSION
-      return { key, value: value && encodeMetadataValue(PartitionMetadataValue, value, version) }
-    }
-    case 'broker': {
-      const { nodeId, value } = change
-      const key = encodeMetadataKey(MetadataRecordType.BROKER, BrokerMetadataKey, { nodeId })
-      return { key, value: value && encodeMetadataValue(BrokerMetadataValue, value) }
-    }
-    case 'featureLevel': {
-      const { name, level } = change
-      const key = encodeMetadataKey(MetadataRecordType.FEATURE_LEVEL, FeatureLevelMetadataKey, { name })
-      return { key, value: encodeMetadataValue(FeatureLevelMetadataValue, { level }) }
-    }
-    case 'clusterUuid': {
-      const key = encodeMetadataKey(MetadataRecordType.CLUSTER_UUID, ClusterUuidMetadataKey, {})
-      return { key, value: encodeMetadataValue(ClusterUuidMetadataValue, change) }
-    }
-    case 'config': {
-      const { value, owner = null, runAs = null } = change
-      const key = encodeMetadataKey(MetadataRecordType.CONFIG, ConfigMetadataKey, change)
-      const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
-      return { key, value: configs && encodeMetadataValue(ConfigMetadataValue, { configs, owner, runAs }) }
-    }
-    case 'producerIds': {
-      const key = encodeMetadataKey(MetadataRecordType.PRODUCER_IDS, ProducerIdsMetadataKey, {})
-      const { nextProducerId } = change
-      return { key, value: encodeMetadataValue(ProducerIdsMetadataValue, { nextProducerId }) }
-    }
-    case 'clientQuota': {
-      const entity = Array.from(change.entity, ([entityType, entityName]) => ({ entityType, entityName }))
-      const key = encodeMetadataKey(MetadataRecordType.CLIENT_QUOTA, ClientQuotaMetadataKey, { entity })
-      const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
-      return { key, value: values && encodeMetadataValue(ClientQuotaMetadataValue, { values }) }
-    }
-    case 'gaps':
-      return encodeGaps(change)
-    case 'tier':
-    case 'purge':
-      return encodeTierChange(change)
-    default:
-      return encodeAccessChange(change)
-  }
+  return (CODECS[change.type] as MetadataCodec<MetadataChange, unknown>).encode(change)
 }
 
 /** Returns the oldest version that can describe a partition, which is also the shortest. */
@@ -198,79 +216,16 @@ function versionOf({ wanted, observers }: PartitionImage): number {
  */
 export function decodeMetadataChange(key: Buffer, value: Buffer | null): MetadataChange {
   const type = key.readInt16BE(0)
-  const body = key.subarray(2)
   const version = value?.readInt16BE(0) ?? VERSION
-  if (version > (versions[type] ?? VERSION)) throw tooOld(`version ${version} of records of type ${type}`)
-  const content = value?.subarray(2)
-  switch (type) {
-    case MetadataRecordType.TOPIC: {
-      const { topicId } = decode(TopicMetadataKey, VERSION, body)
-      if (!content) return { type: 'topic', topicId, value: null }
-      const { name, owner, partitions } = decode(TopicMetadataValue, version, content)
-      const topic = { name, ...(owner !== null && { owner }), partitions: partitions.map(partitionOf) }
-      return { type: 'topic', topicId, value: topic }
-    }
-    case MetadataRecordType.PARTITION: {
-      const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, VERSION, body)
-      const image = content && decode(PartitionMetadataValue, version, content)
-      const value = image && (version === VERSION ? { ...image, ...STABLE } : image)
-      return { type: 'partition', topicId, index, value: value ?? null }
-    }
-    case MetadataRecordType.BROKER: {
-      const { nodeId } = decode(BrokerMetadataKey, VERSION, body)
-      return { type: 'broker', nodeId, value: content ? decode(BrokerMetadataValue, VERSION, content) : null }
-    }
-    case MetadataRecordType.FEATURE_LEVEL: {
-      const { name } = decode(FeatureLevelMetadataKey, VERSION, body)
-      const { level } = decode(FeatureLevelMetadataValue, VERSION, content ?? Buffer.alloc(0))
-      return { type: 'featureLevel', name, level }
-    }
-    case MetadataRecordType.CLUSTER_UUID:
-      return { type: 'clusterUuid', ...decode(ClusterUuidMetadataValue, VERSION, content ?? Buffer.alloc(0)) }
-    case MetadataRecordType.CONFIG: {
-      const { resourceType, resourceName } = decode(ConfigMetadataKey, VERSION, body)
-      if (!content) return { type: 'config', resourceType, resourceName, value: null }
-      const { configs, owner, runAs } = decode(ConfigMetadataValue, VERSION, content)
-      const values = new Map(configs.map(config => [config.name, config.value]))
-      const authorship = {
-        ...(owner !== null && { owner }),
-        ...(runAs && { runAs: { ...runAs, userId: runAs.userId ?? undefined } }),
-      }
-      return { type: 'config', resourceType, resourceName, value: values, ...authorship }
-    }
-    case MetadataRecordType.PRODUCER_IDS: {
-      const { nextProducerId } = decode(ProducerIdsMetadataValue, VERSION, content ?? Buffer.alloc(0))
-      return { type: 'producerIds', nextProducerId }
-    }
-    case MetadataRecordType.CLIENT_QUOTA: {
-      const { entity } = decode(ClientQuotaMetadataKey, VERSION, body)
-      const values = content ? decode(ClientQuotaMetadataValue, VERSION, content).values : null
-      return {
-        type: 'clientQuota',
-        entity: new Map(entity.map(({ entityType, entityName }) => [entityType, entityName])),
-        value: values && new Map(values.map(one => [one.key, one.value])),
-      }
-    }
-    case MetadataRecordType.GAPS:
-      return decodeGaps(body, content)
-    default: {
-      const change = decodeAccessChange(type, body, content) ?? decodeTierChange(type, body, content)
-      if (!change) throw tooOld(`records of type ${type}`)
-      return change
-    }
-  }
+  const codec = BY_NUMBER.get(type)
+  if (version > (codec?.newestVersion ?? VERSION))
+    throw tooOld(`version ${version} of records of type ${type}`)
+  if (!codec) throw tooOld(`records of type ${type}`)
+  return { type: codec.type, ...codec.decode({ key, value }, version) } as MetadataChange
 }
 
 function tooOld(unknown: string): DataFolderError {
   return new DataFolderError(
     `the metadata has ${unknown}, which this version of Loggerhead does not know: start a newer version, as before`,
   )
-}
-
-/** Converts a partition from version 0 of a topic's record. */
-function partitionOf({
-  incarnation,
-  replicas,
-}: DecodedOf<typeof TopicMetadataValue>['partitions'][number]): PartitionImage {
-  return { ...newPartition(replicas), incarnation }
 }

@@ -1,6 +1,6 @@
 /**
  * The part of the metadata that says what is in the bucket: one tier record for each partition that has
- * one, and the purges that are not finished. Also converts these to and from records of the metadata log.
+ * one, and the purges that are not finished.
  *
  *      startOffset        log.startOffset        endOffset       last stable offset
  *          ├── only in the bucket ─┼──── in both ────┼── only on the brokers ─┼── …
@@ -9,19 +9,11 @@
  */
 import { setOrPrune } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
-import { decode } from '../../protocol/codec.ts'
-import {
-  MetadataRecordType,
-  PartitionMetadataKey,
-  PurgeMetadataValue,
-  TierMetadataValue,
-  TopicMetadataKey,
-} from '../../protocol/internal/cluster-metadata.ts'
+import type { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
-import { encodeMetadataKey, encodeMetadataValue, type KeyedBytes } from './record-bytes.ts'
 
-export type TierRecord = Readonly<DecodedOf<typeof TierMetadataValue>>
-export type Purge = Readonly<DecodedOf<typeof PurgeMetadataValue>>
+export type TierRecord = Readonly<DecodedOf<typeof MetadataRecordType.TIER.value>>
+export type Purge = Readonly<DecodedOf<typeof MetadataRecordType.PURGE.value>>
 
 export type TierChange =
   | { type: 'tier'; topicId: string; index: number; value: TierRecord | null }
@@ -101,33 +93,4 @@ export class TierTable {
       this.onPurge.notify()
     } else this.#purges.delete(topicId)
   }
-}
-
-export function encodeTierChange(change: TierChange): KeyedBytes {
-  const { topicId } = change
-  if (change.type === 'purge') {
-    const key = encodeMetadataKey(MetadataRecordType.PURGE, TopicMetadataKey, { topicId })
-    return { key, value: change.value && encodeMetadataValue(PurgeMetadataValue, change.value) }
-  }
-  const key = encodeMetadataKey(MetadataRecordType.TIER, PartitionMetadataKey, {
-    topicId,
-    partitionIndex: change.index,
-  })
-  const value = change.value && encodeMetadataValue(TierMetadataValue, change.value)
-  return { key, value }
-}
-
-/** Returns undefined if the type is not one of these. */
-export function decodeTierChange(
-  type: number,
-  key: Buffer,
-  value: Buffer | undefined,
-): TierChange | undefined {
-  if (type === MetadataRecordType.PURGE) {
-    const { topicId } = decode(TopicMetadataKey, 0, key)
-    return { type: 'purge', topicId, value: value ? decode(PurgeMetadataValue, 0, value) : null }
-  }
-  if (type !== MetadataRecordType.TIER) return undefined
-  const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, 0, key)
-  return { type: 'tier', topicId, index, value: value ? decode(TierMetadataValue, 0, value) : null }
 }

@@ -9,7 +9,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts'
 import { ensureEntry } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
+import { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import { gapFields, type OffsetGap } from '../../protocol/offset-gaps.ts'
 import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
 import { arrayOf, bool, int32, int64, struct, uuid } from '../../protocol/schema.ts'
@@ -38,7 +38,7 @@ export const proposeTiersMethod = peerMethod<{ readonly proposals: readonly Tier
         topicId: uuid,
         index: int32,
         baseVersion: int64,
-        record: struct(TierMetadataValue.fields),
+        record: struct(MetadataRecordType.TIER.value.fields),
         nextProducerId: int64.default(-1),
         lowersStart: bool.default(false),
         isAdoption: bool.tagged(0),
