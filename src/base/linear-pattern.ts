@@ -7,7 +7,9 @@
  * back-references. The library is loaded when the first pattern arrives, because most brokers never receive a
  * pattern.
  */
-import { createRequire } from 'node:module'
+import { lazyLibrary } from './lazy-library.ts'
+
+const loadRe2 = lazyLibrary<typeof import('re2js')>('re2js')
 
 /** Thrown if a pattern is invalid or too complex. */
 export class PatternError extends Error {
@@ -100,7 +102,7 @@ function requireCheapToCompile(source: string): void {
 }
 
 function compile(source: string): import('re2js').RE2JS {
-  library ??= createRequire(import.meta.url)('re2js') as typeof import('re2js')
+  const library = loadRe2()
   try {
     return library.RE2JS.compile(source)
   } catch (error) {
@@ -108,5 +110,3 @@ function compile(source: string): import('re2js').RE2JS {
     throw new PatternError(error.message, { cause: error })
   }
 }
-
-let library: typeof import('re2js') | undefined

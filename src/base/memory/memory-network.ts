@@ -12,6 +12,7 @@
  *   certificates of clients cannot listen. `MemoryConnection.session` tells what a server has shown.
  */
 import type { Clock } from '../clock.ts'
+import { ensureEntry } from '../collections/maps.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
 import { type TlsClient, TlsError, type TlsServer } from '../tls.ts'
 import type { Bottleneck } from './bottleneck.ts'
@@ -91,26 +92,17 @@ export class MemoryNetwork {
   }
 
   #hostOf(name: string): MemoryHost {
-    let host = this.#hosts.get(name)
-    if (!host) {
-      host = new MemoryHost(name, this.#options.clock, {
-        lookUp: other => [...(this.aliases.get(other) ?? [other])],
-        find: other => this.#hostOf(other),
-        lineTo: to => new MemoryPipe(this.#routeOf(name, to)),
-      })
-      this.#hosts.set(name, host)
+    const surroundings: Surroundings = {
+      lookUp: other => [...(this.aliases.get(other) ?? [other])],
+      find: other => this.#hostOf(other),
+      lineTo: to => new MemoryPipe(this.#routeOf(name, to)),
     }
-    return host
+    return ensureEntry(this.#hosts, name, () => new MemoryHost(name, this.#options.clock, surroundings))
   }
 
   #routeOf(from: string, to: string): MemoryRoute {
-    const key = `${from} ${to}`
-    let route = this.#routes.get(key)
-    if (!route) {
-      route = new MemoryRoute(this.#hostOf(to), () => this.#options.delay?.(from, to) ?? 0)
-      this.#routes.set(key, route)
-    }
-    return route
+    const delayMs = () => this.#options.delay?.(from, to) ?? 0
+    return ensureEntry(this.#routes, `${from} ${to}`, () => new MemoryRoute(this.#hostOf(to), delayMs))
   }
 }
 

@@ -9,6 +9,8 @@
  *   operations survive and the later ones are lost. The last surviving write may be cut off at the end of a
  *   sector.
  */
+
+import { ensureEntry } from '../collections/maps.ts'
 import type { Random } from '../random.ts'
 import type { FileOperation, FolderOperation, MemoryNode } from './memory-node.ts'
 import { applyToFolder, FileNode, FolderNode } from './memory-node.ts'
@@ -48,12 +50,7 @@ export function afterPowerCut(root: FolderNode, cut: PowerCut): FolderNode {
   const keptLinks = new Map<FolderNode, Set<number>>()
 
   function copyOf(node: MemoryNode): MemoryNode {
-    let copy = copies.get(node)
-    if (!copy) {
-      copy = node.kind === 'file' ? copyFile(node) : copyFolder(node)
-      copies.set(node, copy)
-    }
-    return copy
+    return ensureEntry(copies, node, () => (node.kind === 'file' ? copyFile(node) : copyFolder(node)))
   }
   function copyFile(node: FileNode): FileNode {
     const content = node.durable.clone()
@@ -61,12 +58,8 @@ export function afterPowerCut(root: FolderNode, cut: PowerCut): FolderNode {
     return new FileNode(true, content, node.birth)
   }
   function keptIn(folder: FolderNode): Set<number> {
-    let kept = keptLinks.get(folder)
-    if (!kept) {
-      kept = new Set(fate.folder(folder.pending).map(operation => operation.sequence))
-      keptLinks.set(folder, kept)
-    }
-    return kept
+    const chooseKept = () => new Set(fate.folder(folder.pending).map(operation => operation.sequence))
+    return ensureEntry(keptLinks, folder, chooseKept)
   }
   function copyFolder(folder: FolderNode): FolderNode {
     const entries = new Map(folder.durable)

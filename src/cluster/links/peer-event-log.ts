@@ -5,6 +5,7 @@
  * is therefore reported only after some seconds, unless it has answered and refuses this one.
  */
 import type { Clock } from '../../base/clock.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address } from '../../base/network.ts'
 
@@ -19,7 +20,7 @@ interface Told {
   readonly since: number
   isLost: boolean
   /** The last reason in the log why the broker cannot be reached. */
-  reason: string | undefined
+  reason?: string
 }
 
 export class PeerEventLog {
@@ -72,12 +73,7 @@ export class PeerEventLog {
   }
 
   #toldOf(address: Address): Told {
-    const key = keyOf(address)
-    const known = this.#told.get(key)
-    if (known) return known
-    const told: Told = { since: this.#clock.mono(), isLost: false, reason: undefined }
-    this.#told.set(key, told)
-    return told
+    return ensureEntry(this.#told, keyOf(address), () => ({ since: this.#clock.mono(), isLost: false }))
   }
 }
 

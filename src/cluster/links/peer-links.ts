@@ -21,6 +21,7 @@
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Timer } from '../../base/clock.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { logListenerError } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
@@ -410,9 +411,7 @@ export class PeerLinks {
   }
 
   #peerOf(nodeId: number): Peer {
-    const known = this.#peers.get(nodeId)
-    if (known) return known
-    const peer: Peer = {
+    return ensureEntry(this.#peers, nodeId, () => ({
       nodeId,
       link: undefined,
       isMet: false,
@@ -426,9 +425,7 @@ export class PeerLinks {
       receivedFrames: 0,
       receivedBytes: 0,
       timesLost: 0,
-    }
-    this.#peers.set(nodeId, peer)
-    return peer
+    }))
   }
 
   #linked(link: PeerLink): void {

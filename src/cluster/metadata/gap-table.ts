@@ -3,7 +3,7 @@
  * A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
  */
 
-import { setOrPrune } from '../../base/collections/maps.ts'
+import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
 import { NO_GAPS, type OffsetGap } from '../../protocol/offset-gaps.ts'
 
 interface RecordedGaps {
@@ -37,9 +37,7 @@ export class GapTable {
   }
 
   replay({ topicId, index, value }: GapsChange): void {
-    const partitions = this.#byTopic.get(topicId) ?? new Map<number, RecordedGaps>()
-    if (value) partitions.set(index, value)
-    else partitions.delete(index)
-    setOrPrune(this.#byTopic, topicId, partitions)
+    if (value) ensureEntry(this.#byTopic, topicId, () => new Map()).set(index, value)
+    else deleteNested(this.#byTopic, topicId, index)
   }
 }

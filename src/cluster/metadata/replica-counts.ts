@@ -4,7 +4,7 @@
  *
  * Invariant: no map has a count of 0, or an empty collection.
  */
-import { adjustCount, setOrPrune } from '../../base/collections/maps.ts'
+import { addToSet, adjustCount, deleteNested, setOrPrune } from '../../base/collections/maps.ts'
 import type { PartitionImage } from './metadata-records.ts'
 import { isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
@@ -52,9 +52,7 @@ export class ReplicaCounts {
       setOrPrune(this.#byDirectory, nodeId, directories)
     }
     if (!isReassigning(image)) return
-    const indexes = this.#moving.get(topicId) ?? new Set<number>()
-    if (step > 0) indexes.add(index)
-    else indexes.delete(index)
-    setOrPrune(this.#moving, topicId, indexes)
+    if (step > 0) addToSet(this.#moving, topicId, index)
+    else deleteNested(this.#moving, topicId, index)
   }
 }

@@ -44,8 +44,7 @@ export class ResourceConfigs {
 
   /** Returns how many resources of a type have settings. */
   countsOf(resourceType: number): OwnerQuota {
-    if (!this.#counts.has(resourceType)) this.#counts.set(resourceType, new OwnerQuota())
-    return this.#counts.get(resourceType)!
+    return ensureEntry(this.#counts, resourceType, () => new OwnerQuota())
   }
 
   replay({ resourceType, resourceName, value, owner, runAs }: ResourceConfigChange): void {

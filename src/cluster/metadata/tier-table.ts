@@ -7,7 +7,7 @@
  *
  * `controller/tier-changes` decides how they change.
  */
-import { setOrPrune } from '../../base/collections/maps.ts'
+import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
@@ -84,10 +84,8 @@ export class TierTable {
   replay(change: TierChange): void {
     const { topicId } = change
     if (change.type === 'tier') {
-      const records = this.#byTopic.get(topicId) ?? new Map<number, TierRecord>()
-      if (change.value) records.set(change.index, change.value)
-      else records.delete(change.index)
-      setOrPrune(this.#byTopic, topicId, records)
+      if (change.value) ensureEntry(this.#byTopic, topicId, () => new Map()).set(change.index, change.value)
+      else deleteNested(this.#byTopic, topicId, change.index)
     } else if (change.value) {
       this.#purges.set(topicId, change.value)
       this.onPurge.notify()

@@ -12,6 +12,7 @@
  */
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { isSystemError } from '../../base/disk.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { Subscribers } from '../../base/subscribers.ts'
@@ -149,11 +150,7 @@ export class Partitions {
 
   /** Returns the counters that all partitions of a topic share. */
   #trafficOf(topic: string): TopicTraffic {
-    const known = this.#traffic.get(topic)
-    if (known) return known
-    const traffic = new TopicTraffic()
-    this.#traffic.set(topic, traffic)
-    return traffic
+    return ensureEntry(this.#traffic, topic, () => new TopicTraffic())
   }
 
   /** Number of bytes of records that clients have written and read since the start. */
@@ -558,14 +555,10 @@ export class Partitions {
     const partitions = open.toSpliced(index ?? open.length, index === undefined ? 0 : added.length, ...added)
     this.#byName.set(topic.name, partitions)
     this.#byId.set(topic.topicId, partitions)
-    const own = partitions.filter(isHere)
+    const own = partitions.filter(partition => partition !== undefined)
     if (own.length > 0) this.#own.set(topic.name, own)
     else this.#own.delete(topic.name)
   }
-}
-
-function isHere(partition: Partition | undefined): partition is Partition {
-  return partition !== undefined
 }
 
 function refuse(partitions: readonly unknown[] | undefined, index: number): never {

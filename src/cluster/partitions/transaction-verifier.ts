@@ -10,6 +10,8 @@
  * - Batches of a producer are appended in the order of their arrival, even if the first one has to wait.
  * - No batch begins a transaction if an earlier one was refused. The client sends that one again.
  */
+
+import { setNewest } from '../../base/collections/maps.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
@@ -61,21 +63,14 @@ export class TransactionVerifier {
       error => {
         if (this.#asked.get(producerId) === asked) {
           this.#asked.delete(producerId)
-          this.#recordRefused(producerId, asked)
+          const { lowestSequence } = asked
+          setNewest(this.#refused, producerId, { producerEpoch, term, lowestSequence }, REFUSED_MAX)
         }
         throw error
       },
     )
     this.#asked.set(producerId, asked)
     return asked.answer
-  }
-
-  #recordRefused(producerId: number, { producerEpoch, term, lowestSequence }: Verification): void {
-    this.#refused.delete(producerId)
-    this.#refused.set(producerId, { producerEpoch, term, lowestSequence })
-    if (this.#refused.size <= REFUSED_MAX) return
-    const [oldest] = this.#refused.keys()
-    this.#refused.delete(oldest!)
   }
 
   /** Returns whether the first batch of a transaction can be appended. */
