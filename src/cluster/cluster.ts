@@ -54,6 +54,8 @@ import type { MetadataRepair } from './repair/metadata-repair.ts'
 import type { OpenMetadata } from './repair/metadata-start.ts'
 import { startNode } from './startup.ts'
 
+type SharedPart = 'metadata' | 'directories' | 'clock' | 'tasks' | 'random' | 'logger'
+
 /** A running node: its parts, and what it knows of its cluster. */
 export class Cluster {
   readonly nodeId: number
@@ -85,10 +87,13 @@ export class Cluster {
   /** Undefined if this node is alone. */
   readonly diskMonitor: DiskHealthMonitor | undefined
   readonly isCordoned: (directory: LogDirectory) => boolean
+  /** The connections with the other nodes. Undefined if this node is alone. */
+  readonly quorum: Quorum | undefined
   readonly #options: OpenClusterOptions
+  /** The options that most parts of the node have in common. */
+  readonly #shared: Pick<OpenClusterOptions, SharedPart> & { nodeId: number }
   /** Undefined until the start has replayed the metadata log. */
   #opened: Omit<OpenMetadata, 'knownTopics'> | undefined
-  readonly #quorum: Quorum | undefined
   readonly #preferredLeaders: PreferredLeaders | undefined
   readonly #firstLeaders: FirstLeaders
   readonly #registration: BrokerRegistrar
@@ -107,6 +112,7 @@ export class Cluster {
     const { metadata, directories, clock, tasks, random, logger } = options
     const { nodeId } = options.controller
     this.#options = options
+    this.#shared = { nodeId, metadata, directories, clock, tasks, random, logger }
     this.nodeId = nodeId
     this.metadata = metadata
     this.levels = options.levels ?? OWN_LEVELS
@@ -114,14 +120,14 @@ export class Cluster {
     const peerMetadata = this.#peerMetadata()
     const quorum = this.#createQuorum(peerMetadata)
     const replicas = quorum?.replicas
-    this.#quorum = quorum
+    this.quorum = quorum
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
     this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
     const returnMs = () => options.balance().returnMs
-    const disks = quorum && new DiskHealthMonitor({ nodeId, metadata, directories, quorum, clock, logger })
+    const disks = quorum && new DiskHealthMonitor({ ...this.#shared, quorum })
     this.diskMonitor = disks
     this.#preferredLeaders =
-      replicas && disks && new PreferredLeaders({ nodeId, metadata, replicas, disks, clock, tasks, returnMs })
+      replicas && disks && new PreferredLeaders({ ...this.#shared, replicas, disks, returnMs })
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)
@@ -137,10 +143,8 @@ export class Cluster {
     partitions.gapRecorder = this.gapRecorder
     this.peers.handle(describeCopyMethod, copy => describeOwnCopy(partitions, directories, copy))
     this.leaders = new LeaderRouter({
-      nodeId,
+      ...this.#shared,
       peers: this.peers,
-      clock,
-      metadata,
       partitions,
       claims: replicas?.leaders,
       isController: () => this.#opened !== undefined && this.isController,
@@ -149,12 +153,9 @@ export class Cluster {
     this.lostReplicas =
       quorum &&
       new LostReplicas({
-        directories,
-        metadata,
+        ...this.#shared,
         partitions,
         quorum,
-        clock,
-        logger,
         register: () => this.#registration.renew(),
         metadataRepair: () => this.metadataRepair!,
       })
@@ -179,7 +180,7 @@ export class Cluster {
     await startNode({
       options,
       levels: cluster.levels,
-      quorum: cluster.#quorum,
+      quorum: cluster.quorum,
       lostReplicas: cluster.lostReplicas,
       partitions: cluster.partitions,
       assignments: cluster.assignments,
@@ -190,7 +191,7 @@ export class Cluster {
       onMetadataOpen: ({ log, holder, repair }) => {
         cluster.#opened = { log, holder, repair }
         cluster.folderDoubt = copiedFolderWarning({ log, holder })
-        const events = cluster.#quorum?.events
+        const events = cluster.quorum?.events
         if (events) options.onJoining?.(() => events.obstacle)
       },
       onFollowing: () => {
@@ -236,12 +237,7 @@ export class Cluster {
 
   /** Whether other nodes belong to the cluster. */
   get hasOthers(): boolean {
-    return this.#quorum !== undefined
-  }
-
-  /** The connections with the other nodes, for metrics and health checks. Undefined if there are none. */
-  get quorum(): Quorum | undefined {
-    return this.#quorum
+    return this.quorum !== undefined
   }
 
   /** Whether the metadata has the present registration of this node. */
@@ -256,7 +252,7 @@ export class Cluster {
 
   /** Id of the node that decides changes of the metadata; −1 if there is none at the moment. */
   get controllerId(): number {
-    return this.#quorum ? this.#quorum.controllerId : this.nodeId
+    return this.quorum ? this.quorum.controllerId : this.nodeId
   }
 
   /**
@@ -272,7 +268,7 @@ export class Cluster {
    * The brokers that are registered, and that this node or any other reaches. Empty if this node is alone.
    */
   get nodes(): { readonly nodeId: number; readonly image: BrokerImage }[] {
-    const quorum = this.#quorum
+    const quorum = this.quorum
     if (!quorum) return []
     return [...this.metadata.brokers]
       .filter(([nodeId]) => quorum.gossip.isUp(nodeId))
@@ -281,7 +277,7 @@ export class Cluster {
 
   /** The replicas of the metadata log, as far as this node knows them. */
   get metadataReplicas(): readonly MetadataReplica[] {
-    if (this.#quorum) return this.#quorum.metadataReplicas
+    if (this.quorum) return this.quorum.metadataReplicas
     const now = this.#options.clock.wall()
     const { nodeId, metadataDirectoryId: directoryId } = this
     const { endOffset } = this.#log
@@ -294,7 +290,7 @@ export class Cluster {
    * no effect on a partition whose preferred leader is not in sync.
    */
   async restoreLeaders(partitions: Iterable<readonly [TopicImage, number]>): Promise<void> {
-    const leaders = this.#quorum?.replicas.leaders
+    const leaders = this.quorum?.replicas.leaders
     const claims = Array.from(
       partitions,
       ([topic, index]) => leaders?.find(logIdentityOf(topic, index)) ?? [],
@@ -306,12 +302,12 @@ export class Cluster {
    * Returns who leads a partition, and the state of its replicas. It names only a leader that can be reached.
    */
   leadershipOf(topic: TopicImage, index: number): PartitionLeadership {
-    return findLeadership(this, topic, index, this.#quorum?.replicas.leaders)
+    return findLeadership(this, topic, index, this.quorum?.replicas.leaders)
   }
 
   /** Like `leadershipOf`, but also names a leader that only others reach. No decision may depend on it. */
   leadershipForClients(topic: TopicImage, index: number): PartitionLeadership {
-    return findLeadership(this, topic, index, this.#quorum?.gossip.hints)
+    return findLeadership(this, topic, index, this.quorum?.gossip.hints)
   }
 
   /**
@@ -337,12 +333,12 @@ export class Cluster {
 
   /** Tells the controller which log directories of this node can get new replicas. */
   announceDirectories(): void {
-    if (this.#quorum) this.#registration.announce()
+    if (this.quorum) this.#registration.announce()
   }
 
   /** Hands over everything that this node leads, before it stops. */
   async transferLeadership(): Promise<void> {
-    await this.#quorum?.transferLeadership()
+    await this.quorum?.transferLeadership()
   }
 
   async close(): Promise<void> {
@@ -352,7 +348,7 @@ export class Cluster {
     this.gapRecorder.close()
     this.lostReplicas?.close()
     this.metadataRepair?.close()
-    await this.#quorum?.close()
+    await this.quorum?.close()
   }
 
   /** Id of the log directory that holds the metadata log. */
@@ -366,7 +362,7 @@ export class Cluster {
    */
   async #change<T>(decide: () => { changes: readonly MetadataChange[]; result: T }): Promise<T> {
     const result = await this.#log.change(decide)
-    await this.#quorum?.replicas.readIndex.tellAll(this.#log.replica)
+    await this.quorum?.replicas.readIndex.tellAll(this.#log.replica)
     return result
   }
 
@@ -381,7 +377,7 @@ export class Cluster {
     )
     this.metadata.replayAll(changes)
     this.metadata.place = place
-    this.#quorum?.events.findRemoval()
+    this.quorum?.events.findRemoval()
     if (!this.#isOpen) return this.#followAsStranger(changes)
     const work = deleted.map(topic => {
       this.onTopicDeleted.notify(topic)
@@ -418,8 +414,8 @@ export class Cluster {
   /** Opens the new partitions of a topic. In a cluster, also waits until they have leaders. */
   #openNew(topic: TopicImage | undefined): Promise<void> | undefined {
     const opening = topic && this.partitions.whenOpen(topic)
-    if (!opening || !this.#quorum) return opening
-    const { leaders } = this.#quorum.replicas
+    if (!opening || !this.quorum) return opening
+    const { leaders } = this.quorum.replicas
     const leaderless = [...topic.partitions.keys()].filter(index => !leaders.of(topic.topicId, index))
     const led = this.#firstLeaders.wait(topic.topicId, new Set(leaderless))
     return opening.then(
@@ -434,7 +430,7 @@ export class Cluster {
 
   /** Returns the nodes that can get replicas, and chooses their log directories. */
   #placement(): Placement {
-    const quorum = this.#quorum
+    const quorum = this.quorum
     const own = { nodeId: this.nodeId, ...this.#registration.location, isAlive: true }
     const others = Array.from(quorum ? this.metadata.brokers : [], ([nodeId, { host, rack }]) => {
       return { nodeId, host, rack, isAlive: quorum!.isAlive(nodeId) }
@@ -464,48 +460,32 @@ export class Cluster {
   }
 
   #createQuorum(peerMetadata: PeerMetadata): Quorum | undefined {
-    const { quorum, clusterId, directories, clock, tasks, random, logger, onFailure, balance } = this.#options
+    const { quorum, clusterId, onFailure, balance } = this.#options
     if (!quorum) return undefined
-    const { nodeId, metadata } = this
+    const { metadata } = this
     return new Quorum({
       ...quorum,
-      nodeId,
+      ...this.#shared,
       clusterId,
-      directories,
-      clock,
-      tasks,
-      random,
-      logger,
       peerMetadata,
       isLost: isLostIn(metadata),
       isRemoved: id => isRemoved(metadata, id),
       canServe: (group, id) => canServe(metadata, group, id),
       registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
-      throttle: new ReplicationThrottle({
-        nodeId,
-        metadata,
-        clock,
-        balancerRate: () => balance().bytesPerSecond,
-      }),
+      throttle: new ReplicationThrottle({ ...this.#shared, balancerRate: () => balance().bytesPerSecond }),
       onBroken: error => onFailure?.(error),
       onMisfit: reason => onFailure?.(new DataFolderError(`this broker cannot join: ${reason}`)),
     })
   }
 
   #createRegistration(): BrokerRegistrar {
-    const { registration, directories, random, logger } = this.#options
-    const { nodeId, metadata, levels, isCordoned, quorum } = this
     return new BrokerRegistrar({
-      nodeId,
-      metadata,
-      levels,
-      registration,
-      directories,
-      isCordoned,
-      random,
-      logger,
-      quorum,
+      ...this.#shared,
+      levels: this.levels,
+      registration: this.#options.registration,
+      isCordoned: this.isCordoned,
+      quorum: this.quorum,
       lostReplicas: () => this.lostReplicas?.report ?? [],
       change: decide => this.#log.change(() => ({ changes: decide(), result: undefined })),
       replaceLost: () => this.assignments.replaceLost(),
@@ -513,21 +493,16 @@ export class Cluster {
   }
 
   #createAssignments(): ReplicaAssignments {
-    const { everywhereTopics = [], chosenVoters = () => [], balance, clock, tasks, logger } = this.#options
-    const { nodeId, metadata, partitions, quorum } = this
+    const { everywhereTopics = [], chosenVoters = () => [], balance } = this.#options
     return new ReplicaAssignments({
-      nodeId,
-      metadata,
-      partitions,
-      quorum,
+      ...this.#shared,
+      partitions: this.partitions,
+      quorum: this.quorum,
       everywhereTopics,
       growingTopics: this.#options.growingTopics ?? [],
       mayGrowWithVoters: this.#options.mayGrowWithVoters ?? (() => false),
       chosenVoters,
       balance,
-      clock,
-      tasks,
-      logger,
       firstLeaders: this.#firstLeaders,
       placement: () => this.#placement(),
       change: decide => this.#change(decide),
@@ -536,20 +511,16 @@ export class Cluster {
   }
 
   #createMoves(controller: Controller): ReplicaMoves {
-    const { directories, logger, reportAssignment } = this.#options
-    const { nodeId, metadata } = this
     const recorder = new MoveRecorder({
-      nodeId,
-      metadata,
+      ...this.#shared,
       controller,
-      reportAssignment,
+      reportAssignment: this.#options.reportAssignment,
       log: () => this.#log,
       metadataDirectory: () => this.#opened!.holder,
     })
     return new ReplicaMoves({
-      directories,
-      logger,
-      newestRecord: () => metadata.place,
+      ...this.#shared,
+      newestRecord: () => this.metadata.place,
       commit: (partition, from, to) => recorder.record(partition, from, to),
       onMoved: ({ topic }) => this.partitions.reconfigure(topic),
     })

@@ -9,7 +9,7 @@ import type { BalanceSettings } from './balance/goal.ts'
 import type { ControllerSettings, TopicPartitionReplica } from './controller/controller.ts'
 import type { ClusterId } from './links/cluster-id.ts'
 import type { OwnRegistration } from './membership/broker-registrar.ts'
-import type { QuorumOptions } from './membership/quorum.ts'
+import type { QuorumSettings } from './membership/quorum.ts'
 import type { LevelRange } from './metadata/feature-level.ts'
 import type { MetadataImage } from './metadata/metadata-image.ts'
 import type { PartitionConfig } from './partitions/partitions.ts'
@@ -35,27 +35,7 @@ export interface OpenClusterOptions {
   /** The feature levels that this broker supports. Only tests set them. */
   levels?: LevelRange | undefined
   /** How this node reaches the others of its cluster. Undefined if it is alone. */
-  quorum?:
-    | Omit<
-        QuorumOptions,
-        | 'nodeId'
-        | 'clusterId'
-        | 'clock'
-        | 'tasks'
-        | 'random'
-        | 'logger'
-        | 'levels'
-        | 'throttle'
-        | 'onBroken'
-        | 'onMisfit'
-        | 'peerMetadata'
-        | 'isLost'
-        | 'isRemoved'
-        | 'canServe'
-        | 'registrations'
-        | 'directories'
-      >
-    | undefined
+  quorum?: QuorumSettings | undefined
   /**
    * Tells the controller that a replica of this node has moved to another log directory. Called if another
    * node is the controller. Rejects with REQUEST_TIMED_OUT if the outcome is unknown.

@@ -57,21 +57,14 @@ export interface StartingNode {
  */
 export async function startNode(node: StartingNode): Promise<void> {
   const { options, quorum, partitions } = node
-  const { directories, metadata, controller, metadataLog, clock, tasks, random, logger, onFailure } = options
+  const { directories, metadata, controller } = options
   const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
   const isNew = !holder.holds(METADATA_LOG)
   const opened: OpenMetadata = await openMetadata({
+    ...options,
     nodeId: controller.nodeId,
     holder,
-    directories,
-    metadata,
-    metadataLog,
     quorum,
-    clock,
-    tasks,
-    random,
-    logger,
-    onFailure,
     replay: node.replay,
     onReplaced: next => watchMetadata(node, next, opened),
   })

@@ -39,14 +39,24 @@ import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
 import { QuorumEventLog } from './quorum-event-log.ts'
 import { RollbackDetector } from './rollback-detector.ts'
 
-export interface QuorumOptions
-  extends Omit<PeerLinksOptions, 'own' | 'hasController' | 'isRegistered' | 'isWatched'>,
-    Pick<OwnIdentity, 'nodeId' | 'clusterId' | 'secret' | 'tls' | 'levels'>,
-    Pick<ReplicasOptions, 'lagMs' | 'throttle' | 'canServe'> {
+/** How a node reaches the others. The broker provides these, and `Cluster` adds the other options. */
+export interface QuorumSettings
+  extends Pick<PeerLinksOptions, 'servers' | 'seeds' | 'listener' | 'network' | 'pool' | 'timeoutMs'>,
+    Pick<OwnIdentity, 'secret' | 'tls'>,
+    Pick<ReplicasOptions, 'lagMs'> {
   /** Where others connect to this node. An empty host and port 0 are filled in when they are known. */
   address: Address
   /** False if the settings show that this node is not one of the first voters. */
   mayFound: boolean
+  /** Called with the wall clock of another node. */
+  onClock: (nodeId: number, wallMs: number) => void
+}
+
+export interface QuorumOptions
+  extends QuorumSettings,
+    Pick<PeerLinksOptions, 'clock' | 'random' | 'logger' | 'onMisfit'>,
+    Pick<OwnIdentity, 'nodeId' | 'clusterId' | 'levels'>,
+    Pick<ReplicasOptions, 'throttle' | 'canServe'> {
   /** Returns the nodes that the metadata lists. */
   registrations: () => ReadonlyMap<number, BrokerImage>
   /** Returns whether the metadata says that an operator has removed a node. */
@@ -57,8 +67,6 @@ export interface QuorumOptions
   directories: readonly LogDirectory[]
   /** Called if this broker must not continue. */
   onBroken: (error: Error) => void
-  /** Called with the wall clock of another node. */
-  onClock: (nodeId: number, wallMs: number) => void
   tasks: BackgroundTasks
 }
 

@@ -20,7 +20,7 @@ export interface MetadataStartOptions
   replay: ApplyMetadata
   /** Called when a new replica has taken the place of one that was lost. */
   onReplaced: (replica: Replica) => void
-  onFailure: ((error: Error) => void) | undefined
+  onFailure?: (error: Error) => void
 }
 
 export interface OpenMetadata {
