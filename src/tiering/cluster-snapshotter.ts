@@ -9,7 +9,6 @@
 
 import type { ObjectStore } from '../base/objects/object-store.ts'
 import type { Random } from '../base/random.ts'
-import type { InterBrokerClient } from '../cluster/inter-broker-client.ts'
 import { KV_TOPIC } from '../protocol/internal/topic-names.ts'
 import {
   encodeClusterSnapshot,
@@ -34,7 +33,6 @@ const FAILURES_TOLERATED = 1
 
 export interface ClusterSnapshotterOptions {
   readonly broker: TieringContext
-  readonly leaders: InterBrokerClient
   /** Returns the store, or undefined while this cluster must not write to it. */
   readonly writableStore: () => ObjectStore | undefined
   readonly delay: DeleteDelay
@@ -98,8 +96,8 @@ export class ClusterSnapshotter {
   }
 
   async #writeCluster(store: ObjectStore): Promise<void> {
-    const { broker, leaders } = this.#options
-    const snapshot = await takeSnapshot(broker, leaders)
+    const { broker } = this.#options
+    const snapshot = await takeSnapshot(broker)
     this.#excess = Object.values(TOO_LARGE).filter(text => snapshot.leftOut.includes(text))
     // A deposed controller would put old facts under the newest name.
     if (broker.cluster.hasOthers) await broker.cluster.confirmController()

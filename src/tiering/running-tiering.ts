@@ -5,7 +5,6 @@ import type { HealthCheck } from '../base/health-check.ts'
 import { MeteredObjectStore, type ObjectStoreTraffic } from '../base/objects/metered-object-store.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
-import { InterBrokerClient } from '../cluster/inter-broker-client.ts'
 import { LACKS_OBJECT_STORE } from '../cluster/membership/cluster-object-store.ts'
 import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { MOUNT_SOURCE, REMOTE_READ_ONLY } from '../cluster/metadata/tier-table.ts'
@@ -95,7 +94,6 @@ export class RunningTiering {
       config.value('remote.log.storage.system.enable') && !isReadOnly() ? store : undefined
     this.#snapshots = new ClusterSnapshotter({
       broker: context,
-      leaders: new InterBrokerClient(cluster),
       writableStore,
       delay: new DeleteDelay(clock, () => settings.deleteDelayMs),
     })

@@ -8,7 +8,8 @@
  * be forgotten.
  */
 
-import { type InterBrokerClient, requireSuccess } from '../cluster/inter-broker-client.ts'
+import { addToList } from '../base/collections/maps.ts'
+import { InterBrokerClient, requireSuccess } from '../cluster/inter-broker-client.ts'
 import { ConfigResourceCode, targetNodesOf } from '../cluster/metadata/metadata-image.ts'
 import { LATEST_TIMESTAMP } from '../cluster/partitions/offset-lookup.ts'
 import { NO_START } from '../coordinator/delivery/state-batches.ts'
@@ -17,7 +18,7 @@ import { DescribeShareGroupOffsets } from '../protocol/messages/describe-share-g
 import { ListGroups } from '../protocol/messages/list-groups.ts'
 import { ListOffsets } from '../protocol/messages/list-offsets.ts'
 import { OffsetFetch } from '../protocol/messages/offset-fetch.ts'
-import type { DecodedResponseOf } from '../protocol/schema.ts'
+import type { DecodedResponseOf, EncodableRequestOf } from '../protocol/schema.ts'
 import { topicSettings } from '../settings/topic-settings.ts'
 import { PartitionSharedLog } from '../state-machines/partition-shared-log.ts'
 import { type ClusterSnapshot, emptySnapshot } from './format/cluster-snapshot.ts'
@@ -42,28 +43,21 @@ const RESOURCES = [
 ] as const
 const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
 
-export async function takeSnapshot(
-  broker: TieringContext,
-  leaders: InterBrokerClient,
-): Promise<ClusterSnapshot> {
+export async function takeSnapshot(broker: TieringContext): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
   // Offsets come first, so that the snapshot has the topic of each of them.
-  await addGroups(snapshot, broker, leaders)
+  await addGroups(snapshot, broker)
   await addSubscriptions(snapshot, broker)
   await addSchemas(snapshot, broker)
-  await addTopics(snapshot, broker, leaders)
+  await addTopics(snapshot, broker)
   await addSettings(snapshot, broker)
   addAccess(snapshot, broker)
   return snapshot
 }
 
-async function addTopics(
-  snapshot: ClusterSnapshot,
-  broker: TieringContext,
-  leaders: InterBrokerClient,
-): Promise<void> {
+async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext): Promise<void> {
   const { metadata } = broker.cluster
-  const elsewhere = await findEndsElsewhere(broker, leaders)
+  const elsewhere = await findEndsElsewhere(broker)
   for (const name of metadata.topicNamesFrom('')) {
     const { topicId, partitions } = metadata.findTopic(name)!
     const replicationFactor = targetNodesOf(partitions[0]!).length
@@ -87,21 +81,15 @@ async function addTopics(
  * Returns the highest end of each topic among the partitions of which this broker has no replica. It leaves
  * out those whose leader does not respond: one offline partition must not stop all snapshots.
  */
-async function findEndsElsewhere(
-  { cluster, internalTopics, turnBudget }: TieringContext,
-  leaders: InterBrokerClient,
-) {
-  const byLeader = new Map<
-    number,
-    { name: string; partitions: { partitionIndex: number; timestamp: number }[] }[]
-  >()
+async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: TieringContext) {
+  const leaders = new InterBrokerClient(cluster)
+  const byLeader = new Map<number, EncodableRequestOf<typeof ListOffsets>['topics'][number][]>()
   for (const topic of [...cluster.metadata.topics]) {
     const { name, topicId, partitions } = topic
     for (const partitionIndex of internalTopics.isInternal(name) ? [] : partitions.keys()) {
       if (cluster.partitions.findById(topicId, partitionIndex)) continue
       const nodeId = leaders.of(topic, partitionIndex)
-      if (!byLeader.has(nodeId)) byLeader.set(nodeId, [])
-      byLeader.get(nodeId)!.push({ name, partitions: [{ partitionIndex, timestamp: LATEST_TIMESTAMP }] })
+      addToList(byLeader, nodeId, { name, partitions: [{ partitionIndex, timestamp: LATEST_TIMESTAMP }] })
     }
     await turnBudget.pause()
   }
@@ -132,11 +120,8 @@ function highestOffsetOf(
   return highest
 }
 
-async function addGroups(
-  snapshot: ClusterSnapshot,
-  broker: TieringContext,
-  leaders: InterBrokerClient,
-): Promise<void> {
+async function addGroups(snapshot: ClusterSnapshot, broker: TieringContext): Promise<void> {
+  const leaders = new InterBrokerClient(broker.cluster)
   const log = broker.cluster.metadata.findTopic(GROUP_TOPIC)
   const coordinators = () => log?.partitions.map((_, index) => leaders.of(log, index)) ?? []
   const before = coordinators()
