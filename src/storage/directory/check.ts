@@ -72,7 +72,7 @@ export async function* checkDirectory(disk: Disk, root: string): AsyncGenerator<
       continue
     }
     const entries = replica ? (known?.entries.get(identityKey(replica)) ?? []) : []
-    yield* await checkPartition(disk, path, replica, entries, known?.isClean ?? false)
+    yield* await checkPartition({ disk, path, replica, entries, isClean: known?.isClean ?? false })
   }
 }
 

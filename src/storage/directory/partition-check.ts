@@ -17,18 +17,21 @@ import { parseSegmentName, type SegmentSuffix, segmentName } from '../log/segmen
 import { SegmentBytes, validateBatchEpoch, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 import { TimeIndex } from '../log/time-index.ts'
 
+interface PartitionCheckOptions {
+  disk: Disk
+  path: string
+  replica: ReplicaCheckpoint | undefined
+  entries: readonly JournalEntry[]
+  /** True if the broker stopped cleanly. The indexes are then complete. */
+  isClean: boolean
+}
+
 /**
  * Checks one partition, and returns the findings. If Kafka wrote the folder, the partition has no checkpoint
  * entry. All of its segments must then be intact, except that the last one may end with a torn batch.
  */
-export async function checkPartition(
-  disk: Disk,
-  path: string,
-  replica: ReplicaCheckpoint | undefined,
-  entries: readonly JournalEntry[],
-  isClean: boolean,
-): Promise<StorageFinding[]> {
-  return new PartitionCheck(disk, path, replica, entries, isClean).run()
+export function checkPartition(options: PartitionCheckOptions): Promise<StorageFinding[]> {
+  return new PartitionCheck(options).run()
 }
 
 interface IndexedBatch {
@@ -41,30 +44,28 @@ class PartitionCheck {
   readonly #path: string
   readonly #replica: ReplicaCheckpoint | undefined
   readonly #entries: readonly JournalEntry[]
-  /** True if the broker stopped cleanly. The indexes are then complete. */
   readonly #isClean: boolean
   readonly #findings: StorageFinding[] = []
+  /** The position up to which the log is known to have been durable. */
+  readonly #known: LogPosition | undefined
   #names: string[] = []
+  #epochs: LeaderEpochs | undefined
 
-  constructor(
-    disk: Disk,
-    path: string,
-    replica: ReplicaCheckpoint | undefined,
-    entries: readonly JournalEntry[],
-    isClean: boolean,
-  ) {
+  constructor({ disk, path, replica, entries, isClean }: PartitionCheckOptions) {
     this.#isClean = isClean
     this.#disk = disk
     this.#path = path
     this.#replica = replica?.isUnread ? undefined : replica
     this.#entries = entries
+    this.#known = this.#replica && knownPositionOf(this.#replica, entries)
   }
 
   async run(): Promise<StorageFinding[]> {
     this.#names = await this.#disk.list(this.#path)
     await this.#checkMetadata()
     await this.#checkSmallFiles()
-    await this.#checkSegments(await this.#readEpochs())
+    this.#epochs = await this.#readEpochs()
+    await this.#checkSegments()
     return this.#findings
   }
 
@@ -129,8 +130,8 @@ class PartitionCheck {
     return isMissing ? undefined : epochs
   }
 
-  async #checkSegments(epochs: LeaderEpochs | undefined): Promise<void> {
-    const known = this.#replica && knownPositionOf(this.#replica, this.#entries)
+  async #checkSegments(): Promise<void> {
+    const known = this.#known
     const bases = new Set<number>()
     for (const name of this.#names) {
       const parsed = parseSegmentName(name)
@@ -153,35 +154,25 @@ class PartitionCheck {
         this.#report(segmentName(base, '.log'), 0, `the segment should begin at offset ${due}`)
       }
       const guard = isLast ? undefined : await this.#parse(segmentName(base, '.guard'), SegmentGuard.parse)
-      const mayHaveGaps = guard !== undefined || !this.#replica
-      const end = await this.#checkSegment(base, guard, mayHaveGaps, known, epochs)
+      const end = await this.#checkSegment(base, guard)
       if (end?.reason) this.#reportEnd(base, end, isLast, known)
       if (end?.reason) due = undefined
-      else if (guard?.endOffset === undefined) due = mayHaveGaps ? undefined : end?.offset
+      else if (guard?.endOffset === undefined) due = this.#mayHaveGaps(guard) ? undefined : end?.offset
       // After a crash, segments may be left that compaction has merged into this one.
       else due = Math.min(guard.endOffset, sorted[i + 1]!)
     }
   }
 
-  async #checkSegment(
-    base: number,
-    guard: SegmentGuard | undefined,
-    mayHaveGaps: boolean,
-    known: LogPosition | undefined,
-    epochs: LeaderEpochs | undefined,
-  ): Promise<WalkEnd | undefined> {
+  #mayHaveGaps(guard: SegmentGuard | undefined): boolean {
+    return guard !== undefined || !this.#replica
+  }
+
+  async #checkSegment(base: number, guard: SegmentGuard | undefined): Promise<WalkEnd | undefined> {
     const name = segmentName(base, '.log')
     const path = `${this.#path}/${name}`
     const file = this.#names.includes(name) ? await this.#disk.open(path, { mode: 'read' }) : undefined
     try {
-      return await this.#walk(
-        new SegmentBytes(file, this.#patchesOf(base)),
-        base,
-        guard,
-        mayHaveGaps,
-        known,
-        epochs,
-      )
+      return await this.#walk(new SegmentBytes(file, this.#patchesOf(base)), base, guard)
     } catch (error) {
       this.#findings.push(findingOf(error, path))
       return undefined
@@ -199,14 +190,8 @@ class PartitionCheck {
     )
   }
 
-  async #walk(
-    bytes: SegmentBytes,
-    base: number,
-    guard: SegmentGuard | undefined,
-    mayHaveGaps: boolean,
-    known: LogPosition | undefined,
-    epochs: LeaderEpochs | undefined,
-  ): Promise<WalkEnd> {
+  async #walk(bytes: SegmentBytes, base: number, guard: SegmentGuard | undefined): Promise<WalkEnd> {
+    const [known, epochs] = [this.#known, this.#epochs]
     const sizeBytes = await bytes.size()
     if (guard) await this.#compareGuard(segmentName(base, '.log'), bytes, sizeBytes, guard)
     const covered = this.#replica?.endOffset ?? 0
@@ -215,7 +200,7 @@ class PartitionCheck {
       baseOffset: base,
       sizeBytes,
       offset: base,
-      mayHaveGaps,
+      mayHaveGaps: this.#mayHaveGaps(guard),
       visit: batch => {
         const lastOffset = lastOffsetOf(batch.buffer, batch.at)
         places.set(batch.position, { lastOffset, maxTimestamp: maxTimestampOf(batch.buffer, batch.at) })

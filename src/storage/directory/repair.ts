@@ -105,7 +105,7 @@ class Repair {
     const replica = checkpoint.replicas[index]
     if (!replica?.hasFolder) throw new DataFolderError(`${root} has no partition ${folder} to repair.`)
     await this.#replaceMissing(replica)
-    const bases = await this.#listWalSegments()
+    const bases = await this.#listSegments()
     const chosen = await this.#chooseSegment(bases, replica)
     await this.#requireSupportedFormat(bases)
     const { target, end } = await this.#readUpTo(bases, chosen, replica)
@@ -171,7 +171,7 @@ class Repair {
 
   /** Lets a partition whose segments are all gone go on without records, if the operator cuts it at 0. */
   async #replaceMissing({ topicId, startOffset }: ReplicaCheckpoint): Promise<void> {
-    if ((await this.#disk.exists(this.#path)) && (await this.#listWalSegments()).length > 0) return
+    if ((await this.#disk.exists(this.#path)) && (await this.#listSegments()).length > 0) return
     const { cutAt } = this.#options
     if (cutAt?.position !== 0 || cutAt.segment !== undefined)
       throw new DataFolderError(
@@ -182,7 +182,7 @@ class Repair {
     cutAt.segment = startOffset
   }
 
-  async #listWalSegments(): Promise<number[]> {
+  async #listSegments(): Promise<number[]> {
     const names = (await this.#disk.list(this.#path)).map(parseSegmentName)
     return names
       .flatMap(parsed => (parsed?.suffix === '.log' && !parsed.stage ? [parsed.baseOffset] : []))
@@ -196,7 +196,8 @@ class Repair {
       if (bases.includes(wanted)) return wanted
       throw new DataFolderError(`${this.#path} has no segment ${segmentName(wanted, '.log')}.`)
     }
-    const findings = await checkPartition(this.#disk, this.#path, replica, [], true)
+    const [disk, path] = [this.#disk, this.#path]
+    const findings = await checkPartition({ disk, path, replica, entries: [], isClean: true })
     const damaged = findings.find(({ kind, file }) => kind === 'damage' && file.endsWith('.log'))
     const base = damaged
       ? parseSegmentName(damaged.file.slice(this.#path.length + 1))!.baseOffset
