@@ -217,6 +217,11 @@ export class CorruptionError extends Error {
   }
 }
 
+/** For `catch`: ignores a `CorruptionError`, and throws any other error again. */
+export function ignoreDamage(error: unknown): undefined {
+  if (!(error instanceof CorruptionError)) throw error
+}
+
 /**
  * Returns whether a value is an operating system error with this code, such as ENOENT, ENOSPC or EIO. Errors
  * that `MemoryDisk` simulates count as well.
@@ -233,6 +238,21 @@ export function isSystemError(error: unknown): error is NodeJS.ErrnoException & 
   if (!isError(error)) return false
   const { code, syscall } = error as NodeJS.ErrnoException
   return typeof code === 'string' && (syscall !== undefined || /^E[A-Z]+$/.test(code))
+}
+
+/** Opens a file for `use`, and closes it afterwards, even if `use` rejects. */
+export async function withFile<T>(
+  disk: Disk,
+  path: string,
+  mode: FileOpenOptions['mode'],
+  use: (file: File) => Promise<T>,
+): Promise<T> {
+  const file = await disk.open(path, { mode })
+  return use(file).finally(() => file.close())
+}
+
+export function fileSizeOf(disk: Disk, path: string): Promise<number> {
+  return withFile(disk, path, 'read', file => file.size())
 }
 
 export async function readWhole(disk: Disk, path: string, bytesMax = Infinity): Promise<Buffer> {

@@ -31,12 +31,6 @@ export async function* fileChunks(disk: Disk, path: string, from = 0): AsyncGene
   }
 }
 
-/** Returns the size of a file in bytes. */
-export async function fileSizeOf(disk: Disk, path: string): Promise<number> {
-  const file = await disk.open(path, { mode: 'read' })
-  return file.size().finally(() => file.close())
-}
-
 /** Parses JSON from a command line or a file. */
 export function parseJsonInput<Value>(text: string, origin = 'this'): Value {
   try {

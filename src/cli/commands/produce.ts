@@ -1,5 +1,6 @@
 /** `loggerhead produce TOPIC [@FILE…]`: sends records from standard input or from files. */
 import type { Command } from 'commander'
+import { fileSizeOf } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
@@ -8,7 +9,7 @@ import { Compression, type CompressionName } from '../../protocol/compression.ts
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { UsageError } from '../failure.ts'
-import { fileChunks, fileSizeOf } from '../input.ts'
+import { fileChunks } from '../input.ts'
 import { parseCount, parseNonNegative } from '../numbers.ts'
 import { ProgressLine } from '../output/progress.ts'
 import { bytesText } from '../output/table.ts'

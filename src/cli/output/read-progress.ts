@@ -6,10 +6,9 @@
  * read everything and begins again, so does the bar, as a second pass.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { Disk, File, FileOpenOptions } from '../../base/disk.ts'
+import { type Disk, type File, type FileOpenOptions, fileSizeOf } from '../../base/disk.ts'
 import { ForwardingDisk, forwardingFile } from '../../base/disks/forwarding-disk.ts'
 import { isEngineFolder } from '../../storage/directory/engine-folder.ts'
-import { fileSizeOf } from '../input.ts'
 import type { Terminal } from '../terminal.ts'
 import { ProgressLine } from './progress.ts'
 import { bytesText } from './table.ts'

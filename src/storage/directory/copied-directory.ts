@@ -5,8 +5,11 @@
  * time differs from the actual one. If the broker had closed the directory cleanly before the copy was made,
  * the copy is as good as the original. Any other copy is a *live copy*: its files may be from different
  * moments.
+ *
+ * Damage is ignored where another file may have the same information. If none has, the damage is reported
+ * when the file is read again.
  */
-import { CorruptionError, type Disk } from '../../base/disk.ts'
+import { type Disk, ignoreDamage } from '../../base/disk.ts'
 import { identityKey } from '../journal/journal-entry.ts'
 import { type JournalContents, readJournal } from '../journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../log/partition-metadata.ts'
@@ -94,12 +97,4 @@ async function matchFolders(
     matched.set(folder, newReplica({ topicId, partition, incarnation: 0 }, topic))
   }
   return matched
-}
-
-/**
- * Ignores a CorruptionError, and throws any other error. Another file may have the same information. If not,
- * the damage is reported when the file is read again.
- */
-function ignoreDamage(error: unknown): undefined {
-  if (!(error instanceof CorruptionError)) throw error
 }

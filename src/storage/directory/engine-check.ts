@@ -3,7 +3,7 @@
  *
  * The names of the files show which kind of engine it is.
  */
-import { type Disk, readWhole } from '../../base/disk.ts'
+import { type Disk, readWhole, withFile } from '../../base/disk.ts'
 import { checkTree, readMeta } from '../btree/check.ts'
 import { TREE_FILE } from '../btree/page-file.ts'
 import { findingOf, type StorageFinding } from '../finding.ts'
@@ -55,10 +55,5 @@ async function tableSequence(disk: Disk, folder: string): Promise<number> {
 }
 
 async function treeSequence(disk: Disk, folder: string): Promise<number> {
-  const file = await disk.open(`${folder}/${TREE_FILE}`, { mode: 'read' })
-  try {
-    return (await readMeta(file)).sequence
-  } finally {
-    await file.close()
-  }
+  return (await withFile(disk, `${folder}/${TREE_FILE}`, 'read', readMeta)).sequence
 }

@@ -13,7 +13,16 @@
  * so a repair that is refused changes nothing.
  */
 import type { Clock } from '../../base/clock.ts'
-import { CorruptionError, type Disk, readIfExists, readWhole, replaceFile } from '../../base/disk.ts'
+import {
+  CorruptionError,
+  type Disk,
+  fileSizeOf,
+  ignoreDamage,
+  readIfExists,
+  readWhole,
+  replaceFile,
+  withFile,
+} from '../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { readBase } from '../log/base-file.ts'
 import { GuardBuilder, guardEndOffsetOf } from '../log/guard.ts'
@@ -24,7 +33,7 @@ import { ProducerState } from '../log/producers/producer-state.ts'
 import { unsupportedFormatError } from '../log/recovery/unsupported-format.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { folderName, parseSegmentName, segmentName } from '../log/segment-names.ts'
-import { SegmentBytes, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
+import { SegmentBytes, type WalkEnd, type WalkOptions, walkSegment } from '../log/segment-walk.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { isLiveCopy } from './copied-directory.ts'
 import { DataFolderError, requireIdentity } from './data-folder.ts'
@@ -157,15 +166,8 @@ class Repair {
   async #requireSupportedFormat(bases: readonly number[]): Promise<void> {
     for (const base of bases) {
       const path = `${this.#path}/${segmentName(base, '.log')}`
-      const file = await this.#disk.open(path, { mode: 'read' })
-      try {
-        const bytes = new SegmentBytes(file)
-        const options = { baseOffset: base, sizeBytes: await bytes.size(), offset: base, mayHaveGaps: true }
-        const { position, otherFormat } = await walkSegment(bytes, { ...options, visit: () => undefined })
-        if (otherFormat && !otherFormat.isDamage) throw unsupportedFormatError(path, position, otherFormat)
-      } finally {
-        await file.close()
-      }
+      const { position, otherFormat } = await this.#walk(base, true, () => undefined)
+      if (otherFormat && !otherFormat.isDamage) throw unsupportedFormatError(path, position, otherFormat)
     }
   }
 
@@ -219,6 +221,7 @@ class Repair {
     target: number,
     { startOffset, cleanedTo = 0, isUnread = false }: ReplicaCheckpoint,
   ): Promise<{ target: number; end: WalkEnd }> {
+    // If this file is damaged, the rest of the partition can still be repaired.
     const base = await readBase(this.#disk, this.#path).catch(ignoreDamage)
     const first = bases[0]!
     this.#producers.load(withoutEnded(base?.producers ?? [], cleanedTo), base?.logStart ?? first)
@@ -248,30 +251,25 @@ class Repair {
     return last!
   }
 
-  async #readSegment(segment: number, limit: number, mayHaveGaps: boolean): Promise<WalkEnd> {
-    const file = await this.#disk.open(`${this.#path}/${segmentName(segment, '.log')}`, { mode: 'read' })
-    try {
+  #walk(base: number, mayHaveGaps: boolean, visit: WalkOptions['visit']): Promise<WalkEnd> {
+    return withFile(this.#disk, `${this.#path}/${segmentName(base, '.log')}`, 'read', async file => {
       const bytes = new SegmentBytes(file)
       const sizeBytes = await bytes.size()
-      return await walkSegment(bytes, {
-        baseOffset: segment,
-        sizeBytes,
-        offset: segment,
-        mayHaveGaps,
-        visit: ({ buffer, at, position }) => {
-          if (position + batchBytesOf(buffer, at) > limit) return 'the cut is here'
-          const epoch = leaderEpochOf(buffer, at)
-          if (epoch < this.#epochs.latestEpoch && !mayHaveGaps)
-            return `epoch ${epoch} after ${this.#epochs.latestEpoch}`
-          if (epoch >= 0) this.#epochs.assign(epoch, baseOffsetOf(buffer, at))
-          if (baseOffsetOf(buffer, at) >= this.#producers.committedOffset) this.#producers.append(buffer, at)
-          this.#producers.commitTo(lastOffsetOf(buffer, at) + 1)
-          return undefined
-        },
-      })
-    } finally {
-      await file.close()
-    }
+      return walkSegment(bytes, { baseOffset: base, sizeBytes, offset: base, mayHaveGaps, visit })
+    })
+  }
+
+  #readSegment(segment: number, limit: number, mayHaveGaps: boolean): Promise<WalkEnd> {
+    return this.#walk(segment, mayHaveGaps, ({ buffer, at, position }) => {
+      if (position + batchBytesOf(buffer, at) > limit) return 'the cut is here'
+      const epoch = leaderEpochOf(buffer, at)
+      if (epoch < this.#epochs.latestEpoch && !mayHaveGaps)
+        return `epoch ${epoch} after ${this.#epochs.latestEpoch}`
+      if (epoch >= 0) this.#epochs.assign(epoch, baseOffsetOf(buffer, at))
+      if (baseOffsetOf(buffer, at) >= this.#producers.committedOffset) this.#producers.append(buffer, at)
+      this.#producers.commitTo(lastOffsetOf(buffer, at) + 1)
+      return undefined
+    })
   }
 
   /**
@@ -281,7 +279,7 @@ class Repair {
   async #cutFiles(bases: readonly number[], target: number, end: WalkEnd): Promise<number> {
     let lostBytes = 0
     for (const base of bases.filter(one => one > target)) {
-      lostBytes += await readSize(this.#disk, `${this.#path}/${segmentName(base, '.log')}`)
+      lostBytes += await fileSizeOf(this.#disk, `${this.#path}/${segmentName(base, '.log')}`)
     }
     const wasGuarded = await this.#disk.exists(`${this.#path}/${segmentName(target, '.guard')}`)
     for (const name of (await this.#disk.list(this.#path)).reverse()) {
@@ -300,14 +298,11 @@ class Repair {
 
   async #truncate(base: number, { position, offset }: WalkEnd, wasGuarded: boolean): Promise<number> {
     const path = `${this.#path}/${segmentName(base, '.log')}`
-    const size = await readSize(this.#disk, path)
-    const file = await this.#disk.open(path, { mode: 'write' })
-    try {
+    const size = await fileSizeOf(this.#disk, path)
+    await withFile(this.#disk, path, 'write', async file => {
       await file.truncate(position)
       await file.sync()
-    } finally {
-      await file.close()
-    }
+    })
     if (wasGuarded && position > 0) {
       const builder = new GuardBuilder(base)
       builder.add(await readWhole(this.#disk, path))
@@ -339,21 +334,4 @@ function jumpAfterCut(
 ): ReplicaCheckpoint['jump'] {
   if (jump || isUnread) return { lostSinceMs: jump?.lostSinceMs ?? clock.wall(), isIncomplete: true }
   return offset > endOffset ? { lostSinceMs: clock.wall(), offset, isIncomplete: true } : jump
-}
-
-/**
- * Ignores a CorruptionError, and throws any other error. If the partition's file `base` is damaged, the rest
- * of the partition can still be repaired.
- */
-function ignoreDamage(error: unknown): undefined {
-  if (!(error instanceof CorruptionError)) throw error
-}
-
-async function readSize(disk: Disk, path: string): Promise<number> {
-  const file = await disk.open(path, { mode: 'read' })
-  try {
-    return await file.size()
-  } finally {
-    await file.close()
-  }
 }

@@ -5,7 +5,7 @@
  * Complete batches that do not belong to the log are moved to `copy-remains/TOPIC-N` in the log directory.
  * The broker neither reads nor removes them.
  */
-import { type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
+import { type Disk, readIfExists, replaceFile, withFile } from '../../base/disk.ts'
 import { findLaterBatch } from '../log/recovery/recovery-bytes.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { SegmentBytes } from '../log/segment-walk.ts'
@@ -17,13 +17,10 @@ export async function settleCopy(disk: Disk, root: string, folder: string, log: 
   const path = `${root}/${folder}`
   const remains = `${root}/${REMAINS_FOLDER}/${folder}`
   for (const [segment, patches] of log.patches) {
-    const file = await disk.open(`${path}/${segmentName(segment, '.log')}`, { mode: 'create' })
-    try {
+    await withFile(disk, `${path}/${segmentName(segment, '.log')}`, 'create', async file => {
       for (const { position, bytes } of patches) await file.write(position, [bytes])
       await file.sync()
-    } finally {
-      await file.close()
-    }
+    })
   }
   if (log.aside.length > 0) await disk.makeDirectory(remains)
   for (const segment of log.aside) {
@@ -50,8 +47,7 @@ async function cut(
   position: number,
 ): Promise<void> {
   const name = segmentName(segments.at(-1)!, '.log')
-  const file = await disk.open(`${path}/${name}`, { mode: 'write' })
-  try {
+  await withFile(disk, `${path}/${name}`, 'write', async file => {
     const rest = await new SegmentBytes(file).read(position, (await file.size()) - position)
     if (findLaterBatch(rest, endOffset) !== undefined) {
       await disk.makeDirectory(remains)
@@ -59,9 +55,7 @@ async function cut(
     }
     await file.truncate(position)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /**

@@ -2,7 +2,7 @@
  * Makes a folder durable that another program has written. `cp`, `rsync` and `tar` sync nothing, and a record
  * that is appended to such a folder is only as safe as the files and names that lead to it.
  */
-import { type Disk, hasCode, isIgnoredFile, parentOf } from '../../base/disk.ts'
+import { type Disk, hasCode, isIgnoredFile, parentOf, withFile } from '../../base/disk.ts'
 
 /** An entry with one of these errors has gone meanwhile, or is none that a broker could write. */
 const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ELOOP']
@@ -18,10 +18,7 @@ async function syncEntry(disk: Disk, path: string): Promise<void> {
   const names = await disk
     .list(path)
     .catch(error => (hasCode(error, 'ENOTDIR') ? undefined : Promise.reject(error)))
-  if (!names) {
-    const file = await disk.open(path, { mode: 'write' })
-    return file.sync().finally(() => file.close())
-  }
+  if (!names) return withFile(disk, path, 'write', file => file.sync())
   // Closing the lock file could release the lock.
   for (const name of names.filter(one => one !== '.lock' && !isIgnoredFile(one)))
     await syncEntry(disk, `${path}/${name}`).catch(ignoreForeign)
