@@ -24,6 +24,9 @@ import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from '../requests/rights.t
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { BrokerContext, HandlerContext } from './broker-context.ts'
 
+/** An encoded response, or null if the client expects none. */
+type PendingFrame = Buffer[] | null | Promise<Buffer[] | null>
+
 /** The handler of one API. */
 export interface KafkaHandler {
   readonly api: AnyApi
@@ -54,13 +57,11 @@ export interface KafkaHandler {
   readonly keepsFrame: boolean
   /** Whether a request may wait for other clients, as long as its own client chooses. */
   readonly waits: boolean
-  /** Decodes a request, serves it, and encodes the response. Returns null if the client expects none. */
-  serve(reader: Reader, context: HandlerContext): Buffer[] | null | Promise<Buffer[] | null>
+  /** Decodes a request, serves it, and encodes the response. */
+  serve(reader: Reader, context: HandlerContext): PendingFrame
 }
 
-type Served<Response extends Fields> = Encodable<Response> | null | Promise<Encodable<Response> | null>
-
-interface HandlerParts<Request extends Fields, Response extends Fields> {
+interface HandlerParts<Request, Response> {
   versions: readonly [number, number]
   isAdvertised?(broker: BrokerContext): boolean
   refusedBelow?: number
@@ -76,15 +77,18 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
    */
   kind?: 'query' | 'poll' | 'dialog'
   /** Returns the number of entries that a request has without naming them, such as those of its session. */
-  impliedEntries?(request: Decoded<Request>, context: HandlerContext): number
+  impliedEntries?(request: Request, context: HandlerContext): number
   /** Whether the response has an `EncodedArray`. An interceptor gets it decoded. */
   encodesParts?: boolean
   /** Whether only the controller can serve this API, or a request. Other brokers pass such requests on. */
-  isForController?: boolean | ((request: Decoded<Request>, context: HandlerContext) => boolean)
+  isForController?: boolean | ((request: Request, context: HandlerContext) => boolean)
   /** Checks what the controller cannot. If it rejects, the whole request is refused. */
-  beforeForward?(request: Decoded<Request>, context: HandlerContext): Promise<void>
-  handle(request: Decoded<Request>, context: HandlerContext): Served<Response>
+  beforeForward?(request: Request, context: HandlerContext): Promise<void>
+  handle(request: Request, context: HandlerContext): Response | null | Promise<Response | null>
 }
+
+/** An API with the parts of its handler. Only these need the types of its messages. */
+type ServedApi = HandlerParts<AnyBody, AnyBody> & { readonly api: AnyApi }
 
 /**
  * Creates the handler of an API. TypeScript derives the types of the request and the response from the
@@ -92,9 +96,10 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
  */
 export function handler<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response, ApiWithRight>,
-  declared: HandlerParts<Request, Response>,
+  declared: HandlerParts<Decoded<Request>, Encodable<Response>>,
 ): KafkaHandler {
-  const parts = isAudited(api) ? withAudit(api, declared) : declared
+  const plain = { ...declared, api } as ServedApi
+  const parts = isAudited(api) ? withAudit(plain) : plain
   const keepsFrame = Object.values(api.request.fields).some(hasRecords)
   return {
     api,
@@ -116,32 +121,29 @@ export function handler<Request extends Fields, Response extends Fields>(
       const requestBytes = entries * REQUEST_ENTRY_BYTES + 2 * copiedBytes
       const isSmall = requestBytes <= memoryOf(context).resources.smallBytesMax
       if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
-        return serveDecoded(api, parts, request, context)
-      return serveMetered(api, parts, { request, requestBytes, reader, position }, context)
+        return serveDecoded(parts, request, context)
+      return serveMetered(parts, { request, requestBytes, reader, position }, context)
     },
   }
 }
 
-function withAudit<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-): HandlerParts<Request, Response> {
+function withAudit(parts: ServedApi): ServedApi {
   return {
     ...parts,
     async handle(request, context) {
       const response = await parts.handle(request, context)
-      if (response) audit(api, request, response as AnyBody, context)
+      if (response) audit(parts.api, request, response, context)
       return response
     },
   }
 }
 
-function serveMetered<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  received: { request: Decoded<Request> | undefined; requestBytes: number; reader: Reader; position: number },
+function serveMetered(
+  parts: ServedApi,
+  received: { request: AnyBody | undefined; requestBytes: number; reader: Reader; position: number },
   context: HandlerContext,
 ): Promise<Buffer[] | null> {
+  const { api } = parts
   const { reader, position, requestBytes } = received
   const { polling, serving } = memoryOf(context).resources
   const decoded = () =>
@@ -155,29 +157,25 @@ function serveMetered<Request extends Fields, Response extends Fields>(
     requestBytes,
     forget: () => (received.request = undefined),
     decode: decoded,
-    serve: () => serveDecoded(api, parts, decoded(), context),
+    serve: () => serveDecoded(parts, decoded(), context),
     refuse: (error: KafkaError) => refuse(api, decoded(), context, error),
   }
   return new MeteredRequest(work, context).serve()
 }
 
-function serveDecoded<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  request: Decoded<Request>,
-  context: HandlerContext,
-): Buffer[] | null | Promise<Buffer[] | null> {
-  if (context.broker.throttle.countsTime) return serveTimed(api, parts, request, context)
-  const answer = answerTo(api, parts, request, context)
+function serveDecoded(parts: ServedApi, request: AnyBody, context: HandlerContext): PendingFrame {
+  if (context.broker.throttle.countsTime) return serveTimed(parts, request, context)
+  const { api } = parts
+  const answer = answerTo(parts, request, context)
   if (context.budget) return respondAfterPause(api, answer, context, parts.kind === 'query')
   if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
   return answer && respond(api, answer, context)
 }
 
 /** A response that took long to build takes long to encode, so it gets a turn of its own for that. */
-async function respondAfterPause<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  answer: Served<Response>,
+async function respondAfterPause(
+  api: AnyApi,
+  answer: PendingResponse,
   context: HandlerContext,
   isQuery: boolean,
 ): Promise<Buffer[] | null> {
@@ -193,12 +191,8 @@ async function respondAfterPause<Request extends Fields, Response extends Fields
  */
 function refuse(api: AnyApi, request: AnyBody, context: HandlerContext, error: KafkaError): Buffer[] {
   const writer = new Writer(true)
-  const response = respond(
-    api,
-    refuseAll(api, request, context, wireErrorOf(error, context.broker)),
-    context,
-    writer,
-  )
+  const refusal = refuseAll(api, request, context, wireErrorOf(error, context.broker))
+  const response = respond(api, refusal, context, writer)
   if (writer.firstErrorCode !== ErrorCode.NONE && expectsResponse(request)) return response
   throw new Error(`${error.message} ${api.name} is not served`)
 }
@@ -212,81 +206,57 @@ function hasRecords({ kind, element, fields }: AnyField): boolean {
   return (element !== undefined && hasRecords(element)) || Object.values(fields ?? {}).some(hasRecords)
 }
 
-function answerTo<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  request: Decoded<Request>,
-  context: HandlerContext,
-): Served<Response> {
+function answerTo(parts: ServedApi, request: AnyBody, context: HandlerContext): PendingResponse {
   const { interceptor } = context.broker
-  if (interceptor === undefined) return serveHere(api, parts, request, context)
-  const handle = (body: AnyBody) =>
-    serveHere(api, parts, body as Decoded<Request>, context) as PendingResponse
+  if (interceptor === undefined) return serveHere(parts, request, context)
+  const { api } = parts
+  const handle = (body: AnyBody) => serveHere(parts, body, context)
   const handlePlainly = async (body: AnyBody) => {
-    const bytes = encode(api.response, context.version, (await handle(body)) as Encodable<Response>)
+    const bytes = encode(api.response, context.version, (await handle(body))!)
     return decodeLeading(new Reader(bytes, 0, bytes.length, RESPONSE_LIMITS), api.response, context.version)
   }
   const call = { api, request, context, handle: parts.encodesParts ? handlePlainly : handle }
-  return interceptor.serve(call) as Served<Response>
+  return interceptor.serve(call)
 }
 
 /** Serves a request, as far as the client has the rights. */
-function serveHere<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  request: Decoded<Request>,
-  context: HandlerContext,
-): Served<Response> {
-  if (!hasRules(context.broker) && !ALWAYS_CHECKED.has(api.name))
-    return serveAllowed(api, parts, request, context)
-  const handle = (body: AnyBody) =>
-    serveAllowed(api, parts, body as Decoded<Request>, context) as PendingResponse
-  return authorize(api, request, context, handle) as Served<Response>
+function serveHere(parts: ServedApi, request: AnyBody, context: HandlerContext): PendingResponse {
+  if (!hasRules(context.broker) && !ALWAYS_CHECKED.has(parts.api.name))
+    return serveAllowed(parts, request, context)
+  return authorize(parts.api, request, context, body => serveAllowed(parts, body, context))
 }
 
 /** Serves a request on this broker, or lets the controller serve it. */
-function serveAllowed<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  request: Decoded<Request>,
-  context: HandlerContext,
-): Served<Response> {
+function serveAllowed(parts: ServedApi, request: AnyBody, context: HandlerContext): PendingResponse {
   const { cluster } = context.broker
-  const { isForController = false } = parts
+  const { api, isForController = false } = parts
   const isControllers =
     typeof isForController === 'function' ? isForController(request, context) : isForController
   if (!isControllers || !cluster.hasOthers) return parts.handle(request, context)
-  const handle = async () => parts.handle(request, context) as PendingResponse
-  return (
-    cluster.isController
-      ? serveConfirmed(api, request, context, handle)
-      : forwardToController(api, request, context, () => parts.beforeForward?.(request, context))
-  ) as Served<Response>
+  const handle = async () => parts.handle(request, context)
+  return cluster.isController
+    ? serveConfirmed(api, request, context, handle)
+    : forwardToController(api, request, context, () => parts.beforeForward?.(request, context))
 }
 
 /**
  * Serves a request and counts its time towards the client's quota. Used while any client has a quota on
  * request time. Only the time until the handler first waits is counted.
  */
-function serveTimed<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  parts: HandlerParts<Request, Response>,
-  request: Decoded<Request>,
-  context: HandlerContext,
-): Buffer[] | null | Promise<Buffer[] | null> {
+function serveTimed(parts: ServedApi, request: AnyBody, context: HandlerContext): PendingFrame {
   const { broker } = context
   const begun = broker.clock.mono()
-  const answer = answerTo(api, parts, request, context)
+  const answer = answerTo(parts, request, context)
   const busyMs = broker.clock.mono() - begun
-  const finish = (response: Encodable<Response> | null) => {
+  const finish = (response: AnyBody | null) => {
     const throttleTimeMs = broker.throttle.worked(context, busyMs)
-    return response && respond(api, withThrottleTime(response, throttleTimeMs), context)
+    return response && respond(parts.api, withThrottleTime(response, throttleTimeMs), context)
   }
   return isPromise(answer) ? answer.then(finish) : finish(answer)
 }
 
 /** Returns the response with the longer of two throttle times: the response's own one and the given one. */
-function withThrottleTime<R extends { throttleTimeMs?: unknown }>(response: R, throttleTimeMs: number): R {
+function withThrottleTime(response: AnyBody, throttleTimeMs: number): AnyBody {
   const own = typeof response.throttleTimeMs === 'number' ? response.throttleTimeMs : 0
   return throttleTimeMs > own ? { ...response, throttleTimeMs } : response
 }
@@ -296,9 +266,9 @@ function withThrottleTime<R extends { throttleTimeMs?: unknown }>(response: R, t
  *
  * Hot path: the encoder visits every error code anyway, so a success is not searched for errors.
  */
-function respond<Request extends Fields, Response extends Fields>(
-  api: Api<Request, Response>,
-  response: Encodable<Response>,
+function respond(
+  api: AnyApi,
+  response: AnyBody,
   context: HandlerContext,
   writer = new Writer(true),
 ): Buffer[] {
@@ -306,7 +276,7 @@ function respond<Request extends Fields, Response extends Fields>(
   const code = writer.firstErrorCode
   // Every member of a group gets MEMBER_ID_REQUIRED once, as the first step of joining.
   if (code !== ErrorCode.NONE && code !== ErrorCode.MEMBER_ID_REQUIRED)
-    context.session.usage?.recordError(api.name, code, failedTopicOf(api, response as AnyBody, code, context))
+    context.session.usage?.recordError(api.name, code, failedTopicOf(api, response, code, context))
   return parts
 }
 
