@@ -19,16 +19,7 @@ import { RetentionEnforcer } from '../../storage/directory/retention-enforcer.ts
 import { Scrubber } from '../../storage/directory/scrubber.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 
-export interface Housekeeping {
-  readonly space: DiskSpaceMonitor
-  readonly retention: RetentionEnforcer
-  readonly cleaner: LogCleaner
-  readonly scrubber: Scrubber
-  readonly repairs: SegmentRepairs
-  /** Begins to delete data. The partitions must have their current settings. */
-  start(tasks: BackgroundTasks): Promise<void>
-  close(): Promise<void>
-}
+export type Housekeeping = ReturnType<typeof openHousekeeping>
 
 export interface HousekeepingOptions extends Pick<World, 'clock'> {
   config: Config
@@ -61,7 +52,7 @@ export async function openDiskSpace(
   return space
 }
 
-export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
+export function openHousekeeping(options: HousekeepingOptions) {
   const { config, clock, time, logger, directories, space } = options
   const parts = { directories, clock, time, logger }
   // A broker that is cut off does not learn that somebody has raised a retention.
@@ -88,7 +79,8 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     space,
     retention,
     cleaner,
-    async start(tasks) {
+    /** Begins to delete data. The partitions must have their current settings. */
+    async start(tasks: BackgroundTasks) {
       space.onFull.subscribe(() => void retention.run({ urgent: true }))
       await space.start(tasks)
       diskMonitor?.start(tasks, root => space.refusalOf(root) !== undefined)
@@ -103,7 +95,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   }
 }
 
-function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubber' | 'repairs'> {
+function startRepairs(options: HousekeepingOptions) {
   const { config, cluster } = options
   const { quorum } = cluster
   const scrubber = new Scrubber({

@@ -53,15 +53,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
     },
   })
   participants.coordinator = transactions
-  const hanging = new HangingTransactions({
-    tasks: parts.tasks,
-    cluster,
-    clock,
-    logger,
-    transactions,
-    participants,
-    confirmMetadata,
-  })
+  const hanging = new HangingTransactions({ ...parts, logger, transactions, participants })
   return { participants, transactions, hanging }
 }
 
