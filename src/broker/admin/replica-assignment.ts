@@ -33,7 +33,6 @@ export async function reportAssignment(
   })
 }
 
-function codeOf(answer: Readonly<Record<string, unknown>>): number {
-  const { errorCode, directories } = answer as DecodedResponseOf<typeof AssignReplicasToDirs>
+function codeOf({ errorCode, directories }: DecodedResponseOf<typeof AssignReplicasToDirs>): number {
   return errorCode || (directories[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR)
 }

@@ -20,12 +20,12 @@ import type { RequestedTopic, TopicAdmin } from '../../state-machines/topic-admi
 /**
  * Sends a request of this broker to the controller, and returns the response. `owner` gets what it creates.
  */
-export type AskController = (
-  api: AnyApi,
+export type AskController = <A extends AnyApi>(
+  api: A,
   version: number,
   request: Readonly<Record<string, unknown>>,
   owner?: QuotaOwner,
-) => Promise<Readonly<Record<string, unknown>>>
+) => Promise<DecodedResponseOf<A>>
 
 /** Creates topics that a client requests explicitly, and topics that a client uses before they exist. */
 export class TopicCreation implements TopicAdmin {
@@ -109,7 +109,7 @@ export class TopicCreation implements TopicAdmin {
     }
     const request = { topics: [{ name: null, topicId }], topicNames: [], timeoutMs: TIMEOUT_MS }
     const answer = await this.#askController(DeleteTopics, 6, request)
-    const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
+    const { errorCode } = answer.responses[0]!
     if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
       throw errorFromCode(errorCode)
   }
@@ -130,19 +130,13 @@ export class TopicCreation implements TopicAdmin {
     return this.protection.withoutIgnored(name, wanted)
   }
 
-  async #createThere({
-    name,
-    owner,
-    partitions,
-    replicationFactor,
-    configs,
-  }: RequestedTopic): Promise<TopicImage | KafkaError> {
-    const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
+  async #createThere(wanted: RequestedTopic): Promise<TopicImage | KafkaError> {
+    const { name, owner, partitions: numPartitions, replicationFactor, configs } = wanted
+    const topic = { name, numPartitions, replicationFactor, assignments: [], configs }
     const [, version] = CreateTopics.versions
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
     const answer = await this.#askController(CreateTopics, version, request, owner)
-    const [result] = (answer as DecodedResponseOf<typeof CreateTopics>).topics
-    const { errorCode, errorMessage } = result!
+    const { errorCode, errorMessage } = answer.topics[0]!
     if (errorCode !== ErrorCode.NONE) return errorFromCode(errorCode, errorMessage)
     const created = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
     return created ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic was deleted at once')

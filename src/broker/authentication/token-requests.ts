@@ -27,11 +27,7 @@ export function splitPrincipal(principal: string): [type: string, name: string] 
  * stolen token could be replaced by a new one again and again. A service may have accepted a token too, so
  * its clients may not ask either.
  */
-export function isTokenRequestAllowed({
-  user,
-  login,
-  listenerName,
-}: Pick<ClientSession, 'user' | 'login' | 'listenerName'>): boolean {
+export function isTokenRequestAllowed({ user, login, listenerName }: ClientSession): boolean {
   return user !== ANONYMOUS && !login?.isByToken && listenerName !== SERVICE_LISTENER
 }
 

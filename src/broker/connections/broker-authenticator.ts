@@ -4,9 +4,7 @@
  * Who guesses passwords is slowed down: each failure from the same address doubles the time until a client
  * learns of the next one. A right password waits only behind wrong ones from its own network.
  */
-import type { Clock } from '../../base/clock.ts'
 import { adjustCount } from '../../base/collections/maps.ts'
-import type { Logger } from '../../base/logger.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
 import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
@@ -16,8 +14,6 @@ import { type LoginOutcomes, type RefusingDispatcher, SaslGate } from './sasl-ga
 
 export interface BrokerAuthenticatorOptions extends MechanismParts {
   readonly dispatcher: RefusingDispatcher
-  readonly clock: Clock
-  readonly logger: Logger
 }
 
 export class BrokerAuthenticator implements LoginOutcomes {

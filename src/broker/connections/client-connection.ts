@@ -47,7 +47,13 @@ import { ConnectionUsage } from '../requests/connection-usage.ts'
 import type { HeldMemory } from '../requests/request-context.ts'
 import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
-import { ANONYMOUS, type ClientSession, type ClientSoftware, type SaslDialog } from '../requests/session.ts'
+import {
+  ANONYMOUS,
+  type ClientSession,
+  type ClientSoftware,
+  type SaslDialog,
+  UNKNOWN_SOFTWARE,
+} from '../requests/session.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import {
   type CloseCounters,
@@ -68,7 +74,6 @@ const SIZE_BYTES = 4
 const BACKLOG_STEP_BYTES = 16 << 10
 const REVOKED = 'the user was deleted or revoked'
 const NO_FRAME = Buffer.alloc(0)
-const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
 /** A request, from its arrival until its response is sent. */
 interface Slot extends HeldMemory {

@@ -9,6 +9,7 @@
  * - A connection without requests may always send one of a few KiB, whatever the others hold.
  */
 import type { Clock } from '../../base/clock.ts'
+import type { FrameAssembler } from '../../protocol/frame.ts'
 import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import type { ConnectionMute } from './connection-mute.ts'
@@ -30,18 +31,6 @@ export interface ConnectionRequestsOptions {
   resume: () => void
   /** Returns whether a further request would have to wait for an earlier one. */
   isBlocked: () => boolean
-}
-
-/** A request that has not arrived completely. */
-interface UnfinishedRequest {
-  /** The number of bytes received so far. */
-  readonly pendingBytes: number
-  /**
-   * The number of bytes of memory that the request occupies. It can be larger than `pendingBytes`, because
-   * the buffer has room for the rest of the request.
-   */
-  readonly heldBytes: number
-  readonly declaredBytes: number
 }
 
 /**
@@ -139,7 +128,7 @@ export class ConnectionRequests {
    * Counts the memory of the unfinished request. Returns false if the broker must stop reading from the
    * connection.
    */
-  measureUnfinished(request: UnfinishedRequest): boolean {
+  measureUnfinished(request: Pick<FrameAssembler, 'pendingBytes' | 'heldBytes' | 'declaredBytes'>): boolean {
     this.#declaredBytes = request.declaredBytes
     this.#setUnfinished(request.pendingBytes > SMALL_BYTES_MAX ? request.heldBytes : 0)
     return this.#hasRoom()

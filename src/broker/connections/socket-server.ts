@@ -25,8 +25,6 @@ import { announcedAddress } from '../../settings/quorum.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { ClientMemory } from '../requests/request-context.ts'
-import type { RequestResources } from '../requests/request-resources.ts'
-import type { ResponseMemory } from '../requests/response-memory.ts'
 import type { BrokerAuthenticator } from './broker-authenticator.ts'
 import {
   ClientConnection,
@@ -55,7 +53,7 @@ export interface ServiceEvents extends ConnectionEvents {
   peek?(chunk: Buffer): void
 }
 
-export interface SocketServerOptions {
+export interface SocketServerOptions extends ClientMemory {
   config: Config
   network: Network
   /** The certificates of the listeners with TLS, by their names. */
@@ -67,8 +65,6 @@ export interface SocketServerOptions {
   clock: Clock
   logger: Logger
   throttle: Pick<Throttle, 'connected'>
-  responses: ResponseMemory
-  resources: RequestResources
   serviceMemory: ClientMemory
   limitHits: LimitHits
   limiter: ConnectionLimiter

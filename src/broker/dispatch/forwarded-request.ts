@@ -3,24 +3,15 @@
 import { brokerRequestMethod } from '../../cluster/inter-broker-client.ts'
 import { forwardMethod } from '../requests/forward.ts'
 import { ForwardedLoad } from '../requests/forwarded-load.ts'
-import type { BrokerCore, HeldMemory } from '../requests/request-context.ts'
+import type { BrokerCore } from '../requests/request-context.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
 import { decodeSender, type PeerClient } from '../requests/request-sender.ts'
-import type { ClientSession, ClientSoftware } from '../requests/session.ts'
-import type { EncodedResponse } from './dispatch.ts'
+import { type ClientSession, UNKNOWN_SOFTWARE } from '../requests/session.ts'
+import type { RequestDispatcher } from './dispatch.ts'
 
 const SIZE_BYTES = 4
 const NO_CLIENT: PeerClient = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
 const nothing = () => {}
-
-interface RequestDispatcher {
-  dispatch(
-    frame: Buffer,
-    session: ClientSession,
-    ref: null,
-    holder: HeldMemory,
-  ): EncodedResponse | Promise<EncodedResponse>
-}
 
 /** Begins to serve the requests of Kafka's protocol that come from brokers, this one included. */
 export function serveBrokerRequests(
@@ -41,7 +32,7 @@ export function serveBrokerRequests(
 async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerClient): Promise<Buffer> {
   const session: ClientSession = {
     ...decodeSender(client),
-    software: UNKNOWN,
+    software: UNKNOWN_SOFTWARE,
     advertised: { host: '', port: -1 }, // no request for the controller needs it
     isClosed: false,
     onClose: () => nothing,
@@ -50,5 +41,3 @@ async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerC
   const answer = await dispatcher.dispatch(frame, session, null, { held: null, heldBytes: 0 })
   return Buffer.concat(answer ?? []).subarray(SIZE_BYTES)
 }
-
-const UNKNOWN: ClientSoftware = { name: 'unknown', version: 'unknown' }

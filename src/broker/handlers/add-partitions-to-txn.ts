@@ -6,6 +6,7 @@
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -37,10 +38,7 @@ export const addPartitionsToTxn = handler(AddPartitionsToTxn, {
   },
 })
 
-interface Topic {
-  readonly name: string
-  readonly partitions: readonly number[]
-}
+type Topic = RequestOf<typeof AddPartitionsToTxn>['v3AndBelowTopics'][number]
 
 function mayWrite(topic: string, context: HandlerContext): boolean {
   return (

@@ -5,25 +5,16 @@
  * Invariant: a health request only reads the result of the last round. A round reads each position once, and
  * the pause after it grows with their number.
  */
-import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import type { TurnBudget } from '../../base/clock.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import type { BackgroundTask } from '../../base/background-tasks.ts'
 import type { InterBrokerClient } from '../../cluster/inter-broker-client.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
-import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { GroupPartition } from '../../coordinator/groups/group-partition.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
-import type { ShareOffsets } from '../share-groups/share-offsets.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 
-interface Parts {
-  readonly tasks: BackgroundTasks
-  readonly turnBudget: TurnBudget
-  readonly cluster: Cluster
-  readonly groups: GroupCoordinator
-  readonly shareGroups: { readonly offsets: ShareOffsets }
-}
+type Parts = Pick<BrokerContext, 'tasks' | 'turnBudget' | 'cluster' | 'groups' | 'shareGroups'>
 
 type Position = readonly [topic: TopicImage, index: number, offset: number]
 

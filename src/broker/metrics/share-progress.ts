@@ -8,18 +8,14 @@
  * The age of a record is the time since this broker first saw an end offset above it. That needs no read of
  * the log, and trusts no producer's timestamp. It is never too high.
  */
-import { type Clock, waitAtMost } from '../../base/clock.ts'
+import { waitAtMost } from '../../base/clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
-import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
-import type { ShareOffsets, SharePartitionOffset } from '../share-groups/share-offsets.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
+import type { SharePartitionOffset } from '../share-groups/share-offsets.ts'
 
-export interface ShareProgressParts {
-  readonly clock: Clock
-  readonly cluster: Cluster
-  readonly groups: GroupCoordinator
-  readonly shareGroups: { readonly offsets: ShareOffsets }
+export interface ShareProgressParts
+  extends Pick<BrokerContext, 'clock' | 'cluster' | 'groups' | 'shareGroups'> {
   readonly seriesMax: number
 }
 

@@ -11,19 +11,14 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { AclOperation, CLUSTER_NAME, ResourceType } from '../../security/acl.ts'
 import type { Authorizer, Principal } from '../../security/authorizer.ts'
-
-/** The part of an internal topic's description that decides who may use it. */
-interface GuardedTopic {
-  readonly clients: 'as in Kafka' | 'administrators'
-  readonly isBlobLog?: boolean
-}
+import type { InternalTopics } from '../../state-machines/internal-topics.ts'
 
 /** The part of a request's context that tells who wants something. */
 export interface AccessContext {
   readonly broker: {
     readonly authorizer: Authorizer | undefined
     readonly cluster: Cluster
-    readonly internalTopics: { find(name: string): GuardedTopic | undefined }
+    readonly internalTopics: Pick<InternalTopics, 'find'>
   }
   readonly session: { readonly user: string; readonly clientHost: string; readonly isInternal: boolean }
 }

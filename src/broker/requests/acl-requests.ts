@@ -2,23 +2,15 @@
 
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import { aclText } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'
 import { requireClusterRight } from './access.ts'
 import type { RequestContext } from './request-context.ts'
 
-/** A filter as requests contain it. */
-interface RequestedFilter {
-  readonly resourceTypeFilter: number
-  readonly resourceNameFilter: string | null
-  readonly patternTypeFilter: number
-  readonly principalFilter: string | null
-  readonly hostFilter: string | null
-  readonly operation: number
-  readonly permissionType: number
-}
-
-export function aclFilterOf(requested: RequestedFilter): AclFilter {
+/** Converts the filter of DescribeAcls, or one of those of DeleteAcls. */
+export function aclFilterOf(requested: RequestOf<typeof DescribeAcls>): AclFilter {
   return {
     resourceType: requested.resourceTypeFilter,
     resourceName: requested.resourceNameFilter,

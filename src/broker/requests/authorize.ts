@@ -6,7 +6,7 @@
  */
 
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
-import { KafkaError } from '../../protocol/errors.ts'
+import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import type { CreatableTopic } from '../../protocol/messages/create-topics.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import { AclOperation, CLUSTER_NAME, ResourceType } from '../../security/acl.ts'
@@ -17,8 +17,6 @@ import type { AnyBody, PendingResponse, RequestContext } from './request-context
 import { mergeRefused } from './response-error.ts'
 import { topicOfEntry } from './response-shape.ts'
 import { type ApiRight, rightOf } from './rights.ts'
-
-type ErrorName = ConstructorParameters<typeof KafkaError>[0]
 
 interface Resource {
   readonly type: number
@@ -125,8 +123,7 @@ function missingForAll(
   request: AnyBody,
   context: RequestContext,
 ): ErrorName | undefined {
-  if (cluster !== undefined && !isGranted(context, cluster, ResourceType.CLUSTER, CLUSTER_NAME))
-    return 'CLUSTER_AUTHORIZATION_FAILED'
+  if (cluster !== undefined && !isGrantedOnCluster(context, cluster)) return 'CLUSTER_AUTHORIZATION_FAILED'
   if (group === undefined) return undefined
   const isMember = isGranted(context, group, ResourceType.GROUP, request.groupId as string)
   return isMember ? undefined : 'GROUP_AUTHORIZATION_FAILED'

@@ -3,6 +3,8 @@
 import type { BrokerImage } from '../../cluster/metadata/metadata-records.ts'
 import type { RequestContext } from './request-context.ts'
 
+type Caller = Pick<RequestContext, 'broker' | 'session'>
+
 export interface BrokerAddress {
   readonly nodeId: number
   readonly host: string
@@ -14,10 +16,7 @@ export interface BrokerAddress {
  * Returns the brokers that any broker reaches, by id. Each has the address that it advertises on the listener
  * to which the client has connected.
  */
-export function brokerAddresses({
-  broker,
-  session,
-}: Pick<RequestContext, 'broker' | 'session'>): BrokerAddress[] {
+export function brokerAddresses({ broker, session }: Caller): BrokerAddress[] {
   const { cluster, config } = broker
   const own = { nodeId: cluster.nodeId, ...session.advertised, rack: config.value('broker.rack') }
   const others = cluster.nodes.flatMap(({ nodeId, image }) =>
@@ -27,7 +26,7 @@ export function brokerAddresses({
 }
 
 /** Returns the brokers that are registered, but that no broker reaches. */
-export function fencedAddresses({ broker, session }: Pick<RequestContext, 'broker' | 'session'>) {
+export function fencedAddresses({ broker, session }: Caller) {
   const { metadata, quorum } = broker.cluster
   return [...metadata.brokers]
     .filter(([nodeId]) => quorum !== undefined && !quorum.gossip.isUp(nodeId))
@@ -45,9 +44,6 @@ function registeredAddress(
 }
 
 /** Returns the address of one broker, or undefined if it cannot be reached. */
-export function brokerAddress(
-  nodeId: number,
-  context: Pick<RequestContext, 'broker' | 'session'>,
-): BrokerAddress | undefined {
+export function brokerAddress(nodeId: number, context: Caller): BrokerAddress | undefined {
   return brokerAddresses(context).find(one => one.nodeId === nodeId)
 }

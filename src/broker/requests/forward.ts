@@ -5,16 +5,15 @@
  * itself, so that the client finds it there with its next request.
  */
 
-import { type Clock, pause } from '../../base/clock.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import { pause } from '../../base/clock.ts'
 import { readResponse, requestFrameOf } from '../../cluster/inter-broker-client.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { bytesCodec, peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
-import { type AnyApi, bytes } from '../../protocol/schema.ts'
+import { type AnyApi, bytes, type DecodedResponseOf } from '../../protocol/schema.ts'
 import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
-import type { AnyBody, RequestContext } from './request-context.ts'
+import type { AnyBody, BrokerCore, RequestContext } from './request-context.ts'
 import { encodeSender, type PeerClient, peerClientField, type RequestSender } from './request-sender.ts'
 import { wireErrorOf } from './wire-error.ts'
 
@@ -68,23 +67,20 @@ export async function serveConfirmed(
 }
 
 /** The broker's parts that a request to the controller needs. */
-export interface ControllerCaller {
-  readonly cluster: Cluster
-  readonly clock: Clock
-}
+export type ControllerCaller = Pick<BrokerCore, 'cluster' | 'clock'>
 
 /**
  * Sends a request to the controller. Waits for a moment if the cluster has none, and while it is busy.
  * Rejects with REQUEST_TIMED_OUT if it is unknown whether the request was carried out.
  */
-export async function askController(
+export async function askController<A extends AnyApi>(
   { cluster, clock }: ControllerCaller,
-  api: AnyApi,
+  api: A,
   version: number,
   sender: RequestSender & { readonly isClosed?: boolean },
   clientId: string | null,
   request: AnyBody,
-): Promise<AnyBody> {
+): Promise<DecodedResponseOf<A>> {
   const frame = requestFrameOf(api, version, clientId, request)
   const client = encodeSender(sender)
   const beganMs = clock.mono()
@@ -93,7 +89,7 @@ export async function askController(
     try {
       const options = { timeoutMs, searchMs: beganMs + ELECTION_MS - clock.mono() }
       const response = await cluster.leaders.callController(forwardMethod, { client, frame }, options)
-      return readResponse(api, version, response)
+      return readResponse(api, version, response) as DecodedResponseOf<A>
     } catch (error) {
       // A busy controller has not begun the request.
       if (errorCodeOf(error) !== CONTROLLER_BUSY.code) throw error

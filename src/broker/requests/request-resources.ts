@@ -2,6 +2,7 @@
  * The time and the heap that all requests of Kafka's protocol share, and what a request is estimated to need.
  */
 import type { RequestScheduler } from './request-scheduler.ts'
+import type { ResponseMemory } from './response-memory.ts'
 import { WorkingMemory } from './working-memory.ts'
 
 /** The heap for one entry of a request, such as a partition, with its promises and its result. */
@@ -16,13 +17,6 @@ const RESPONSE_BYTES_MIN = 16 << 20
 /** Time for which a large fetch may keep memory that others wait for. It is the default wait of clients. */
 const POLL_MS = 500
 
-/** The part of `ResponseMemory` that holds large requests back. */
-interface UnreadResponses {
-  readonly bytesMax: number
-  readonly isOverdrawn: boolean
-  onRoom: () => void
-}
-
 export class RequestResources {
   readonly scheduler: RequestScheduler
   /** The memory of requests that finish as soon as the broker can. */
@@ -33,7 +27,7 @@ export class RequestResources {
   readonly responseBytesMax: number
   #smallBytesMax = SMALL_BYTES_MAX
 
-  constructor(scheduler: RequestScheduler, responses: UnreadResponses) {
+  constructor(scheduler: RequestScheduler, responses: ResponseMemory) {
     this.scheduler = scheduler
     this.responseBytesMax = Math.max(responses.bytesMax, RESPONSE_BYTES_MIN)
     const isAllowed = (bytes: number) => bytes <= SMALL_BYTES_MAX || !responses.isOverdrawn

@@ -21,6 +21,7 @@
  */
 import { FairQueue } from '../../base/collections/fair-queue.ts'
 import { flowOf } from './request-scheduler.ts'
+import type { ClientSession } from './session.ts'
 
 /** The largest size of a fetch response, in bytes, while the memory is full. */
 export const FAIR_SHARE_BYTES = 256 << 10
@@ -41,12 +42,7 @@ export interface ResponseReservation {
 }
 
 /** The connection for which records are read. */
-export interface FetchingConnection {
-  readonly user: string
-  readonly clientHost: string
-  readonly isClosed: boolean
-  onClose(run: () => void): () => void
-}
+type FetchingConnection = Pick<ClientSession, 'user' | 'clientHost' | 'isClosed' | 'onClose'>
 
 /** Counts the response memory of the whole broker. */
 export class ResponseMemory {

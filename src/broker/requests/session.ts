@@ -1,6 +1,9 @@
 /** Defines a client's connection and its identity, as the code that serves its requests sees them. */
 
 import type { Address } from '../../base/network.ts'
+import type { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
+import type { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
 import type { ConnectionUsage } from './connection-usage.ts'
 
 /** The user name of all clients that have not logged in. */
@@ -11,21 +14,10 @@ export interface ClientSoftware {
   readonly version: string
 }
 
-/** The answer to a client that begins to log in. */
-export interface HandshakeResponse {
-  readonly errorCode: number
-  /** The names of the mechanisms with which clients can log in. */
-  readonly mechanisms: readonly string[]
-}
+export const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
-/** The answer to a message of a login. */
-export interface LoginResponse {
-  readonly errorCode: number
-  readonly errorMessage: string | null
-  readonly authBytes: Buffer
-  /** Time in milliseconds after which the client must log in again. 0 if it need not. */
-  readonly sessionLifetimeMs: number
-}
+export type HandshakeResponse = ResponseOf<typeof SaslHandshake>
+export type LoginResponse = ResponseOf<typeof SaslAuthenticate>
 
 /** The logins on one connection. */
 export interface SaslDialog {

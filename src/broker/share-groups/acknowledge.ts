@@ -9,6 +9,8 @@ import type { AcquiredRecords } from '../../coordinator/delivery/share-partition
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import { requireValidMemberId } from '../../coordinator/groups/share/share-requests.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { isGranted, requireTopicIdRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
@@ -18,18 +20,8 @@ import { sessionPartitionKey } from './share-sessions.ts'
 
 type Batches = readonly AcknowledgementBatch[]
 
-export interface ShareRequest {
-  readonly groupId: string | null
-  readonly memberId: string | null
-  readonly isRenewAck: boolean
-  readonly topics: readonly {
-    readonly topicId: string
-    readonly partitions: readonly {
-      readonly partitionIndex: number
-      readonly acknowledgementBatches: Batches
-    }[]
-  }[]
-}
+/** ShareFetch has these fields too. */
+type ShareRequest = RequestOf<typeof ShareAcknowledge>
 
 export interface ShareRequester {
   readonly groupId: string

@@ -9,6 +9,7 @@ import type { HostProcess } from '../../base/host-process.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import { ownerOf } from '../../security/authorizer.ts'
+import type { ClientSession } from '../requests/session.ts'
 import { SuspectTurn } from './member-drain.ts'
 import type { ShareQueue } from './share-queue.ts'
 
@@ -24,10 +25,7 @@ const HEAP_BYTES_PER_PARTITION = 2_048
 const GUARANTEED_PARTITIONS = 50
 const INT32_MAX = 0x7fff_ffff
 
-export interface ShareConnection {
-  readonly user: string
-  onClose(run: () => void): () => void
-}
+type ShareConnection = Pick<ClientSession, 'user' | 'onClose'>
 
 export interface ShareSessionPartition {
   readonly topicId: string

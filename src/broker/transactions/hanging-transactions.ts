@@ -14,17 +14,15 @@
  * A search costs one look at each partition. It sends nothing unless a transaction is open.
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import { type Clock, withTimeout } from '../../base/clock.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
+import { withTimeout } from '../../base/clock.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
 import { arrayOf, type Decoded, int32, int64, string } from '../../protocol/schema.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
-import type { TransactionParticipants } from './transaction-participants.ts'
+import type { TransactionParticipants, TransactionParticipantsOptions } from './transaction-participants.ts'
 
 const INTERVAL_MS = 5_000
 const TIMEOUT_MS = 5_000
@@ -51,15 +49,10 @@ interface OpenTransaction {
   readonly producer: ProducerEntry
 }
 
-export interface HangingTransactionsOptions {
-  readonly cluster: Cluster
-  readonly clock: Clock
+export interface HangingTransactionsOptions extends Omit<TransactionParticipantsOptions, 'groups'> {
   readonly tasks: BackgroundTasks
-  readonly logger: CoordinatorLogger
   readonly transactions: TransactionCoordinator
   readonly participants: TransactionParticipants
-  /** Resolves when this broker knows all topics that exist. */
-  readonly confirmMetadata: () => Promise<void>
 }
 
 export class HangingTransactions {

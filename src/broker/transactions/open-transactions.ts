@@ -3,13 +3,12 @@
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { requireSuccess } from '../../cluster/inter-broker-client.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
-import { ErrorCode, errorFromCode } from '../../protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
-import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
 import type { AskController } from '../admin/topic-creation.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
@@ -61,9 +60,5 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
 async function takeProducerId(cluster: Cluster, askController: AskController): Promise<number> {
   if (cluster.isController) return cluster.admin.takeProducerId()
   const request = { transactionalId: null, transactionTimeoutMs: 0 }
-  const { errorCode, producerId } = (await askController(InitProducerId, 5, request)) as DecodedResponseOf<
-    typeof InitProducerId
-  >
-  if (errorCode !== ErrorCode.NONE) throw errorFromCode(errorCode)
-  return producerId
+  return requireSuccess(await askController(InitProducerId, 5, request)).producerId
 }
