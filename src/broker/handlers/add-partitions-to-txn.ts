@@ -10,9 +10,8 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isGrantedOnTopic, requireClusterRight } from '../requests/access.ts'
+import { isGrantedOnTopic, requireClusterRight, requireTransactionRight } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const addPartitionsToTxn = handler(AddPartitionsToTxn, {

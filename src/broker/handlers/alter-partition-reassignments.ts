@@ -7,7 +7,7 @@ import { PLANNER_CLIENT_ID } from '../../cluster/balance/plan.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
+import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterPartitionReassignments = handler(AlterPartitionReassignments, {
   versions: [0, 1],
@@ -30,8 +30,7 @@ export const alterPartitionReassignments = handler(AlterPartitionReassignments, 
       name,
       partitions: partitions.map(({ partitionIndex }) => {
         const error = errors[next++]
-        const result = error ? wireErrorOf(error, broker) : { errorCode: 0, errorMessage: null }
-        return { partitionIndex, ...result }
+        return { partitionIndex, ...(error ? wireErrorOf(error, broker) : NO_ERROR) }
       }),
     }))
     return { allowReplicationFactorChange, errorCode: 0, errorMessage: null, responses }

@@ -18,8 +18,7 @@ import { ownerOf } from '../../security/authorizer.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { requireClusterRight } from '../requests/access.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
-import { NO_ERROR } from '../share-groups/acknowledge.ts'
+import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 const noSuchPartition = (topic: string, index: number) =>
   new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${index} of topic ${topic}.`)

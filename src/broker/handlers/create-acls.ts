@@ -1,11 +1,10 @@
 /** CreateAcls: adds access rules. A rule that exists already is no error. */
-import { planAclCreation as decide } from '../../cluster/controller/acl-alteration.ts'
+import { planAclCreation } from '../../cluster/controller/acl-alteration.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
-import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
-import { logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
+import { changeAcls } from '../requests/acl-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createAcls = handler(CreateAcls, {
@@ -21,12 +20,7 @@ export const createAcls = handler(CreateAcls, {
       permission: permissionType,
     }))
     try {
-      requireAclRight(context, AclOperation.ALTER)
-      const { changes, result } = await broker.cluster.admin.changeAccess(() => {
-        const decided = decide(broker.cluster.metadata.acls, wanted)
-        return { ...decided, result: decided }
-      })
-      logChangedAcls(context, changes)
+      const result = await changeAcls(context, acls => planAclCreation(acls, wanted))
       return {
         results: result.map(error =>
           error ? wireErrorOf(error, broker) : { errorCode: ErrorCode.NONE, errorMessage: '' },

@@ -1,14 +1,10 @@
 /** DeleteAcls: removes the access rules that match filters, and returns them. */
-import { planAclDeletion as decide } from '../../cluster/controller/acl-alteration.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { planAclDeletion } from '../../cluster/controller/acl-alteration.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
-import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
-import { aclFilterOf, logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
-
-const SUCCESS = { errorCode: ErrorCode.NONE, errorMessage: null }
+import { aclFilterOf, changeAcls } from '../requests/acl-requests.ts'
+import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 export const deleteAcls = handler(DeleteAcls, {
   versions: [1, 3],
@@ -17,17 +13,12 @@ export const deleteAcls = handler(DeleteAcls, {
   async handle({ filters }, context) {
     const { broker } = context
     try {
-      requireAclRight(context, AclOperation.ALTER)
-      const { changes, result } = await broker.cluster.admin.changeAccess(() => {
-        const decided = decide(broker.cluster.metadata.acls, filters.map(aclFilterOf))
-        return { ...decided, result: decided }
-      })
-      logChangedAcls(context, changes)
+      const result = await changeAcls(context, acls => planAclDeletion(acls, filters.map(aclFilterOf)))
       return {
         filterResults: result.map(({ error, acls }) => ({
-          ...(error ? wireErrorOf(error, broker) : SUCCESS),
+          ...(error ? wireErrorOf(error, broker) : NO_ERROR),
           matchingAcls: acls.map(({ permission, ...acl }) => ({
-            ...SUCCESS,
+            ...NO_ERROR,
             ...acl,
             permissionType: permission,
           })),

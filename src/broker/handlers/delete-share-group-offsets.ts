@@ -4,8 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { handler } from '../dispatch/handler.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
-import { NO_ERROR } from '../share-groups/acknowledge.ts'
+import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 const NO_OFFSETS = {
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,

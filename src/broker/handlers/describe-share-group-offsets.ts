@@ -7,14 +7,13 @@ import { sharedPartitionsOf } from '../../coordinator/groups/share/share-request
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
-import { AclOperation, ResourceType } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
+import { isAllowedOnTopic, isGrantedOnTopic, requireGroupRight } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
-import { NO_ERROR } from '../share-groups/acknowledge.ts'
+import { NO_ERROR, wireErrorOf } from '../requests/wire-error.ts'
 
 type Asked = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
 
@@ -31,8 +30,7 @@ export const describeShareGroupOffsets = handler(DescribeShareGroupOffsets, {
 async function describeGroup({ groupId, topics: named }: Asked, context: HandlerContext) {
   const { broker } = context
   try {
-    if (!isGranted(context, AclOperation.DESCRIBE, ResourceType.GROUP, groupId))
-      throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
+    requireGroupRight(context, AclOperation.DESCRIBE, groupId)
     const all = await broker.groups.shareOffsets(groupId, partition => sharedPartitionsOf(partition, groupId))
     const wanted = named
       ? mergeRepeatedPartitions(named)

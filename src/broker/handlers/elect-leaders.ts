@@ -18,7 +18,7 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
+import { NO_ERROR, type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
 const { PREFERRED, UNCLEAN } = ElectionType
 
@@ -119,8 +119,7 @@ function resultOf(election: Election | KafkaError, type: number, broker: BrokerC
   const [image, index] = election
   const preferred = nodesOf(image.partitions[index]!)[0]
   const { leaderId } = broker.cluster.leadershipOf(image, index)
-  if (type !== PREFERRED ? leaderId >= 0 : leaderId === preferred)
-    return { errorCode: ErrorCode.NONE, errorMessage: null }
+  if (type !== PREFERRED ? leaderId >= 0 : leaderId === preferred) return NO_ERROR
   const elected = type === PREFERRED ? `broker ${preferred}` : 'the best copy'
   const text = `${elected} has not taken over ${image.name}-${index} in time`
   return wireErrorOf(new KafkaError('REQUEST_TIMED_OUT', text), broker)

@@ -5,7 +5,7 @@
 import { EndTxn } from '../../protocol/messages/end-txn.ts'
 import { AclOperation } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
-import { requireTransactionRight } from '../requests/transaction-access.ts'
+import { requireTransactionRight } from '../requests/access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const endTxn = handler(EndTxn, {

@@ -7,14 +7,13 @@ import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Coordinator, FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
-import { AclOperation, ResourceType } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../state-machines/broker-topics.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isGranted, requireClusterRight } from '../requests/access.ts'
+import { requireClusterRight, requireGroupRight, requireTransactionRight } from '../requests/access.ts'
 import { brokerAddress } from '../requests/broker-addresses.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 /** The types of coordinators. */
@@ -66,7 +65,6 @@ async function requireTopic(key: string, keyType: number, context: HandlerContex
   }
   if (keyType !== GROUP)
     throw new KafkaError('INVALID_REQUEST', `this version has no coordinators of type ${keyType}`)
-  if (!isGranted(context, AclOperation.DESCRIBE, ResourceType.GROUP, key))
-    throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
+  requireGroupRight(context, AclOperation.DESCRIBE, key)
   return internalTopics.require(offsetsTopic)
 }

@@ -13,8 +13,12 @@ import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { isAllowedOnCluster, isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
-import { requireTransactionRight } from '../requests/transaction-access.ts'
+import {
+  isAllowedOnCluster,
+  isAllowedSomewhere,
+  isGrantedOnCluster,
+  requireTransactionRight,
+} from '../requests/access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const initProducerId = handler(InitProducerId, {

@@ -1,10 +1,10 @@
 /** ListTransactions: lists the transactional ids that this broker coordinates, with filters. */
 
 import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
-import { AclOperation } from '../../security/acl.ts'
+import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { handler } from '../dispatch/handler.ts'
+import { isAllowed } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { isTransactionVisible } from '../requests/transaction-access.ts'
 
 export const listTransactions = handler(ListTransactions, {
   versions: [0, 2],
@@ -12,7 +12,7 @@ export const listTransactions = handler(ListTransactions, {
   handle: (request, context) =>
     context.broker.transactions.list(
       request,
-      id => isTransactionVisible(context, AclOperation.DESCRIBE, id),
+      id => isAllowed(context, AclOperation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, id),
       budgetOf(context),
     ),
 })

@@ -4,19 +4,13 @@
  */
 import { PushTelemetry } from '../../protocol/messages/push-telemetry.ts'
 import { handler } from '../dispatch/handler.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
+import { outcomeOf } from '../requests/wire-error.ts'
 import { telemetryClientOf } from './get-telemetry-subscriptions.ts'
 
 export const pushTelemetry = handler(PushTelemetry, {
   versions: [0, 0],
   isAdvertised: ({ telemetry }) => telemetry.hasSubscriptions,
   notes: 'Accepts gauges and sums, and ignores histograms. A push may have 4 MiB after decompression.',
-  async handle(request, context) {
-    try {
-      await context.broker.telemetry.push(request, telemetryClientOf(context))
-      return { errorCode: 0 }
-    } catch (error) {
-      return { errorCode: wireErrorOf(error, context.broker).errorCode }
-    }
-  },
+  handle: (request, context) =>
+    outcomeOf(context.broker, () => context.broker.telemetry.push(request, telemetryClientOf(context))),
 })

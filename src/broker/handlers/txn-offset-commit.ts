@@ -2,15 +2,20 @@
  * TxnOffsetCommit: stores offsets of a group that count when the producer commits its transaction (KIP-447).
  */
 
-import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
-import { AclOperation, ResourceType } from '../../security/acl.ts'
+import { AclOperation } from '../../security/acl.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { blobLogOf, isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
-import { requireTransactionRight } from '../requests/transaction-access.ts'
+import {
+  blobLogOf,
+  isBlobLog,
+  isGrantedOnTopic,
+  requireGroupRight,
+  requireTransactionRight,
+} from '../requests/access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { admissionError } from '../transactions/admission-error.ts'
 
@@ -28,8 +33,7 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     const { groupId, transactionalId, topics } = request
     try {
       requireTransactionRight(context, AclOperation.WRITE, transactionalId)
-      if (!isGranted(context, AclOperation.READ, ResourceType.GROUP, groupId))
-        throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
+      requireGroupRight(context, AclOperation.READ, groupId)
     } catch (error) {
       return { topics: refused(topics, wireErrorOf(error, broker).errorCode) }
     }

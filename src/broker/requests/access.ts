@@ -206,6 +206,16 @@ export function requireTopicRight(asking: AccessContext, operation: number, topi
   if (!isGrantedOnTopic(asking, operation, topic)) throw new KafkaError('TOPIC_AUTHORIZATION_FAILED')
 }
 
+export function requireGroupRight(asking: AccessContext, operation: number, groupId: string): void {
+  if (!isGranted(asking, operation, ResourceType.GROUP, groupId))
+    throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
+}
+
+export function requireTransactionRight(asking: AccessContext, operation: number, id: string): void {
+  if (!isGranted(asking, operation, ResourceType.TRANSACTIONAL_ID, id))
+    throw new KafkaError('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+}
+
 /** Like `requireTopicRight`, but for the id of a topic. Does nothing if there is no such topic. */
 export function requireTopicIdRight(
   { broker, session }: AccessContext,

@@ -4,8 +4,9 @@ import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { aclText } from '../../security/acl.ts'
+import { AclOperation, aclText } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'
+import type { Acls } from '../../security/acls.ts'
 import { requireClusterRight } from './access.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -33,16 +34,23 @@ export function requireAclRight(context: RequestContext, operation: number): voi
   throw new KafkaError('SECURITY_DISABLED', text)
 }
 
-/** Logs which rules a client has added and removed. */
-export function logChangedAcls(
-  { broker, session }: RequestContext,
-  changes: readonly Extract<AccessChange, { type: 'acl' }>[],
-): void {
+/** Commits the changes that `decide` derives from the present rules, and logs them. Returns its result. */
+export async function changeAcls<Result>(
+  context: RequestContext,
+  decide: (acls: Acls) => { changes: readonly Extract<AccessChange, { type: 'acl' }>[]; result: Result },
+): Promise<Result> {
+  const { broker, session } = context
+  requireAclRight(context, AclOperation.ALTER)
+  const { changes, result } = await broker.cluster.admin.changeAccess(() => {
+    const decided = decide(broker.cluster.metadata.acls)
+    return { ...decided, result: decided }
+  })
   const textsOf = (isRemoved: boolean) =>
     changes.filter(change => change.isRemoved === isRemoved).map(({ acl }) => aclText(acl))
   const [added, removed] = [textsOf(false), textsOf(true)]
-  if (changes.length === 0) return
+  if (changes.length === 0) return result
   const { user, clientHost: client } = session
   const text = `${user} added ${added.length} and removed ${removed.length} access rules`
   broker.logger.info({ event: 'access-changed', user, client, added, removed }, text)
+  return result
 }

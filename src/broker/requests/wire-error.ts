@@ -17,6 +17,8 @@ export interface WireError {
   errorMessage: string | null
 }
 
+export const NO_ERROR: Readonly<WireError> = { errorCode: ErrorCode.NONE, errorMessage: null }
+
 /** The logger and the counters to which errors are reported. */
 export interface ErrorRecipient {
   readonly logger: Logger
@@ -27,7 +29,7 @@ export interface ErrorRecipient {
 export async function outcomeOf(recipient: ErrorRecipient, run: () => Promise<void>): Promise<WireError> {
   try {
     await run()
-    return { errorCode: ErrorCode.NONE, errorMessage: null }
+    return NO_ERROR
   } catch (error) {
     return wireErrorOf(error, recipient)
   }

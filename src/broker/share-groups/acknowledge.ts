@@ -1,5 +1,6 @@
 /** The parts that ShareFetch and ShareAcknowledge have in common: the session, and the acknowledgements. */
 
+import { addToList } from '../../base/collections/maps.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import {
   type AcknowledgementBatch,
@@ -11,10 +12,10 @@ import { requireValidMemberId } from '../../coordinator/groups/share/share-reque
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { AclOperation, ResourceType } from '../../security/acl.ts'
-import { isGranted, requireTopicIdRight } from '../requests/access.ts'
+import { AclOperation } from '../../security/acl.ts'
+import { requireGroupRight, requireTopicIdRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
-import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
 import type { ShareContext } from './share-context.ts'
 import { sessionPartitionKey } from './share-sessions.ts'
 
@@ -58,23 +59,20 @@ export class SharePartitionResult implements TopicIdPartition {
   }
 }
 
-export const NO_ERROR: WireError = { errorCode: ErrorCode.NONE, errorMessage: null }
-
 /** Returns the group and the member of a request. Throws unless the client may read for that group. */
 export function requireShareRequester(
   { groupId, memberId }: ShareRequest,
   context: ShareContext,
 ): ShareRequester {
   if (!groupId) throw new KafkaError('INVALID_REQUEST', 'The groupId is empty.')
-  requireGroupRight(groupId, context)
+  requireMemberRight(groupId, context)
   requireValidMemberId(memberId)
   requireStorable('group', [groupId])
   return { groupId, memberId: memberId! }
 }
 
-export function requireGroupRight(groupId: string, context: ShareContext): void {
-  if (context.broker.authorizer && !isGranted(context, AclOperation.READ, ResourceType.GROUP, groupId))
-    throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
+export function requireMemberRight(groupId: string, context: ShareContext): void {
+  if (context.broker.authorizer) requireGroupRight(context, AclOperation.READ, groupId)
 }
 
 /** Returns a partition that the client may read, and that this broker leads. */
@@ -105,10 +103,8 @@ export async function acknowledge(
       if (acknowledgementBatches.length === 0) continue
       const key = sessionPartitionKey(topicId, partitionIndex)
       const result = results.get(key) ?? new SharePartitionResult(topicId, partitionIndex)
-      const entries = entriesOf.get(result) ?? []
-      entries.push(acknowledgementBatches)
       results.set(key, result)
-      entriesOf.set(result, entries)
+      addToList(entriesOf, result, acknowledgementBatches)
     }
   }
   const carryOut = async (result: SharePartitionResult, batches: Batches) => {

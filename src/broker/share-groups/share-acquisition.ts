@@ -26,8 +26,8 @@ import { batchBuffersOf, batchesOf } from '../fetching/slice-batches.ts'
 import { memoryOf } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
-  requireGroupRight,
   requireLedPartition,
+  requireMemberRight,
   SharePartitionResult,
   type TopicIdPartition,
 } from './acknowledge.ts'
@@ -91,7 +91,7 @@ export class ShareAcquisition {
     const waitMsMax = minBytes > 0 && maxRecords > 0 ? maxWaitMs : 0
     try {
       for (;;) {
-        requireGroupRight(this.#session.groupId, this.#context)
+        requireMemberRight(this.#session.groupId, this.#context)
         await this.#visitAll()
         const remainingMs = resources.pollWaitMs(
           !!this.#context.budget,
