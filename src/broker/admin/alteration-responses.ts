@@ -13,6 +13,7 @@ import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../../settings/group-sett
 import type { Users } from '../authentication/users.ts'
 import { isAllowedOnTopic, isGrantedOnNamedTopic } from '../requests/access.ts'
 import { budgetOf } from '../requests/metered-request.ts'
+import { repeatedIn } from '../requests/repeated-partitions.ts'
 import type { RequestContext } from '../requests/request-context.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
@@ -28,14 +29,10 @@ export async function alterEach(
   validateOnly: boolean,
   context: AlterationContext,
 ): Promise<AlterationResponse[]> {
-  const counts = new Map<string, number>()
-  for (const alteration of alterations) {
-    const key = keyOf(alteration)
-    counts.set(key, (counts.get(key) ?? 0) + 1)
-  }
+  const repeated = repeatedIn(alterations.map(keyOf))
   const answers: AlterationResponse[] = []
   for (const alteration of alterations) {
-    const isRepeated = counts.get(keyOf(alteration))! > 1
+    const isRepeated = repeated.has(keyOf(alteration))
     answers.push(await answer(alteration, isRepeated, validateOnly, context))
     await budgetOf(context).pause()
   }

@@ -10,6 +10,7 @@
  */
 import { type Clock, nextTurn, TurnBudget, waitAtMost } from '../../base/clock.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -123,11 +124,7 @@ export class TopicKeyCounter {
   }
 
   #keysOf(log: PartitionLog): LogKeys {
-    const known = this.#keys.get(log)
-    if (known) return known
-    const keys = new LogKeys(log, this.#options)
-    this.#keys.set(log, keys)
-    return keys
+    return ensureEntry(this.#keys, log, () => new LogKeys(log, this.#options))
   }
 
   #unionOf(logs: readonly PartitionLog[]): HyperLogLog {

@@ -10,6 +10,7 @@ import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { EventRing } from '../../base/collections/event-ring.ts'
+import { adjustCount } from '../../base/collections/maps.ts'
 import { ConnectionFault, guardEvents, logListenerError } from '../../base/connection-fault.ts'
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
@@ -44,7 +45,6 @@ const HELD_MAX = 1_000
 const LOGIN_MEMORY_BYTES = 8 << 20
 const FAILED_CONNECTIONS_MAX = 20
 
-const NO_CERTIFICATES: ReadonlyMap<string, ListenerTls> = new Map()
 const NO_EVENTS: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
 /** The events of a connection that can show a chunk before it hands it over. */
@@ -125,11 +125,6 @@ export class SocketServer {
     )
   }
 
-  /** The certificates of the listeners with TLS, by their names. */
-  get certificates(): ReadonlyMap<string, ListenerTls> {
-    return this.#options.certificates ?? NO_CERTIFICATES
-  }
-
   get addresses(): Address[] {
     return this.#listeners.map(listener => listener.address)
   }
@@ -154,31 +149,23 @@ export class SocketServer {
 
   /** The number of response bytes that clients have not read yet. */
   get pendingBytes(): number {
-    let bytes = 0
-    for (const connection of this.#connections) bytes += connection.pendingBytes
-    return bytes
+    return this.#connections.values().reduce((sum, { pendingBytes }) => sum + pendingBytes, 0)
   }
 
   /** The number of connections from which the broker does not read because a limit is reached. */
   get pausedCount(): number {
-    let count = 0
-    for (const connection of this.#connections) if (connection.isPaused) count++
-    return count
+    return [...this.#connections].filter(({ isPaused }) => isPaused).length
   }
 
   /** The number of connections from which the broker does not read because their client is throttled. */
   get mutedCount(): number {
-    let count = 0
-    for (const connection of this.#connections) if (connection.isMuted) count++
-    return count
+    return [...this.#connections].filter(({ isMuted }) => isMuted).length
   }
 
   /** Returns the number of open connections for each listener, by the listener's name. */
   connectionCounts(): Map<string, number> {
     const counts = new Map(this.#options.config.listeners.map(({ name }) => [name, 0]))
-    for (const { listenerName } of this.#connections) {
-      counts.set(listenerName, (counts.get(listenerName) ?? 0) + 1)
-    }
+    for (const { listenerName } of this.#connections) adjustCount(counts, listenerName, 1)
     return counts
   }
 
@@ -348,7 +335,7 @@ export class SocketServer {
       timer.cancel()
       this.#held.delete(connection)
     }
-    return { data: () => {}, drain: () => {}, close }
+    return { ...NO_EVENTS, close }
   }
 
   /**

@@ -49,29 +49,22 @@ export const createPartitions = handler(CreatePartitions, {
 const STRICT_SINCE = 3
 
 async function extend(
-  topic: CreatePartitionsTopic,
+  { name, count, assignments: assigned }: CreatePartitionsTopic,
   validateOnly: boolean,
   context: HandlerContext,
   charge: ChargeMutations,
 ): Promise<CreatePartitionsTopicResult> {
   try {
-    if (topic.name === SCHEMAS_TOPIC || context.broker.internalTopics.find(topic.name)?.create) {
-      throw new KafkaError('INVALID_PARTITIONS', `the partitions of ${topic.name} cannot change`)
+    if (name === SCHEMAS_TOPIC || context.broker.internalTopics.find(name)?.create) {
+      throw new KafkaError('INVALID_PARTITIONS', `the partitions of ${name} cannot change`)
     }
-    const assignments = topic.assignments?.map(({ brokerIds }) => brokerIds) ?? null
+    const assignments = assigned?.map(({ brokerIds }) => brokerIds) ?? null
     const { cluster } = context.broker
     const requester = ownerOf(context.session.user)
-    await cluster.admin.createPartitions(
-      topic.name,
-      topic.count,
-      assignments,
-      validateOnly,
-      charge,
-      requester,
-    )
-    return { name: topic.name, errorCode: 0 }
+    await cluster.admin.createPartitions(name, count, assignments, validateOnly, charge, requester)
+    return { name, errorCode: 0 }
   } catch (error) {
-    return refuse(topic.name, error, context)
+    return refuse(name, error, context)
   }
 }
 

@@ -24,6 +24,7 @@ import { checkNewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
+import { repeatedIn } from '../requests/repeated-partitions.ts'
 
 export const createTopics = handler(CreateTopics, {
   versions: [2, 7],
@@ -37,7 +38,7 @@ export const createTopics = handler(CreateTopics, {
       const error = new KafkaError('POLICY_VIOLATION', text)
       return { topics: request.topics.map(({ name }) => refused(name, error)) }
     }
-    const repeated = repeatedNames(request.topics)
+    const repeated = repeatedIn(request.topics.map(({ name }) => name))
     const { topicCreation, internalTopics, throttle, limitHits } = context.broker
     // Only its description has the right shape for the topic of a service. The replicas of the key-value
     // store may be chosen by those who may configure its log.
@@ -87,16 +88,6 @@ const ENTRIES_PER_TOPIC = 8
 /** The first version of CreateTopics whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_SINCE = 6
 
-function repeatedNames(topics: readonly CreatableTopic[]): Set<string> {
-  const seen = new Set<string>()
-  const repeated = new Set<string>()
-  for (const { name } of topics) {
-    if (seen.has(name)) repeated.add(name)
-    seen.add(name)
-  }
-  return repeated
-}
-
 function newPartitionsOf(
   { name, numPartitions, assignments }: CreatableTopic,
   { broker }: HandlerContext,
@@ -125,24 +116,13 @@ function accepted(
   defaults: readonly DescribedConfig[],
   context: HandlerContext,
 ): CreatableTopicResult {
-  if (!isAllowedOnTopic(context, AclOperation.DESCRIBE_CONFIGS, topic.name)) {
-    const topicConfigErrorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    return {
-      name: topic.name,
-      topicId,
-      errorCode: 0,
-      errorMessage: null,
-      topicConfigErrorCode,
-      configs: null,
-    }
-  }
+  const success = { name: topic.name, topicId, errorCode: 0, errorMessage: null }
+  if (!isAllowedOnTopic(context, AclOperation.DESCRIBE_CONFIGS, topic.name))
+    return { ...success, topicConfigErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, configs: null }
   const wanted = new Map(topic.configs.map(({ name, value }) => [name, value ?? '']))
   const overrides = context.broker.topicCreation.protection.withoutIgnored(topic.name, wanted)
   return {
-    name: topic.name,
-    topicId,
-    errorCode: 0,
-    errorMessage: null,
+    ...success,
     numPartitions: partitions.length,
     replicationFactor: nodesOf(partitions[0]!).length,
     configs: describeTopicConfigs(context.broker.settings, overrides, defaults),

@@ -13,7 +13,7 @@
  * how many different keys the topics have.
  */
 
-import { addToList, ensureEntry } from '../../base/collections/maps.ts'
+import { addToList, addToSet, ensureEntry } from '../../base/collections/maps.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
@@ -46,11 +46,8 @@ type Replicas = Map<string, Map<string, Described[]>>
 function wantedBy(topics: Topics): (topic: string, partition: number) => boolean {
   if (topics === null) return () => true
   const wanted = new Map<string, Set<number>>()
-  for (const { topic, partitions } of topics) {
-    const known = wanted.get(topic) ?? new Set()
-    for (const partition of partitions) known.add(partition)
-    wanted.set(topic, known)
-  }
+  for (const { topic, partitions } of topics)
+    for (const partition of partitions) addToSet(wanted, topic, partition)
   return (topic, partition) => wanted.get(topic)?.has(partition) ?? false
 }
 

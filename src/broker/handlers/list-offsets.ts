@@ -27,7 +27,7 @@ import { requireFewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
+import { mergeRepeatedPartitions, repeatedIn } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const listOffsets = handler(ListOffsets, {
@@ -40,7 +40,10 @@ export const listOffsets = handler(ListOffsets, {
     } catch (error) {
       return { topics: refuseEach(request.topics, wireErrorOf(error, broker).errorCode) }
     }
-    const repeated = repeatedPartitions(request.topics)
+    const places = request.topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ partitionIndex }) => placeOf(name, partitionIndex)),
+    )
+    const repeated = repeatedIn(places)
     const budget = budgetOf(context)
     const topics = budget.startEach(
       mergeRepeatedPartitions(request.topics),
@@ -87,28 +90,11 @@ async function answer(
     const limitMs =
       timeoutMs > 0 ? timeoutMs : broker.settings.value('remote.list.offsets.request.timeout.ms')
     const late = () => new KafkaError('REQUEST_TIMED_OUT', `the search took more than ${limitMs} ms`)
-    return {
-      partitionIndex,
-      errorCode: 0,
-      ...own,
-      ...(await withTimeout(broker.clock, limitMs, lookup, late, 'list-offsets')),
-    }
+    const found = await withTimeout(broker.clock, limitMs, lookup, late, 'list-offsets')
+    return { partitionIndex, errorCode: 0, ...own, ...found }
   } catch (error) {
     return { partitionIndex, errorCode: wireErrorOf(error, broker).errorCode }
   }
-}
-
-function repeatedPartitions(topics: readonly ListOffsetsTopic[]): ReadonlySet<string> {
-  const seen = new Set<string>()
-  const repeated = new Set<string>()
-  for (const { name, partitions } of topics) {
-    for (const { partitionIndex } of partitions) {
-      const place = placeOf(name, partitionIndex)
-      if (seen.has(place)) repeated.add(place)
-      seen.add(place)
-    }
-  }
-  return repeated
 }
 
 const placeOf = (topic: string, partitionIndex: number) => `${partitionIndex} ${topic}`

@@ -100,7 +100,8 @@ function addressOf(config: Config, server: SocketServer): string {
   return `${host || bound?.host}:${port || (bound?.port ?? port)}`
 }
 
-function registerConnections(metrics: Metrics, { server, limiter }: BrokerMetricSources): void {
+function registerConnections(metrics: Metrics, { context, server, limiter }: BrokerMetricSources): void {
+  const { byListener } = context.certificates
   const { counters } = server
   metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
   metrics.gauge('loggerhead_kv_connections', 'Open connections to the key-value store.', () =>
@@ -124,8 +125,7 @@ function registerConnections(metrics: Metrics, { server, limiter }: BrokerMetric
   metrics.counter(
     'loggerhead_tls_failures_total',
     'Clients that could not connect with TLS, by listener.',
-    () =>
-      Array.from(server.certificates, ([listener, tls]) => ({ labels: { listener }, value: tls.failures })),
+    () => Array.from(byListener, ([listener, tls]) => ({ labels: { listener }, value: tls.failures })),
   )
   metrics.counter(
     'loggerhead_connections_closed_total',

@@ -4,6 +4,7 @@
  * Clients choose their own ids, so the number of meters is limited. If there are too many, the least recently
  * used meter is dropped. If the client of this meter returns, its usage starts at zero.
  */
+import { setNewest } from '../../base/collections/maps.ts'
 
 /** The largest number of meters for one kind of quota. */
 export const TRACKED_CLIENTS_MAX = 10_000
@@ -29,25 +30,14 @@ export class QuotaAccounts<Meter> {
   /** Returns the meter of an account if there is one. This counts as a use. */
   find(account: string): Meter | undefined {
     const known = this.#meters.get(account)
-    if (known !== undefined) {
-      this.#meters.delete(account)
-      this.#meters.set(account, known)
-    }
+    if (known !== undefined) setNewest(this.#meters, account, known, TRACKED_CLIENTS_MAX)
     return known
   }
 
   /** Returns the meter of an account, and creates it if there is none. */
   of(account: string): Meter {
-    const known = this.find(account)
-    if (known !== undefined) return known
-    if (this.#meters.size >= TRACKED_CLIENTS_MAX) {
-      for (const oldest of this.#meters.keys()) {
-        this.#meters.delete(oldest)
-        break
-      }
-    }
-    const meter = this.#newMeter()
-    this.#meters.set(account, meter)
+    const meter = this.#meters.get(account) ?? this.#newMeter()
+    setNewest(this.#meters, account, meter, TRACKED_CLIENTS_MAX)
     return meter
   }
 }

@@ -12,7 +12,7 @@
  * updates the maps when the cluster's quotas change.
  */
 
-import { deleteNested } from '../../base/collections/maps.ts'
+import { deleteNested, ensureEntry } from '../../base/collections/maps.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import {
@@ -117,9 +117,7 @@ class ClientLimits {
   }
 
   set(user: Name, clientId: Name, limit: number): void {
-    const ofUser = this.#byUser.get(user)
-    if (ofUser) ofUser.set(clientId, limit)
-    else this.#byUser.set(user, new Map([[clientId, limit]]))
+    ensureEntry(this.#byUser, user, () => new Map()).set(clientId, limit)
   }
 
   delete(user: Name, clientId: Name): void {

@@ -1,5 +1,6 @@
 /**
- * For the APIs in which Kafka collects the partitions of a request in a map, and so answers each only once.
+ * Deals with entries that a request repeats. In some APIs, Kafka refuses them. In others, it collects the
+ * partitions in a map, and so answers each only once.
  */
 import { partitionOfEntry, topicOfEntry } from './response-shape.ts'
 
@@ -29,4 +30,15 @@ export function mergeRepeatedPartitions<
     }
     return { ...entries[0]!, [list]: [...partitions.values()] }
   })
+}
+
+/** Returns the names that occur more than once. */
+export function repeatedIn(names: readonly string[]): Set<string> {
+  const seen = new Set<string>()
+  const repeated = new Set<string>()
+  for (const name of names) {
+    if (seen.has(name)) repeated.add(name)
+    seen.add(name)
+  }
+  return repeated
 }

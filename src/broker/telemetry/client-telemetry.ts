@@ -9,6 +9,7 @@
  * too many instances, the one that has been silent for the longest time is forgotten first.
  */
 import type { Clock } from '../../base/clock.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Random } from '../../base/random.ts'
 import { ConfigResourceCode, type MetadataImage } from '../../cluster/metadata/metadata-image.ts'
@@ -232,7 +233,10 @@ export class ClientTelemetry {
     let intervalMs = PUSH_INTERVAL_MS
     const { metadata } = this.#options
     for (const name of metadata.resourcesOf(ConfigResourceCode.CLIENT_METRICS)) {
-      const subscription = this.#subscriptionOf(metadata.configsOf(ConfigResourceCode.CLIENT_METRICS, name))
+      const configs = metadata.configsOf(ConfigResourceCode.CLIENT_METRICS, name)
+      const subscription = ensureEntry(this.#subscriptions, configs, () =>
+        parseTelemetrySubscription(configs),
+      )
       if (!subscription.matches(client)) continue
       for (const metric of subscription.metrics) metrics.add(metric)
       intervalMs = Math.min(intervalMs, subscription.intervalMs)
@@ -240,14 +244,6 @@ export class ClientTelemetry {
     const names = metrics.has(ALL_METRICS) ? [ALL_METRICS] : [...metrics].sort()
     const text = Buffer.from(`${names.join()} ${intervalMs} ${client.client_instance_id}`)
     return { subscriptionId: crc32c(text, 0, text.length) | 0, intervalMs, metrics: names }
-  }
-
-  #subscriptionOf(configs: ReadonlyMap<string, string>): TelemetrySubscription {
-    const known = this.#subscriptions.get(configs)
-    if (known) return known
-    const subscription = parseTelemetrySubscription(configs)
-    this.#subscriptions.set(configs, subscription)
-    return subscription
   }
 
   /** Returns the instance with an id, and creates it if it is unknown. Marks it as the most recently seen. */

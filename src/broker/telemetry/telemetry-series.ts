@@ -7,7 +7,7 @@
  * push. Deltas are the exception: they are added to the sum of the earlier ones. The number of series is
  * limited. Series above the limit are dropped and counted.
  */
-import type { MetricFamily, MetricLabels, MetricSample } from '../../base/metrics.ts'
+import type { MetricFamily, MetricLabels } from '../../base/metrics.ts'
 import type { MetricPoint } from '../../protocol/telemetry/otlp-metrics.ts'
 
 const KAFKA_PREFIX = 'org.apache.kafka.'
@@ -74,21 +74,14 @@ export class TelemetrySeries {
    * gauge, it is reported as a gauge.
    */
   families(): MetricFamily[] {
-    const families = new Map<string, MetricFamily & { samples: MetricSample[] }>()
-    for (const series of this.#byClient.values()) {
-      for (const { name, kind, labels, value } of series.values()) {
-        const sample = { labels, value }
-        const family = families.get(name)
-        if (!family) {
-          const help = 'Pushed by clients (KIP-714).'
-          families.set(name, { name, kind: familyKind(kind), help, samples: [sample] })
-        } else {
-          family.samples.push(sample)
-          if (familyKind(kind) === 'gauge') family.kind = 'gauge'
-        }
-      }
-    }
-    return [...families.values()]
+    const all = this.#byClient.values().flatMap(series => series.values())
+    const byName = Map.groupBy(all, ({ name }) => name)
+    return Array.from(byName, ([name, series]) => ({
+      name,
+      kind: series.some(({ kind }) => kind === 'gauge') ? 'gauge' : 'counter',
+      help: 'Pushed by clients (KIP-714).',
+      samples: series.map(({ labels, value }) => ({ labels, value })),
+    }))
   }
 
   #keep(series: Map<string, Series>, key: string, one: Series): void {
@@ -100,10 +93,6 @@ export class TelemetrySeries {
     this.count++
     this.#characters += key.length
   }
-}
-
-function familyKind(kind: MetricPoint['kind']): MetricFamily['kind'] {
-  return kind === 'gauge' ? 'gauge' : 'counter'
 }
 
 function metricName(name: string): string {

@@ -8,7 +8,7 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from 'jose'
 import { backoffMs } from '../../base/backoff.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import { type Clock, interruptiblePause } from '../../base/clock.ts'
 import type { HttpClient } from '../../base/http/http-client.ts'
 import type { IncomingResponse } from '../../base/http/http-round-trip.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
@@ -103,7 +103,7 @@ export class AcmeClient {
   readonly #directoryUrl: string
   #directory: Promise<Directory> | undefined
   #nonce: string | undefined
-  #pause: { readonly timer: Timer; readonly end: () => void } | undefined
+  readonly #pauseEnds = new Set<() => void>()
 
   /** The client owns `http`, and closes it. */
   constructor(http: HttpClient, clock: Clock, directoryUrl: string) {
@@ -167,9 +167,7 @@ export class AcmeClient {
       if (!isBusy(resource) || leftMs <= 0) return resource
       const pauseMs = backoffMs(retries, POLL_BACKOFF)
       const waitMs = Math.min(leftMs, Math.max(pauseMs, this.#retryAfterOf(response) ?? 0))
-      await new Promise<void>(end => {
-        this.#pause = { timer: this.#clock.after(waitMs, end, 'acme-poll'), end }
-      })
+      await interruptiblePause(this.#clock, waitMs, 'acme-poll', this.#pauseEnds)
     }
   }
 
@@ -205,8 +203,7 @@ export class AcmeClient {
   /** Lets the call that is under way fail. */
   close(): void {
     this.#http.close()
-    this.#pause?.timer.cancel()
-    this.#pause?.end()
+    for (const end of this.#pauseEnds) end()
   }
 
   #readDirectory(): Promise<Directory> {
