@@ -4,7 +4,7 @@
  * Newer clients use IncrementalAlterConfigs instead.
  */
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
-import type { Decoded } from '../../protocol/schema.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import type { ConfigAlteration } from '../../settings/config-alterations.ts'
 import { alterEach } from '../admin/alteration-responses.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -13,17 +13,16 @@ export const alterConfigs = handler(AlterConfigs, {
   versions: [0, 2],
   isForController: true,
   notes: 'For all resources except loggers, as in Kafka.',
-  beforeForward: ({ resources }, { broker }) =>
-    broker.alterations.requireCertificates(resources.map(alterationOf)),
-  async handle({ resources, validateOnly }, context) {
-    return { responses: await alterEach(resources.map(alterationOf), validateOnly, context) }
+  beforeForward: (request, { broker }) => broker.alterations.requireCertificates(alterationsOf(request)),
+  async handle(request, context) {
+    return { responses: await alterEach(alterationsOf(request), request.validateOnly, context) }
   },
 })
 
-function alterationOf({
-  resourceType,
-  resourceName,
-  configs,
-}: Decoded<typeof AlterConfigs.request.fields>['resources'][number]): ConfigAlteration {
-  return { resourceType, resourceName, replacement: configs }
+function alterationsOf({ resources }: RequestOf<typeof AlterConfigs>): ConfigAlteration[] {
+  return resources.map(({ resourceType, resourceName, configs }) => ({
+    resourceType,
+    resourceName,
+    replacement: configs,
+  }))
 }

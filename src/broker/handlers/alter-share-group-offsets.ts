@@ -31,15 +31,8 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
     const asked = topics.map(({ topicName, partitions }) => {
       const topic = metadata.findTopic(topicName)
       const topicId = topic?.topicId ?? ZERO_UUID
-      const starts = partitions.map(({ partitionIndex: partition, startOffset, stateBatches }) => {
-        return {
-          topicName,
-          topicId,
-          partition,
-          startOffset,
-          stateBatches,
-          exists: !!topic?.partitions[partition],
-        }
+      const starts = partitions.map(({ partitionIndex: partition, ...state }) => {
+        return { topicName, topicId, partition, ...state, exists: !!topic?.partitions[partition] }
       })
       return { topicName, topicId, starts }
     })
@@ -53,7 +46,7 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
         ownerOf(session.user),
       )
       for (const start of restored.filter(one => !errors.has(one)))
-        await writeState({ ...start, groupId }, broker).catch(error => errors.set(start, error))
+        await writeState({ ...start, groupId }, start, broker).catch(error => errors.set(start, error))
       const responses = asked.map(({ topicName, topicId, starts }) => {
         const partitions = starts.map(start => {
           const error = start.exists ? errors.get(start) : noSuchPartition(topicName, start.partition)
@@ -69,13 +62,8 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
 })
 
 function writeState(
-  {
-    groupId,
-    topicId,
-    partition,
-    startOffset,
-    stateBatches,
-  }: ShareKey & Omit<StateBatches, 'deliveryCompleteCount'>,
+  { groupId, topicId, partition }: ShareKey,
+  { startOffset, stateBatches }: Omit<StateBatches, 'deliveryCompleteCount'>,
   { shareGroups }: BrokerContext,
 ) {
   const finished = stateBatches

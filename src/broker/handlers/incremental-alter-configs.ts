@@ -4,7 +4,7 @@
  */
 import { ConfigResourceCode } from '../../cluster/metadata/metadata-image.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
-import type { Decoded } from '../../protocol/schema.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import type { ConfigAlteration } from '../../settings/config-alterations.ts'
 import { alterEach } from '../admin/alteration-responses.ts'
 import { handler } from '../dispatch/handler.ts'
@@ -15,22 +15,16 @@ export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {
   isForController: ({ resources }) =>
     resources.some(({ resourceType }) => resourceType !== ConfigResourceCode.BROKER_LOGGER),
   notes: 'For topics, brokers, loggers, groups and client metrics.',
-  beforeForward: ({ resources }, { broker }) =>
-    broker.alterations.requireCertificates(resources.map(alterationOf)),
-  async handle({ resources, validateOnly }, context) {
-    return { responses: await alterEach(resources.map(alterationOf), validateOnly, context) }
+  beforeForward: (request, { broker }) => broker.alterations.requireCertificates(alterationsOf(request)),
+  async handle(request, context) {
+    return { responses: await alterEach(alterationsOf(request), request.validateOnly, context) }
   },
 })
 
-function alterationOf({
-  resourceType,
-  resourceName,
-  configs,
-}: Decoded<typeof IncrementalAlterConfigs.request.fields>['resources'][number]): ConfigAlteration {
-  const operations = configs.map(({ name, configOperation, value }) => ({
-    name,
-    operation: configOperation,
-    value,
+function alterationsOf({ resources }: RequestOf<typeof IncrementalAlterConfigs>): ConfigAlteration[] {
+  return resources.map(({ resourceType, resourceName, configs }) => ({
+    resourceType,
+    resourceName,
+    operations: configs.map(({ name, configOperation: operation, value }) => ({ name, operation, value })),
   }))
-  return { resourceType, resourceName, operations }
 }

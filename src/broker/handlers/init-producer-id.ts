@@ -7,7 +7,7 @@
  * transaction.
  */
 
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { AclOperation, ResourceType } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
@@ -26,29 +26,18 @@ export const initProducerId = handler(InitProducerId, {
   isForController: ({ transactionalId }, context) =>
     transactionalId === null && mayWriteSomewhere(context, isAllowedOnCluster),
   async handle(request, context) {
-    const { broker } = context
+    const { broker, version, session } = context
     const { transactionalId, producerId, producerEpoch } = request
     const isHalfKnown = (producerId === -1) !== (producerEpoch === -1)
-    if (isHalfKnown) return { errorCode: ErrorCode.INVALID_REQUEST, producerEpoch: -1 }
-    if (transactionalId !== null) {
-      try {
-        requireTransactionRight(context, AclOperation.WRITE, transactionalId)
-        return await broker.transactions.initProducerId(request, {
-          version: context.version,
-          owner: ownerOf(context.session.user),
-        })
-      } catch (error) {
-        return { errorCode: wireErrorOf(error, broker).errorCode, producerEpoch: -1 }
-      }
-    }
-    if (!mayWriteSomewhere(context))
-      return { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, producerEpoch: -1 }
     try {
-      return {
-        errorCode: ErrorCode.NONE,
-        producerId: await broker.cluster.admin.takeProducerId(),
-        producerEpoch: 0,
+      if (isHalfKnown) throw new KafkaError('INVALID_REQUEST')
+      if (transactionalId !== null) {
+        requireTransactionRight(context, AclOperation.WRITE, transactionalId)
+        return await broker.transactions.initProducerId(request, { version, owner: ownerOf(session.user) })
       }
+      if (!mayWriteSomewhere(context)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+      const newId = await broker.cluster.admin.takeProducerId()
+      return { errorCode: ErrorCode.NONE, producerId: newId, producerEpoch: 0 }
     } catch (error) {
       return { errorCode: wireErrorOf(error, broker).errorCode, producerEpoch: -1 }
     }

@@ -10,7 +10,7 @@ import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { AclOperation } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { isAllowedOnCluster, isAllowedOnTopic } from '../requests/access.ts'
+import { accessContextOf, isAllowedOnCluster, isAllowedOnTopic } from '../requests/access.ts'
 import type { ViewContext } from './introspection-view.ts'
 
 export interface PartitionName {
@@ -50,8 +50,7 @@ export async function partitions(
   { principal, filter, skip, limit }: { principal: Principal; filter: string; skip: number; limit: number },
 ) {
   const { cluster, turnBudget } = context
-  const session = { user: principal.user, clientHost: principal.host, isInternal: false }
-  const asking = { broker: context, session }
+  const asking = accessContextOf(context, principal)
   const isWanted = (name: string) => name.toLowerCase().includes(filter.toLowerCase())
   const counts = { total: 0, leaderless: 0, underReplicated: 0 }
   const ranks: PartitionSummary[][] = [[], [], [], [], [], []]

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { MetricField, Metrics } from '../../base/metrics.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { ScrapeRate } from './scrape-rate.ts'
+import { scrapeRate } from './scrape-rate.ts'
 
 export interface ClusterMetricSources {
   clock: Clock
@@ -111,17 +111,16 @@ function registerRaft(metrics: Metrics, { cluster, clock }: ClusterMetricSources
     () => metadataLog.highWatermark,
   )
   gauge('log_end_offset', 'Offset of the next metadata record.', () => metadataLog.endOffset)
-  const appended = new ScrapeRate(clock, () => counters.records)
   gauge(
     'append_records_rate',
     'Metadata records that this node has appended as the leader, per second since the previous scrape.',
-    () => appended.perSecond(),
+    scrapeRate(clock, () => counters.records),
   )
-  const fetched = new ScrapeRate(clock, () => metadataLog.endOffset - counters.records)
+  const fetchedPerSecond = scrapeRate(clock, () => metadataLog.endOffset - counters.records)
   gauge(
     'fetch_records_rate',
     'Metadata records that this node has received from the leader, per second since the previous scrape.',
-    () => Math.max(0, fetched.perSecond()),
+    () => Math.max(0, fetchedPerSecond()),
   )
   gauge(
     'commit_latency_avg',

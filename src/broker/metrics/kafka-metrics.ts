@@ -7,7 +7,7 @@
  */
 import type { MetricField, MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
+import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
 import type { Dispatcher } from '../dispatch/dispatch.ts'
@@ -36,14 +36,13 @@ function registerTraffic(metrics: Metrics, { cluster }: KafkaMetricSources): voi
   const { metadata, partitions } = cluster
   const counter = (name: string, help: string, field: MetricField<TopicTraffic>) =>
     metrics.counter(`kafka_server_brokertopicmetrics_${name}_total`, `${help} Total, and by topic.`, () => {
-      const all = new TopicTraffic()
-      all.add(partitions.unknownTopicTraffic)
+      let total = partitions.unknownTopicTraffic[field]
       const samples: MetricSample[] = []
       for (const [topic, traffic] of partitions.traffic) {
-        all.add(traffic)
+        total += traffic[field]
         if (metadata.findTopic(topic)) samples.push({ labels: { topic }, value: traffic[field] })
       }
-      return [{ labels: {}, value: all[field] }, ...samples]
+      return [{ labels: {}, value: total }, ...samples]
     })
   counter('messagesin', 'Records appended by clients.', 'messagesIn')
   counter('bytesin', 'Bytes of record batches appended by clients.', 'bytesIn')

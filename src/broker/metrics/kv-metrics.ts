@@ -37,13 +37,6 @@ export function registerKvMetrics(metrics: Metrics, stats: () => KvStats | undef
     'Writes to the key-value store that were not confirmed in time, or had no leader.',
     read('proposalsFailed'),
   )
-  registerWatches(gauge)
-  registerRegions(metrics, () => stats()?.regions)
-}
-
-type Gauge = (name: string, help: string, field: MetricField<KvStats>) => void
-
-function registerWatches(gauge: Gauge): void {
   gauge('watchers', 'Watches of the key-value store on this broker.', 'watchers')
   gauge('watchers_max', 'The setting loggerhead.kv.watchers.max.', 'watchersMax')
   gauge('slow_watchers', 'Watches that are behind, and read older changes.', 'slowWatchers')
@@ -54,6 +47,7 @@ function registerWatches(gauge: Gauge): void {
     'pendingEventBytes',
   )
   gauge('pending_event_bytes_max', 'The setting loggerhead.kv.watch.memory.bytes.', 'pendingEventBytesMax')
+  registerRegions(metrics, () => stats()?.regions)
 }
 
 function registerRegions(metrics: Metrics, stats: () => KvStats['regions'] | undefined): void {

@@ -133,7 +133,7 @@ export class Throttle {
   /** Counts the bytes of a produce request, and returns the throttle time. */
   produced(caller: Caller, bytes: number): number {
     const diskMs = this.#options.diskMs()
-    const quotaMs = this.#limits.has(QuotaKey.PRODUCER_BYTE_RATE) ? this.#recordProduced(caller, bytes) : 0
+    const quotaMs = this.#recordProduced(caller, bytes)
     if (diskMs === 0 && quotaMs === 0) return 0
     return diskMs > quotaMs ? this.#mute(caller, 'disk', diskMs) : this.#mute(caller, 'produce', quotaMs)
   }
@@ -152,7 +152,6 @@ export class Throttle {
   }
 
   #fetchBytesIn(windows: number, caller: Caller): number {
-    if (!this.#limits.has(QuotaKey.CONSUMER_BYTE_RATE)) return Number.POSITIVE_INFINITY
     const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
     if (!found) return Number.POSITIVE_INFINITY
     return Math.max(1, Math.floor(((found.limit * this.#options.windows.ms) / 1_000) * windows))
@@ -163,7 +162,7 @@ export class Throttle {
    * throttle time is not 0, the response must be sent without its records.
    */
   fetched(caller: Caller, bytes: number): number {
-    if (bytes === 0 || !this.#limits.has(QuotaKey.CONSUMER_BYTE_RATE)) return 0
+    if (bytes === 0) return 0
     const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
     if (!found) return 0
     const account = this.#fetched.of(found.account)
@@ -181,11 +180,8 @@ export class Throttle {
     const account = this.#fetched.of(found.account)
     if (bytes > 0) {
       account.record(bytes, this.#now)
-      account.serviceWait.extend(
-        this.#count('fetch', account.delayMs(found.limit, this.#now)),
-        found.limit,
-        this.#now,
-      )
+      const delayMs = this.#count('fetch', account.delayMs(found.limit, this.#now))
+      account.serviceWait.extend(delayMs, found.limit, this.#now)
     }
     return account.serviceWait.remainingMs(found.limit, this.#now)
   }
@@ -233,9 +229,7 @@ export class Throttle {
    * forwarded request wait.
    */
   mutations(caller: Caller, knowsRefusal: boolean): MutationCharge {
-    const found = this.#limits.has(QuotaKey.CONTROLLER_MUTATION_RATE)
-      ? this.#find(QuotaKey.CONTROLLER_MUTATION_RATE, caller)
-      : undefined
+    const found = this.#find(QuotaKey.CONTROLLER_MUTATION_RATE, caller)
     if (!found) return NO_CHARGE
     const { limit } = found
     const isStrict = knowsRefusal || isService(caller)
@@ -270,7 +264,7 @@ export class Throttle {
   }
 
   #find(key: ClientQuotaKey, { session, clientId }: Caller): QuotaLimit | undefined {
-    return this.#limits.find(key, session.user, clientId ?? '')
+    return this.#limits.has(key) ? this.#limits.find(key, session.user, clientId ?? '') : undefined
   }
 
   #recordProduced(caller: Caller, bytes: number): number {

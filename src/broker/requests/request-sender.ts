@@ -39,31 +39,12 @@ export const INTERNAL_PRINCIPAL: RequestSender = {
 }
 
 /** Returns the fields with which a request tells another broker who has sent it. */
-export function encodeSender({
-  user,
-  userId,
-  clientHost,
-  clientPort,
-  listenerName,
-  isInternal,
-}: RequestSender): PeerClient {
+export function encodeSender(sender: RequestSender): PeerClient {
+  const { user, userId, clientHost, clientPort, listenerName, isInternal } = sender
   assert(isInternal === (listenerName === ''), 'a client without a listener would get all rights')
   return { user, clientHost, clientPort, listenerName, ...(userId !== undefined && { userId }) }
 }
 
-export function decodeSender({
-  user,
-  userId,
-  clientHost,
-  clientPort,
-  listenerName,
-}: PeerClient): RequestSender {
-  return {
-    user,
-    userId: userId ?? undefined,
-    clientHost,
-    clientPort,
-    listenerName,
-    isInternal: listenerName === '',
-  }
+export function decodeSender(client: PeerClient): RequestSender {
+  return { ...client, userId: client.userId ?? undefined, isInternal: client.listenerName === '' }
 }

@@ -112,15 +112,7 @@ function decipherOf(algorithm: DerValue, password: string): Crypto.Decipheriv {
   const { createDecipheriv, pbkdf2Sync } = crypto()
   if (id === Id.TRIPLE_DES_WITH_SHA1) {
     const [salt, iterations] = partsOf(parameters) as [DerValue, DerValue]
-    const derive = (purpose: number, bytes: number) =>
-      deriveBytes({
-        hash: 'sha1',
-        password,
-        salt: salt.content,
-        iterations: countOf(iterations),
-        purpose,
-        bytes,
-      })
+    const derive = deriverOf('sha1', password, salt.content, countOf(iterations))
     return createDecipheriv('des-ede3-cbc', derive(Purpose.KEY, 24), derive(Purpose.IV, 8))
   }
   const [derivation, encryption] = id === Id.PBES2 ? partsOf(parameters).map(partsOf) : []
@@ -139,14 +131,8 @@ function requirePassword(mac: DerValue, content: Buffer, password: string): void
   const [algorithm, expected] = partsOf(digest) as [DerValue, DerValue]
   const hash = hashes[objectIdOf(partsOf(algorithm)[0]!)]
   if (!hash) return // a newer kind of code; a wrong password is noticed when the store is decrypted
-  const key = deriveBytes({
-    hash,
-    password,
-    salt: salt.content,
-    iterations: iterations ? countOf(iterations) : 1,
-    purpose: Purpose.MAC,
-    bytes: expected.content.length,
-  })
+  const derive = deriverOf(hash, password, salt.content, iterations ? countOf(iterations) : 1)
+  const key = derive(Purpose.MAC, expected.content.length)
   if (!crypto().createHmac(hash, key).update(content).digest().equals(expected.content))
     throw new KeyStorePasswordError('the password is wrong')
 }
@@ -157,30 +143,23 @@ function countOf({ content }: DerValue): number {
   return count
 }
 
-interface Derivation {
-  readonly hash: string
-  readonly password: string
-  readonly salt: Buffer
-  readonly iterations: number
-  readonly purpose: number
-  readonly bytes: number
-}
-
-/** Derives bytes from a password (RFC 7292, appendix B.2). */
-function deriveBytes({ hash, password, salt, iterations, purpose, bytes }: Derivation): Buffer {
+/** Returns the function that derives bytes from a password (RFC 7292, appendix B.2). */
+function deriverOf(hash: string, password: string, salt: Buffer, iterations: number) {
   const { createHash } = crypto()
   const blockBytes = hash === 'sha1' || hash === 'sha256' ? 64 : 128
   const text = Buffer.from(`${password}\0`, 'utf16le').swap16()
-  const input = Buffer.concat([repeated(salt, blockBytes), repeated(text, blockBytes)])
-  const found: Buffer[] = []
-  for (let length = 0; length < bytes; ) {
-    let block = createHash(hash).update(Buffer.alloc(blockBytes, purpose)).update(input).digest()
-    for (let i = 1; i < iterations; i++) block = createHash(hash).update(block).digest()
-    found.push(block)
-    length += block.length
-    addToEach(input, repeated(block, blockBytes).subarray(0, blockBytes))
+  return (purpose: number, bytes: number): Buffer => {
+    const input = Buffer.concat([repeated(salt, blockBytes), repeated(text, blockBytes)])
+    const found: Buffer[] = []
+    for (let length = 0; length < bytes; ) {
+      let block = createHash(hash).update(Buffer.alloc(blockBytes, purpose)).update(input).digest()
+      for (let i = 1; i < iterations; i++) block = createHash(hash).update(block).digest()
+      found.push(block)
+      length += block.length
+      addToEach(input, repeated(block, blockBytes).subarray(0, blockBytes))
+    }
+    return Buffer.concat(found).subarray(0, bytes)
   }
-  return Buffer.concat(found).subarray(0, bytes)
 }
 
 /** Repeats bytes until they fill whole blocks. */
