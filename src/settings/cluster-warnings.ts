@@ -1,16 +1,8 @@
 /** Finds settings with which a cluster would start, but not work as its operator expects. */
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
-import type { SettingsReader } from './broker-settings.ts'
-import { isLoopback, type ListenerConfig } from './listeners.ts'
+import { isLoopback } from './listeners.ts'
 import { areAllLocal, type QuorumConfig, quorumSettingOf } from './quorum.ts'
-
-/** The settings of a node, as `Config` has them. */
-interface NodeSettings extends SettingsReader {
-  readonly quorum: QuorumConfig | null
-  readonly listeners: readonly ListenerConfig[]
-  /** Returns the source of a value, or undefined if it is the default. */
-  origin(name: string): string | undefined
-}
+import type { StartupSettings } from './startup-settings.ts'
 
 const BROKER_LISTENER = 'inter.broker.listener.name'
 const OPTIONAL_TLS = 'loggerhead.cluster.tls.optional'
@@ -26,7 +18,7 @@ const INTERNAL_TOPICS = [
 ] as const
 
 /** Returns what the broker should warn about when it starts. */
-export function clusterWarnings(settings: NodeSettings): string[] {
+export function clusterWarnings(settings: StartupSettings): string[] {
   const { quorum } = settings
   const ofLinks =
     quorum === null ? [] : [...linkWarnings(settings, quorum), ...encryptionWarnings(settings, quorum)]
@@ -37,7 +29,7 @@ export function clusterWarnings(settings: NodeSettings): string[] {
  * Returns a warning if the settings demand encryption between brokers, but only on the listener with which
  * Apache Kafka replicates records. Our brokers replicate them on the controller listener.
  */
-function encryptionWarnings(settings: NodeSettings, { listener }: QuorumConfig): string[] {
+function encryptionWarnings(settings: StartupSettings, { listener }: QuorumConfig): string[] {
   if (listener.protocol.endsWith('SSL') || isLoopback(listener.host)) return []
   const name = settings.value(BROKER_LISTENER)
   const setting = name === null ? 'security.inter.broker.protocol' : BROKER_LISTENER
@@ -53,7 +45,7 @@ function encryptionWarnings(settings: NodeSettings, { listener }: QuorumConfig):
 }
 
 /** Returns a warning if this node will refuse the other nodes, or will accept them without TLS. */
-function linkWarnings(settings: NodeSettings, quorum: QuorumConfig): string[] {
+function linkWarnings(settings: StartupSettings, quorum: QuorumConfig): string[] {
   if (quorum.listener.protocol.endsWith('SSL')) {
     if (!settings.value(OPTIONAL_TLS)) return []
     const remedy = 'remove it when all nodes have TLS'
@@ -75,7 +67,7 @@ function linkWarnings(settings: NodeSettings, quorum: QuorumConfig): string[] {
  * Returns a warning for each replication factor that is larger than the number of brokers. Without the
  * warning, operators would only learn from their clients that topics cannot be created.
  */
-function replicationWarnings(settings: NodeSettings): string[] {
+function replicationWarnings(settings: StartupSettings): string[] {
   const refused = {
     'offsets.topic.replication.factor': 'consumer groups are refused until __consumer_offsets can be created',
     'transaction.state.log.replication.factor':
@@ -99,7 +91,7 @@ function replicationWarnings(settings: NodeSettings): string[] {
  * Returns a warning for each replication factor with which the cluster survives less than it seems to. A
  * partition needs a majority of its replicas, so two replicas survive no failure at all.
  */
-function availabilityWarnings(settings: NodeSettings): string[] {
+function availabilityWarnings(settings: StartupSettings): string[] {
   const count = brokerCountOf(settings) ?? settings.quorum!.servers.length
   if (count === 1 || !settings.value('process.roles').includes('broker')) return []
   // The metadata has two replicas then, so no factor helps.
@@ -124,7 +116,7 @@ function availabilityWarnings(settings: NodeSettings): string[] {
 }
 
 /** Returns with how many brokers the cluster begins. Undefined if the settings of this node do not say it. */
-function brokerCountOf(settings: NodeSettings): number | undefined {
+function brokerCountOf(settings: StartupSettings): number | undefined {
   const { quorum } = settings
   if (!quorum) return 1
   const listsBrokers =
@@ -132,12 +124,12 @@ function brokerCountOf(settings: NodeSettings): number | undefined {
   return listsBrokers ? quorum.servers.length : undefined
 }
 
-function shown(settings: NodeSettings, name: string): string {
+function shown(settings: StartupSettings, name: string): string {
   return `${name}=${settings.text(name)}${originNoteOf(settings, name)}`
 }
 
 /** Returns the source of a value in brackets, or an empty text for a default. */
-export function originNoteOf(settings: NodeSettings, name: string): string {
+export function originNoteOf(settings: StartupSettings, name: string): string {
   const origin = settings.origin(name)
   return origin === undefined ? '' : ` (${origin})`
 }

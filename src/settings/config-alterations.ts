@@ -71,32 +71,21 @@ const VALUE_LENGTH_MAX = 32_767
 /** Checks and stores changes of settings, for all types of resources. */
 export class ConfigAlterations {
   readonly #options: ConfigAlterationsOptions
-  readonly #rules: ReadonlyMap<number, ResourceRules>
+  readonly #rules: Readonly<Record<number, ResourceRules>>
 
   constructor(options: ConfigAlterationsOptions) {
     this.#options = options
-    this.#rules = new Map<number, ResourceRules>([
-      [
-        ConfigResourceCode.TOPIC,
-        {
-          findSetting: name => findTopicSetting(name)?.setting,
-          parse: (name, wanted) => this.#parseTopic(name, wanted),
-        },
-      ],
-      [
-        ConfigResourceCode.BROKER,
-        { findSetting: findDynamicSetting, parse: (name, wanted) => this.#parseBroker(name, wanted) },
-      ],
-      [
-        ConfigResourceCode.CLIENT_METRICS,
-        // Without a setting, APPEND and SUBTRACT are refused. Kafka also refuses them for client metrics.
-        { findSetting: () => undefined, parse: parseClientMetricsSettings },
-      ],
-      [
-        ConfigResourceCode.GROUP,
-        { findSetting: findGroupSetting, parse: (name, wanted) => this.#parseGroup(name, wanted) },
-      ],
-    ])
+    const { TOPIC, BROKER, CLIENT_METRICS, GROUP } = ConfigResourceCode
+    this.#rules = {
+      [TOPIC]: {
+        findSetting: name => findTopicSetting(name)?.setting,
+        parse: (name, wanted) => this.#parseTopic(name, wanted),
+      },
+      [BROKER]: { findSetting: findDynamicSetting, parse: (name, wanted) => this.#parseBroker(name, wanted) },
+      // Without a setting, APPEND and SUBTRACT are refused. Kafka also refuses them for client metrics.
+      [CLIENT_METRICS]: { findSetting: () => undefined, parse: parseClientMetricsSettings },
+      [GROUP]: { findSetting: findGroupSetting, parse: (name, wanted) => this.#parseGroup(name, wanted) },
+    }
   }
 
   /** Changes the settings of one resource. If this is not possible, throws the error that the client gets. */
@@ -113,7 +102,7 @@ export class ConfigAlterations {
       this.#options.logLevels.alter(operations, validateOnly)
       return
     }
-    const rules = this.#rules.get(resourceType)
+    const rules = this.#rules[resourceType]
     if (!rules) throw new KafkaError('INVALID_REQUEST', `Unknown resource type ${resourceType}`)
     await this.requireCertificates([alteration])
     let altered: Settings = new Map()
@@ -121,12 +110,7 @@ export class ConfigAlterations {
       resourceType,
       resourceName,
       present => {
-        const wanted = operations
-          ? applyOperations(present, operations, rules.findSetting)
-          : new Map([
-              ...brokerListsOf(present),
-              ...replacement!.map(({ name, value }) => [name, value!] as const),
-            ])
+        const wanted = settingsAfter(alteration, present, rules.findSetting)
         requireShort(wanted)
         altered = rules.parse(resourceName, wanted)
         return altered
@@ -156,11 +140,8 @@ export class ConfigAlterations {
     const own = alterations.find(one => this.#changesTls(one))
     if (!own) return
     requireValues(own)
-    const { operations, replacement } = own
     const { settings, certificates } = this.#options
-    const wanted = operations
-      ? applyOperations(settings.own, operations, findDynamicSetting)
-      : new Map(replacement!.map(({ name, value }): [string, string] => [name, value!]))
+    const wanted = settingsAfter(own, settings.own, findDynamicSetting)
     try {
       await certificates.requireUsable(settings.withOwn(wanted))
     } catch (error) {
@@ -208,9 +189,15 @@ export class ConfigAlterations {
   }
 }
 
-/** Returns the settings that outlast a replacement of all. Its sender does not mean to bring brokers back. */
-function brokerListsOf(present: Settings): [string, string][] {
-  return [...present].filter(([name]) => BROKER_LISTS.some(list => list === name))
+function settingsAfter(
+  { operations, replacement }: ConfigAlteration,
+  present: Settings,
+  findSetting: ResourceRules['findSetting'],
+): Settings {
+  if (operations) return applyOperations(present, operations, findSetting)
+  // These outlast a replacement of all settings. Its sender does not mean to bring brokers back.
+  const kept = [...present].filter(([name]) => BROKER_LISTS.some(list => list === name))
+  return new Map([...kept, ...replacement!.map(({ name, value }) => [name, value!] as const)])
 }
 
 function requireDistinct(entries: readonly { name: string }[]): void {

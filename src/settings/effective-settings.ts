@@ -120,7 +120,7 @@ export function findDynamicValue(
  * prefix of a listener.
  */
 export function findDynamicSetting(name: string): Setting | undefined {
-  return findBrokerSetting(withoutListener(name) ?? name)
+  return findEntry(withoutListener(name) ?? name)?.setting
 }
 
 /**
@@ -128,11 +128,7 @@ export function findDynamicSetting(name: string): Setting | undefined {
  * other settings as read-only.
  */
 export function isDynamic(name: string): boolean {
-  return findBrokerSetting(name)?.dynamic === true
-}
-
-function findBrokerSetting(name: string): Setting | undefined {
-  return findEntry(name)?.setting
+  return findEntry(name)?.setting.dynamic === true
 }
 
 function findEntry(name: string): SettingsTableEntry | undefined {

@@ -41,6 +41,14 @@ export interface ListenerConfig {
   advertised: { host: string; port: number } | null
 }
 
+export function hasSasl({ protocol }: ListenerConfig): boolean {
+  return protocol.startsWith('SASL')
+}
+
+export function hasTls({ protocol }: ListenerConfig): boolean {
+  return protocol.endsWith('SSL')
+}
+
 /** Returns the advertised address of a listener. `own` replaces the parts that the settings leave open. */
 export function advertisedAddress({ advertised }: ListenerConfig, own: Address): Address {
   return { host: advertised?.host || own.host, port: advertised?.port || own.port }
@@ -239,12 +247,8 @@ function requireDistinct(endpoints: readonly Endpoint[]): void {
   }
 }
 
-function requireProtocol(
-  { name, text }: Endpoint,
-  protocols: ReadonlyMap<string, SecurityProtocol>,
-): SecurityProtocol {
-  const protocol = protocols.get(name)
-  if (protocol !== undefined) return protocol
+function requireProtocol({ name, text }: Endpoint, protocols: ReadonlyMap<string, SecurityProtocol>): void {
+  if (protocols.has(name)) return
   const hint = `add ${name}:PLAINTEXT to listener.security.protocol.map`
   throw new SettingError('listeners', `has ${text}, a name without a protocol: ${hint}`)
 }
@@ -253,21 +257,14 @@ function parseAdvertised(texts: readonly string[] | null, listeners: readonly En
   const advertised = new Map<string, { host: string; port: number }>()
   for (const text of texts ?? []) {
     const { name, host, port } = parseListener('advertised.listeners', text)
-    const problem = advertisedProblem(
-      host,
-      listeners.some(listener => listener.name === name),
-    )
-    if (problem) throw new SettingError('advertised.listeners', `has ${text}: ${problem}`)
+    const refusal = (problem: string) => new SettingError('advertised.listeners', `has ${text}: ${problem}`)
+    if (!listeners.some(listener => listener.name === name))
+      throw refusal('listeners has no listener of that name')
+    if (host === '0.0.0.0' || host === '::')
+      throw refusal('clients cannot connect to that address; name one they can reach')
     advertised.set(name, { host, port })
   }
   return advertised
-}
-
-function advertisedProblem(host: string, isListener: boolean): string | undefined {
-  if (!isListener) return 'listeners has no listener of that name'
-  if (host === '0.0.0.0' || host === '::')
-    return 'clients cannot connect to that address; name one they can reach'
-  return undefined
 }
 
 /** Returns the addresses on which the broker must listen for a host. */

@@ -12,7 +12,6 @@ import { didYouMean } from '../base/did-you-mean.ts'
 import { LONG_MAX } from '../storage/log/log-settings.ts'
 import {
   type EffectiveName,
-  type SettingsReader,
   type SettingsTable,
   type SettingsTableEntry,
   type SettingValueOf,
@@ -43,6 +42,7 @@ import {
 import { certificateProblems } from './security/certificate-sources.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { type Setting, SettingError } from './setting.ts'
+import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
 import { withObjectStoreSynonyms } from './tiering/object-store-synonyms.ts'
 import { validateTierDefaults } from './tiering/topic-rules.ts'
@@ -164,7 +164,7 @@ function withClusterDefaults(
 }
 
 /** The settings with which a broker starts. */
-export class Config implements SettingsReader {
+export class Config implements StartupSettings {
   /**
    * All settings with a value from any source, including unknown settings and those that development mode
    * sets.

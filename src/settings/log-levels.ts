@@ -32,8 +32,8 @@ export class LogLevels {
   /** The level of each logger, in Kafka's words. */
   get all(): ReadonlyMap<string, string> {
     return new Map([
-      [ROOT, TO_KAFKA[this.#root]],
-      [LOGGERHEAD, TO_KAFKA[this.#loggerhead ?? this.#root]],
+      [ROOT, kafkaNameOf(this.#root)],
+      [LOGGERHEAD, kafkaNameOf(this.#loggerhead ?? this.#root)],
     ])
   }
 
@@ -70,14 +70,7 @@ const FROM_KAFKA: ReadonlyMap<string, LogLevel> = new Map([
   ['FATAL', 'error'],
 ])
 
-const TO_KAFKA: Readonly<Record<LogLevel, string>> = {
-  trace: 'TRACE',
-  debug: 'DEBUG',
-  info: 'INFO',
-  warn: 'WARN',
-  error: 'ERROR',
-  silent: 'OFF',
-}
+const kafkaNameOf = (level: LogLevel) => (level === 'silent' ? 'OFF' : level.toUpperCase())
 
 function requireAllowed({ name, operation, value }: ConfigEdit): void {
   const { SET, DELETE, APPEND, SUBTRACT } = ConfigOperation

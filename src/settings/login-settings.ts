@@ -1,18 +1,13 @@
 /** Checks the settings for logins, for each listener with SASL. */
-import type { EffectiveName, SettingValueOf } from './broker-settings.ts'
-import { isLoopback, type ListenerConfig } from './listeners.ts'
+import { hasSasl, isLoopback, type ListenerConfig } from './listeners.ts'
+import type { StartupSettings } from './startup-settings.ts'
 
 /** The mechanisms that the broker knows. */
 const KNOWN = ['OAUTHBEARER', 'PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 
-/** Reads the settings of one listener. */
-interface ListenerSettings {
-  valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
-}
-
 /** Returns what is wrong with the mechanisms of the listeners. */
-export function loginProblems(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
-  return listeners.filter(hasLogins).flatMap(({ name }) => {
+export function loginProblems(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
+  return listeners.filter(hasSasl).flatMap(({ name }) => {
     const names = settings.valueFor(name, 'sasl.enabled.mechanisms')
     const unknown = names.filter(one => !KNOWN.includes(one))
     if (names.length > 0 && unknown.length === 0)
@@ -26,7 +21,7 @@ export function loginProblems(listeners: readonly ListenerConfig[], settings: Li
  * Returns the problem with the tokens that a listener accepts. It must be clear whether they need a
  * signature: a broker with a forgotten setting must not accept forged ones.
  */
-function tokenProblems(listener: string, settings: ListenerSettings): string[] {
+function tokenProblems(listener: string, settings: StartupSettings): string[] {
   const keys = 'sasl.oauthbearer.jwks.endpoint.url'
   const unsigned = 'loggerhead.oauthbearer.unsigned=true'
   const isUnsigned = settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned')
@@ -44,7 +39,7 @@ const CLAIMS = [
 ] as const
 
 /** Returns a problem for each claim that a listener must check, but cannot. */
-function claimProblems(listener: string, settings: ListenerSettings): string[] {
+function claimProblems(listener: string, settings: StartupSettings): string[] {
   return CLAIMS.flatMap(({ expected, waiver }) =>
     settings.valueFor(listener, waiver) || settings.valueFor(listener, expected)?.length
       ? []
@@ -53,14 +48,14 @@ function claimProblems(listener: string, settings: ListenerSettings): string[] {
 }
 
 /** Returns what is unsafe, but is not refused, because many compose files for Apache Kafka have it. */
-export function loginWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
+export function loginWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
   return [...passwordWarnings(listeners, settings), ...audienceWarnings(listeners, settings)]
 }
 
-function audienceWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
+function audienceWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
   const { expected } = CLAIMS[0]
   return listeners
-    .filter(hasLogins)
+    .filter(hasSasl)
     .filter(({ name }) => settings.valueFor(name, 'sasl.enabled.mechanisms').includes('OAUTHBEARER'))
     .filter(({ name }) => settings.valueFor(name, 'sasl.oauthbearer.jwks.endpoint.url'))
     .filter(({ name }) => !settings.valueFor(name, expected)?.length)
@@ -71,7 +66,7 @@ function audienceWarnings(listeners: readonly ListenerConfig[], settings: Listen
 }
 
 /** Returns a warning for each listener on which others in the network can read passwords. */
-function passwordWarnings(listeners: readonly ListenerConfig[], settings: ListenerSettings): string[] {
+function passwordWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
   return listeners
     .filter(({ protocol, host }) => protocol === 'SASL_PLAINTEXT' && !isLoopback(host))
     .filter(({ name }) => settings.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
@@ -81,8 +76,4 @@ function passwordWarnings(listeners: readonly ListenerConfig[], settings: Listen
       const remedy = 'use the protocol SASL_SSL instead of SASL_PLAINTEXT, or SCRAM-SHA-512 instead of PLAIN'
       return `${given}: others in the network can read the passwords of clients. To prevent that, ${remedy}`
     })
-}
-
-function hasLogins({ protocol }: ListenerConfig): boolean {
-  return protocol.startsWith('SASL_')
 }

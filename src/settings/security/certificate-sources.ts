@@ -1,21 +1,11 @@
 /** Decides where each listener gets its certificate, and finds the settings that a source lacks. */
-import type { EffectiveName, SettingsReader, SettingValueOf } from '../broker-settings.ts'
+import type { SettingValueOf } from '../broker-settings.ts'
 import { namesFor, withoutListener } from '../listener-settings.ts'
 import { parseProtocolMap } from '../listeners.ts'
-import type { QuorumConfig } from '../quorum.ts'
+import type { StartupSettings } from '../startup-settings.ts'
 import { ACME_NAMES_MAX } from './certificate-settings.ts'
 
 export type CertificateSource = SettingValueOf<typeof SOURCE>
-
-/** The settings that decide the sources, as `Config` has them. */
-export interface NodeSources extends SettingsReader {
-  readonly given: ReadonlyMap<
-    string,
-    { readonly name: string; readonly text: string; readonly origin: string }
-  >
-  readonly quorum: QuorumConfig | null
-  valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
-}
 
 const SOURCE = 'loggerhead.certificates.source'
 const PASSPHRASE = 'loggerhead.certificates.passphrase'
@@ -24,7 +14,7 @@ const PASSPHRASE = 'loggerhead.certificates.passphrase'
  * Returns the source of a listener or a port. The links between brokers never use ACME, because anybody can
  * get a certificate from a public authority. They use the cluster's authority, unless they have a key store.
  */
-export function certificateSourceOf(settings: NodeSources, listener: string): CertificateSource {
+export function certificateSourceOf(settings: StartupSettings, listener: string): CertificateSource {
   const source = settings.valueFor(listener, SOURCE)
   const { quorum, given } = settings
   if (listener !== quorum?.listener.name || source === 'cluster' || given.has(namesFor(listener, SOURCE)[0]!))
@@ -33,7 +23,7 @@ export function certificateSourceOf(settings: NodeSources, listener: string): Ce
   return quorum.secret === null || (isMapped && hasKeyStore(settings, listener)) ? 'file' : 'cluster'
 }
 
-export function hasKeyStore(settings: Pick<NodeSources, 'valueFor'>, listener: string): boolean {
+export function hasKeyStore(settings: Pick<StartupSettings, 'valueFor'>, listener: string): boolean {
   const key = settings.valueFor(listener, 'ssl.keystore.key')
   return (settings.valueFor(listener, 'ssl.keystore.location') ?? key) !== null
 }
@@ -42,13 +32,13 @@ export function hasKeyStore(settings: Pick<NodeSources, 'valueFor'>, listener: s
  * Returns whether a listener for clients may have this source. A node that is only a controller has no such
  * listener, but must order for the others.
  */
-export function usesSource(settings: NodeSources, source: CertificateSource): boolean {
+export function usesSource(settings: StartupSettings, source: CertificateSource): boolean {
   const ofLinks = settings.quorum && namesFor(settings.quorum.listener.name, SOURCE)[0]
   return choicesOf(settings).some(({ name, text }) => text === source && name !== ofLinks)
 }
 
 /** Returns whether the links or a listener need the cluster's authority. */
-export function usesAuthority(settings: NodeSources): boolean {
+export function usesAuthority(settings: StartupSettings): boolean {
   const links = settings.quorum?.listener
   const isForLinks =
     links?.protocol.endsWith('SSL') && certificateSourceOf(settings, links.name) === 'cluster'
@@ -56,7 +46,7 @@ export function usesAuthority(settings: NodeSources): boolean {
 }
 
 /** Returns a message for each setting with which a source cannot work. The broker must not start. */
-export function certificateProblems(settings: NodeSources): string[] {
+export function certificateProblems(settings: StartupSettings): string[] {
   const { quorum } = settings
   const needs = (source: CertificateSource, isMissing: unknown, text: string) => {
     const choice = choicesOf(settings).find(one => one.text === source)
@@ -113,6 +103,6 @@ export function certificateProblems(settings: NodeSources): string[] {
 }
 
 /** Returns `loggerhead.certificates.source` as it is given for all listeners, and for single ones. */
-function choicesOf({ given }: NodeSources) {
+function choicesOf({ given }: StartupSettings) {
   return [...given.values()].filter(({ name }) => (withoutListener(name) ?? name) === SOURCE)
 }

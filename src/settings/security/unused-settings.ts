@@ -4,22 +4,16 @@
  *
  * Kafka's own settings only get a warning, because many compose files for Apache Kafka have spare ones.
  */
-import type { SettingsTable } from '../broker-settings.ts'
 import { findMeantSetting, namesFor } from '../listener-settings.ts'
-import type { ListenerConfig } from '../listeners.ts'
+import { hasSasl, hasTls, type ListenerConfig } from '../listeners.ts'
 import { allListenersOf } from '../quorum.ts'
-import { type NodeSources, usesSource } from './certificate-sources.ts'
-
-/** The settings of a node, as `Config` has them. */
-interface NodeSettings extends NodeSources {
-  readonly table: SettingsTable
-  readonly listeners: readonly ListenerConfig[]
-}
+import type { StartupSettings } from '../startup-settings.ts'
+import { usesSource } from './certificate-sources.ts'
 
 const USE_SASL = 'give a listener the protocol SASL_PLAINTEXT or SASL_SSL'
 
 /** Returns a message if the settings have users, but nothing asks for a login. The broker must not start. */
-export function validateUsersHaveLogin(settings: NodeSettings): string | undefined {
+export function validateUsersHaveLogin(settings: StartupSettings): string | undefined {
   if (!settings.value('loggerhead.users') || settings.listeners.some(hasSasl)) return undefined
   // Access rules make the ports for metrics and keys ask for passwords.
   if (hasRules(settings) && !settings.value('allow.everyone.if.no.acl.found')) return undefined
@@ -29,7 +23,7 @@ export function validateUsersHaveLogin(settings: NodeSettings): string | undefin
 }
 
 /** Returns a message if the S3 API is served with half of its fixed key. The broker must not start. */
-export function validateS3Key(given: NodeSettings['given']): string[] {
+export function validateS3Key(given: StartupSettings['given']): string[] {
   const names = ['loggerhead.s3.access.key.id', 'loggerhead.s3.secret.access.key']
   const [half, other] = names.flatMap(name => (given.get(name)?.text ? given.get(name)! : []))
   if (!half || other || !given.get('loggerhead.s3.listeners')?.text) return []
@@ -38,7 +32,7 @@ export function validateS3Key(given: NodeSettings['given']): string[] {
 }
 
 /** Returns a warning for each kind of protection that the settings prepare, but do not turn on. */
-export function unusedSecurityWarnings(settings: NodeSettings): string[] {
+export function unusedSecurityWarnings(settings: StartupSettings): string[] {
   const all = allListenersOf(settings)
   const warn = (isIdle: boolean, isMeant: (name: string) => boolean, text: string): string[] => {
     const names = isIdle ? changedSettings(settings, isMeant) : []
@@ -85,14 +79,14 @@ export function unusedSecurityWarnings(settings: NodeSettings): string[] {
 }
 
 /** Returns the names and sources of some settings, except those that only repeat the default. */
-function changedSettings({ given, table }: NodeSettings, isMeant: (name: string) => boolean): string[] {
+function changedSettings({ given, table }: StartupSettings, isMeant: (name: string) => boolean): string[] {
   return [...given.values()]
     .filter(({ name, text }) => isMeant(name) && text !== findMeantSetting(name, table)?.setting.default)
     .map(({ name, origin }) => `${name} (${origin})`)
 }
 
 /** Returns whether `ssl.client.auth` is meant for listeners with SASL_SSL, which ignore it as in Kafka. */
-function ignoresClientAuth({ listeners, given }: NodeSettings): boolean {
+function ignoresClientAuth({ listeners, given }: StartupSettings): boolean {
   const encrypted = listeners.filter(hasTls)
   const hasOwn = ({ name }: ListenerConfig) => given.has(namesFor(name, 'ssl.client.auth')[0]!)
   return encrypted.length > 0 && encrypted.every(listener => hasSasl(listener) && !hasOwn(listener))
@@ -101,7 +95,7 @@ function ignoresClientAuth({ listeners, given }: NodeSettings): boolean {
 /**
  * Returns whether a setting has the prefix of a listener that is neither Kafka's nor the port of a service.
  */
-function isForUnknownListener(name: string, settings: NodeSettings): boolean {
+function isForUnknownListener(name: string, settings: StartupSettings): boolean {
   if (!name.startsWith('listener.name.')) return false
   const port = name.split('.')[2]
   if (port === 'http' || settings.table.get(`loggerhead.${port}.listeners`)?.setting.tlsScheme) return false
@@ -109,7 +103,7 @@ function isForUnknownListener(name: string, settings: NodeSettings): boolean {
 }
 
 /** Returns whether the port for metrics or that of a service has TLS. */
-function hasPortWithTls(settings: NodeSettings): boolean {
+function hasPortWithTls(settings: StartupSettings): boolean {
   const isSecure = [...settings.given.values()].some(({ name, text }) => {
     const scheme = settings.table.get(name)?.setting.tlsScheme
     return scheme !== undefined && text.includes(`${scheme}://`)
@@ -117,14 +111,6 @@ function hasPortWithTls(settings: NodeSettings): boolean {
   return isSecure || settings.value('loggerhead.http.tls')
 }
 
-function hasRules(settings: NodeSettings): boolean {
+function hasRules(settings: StartupSettings): boolean {
   return settings.value('authorizer.class.name') !== ''
-}
-
-function hasSasl({ protocol }: ListenerConfig): boolean {
-  return protocol.startsWith('SASL')
-}
-
-function hasTls({ protocol }: ListenerConfig): boolean {
-  return protocol.endsWith('SSL')
 }

@@ -4,16 +4,9 @@
  */
 import { OBJECT_STORE_URL_FORMS, parseObjectStoreUrl } from '../../base/objects/bucket.ts'
 import type { SettingsReader } from '../broker-settings.ts'
-import { isLoopback, type ListenerConfig } from '../listeners.ts'
-import { areAllLocal, type QuorumConfig } from '../quorum.ts'
-
-/** The settings of a node, as `Config` has them. */
-interface NodeSettings extends SettingsReader {
-  readonly logDirs: readonly string[]
-  readonly listeners: readonly ListenerConfig[]
-  readonly quorum: QuorumConfig | null
-  origin(name: string): string | undefined
-}
+import { isLoopback } from '../listeners.ts'
+import { areAllLocal } from '../quorum.ts'
+import type { StartupSettings } from '../startup-settings.ts'
 
 const ENABLE = 'remote.log.storage.system.enable'
 const STORE = 'loggerhead.remote.url'
@@ -21,7 +14,7 @@ const ENDPOINT = 'loggerhead.remote.endpoint'
 const KEYS = ['loggerhead.remote.access.key.id', 'loggerhead.remote.secret.access.key'] as const
 
 /** Returns the problems with which the broker must not start. */
-export function objectStoreProblems(settings: NodeSettings): string[] {
+export function objectStoreProblems(settings: StartupSettings): string[] {
   const [url, endpoint] = [settings.value(STORE), settings.value(ENDPOINT)]
   const problems: string[] = []
   const refuse = (name: string, why: string) => problems.push(`${named(settings, name)}: ${why}`)
@@ -38,7 +31,7 @@ export function objectStoreProblems(settings: NodeSettings): string[] {
 
 /** Returns a message if the store is inside a log directory. Those may be given as relative paths. */
 export function validateObjectStorePath(
-  settings: NodeSettings,
+  settings: StartupSettings,
   absolute: (path: string) => string,
 ): string | undefined {
   const folder = settings.value(ENABLE) ? folderOf(settings) : undefined
@@ -49,7 +42,7 @@ export function validateObjectStorePath(
 }
 
 /** Returns what the broker should warn about when it starts. */
-export function objectStoreWarnings(settings: NodeSettings): string[] {
+export function objectStoreWarnings(settings: StartupSettings): string[] {
   const { quorum } = settings
   if (!settings.value(STORE)) return []
   if (!settings.value(ENABLE)) return [`${named(settings, STORE)}: without effect until ${ENABLE} is true`]
@@ -73,7 +66,7 @@ export function objectStoreLocationOf(settings: SettingsReader): string {
   return `${location.bucket}/${location.prefix} at ${endpoint ? new URL(endpoint).href : 'Amazon'}`
 }
 
-function isOwn(settings: NodeSettings, endpoint: string | null): boolean {
+function isOwn(settings: StartupSettings, endpoint: string | null): boolean {
   if (!endpoint) return false
   const { hostname, port } = new URL(endpoint)
   const host = hostname.replace(/^\[|\]$/g, '')
@@ -82,11 +75,11 @@ function isOwn(settings: NodeSettings, endpoint: string | null): boolean {
   return (isLoopback(host) || addresses.some(one => one.host === host)) && ports.map(String).includes(port)
 }
 
-function folderOf(settings: NodeSettings): string | undefined {
+function folderOf(settings: StartupSettings): string | undefined {
   const location = parseObjectStoreUrl(settings.value(STORE) ?? '')
   return location && 'folder' in location ? location.folder : undefined
 }
 
-function named(settings: NodeSettings, name: string): string {
+function named(settings: StartupSettings, name: string): string {
   return `${name} (${settings.origin(name)})`
 }
