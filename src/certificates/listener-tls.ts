@@ -120,7 +120,7 @@ export class ListenerTls implements TlsServer {
     const source = await sourceOf(settings, options, listener)
     const loaded = await load(settings, options, listener, protocol)
     const tls = new ListenerTls(options, listener, protocol, loaded)
-    await tls.#requireValidRequest(loaded, settings)
+    await tls.#requireAcceptable(loaded, settings)
     tls.#source = source
     tls.#warnOfFaults()
     tls.#task = options.tasks.start('certificate-reload', { everyMs: REREAD_MS }, () => tls.reread())
@@ -197,7 +197,7 @@ export class ListenerTls implements TlsServer {
    */
   async requireUsable(settings: ListenerSettings): Promise<void> {
     const loaded = await load(settings, this.#options, this.listener, this.#protocol)
-    await this.#requireValidRequest(loaded, settings)
+    await this.#requireAcceptable(loaded, settings)
     if (this.#options.managed) return
     const identity = loaded.identity!
     const { subject, hosts } = this.#loaded.identity!
@@ -221,7 +221,7 @@ export class ListenerTls implements TlsServer {
     const { listener } = this
     const loaded = await load(this.#settings, this.#options, listener, this.#protocol)
     if (JSON.stringify(loaded) === JSON.stringify(this.#loaded)) return
-    await this.#requireValidRequest(loaded, this.#settings)
+    await this.#requireAcceptable(loaded, this.#settings)
     this.#loaded = loaded
     const until = loaded.identity && new Date(loaded.identity.endsAt).toISOString()
     const fields = { event: 'certificates-changed', listener, until }
@@ -229,7 +229,7 @@ export class ListenerTls implements TlsServer {
   }
 
   /** Throws a `KeyStoreError` if a certificate must not be used, by the rules at the top of this file. */
-  async #requireValidRequest(loaded: Loaded, settings: ListenerSettings): Promise<void> {
+  async #requireAcceptable(loaded: Loaded, settings: ListenerSettings): Promise<void> {
     const { trialNetwork, managed } = this.#options
     if (managed) return
     const value = <N extends EffectiveName>(name: N) => settings.valueFor(this.listener, name)

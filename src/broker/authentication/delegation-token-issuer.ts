@@ -176,13 +176,13 @@ export class DelegationTokenIssuer {
   /** Removes the tokens that have expired, if this broker is the controller. */
   async #removeExpired(): Promise<void> {
     const { cluster } = this.#options
-    if (!cluster.isController || this.#findExpiredSegments().length === 0) return
-    const decide = () => ({ changes: this.#findExpiredSegments(), result: undefined })
+    if (!cluster.isController || this.#removalsOfExpired().length === 0) return
+    const decide = () => ({ changes: this.#removalsOfExpired(), result: undefined })
     await cluster.admin.changeAccess(decide)
   }
 
   /** Returns the changes that remove the expired tokens. */
-  #findExpiredSegments(): AccessChange[] {
+  #removalsOfExpired(): AccessChange[] {
     const { cluster, time } = this.#options
     const now = time.read()
     return Array.from(cluster.metadata.tokens.all).flatMap(([tokenId, token]) =>
