@@ -1,5 +1,5 @@
 /**
- * Splits, merges, moves and lists regions, for operators and for the policy.
+ * Splits, merges, moves and lists regions, for operators and for the policy. Any broker can do this.
  *
  * A broker runs one hand-over at a time. Those of two brokers may meet in a region. Then one of them is
  * refused before it has changed anything, and begins again.
@@ -16,7 +16,6 @@ import { contains } from '../mvcc/spans.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 import type { RegionNetwork, RegionReport } from './messages.ts'
 import { migrateRange } from './range-migration.ts'
-import type { RegionAdmin, RegionStatus } from './region-admin.ts'
 import type { TwoPhaseCommitter } from './two-phase-committer.ts'
 
 export interface RegionOperationsOptions {
@@ -28,6 +27,23 @@ export interface RegionOperationsOptions {
   readonly logger: Logger
 }
 
+export interface RegionStatus {
+  /** The root is region 0. Region n is partition n − 1 of `__kv_regions`. */
+  readonly id: number
+  /** The first key. It is empty for the root. */
+  readonly from: Buffer
+  /** The first key of the next region; undefined for the last one. */
+  readonly to: Buffer | undefined
+  /** −1 if no broker leads it. */
+  readonly leaderId: number
+  /** The brokers that have a replica. */
+  readonly replicas: readonly number[]
+  /** Size of its keys and values with their history; undefined if its leader has not answered. */
+  readonly bytes: number | undefined
+  /** A disagreement of its leader with this row, such as that it owns other keys; otherwise undefined. */
+  readonly problem: string | undefined
+}
+
 const ATTEMPTS = 8
 const RETRY_MS = 100
 /** Time for which a list waits for a region without a leader, and the number that it asks together. */
@@ -35,7 +51,7 @@ const DESCRIBE_MS = 1_000
 const AT_ONCE = 64
 const NO_END = Buffer.alloc(0)
 
-export class RegionOperations implements RegionAdmin {
+export class RegionOperations {
   readonly #options: RegionOperationsOptions
   readonly #mutex = new Semaphore(1)
   readonly migrations = { split: 0, merge: 0, failed: 0 }
@@ -44,6 +60,10 @@ export class RegionOperations implements RegionAdmin {
     this.#options = options
   }
 
+  /**
+   * Returns the regions in the order of their keys. A store that was never split has one. With `isLocal`,
+   * they are those that this broker knows, which needs no leader.
+   */
   async list({ isLocal = false } = {}): Promise<RegionStatus[]> {
     const { network, commits } = this.#options
     const { pieces } = await (isLocal ? commits.router.map() : this.#currentMap())
@@ -77,6 +97,10 @@ export class RegionOperations implements RegionAdmin {
     ).report!
   }
 
+  /**
+   * Gives the keys of a region from `key` on to a new region, and returns its id. Throws REGION_EXISTS if a
+   * region begins there.
+   */
   async split(key: Buffer): Promise<number> {
     const { root } = this.#options
     if (key.length > 0) checkKeys({ key, rangeEnd: NO_END })
@@ -90,6 +114,10 @@ export class RegionOperations implements RegionAdmin {
     })
   }
 
+  /**
+   * Joins two neighbours, in any order. The one with the lower keys remains, and its id is returned. Throws
+   * REGION_NOT_FOUND, or REGIONS_APART if they are no neighbours.
+   */
   merge(one: number, other: number): Promise<number> {
     return this.#run('merge', async map => {
       const [left, right] = [indexOf(map, one), indexOf(map, other)].sort((a, b) => a - b)
@@ -100,6 +128,10 @@ export class RegionOperations implements RegionAdmin {
     })
   }
 
+  /**
+   * Gives a region other replicas, and resolves when they have caught up. Throws REGION_NOT_FOUND, or
+   * REGION_NOT_MOVED with the reason, such as a broker that is down.
+   */
   async move(region: number, brokerIds: readonly number[]): Promise<void> {
     indexOf(await this.#currentMap(), region)
     if (region === ROOT_REGION)

@@ -25,7 +25,6 @@ import {
   RegionResponse,
   type RegionResult,
 } from './messages.ts'
-import type { RetryCause } from './region-admin.ts'
 import { BATCH_BYTES } from './sequencer.ts'
 
 export interface RegionRouterOptions {
@@ -46,6 +45,9 @@ const RETRY_MS = 20
 const RETRY_SHARE = 0.05
 /** Number of pages of long scans that a broker requests from a region at the same time. */
 const SCANS_MAX = 8
+
+/** The reasons for which a broker sends a request again. No client sees them. */
+type RetryCause = 'wrong_region' | 'locked' | 'no_leader' | 'aborted'
 
 const causes: Partial<Record<KvErrorName, RetryCause>> = {
   WRONG_REGION: 'wrong_region',

@@ -14,7 +14,6 @@ import { type KvSpan, leaseKey } from '../mvcc/keys.ts'
 import { contains } from '../mvcc/spans.ts'
 import type { RegionLog } from '../replica/region-log.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
-import type { RegionStats } from './region-admin.ts'
 import { RegionMaintenance } from './region-maintenance.ts'
 import { RegionOperations, type RegionOperationsOptions } from './region-operations.ts'
 import { afterCommit, RegionRouter, requireRegionResult } from './region-router.ts'
@@ -96,14 +95,18 @@ export class Regions {
     return `the keys of region ${twice.join(', ')} differ from the map: see loggerhead kv region list. If a forced recovery has lost a split or a merge, restore a snapshot`
   }
 
-  get stats(): RegionStats {
+  /** The regions in numbers, for the metrics of one broker. */
+  get stats() {
     const led = [...this.#servers.values()].filter(({ region }) => region.isLeading).map(one => one.lockStats)
     return {
       regions: this.isSplit ? this.router.lastMap.pieces.length : 1,
+      /** Regions that this broker leads. The next three figures are about those. */
       leading: led.length,
       locks: led.reduce((sum, { locks }) => sum + locks, 0),
       oldestLockMs: Math.max(0, ...led.map(one => one.oldestLockMs)),
+      /** Largest number of revisions by which a lock holds back the resolved revision of a region. */
       resolvedLag: Math.max(0, ...led.map(one => one.resolvedLag)),
+      /** Hand-overs that this broker has run since its start. */
       migrations: this.admin.migrations,
       retries: this.router.retries,
     }

@@ -1,43 +1,11 @@
 /** The state of a store in numbers, for the metrics. Reading them costs no scan. */
 import { isOutOfSpace } from '../machine/alarms.ts'
-import type { RegionStats } from '../regions/region-admin.ts'
 import { engineBytesOf } from './kv-size.ts'
 import type { KvStore } from './kv-store.ts'
 
-export interface KvStats {
-  readonly isLeading: boolean
-  readonly revision: number
-  readonly compactedRevision: number
-  readonly committedOffset: number
-  readonly appliedOffset: number
-  readonly leases: number
-  readonly leasesMax: number
-  readonly watchers: number
-  readonly watchersMax: number
-  /** Watchers that are behind, and read the changes that they have missed. */
-  readonly slowWatchers: number
-  /** Changes that wait for their watchers. */
-  readonly pendingEvents: number
-  readonly pendingEventBytes: number
-  readonly pendingEventBytesMax: number
-  /** Requests that are not answered yet. */
-  readonly requests: number
-  readonly requestsMax: number
-  /** Commands of this node that are not applied yet. */
-  readonly proposalsPending: number
-  /** Commands whose outcome stayed unknown to this node. */
-  readonly proposalsFailed: number
-  /** Size of the files. */
-  readonly diskBytes: number
-  /** Size of the entries, as the quota counts it. */
-  readonly bytes: number
-  /** Infinite if there is no quota. */
-  readonly quotaBytes: number
-  readonly isOutOfSpace: boolean
-  readonly regions: RegionStats
-}
+export type KvStats = Readonly<ReturnType<typeof kvStatsOf>>
 
-export function kvStatsOf(store: KvStore): KvStats {
+export function kvStatsOf(store: KvStore) {
   const { region, watches, limiter, limits, space, routing } = store
   const { machine, leases } = region
   return {
@@ -50,16 +18,24 @@ export function kvStatsOf(store: KvStore): KvStats {
     leasesMax: limits.max.leases,
     watchers: watches.count,
     watchersMax: limits.max.watchers,
+    /** Watchers that are behind, and read the changes that they have missed. */
     slowWatchers: watches.slowCount,
+    /** Changes that wait for their watchers. */
     pendingEvents: watches.pendingCount,
     pendingEventBytes: watches.pendingBytes,
     pendingEventBytesMax: limits.max.watchMemory,
+    /** Requests that are not answered yet. */
     requests: limiter.requests,
     requestsMax: limits.max.requests,
+    /** Commands of this node that are not applied yet. */
     proposalsPending: region.pendingCount,
+    /** Commands whose outcome stayed unknown to this node. */
     proposalsFailed: limiter.failedCount,
+    /** Size of the files. */
     diskBytes: engineBytesOf(machine.engine),
+    /** Size of the entries, as the quota counts it. */
     bytes: space.bytes,
+    /** Infinite if there is no quota. */
     quotaBytes: limits.max.quota,
     isOutOfSpace: isOutOfSpace(machine.alarms),
     regions: routing.stats,

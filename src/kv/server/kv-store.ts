@@ -54,7 +54,7 @@ import { checkTxn } from '../mvcc/check.ts'
 import { spanOf } from '../mvcc/keys.ts'
 import { checkRange, type RangePart, versionBytesOf } from '../mvcc/range.ts'
 import { type MvccView, requireRevision } from '../mvcc/view.ts'
-import type { RegionAdmin } from '../regions/region-admin.ts'
+import type { RegionOperations } from '../regions/region-operations.ts'
 import { afterCommit } from '../regions/region-router.ts'
 import type { Regions } from '../regions/regions.ts'
 import { type KeyListing, RoutedView } from '../regions/routed-reads.ts'
@@ -153,7 +153,7 @@ export class KvStore {
     return (this.region.machine.shard ?? this.region.machine).compactedRevision
   }
 
-  get regions(): RegionAdmin {
+  get regions(): RegionOperations {
     return this.routing.admin
   }
 

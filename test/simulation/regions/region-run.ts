@@ -8,7 +8,7 @@
 
 import { pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
-import type { RegionAdmin } from '../../../src/kv/regions/region-admin.ts'
+import type { RegionOperations } from '../../../src/kv/regions/region-operations.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
 import { Simulation } from '../../support/harness/simulation/simulation.ts'
 import { findViolation } from '../../workloads/kv/checker.ts'
@@ -173,7 +173,10 @@ class RegionRun {
     this.#migrations--
   }
 
-  async #change(admin: RegionAdmin, note: (text: string) => void): Promise<'splits' | 'merges' | 'moves'> {
+  async #change(
+    admin: RegionOperations,
+    note: (text: string) => void,
+  ): Promise<'splits' | 'merges' | 'moves'> {
     const regions = await admin.list()
     const at = this.#random.below(Math.max(1, regions.length - 1))
     const [left, right] = [regions[at]!.id, regions[at + 1]?.id]
