@@ -2,146 +2,119 @@
  * Registers metrics of the key-value store with etcd's names, so that dashboards and alerts for etcd work.
  * Only those are included whose values mean the same here. They have no samples until the store is open.
  */
-import type { Histogram, MetricSample, Metrics } from '../../base/metrics.ts'
+import type { Histogram, MetricField, Metrics } from '../../base/metrics.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
 import type { KvNode, KvReplica } from '../../kv/node/kv-node.ts'
-import { type KvStats, kvStatsOf } from '../../kv/server/kv-stats.ts'
+import { kvStatsOf } from '../../kv/server/kv-stats.ts'
 import type { ServiceHost, ServiceMembership } from '../service.ts'
 import type { CallCount, CallCounts } from './grpc/call-counts.ts'
 import { ETCD_VERSION } from './grpc/maintenance-service.ts'
 
-/** The store at the moment of one reading. */
-interface Open extends Pick<KvNode, 'activity'> {
-  readonly replica: KvReplica
-  readonly stats: KvStats
-  readonly calls: CallCounts
-}
+type Reading = ReturnType<typeof readingOf>
 
 type PeerTraffic = ReturnType<ServiceMembership['traffic']>[number]
-type Read = (pick: (open: Open) => number | boolean) => () => MetricSample[]
+type FieldMetrics = Record<
+  'gauge' | 'counter',
+  (name: string, help: string, field: MetricField<Reading>) => void
+>
 
 export function registerEtcdMetrics(
   { metrics, membership }: Pick<ServiceHost, 'metrics' | 'membership'>,
   kv: KvNode,
   calls: CallCounts,
 ): void {
-  let open: Open | undefined
+  let reading: Reading | undefined
   metrics.beforeReading(() => {
-    const { replica, activity } = kv
-    open = replica && { replica, activity, calls, stats: kvStatsOf(replica.store) }
+    reading = kv.replica && readingOf(kv.replica, kv.activity, calls, membership.nodeId)
   })
-  const read: Read = pick => () => (open ? [{ labels: {}, value: Number(pick(open)) }] : [])
-  registerServer(metrics, read, membership.nodeId)
-  registerState(metrics, read)
-  registerDisk(metrics, () => open)
-  registerClients(metrics, read, () => open?.calls.all ?? [])
-  registerPeers(metrics, () => (open ? membership.traffic() : []))
+  const read = (field: MetricField<Reading>) => () =>
+    reading ? [{ labels: {}, value: Number(reading[field]) }] : []
+  const fields: FieldMetrics = {
+    gauge: (name, help, field) => metrics.gauge(name, help, read(field)),
+    counter: (name, help, field) => metrics.counter(name, help, read(field)),
+  }
+  registerStore(fields)
+  registerDisk(metrics, () => reading)
+  registerClients(metrics, fields, () => (reading ? calls.all : []))
+  registerPeers(metrics, () => (reading ? membership.traffic() : []))
   metrics.gauge('etcd_server_version', 'Version of etcd whose API is served. The value is always 1.', () =>
-    open ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
+    reading ? [{ labels: { server_version: ETCD_VERSION }, value: 1 }] : [],
   )
 }
 
-function registerServer(metrics: Metrics, read: Read, nodeId: number): void {
-  metrics.gauge(
-    'etcd_server_has_leader',
-    '1 if the key-value store has a leader.',
-    read(({ replica }) => replica.leaderId >= 0),
-  )
-  metrics.gauge(
-    'etcd_server_is_leader',
-    '1 on the broker that leads the key-value store.',
-    read(({ replica }) => replica.leaderId === nodeId),
-  )
-  metrics.counter(
+/** Returns the state of the store at one moment. */
+function readingOf(replica: KvReplica, activity: KvNode['activity'], calls: CallCounts, nodeId: number) {
+  const { store, term, leaderId, journalSyncSeconds } = replica
+  const leadership = { term, hasLeader: leaderId >= 0, isLeader: leaderId === nodeId }
+  return { ...kvStatsOf(store), ...leadership, ...activity, ...calls, journalSyncSeconds }
+}
+
+function registerStore({ gauge, counter }: FieldMetrics): void {
+  gauge('etcd_server_has_leader', '1 if the key-value store has a leader.', 'hasLeader')
+  gauge('etcd_server_is_leader', '1 on the broker that leads the key-value store.', 'isLeader')
+  counter(
     'etcd_server_leader_changes_seen_total',
     'Elections of a leader of the key-value store after the first.',
-    read(({ replica }) => replica.term),
+    'term',
   )
-  metrics.gauge(
+  gauge(
     'etcd_server_proposals_committed_total',
     'End of the committed part of the log of the key-value store.',
-    read(({ stats }) => stats.committedOffset),
+    'committedOffset',
   )
-  metrics.gauge(
+  gauge(
     'etcd_server_proposals_applied_total',
     'End of the part of this log that is applied.',
-    read(({ stats }) => stats.appliedOffset),
+    'appliedOffset',
   )
-  metrics.gauge(
+  gauge(
     'etcd_server_proposals_pending',
     'Writes through this broker that are not applied yet.',
-    read(({ stats }) => stats.proposalsPending),
+    'proposalsPending',
   )
-  metrics.counter(
+  counter(
     'etcd_server_proposals_failed_total',
     'Writes through this broker that were not confirmed in time, or had no leader.',
-    read(({ stats }) => stats.proposalsFailed),
+    'proposalsFailed',
   )
-  metrics.gauge(
-    'etcd_server_quota_backend_bytes',
-    'The setting loggerhead.kv.quota.bytes.',
-    read(({ stats }) => stats.quotaBytes),
-  )
-}
-
-function registerState(metrics: Metrics, read: Read): void {
-  metrics.gauge(
-    'etcd_mvcc_db_total_size_in_bytes',
-    'Size of the key-value store on this broker.',
-    read(({ stats }) => stats.diskBytes),
-  )
-  metrics.gauge(
+  gauge('etcd_server_quota_backend_bytes', 'The setting loggerhead.kv.quota.bytes.', 'quotaBytes')
+  gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the key-value store on this broker.', 'diskBytes')
+  gauge(
     'etcd_mvcc_db_total_size_in_use_in_bytes',
     'Size that the quota limits: that of its files, and near the quota that of all its keys and values.',
-    read(({ stats }) => stats.bytes),
+    'bytes',
   )
-  metrics.counter(
-    'etcd_mvcc_put_total',
-    'Puts that this broker has applied.',
-    read(({ activity }) => activity.puts),
-  )
-  metrics.counter(
+  counter('etcd_mvcc_put_total', 'Puts that this broker has applied.', 'puts')
+  counter(
     'etcd_mvcc_delete_total',
     'Keys that this broker has deleted. etcd counts a range of keys as one.',
-    read(({ activity }) => activity.deletions),
+    'deletions',
   )
-  metrics.gauge(
-    'etcd_debugging_mvcc_current_revision',
-    'Newest revision of the key-value store.',
-    read(({ stats }) => stats.revision),
-  )
-  metrics.gauge(
-    'etcd_debugging_mvcc_compact_revision',
-    'Revision of the last compaction.',
-    read(({ stats }) => stats.compactedRevision),
-  )
-  metrics.gauge(
-    'etcd_debugging_mvcc_watcher_total',
-    'Watches of the key-value store on this broker.',
-    read(({ stats }) => stats.watchers),
-  )
-  metrics.gauge(
+  gauge('etcd_debugging_mvcc_current_revision', 'Newest revision of the key-value store.', 'revision')
+  gauge('etcd_debugging_mvcc_compact_revision', 'Revision of the last compaction.', 'compactedRevision')
+  gauge('etcd_debugging_mvcc_watcher_total', 'Watches of the key-value store on this broker.', 'watchers')
+  gauge(
     'etcd_debugging_mvcc_slow_watcher_total',
     'Watches that are behind, and read older changes.',
-    read(({ stats }) => stats.slowWatchers),
+    'slowWatchers',
   )
 }
 
-function registerDisk(metrics: Metrics, open: () => Open | undefined): void {
+function registerDisk(metrics: Metrics, reading: () => Reading | undefined): void {
   const only = (histogram: Histogram | undefined) => (histogram ? [{ labels: {}, histogram }] : [])
   metrics.histogram(
     'etcd_disk_wal_fsync_duration_seconds',
     'Time of the synced writes to the journal that has the log of the key-value store.',
-    () => only(open()?.replica.journalSyncSeconds),
+    () => only(reading()?.journalSyncSeconds),
   )
   metrics.histogram(
     'etcd_disk_backend_commit_duration_seconds',
     'Time in which the engine of the key-value store has made its state durable, once a minute.',
-    () => only(open()?.activity.syncSeconds),
+    () => only(reading()?.syncSeconds),
   )
 }
 
-function registerClients(metrics: Metrics, read: Read, calls: () => readonly CallCount[]): void {
+function registerClients(metrics: Metrics, { counter }: FieldMetrics, calls: () => CallCount[]): void {
   const labelsOf = ({ service, method, type }: CallCount) => ({
     grpc_service: service,
     grpc_method: method,
@@ -163,16 +136,12 @@ function registerClients(metrics: Metrics, read: Read, calls: () => readonly Cal
       .filter(({ type, started }) => type === 'unary' && started > 0)
       .map(call => ({ labels: labelsOf(call), histogram: call.seconds })),
   )
-  metrics.counter(
+  counter(
     'etcd_network_client_grpc_received_bytes_total',
     'Bytes of the requests with gRPC.',
-    read(open => open.calls.receivedBytes),
+    'receivedBytes',
   )
-  metrics.counter(
-    'etcd_network_client_grpc_sent_bytes_total',
-    'Bytes of the responses with gRPC.',
-    read(open => open.calls.sentBytes),
-  )
+  counter('etcd_network_client_grpc_sent_bytes_total', 'Bytes of the responses with gRPC.', 'sentBytes')
 }
 
 function registerPeers(metrics: Metrics, peers: () => readonly PeerTraffic[]): void {
