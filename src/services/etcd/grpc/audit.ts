@@ -4,9 +4,8 @@ import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { type DeleteRangeRequest, TxnRequest } from '../../../kv/messages.ts'
 import { decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { AuditEntry, AuditLog } from '../../../security/audit-log.ts'
-import type { EtcdMethod, EtcdMethods } from './method.ts'
+import { type EtcdServices, mapMethods } from './method.ts'
 
-type Services = Readonly<Record<string, EtcdMethods>>
 type Describe = (request: never, response: { readonly succeeded?: boolean }) => AuditEntry[]
 
 const KEY_BYTES_MAX = 500
@@ -20,8 +19,13 @@ const AUDITED: Readonly<Record<string, Describe>> = {
   Restore: () => [{ action: 'Restore', target: 'the key-value store' }],
 }
 
-export function auditServices(services: Services, audit: AuditLog, authorizer: KvAuthorizer): Services {
-  const audited = (method: EtcdMethod, describe: Describe | undefined): EtcdMethod => {
+export function auditServices(
+  services: EtcdServices,
+  audit: AuditLog,
+  authorizer: KvAuthorizer,
+): EtcdServices {
+  return mapMethods(services, (method, _, name) => {
+    const describe = AUDITED[name]
     if (!describe || !('unary' in method)) return method
     const unary: typeof method.unary = async (request, headers, caller) => {
       const response = await method.unary(request, headers, caller)
@@ -33,13 +37,7 @@ export function auditServices(services: Services, audit: AuditLog, authorizer: K
       return response
     }
     return { ...method, unary }
-  }
-  return Object.fromEntries(
-    Object.entries(services).map(([service, methods]) => [
-      service,
-      Object.fromEntries(Object.entries(methods).map(([name, one]) => [name, audited(one, AUDITED[name])])),
-    ]),
-  )
+  })
 }
 
 /** Single keys are another action than ranges, so that an application's routine cannot hide a wipe. */

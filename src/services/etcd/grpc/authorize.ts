@@ -21,8 +21,7 @@ import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/p
 import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
 import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-service.ts'
-import type { EtcdMethod, EtcdMethods, MessageStream } from './method.ts'
-import { withoutStatus } from './session.ts'
+import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } from './method.ts'
 
 /** Throws the error for a client that has no right to make a request. */
 type Rule = (rights: ClientRights, request: never, store: KvStore) => void | Promise<void>
@@ -226,35 +225,25 @@ const returns: Readonly<Record<string, string>> = { Lock: 'Unlock', Campaign: 'R
 
 /** Returns procedures that do the same, but only for clients that have the right to it. */
 export function authorizeServices(
-  services: Readonly<Record<string, EtcdMethods>>,
+  services: EtcdServices,
   authorizer: KvAuthorizer,
   node: KvServingNode,
-): Readonly<Record<string, EtcdMethods>> {
-  return Object.fromEntries(
-    Object.entries(services).map(([service, methods]) => {
-      const isOpen = (headers: RpcHeaders) =>
-        service === 'etcdserverpb.Auth' ? authorizer.areUsersOpenTo(headers) : authorizer.isOpenTo(headers)
-      const guarded = Object.entries(methods).map(([name, method]) => {
-        const rule = rules[service]?.[name]
-        if (!rule) throw new Error(`${service}.${name} has no rule that says who may call it`)
-        if (rule === everyone) return [name, method]
-        // Like all errors of these services, those about rights have no status code.
-        const isPlain = service === 'v3lockpb.Lock' || service === 'v3electionpb.Election'
-        const checkFor: CheckFor = (request, headers) => {
-          const require = (rights: ClientRights) => rule(rights, request as never, node.store)
-          const permit = new AccessPermit({ authorizer, headers, isOpen, require })
-          return () => {
-            const checking = permit.check()
-            return checking && isPlain ? withoutStatus(() => checking) : checking
-          }
-        }
-        if ('unary' in method) return [name, guardUnary(method, isOpen, checkFor, rule === range)]
-        if ('wait' in method) return [name, guardWait(method, checkFor, methods[returns[name] ?? ''])]
-        return [name, guardStream(method, checkFor)]
-      })
-      return [service, Object.fromEntries(guarded)]
-    }),
-  )
+): EtcdServices {
+  return mapMethods(services, (method, service, name) => {
+    const isOpen = (headers: RpcHeaders) =>
+      service === 'etcdserverpb.Auth' ? authorizer.areUsersOpenTo(headers) : authorizer.isOpenTo(headers)
+    const rule = rules[service]?.[name]
+    if (!rule) throw new Error(`${service}.${name} has no rule that says who may call it`)
+    if (rule === everyone) return method
+    const checkFor: CheckFor = (request, headers) => {
+      const require = (rights: ClientRights) => rule(rights, request as never, node.store)
+      const permit = new AccessPermit({ authorizer, headers, isOpen, require })
+      return () => permit.check()
+    }
+    if ('unary' in method) return guardUnary(method, isOpen, checkFor, rule === range)
+    if ('wait' in method) return guardWait(method, checkFor, services[service]![returns[name] ?? ''])
+    return guardStream(method, checkFor)
+  })
 }
 
 /** Returns the check that is due before each answer to a request, and before the request is served. */

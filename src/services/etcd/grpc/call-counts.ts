@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../../base/metrics.ts'
 import type { RpcMessage, RpcMethod } from '../../../base/rpc.ts'
 import { KvStatus } from '../../../kv/errors.ts'
-import { type EtcdMethod, type EtcdMethods, mapMethods } from './method.ts'
+import { type EtcdMethod, type EtcdServices, mapMethods, wrapCalls } from './method.ts'
 
 export interface CallCount {
   readonly service: string
@@ -17,8 +17,8 @@ export interface CallCount {
   readonly seconds: Histogram
 }
 
-/** The names of gRPC's status codes, as etcd's metrics spell them, by number. */
-const CODES = [
+/** The names of gRPC's status codes, as etcd spells them, by number. */
+export const STATUS_NAMES = [
   ...['OK', 'Canceled', 'Unknown', 'InvalidArgument', 'DeadlineExceeded', 'NotFound', 'AlreadyExists'],
   ...['PermissionDenied', 'ResourceExhausted', 'FailedPrecondition', 'Aborted', 'OutOfRange'],
   ...['Unimplemented', 'Internal', 'Unavailable', 'DataLoss', 'Unauthenticated'],
@@ -40,7 +40,7 @@ export class CallCounts {
   }
 
   /** Returns procedures that do the same, and are counted. */
-  count(services: Readonly<Record<string, EtcdMethods>>): Readonly<Record<string, EtcdMethods>> {
+  count(services: EtcdServices): EtcdServices {
     return mapMethods(services, (method, service, name) => this.#counted(service, name, method))
   }
 
@@ -91,17 +91,7 @@ export class CallCounts {
     const fresh = { started: 0, handled: new Map(), seconds: new Histogram(SECONDS_BOUNDS) }
     const count = this.#counts.get(path) ?? { service, method: name, type, ...fresh }
     this.#counts.set(path, count)
-    const clock = this.#clock
-    if ('unary' in method) {
-      const { unary } = method
-      return { ...method, unary: (...call) => note(count, clock, unary(...call)) }
-    }
-    if ('wait' in method) {
-      const { wait } = method
-      return { ...method, wait: (...call) => note(count, clock, wait(...call), call[1]) }
-    }
-    const { stream } = method
-    return { ...method, stream: one => note(count, clock, stream(one), one.signal) }
+    return wrapCalls(method, (call, signal) => note(count, this.#clock, call, signal))
   }
 }
 
@@ -113,12 +103,12 @@ async function note<T>(count: CallCount, clock: Clock, call: Promise<T>, gone?: 
     return await call
   } catch (error) {
     const failure = (error as { readonly code?: unknown }).code
-    code =
-      typeof failure === 'number' ? failure : gone?.aborted ? CODES.indexOf('Canceled') : KvStatus.INTERNAL
+    if (typeof failure === 'number') code = failure
+    else code = gone?.aborted ? STATUS_NAMES.indexOf('Canceled') : KvStatus.INTERNAL
     throw error
   } finally {
     count.seconds.observe((clock.mono() - began) / 1_000)
-    const name = CODES[code] ?? 'Unknown'
+    const name = STATUS_NAMES[code] ?? 'Unknown'
     count.handled.set(name, (count.handled.get(name) ?? 0) + 1)
   }
 }

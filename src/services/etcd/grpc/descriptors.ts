@@ -16,7 +16,7 @@ import {
   repeated,
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
-import type { EtcdMethod, EtcdMethods } from './method.ts'
+import type { EtcdMethod, EtcdMethods, EtcdServices } from './method.ts'
 
 const FieldDescriptor = {
   name: string(1),
@@ -87,7 +87,7 @@ export interface DescribedFile {
 }
 
 /** Returns a file for each package. A file imports only files that come before it. */
-export function describeServices(services: Readonly<Record<string, EtcdMethods>>): DescribedFile[] {
+export function describeServices(services: EtcdServices): DescribedFile[] {
   const types = new Map<ProtobufFields, string>()
   const packages = Map.groupBy(Object.entries(services), ([name]) => name.slice(0, name.lastIndexOf('.')))
   return Array.from(packages, ([name, members]) => new FileWriter(name, types).write(members))

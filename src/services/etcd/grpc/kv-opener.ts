@@ -18,7 +18,7 @@ import { rpcMethodsOf } from './etcd-services.ts'
 import { healthMethods } from './health-service.ts'
 import type { NodeIdentity, NodeReadiness } from './kv-serving-node.ts'
 import { ETCD_VERSION, StatusResponse } from './maintenance-service.ts'
-import { type EtcdMethods, unary } from './method.ts'
+import { type EtcdServices, unary } from './method.ts'
 
 export interface KvOpenerOptions {
   readonly clock: Clock
@@ -97,7 +97,7 @@ function problemOf({ hasController }: KvOpenerOptions): KvError {
 }
 
 /** Returns the procedures that can do without the store, by service. */
-export function servicesWithoutStore(options: KvOpenerOptions): Readonly<Record<string, EtcdMethods>> {
+export function servicesWithoutStore(options: KvOpenerOptions): EtcdServices {
   const { authorizer, identity } = options
   const Status = unary({}, StatusResponse, async (_, headers) => {
     await authorizer.requireLogin(headers)

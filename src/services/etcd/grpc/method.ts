@@ -2,7 +2,7 @@
  * Describes the procedures of etcd's API by the schemas of their messages. gRPC and JSON both serve them from
  * these descriptions.
  */
-import type { RpcCaller, RpcHeaders, RpcMethod } from '../../../base/rpc.ts'
+import type { RpcCaller, RpcHeaders, RpcMessage, RpcMethod } from '../../../base/rpc.ts'
 import {
   type DecodedMessage,
   decodeMessage,
@@ -82,6 +82,16 @@ function mapValues<From, To>(
   return Object.fromEntries(Object.entries(from).map(([name, value]) => [name, map(value, name)]))
 }
 
+/** Returns a procedure whose calls pass through `wrap`. It gets the signal of those that may last long. */
+export function wrapCalls(
+  method: EtcdMethod,
+  wrap: <T>(call: Promise<T>, signal?: AbortSignal) => Promise<T>,
+): EtcdMethod {
+  if ('unary' in method) return { ...method, unary: (...call) => wrap(method.unary(...call)) }
+  if ('wait' in method) return { ...method, wait: (...call) => wrap(method.wait(...call), call[1]) }
+  return { ...method, stream: stream => wrap(method.stream(stream), stream.signal) }
+}
+
 export function unary<Request extends ProtobufFields, Response extends ProtobufFields>(
   request: Request,
   response: Response,
@@ -127,11 +137,11 @@ export function blockingUnary<Request extends ProtobufFields, Response extends P
 /** Returns a procedure as a server with encoded messages needs it. */
 export function rpcMethodOf(method: EtcdMethod): RpcMethod {
   const { request: requestFields, response: responseFields } = method
+  const encode = (response: StreamableMessage<ProtobufFields>) =>
+    response instanceof StreamedMessage
+      ? encodeStreamed(responseFields, response)
+      : encodeMessage(responseFields, response)
   if ('unary' in method) {
-    const encode = (response: StreamableMessage<ProtobufFields>) =>
-      response instanceof StreamedMessage
-        ? encodeStreamed(responseFields, response)
-        : encodeMessage(responseFields, response)
     // A function that awaits would keep the decoded request in memory; see `RequestLimiter`.
     return {
       unary: async (request, headers, caller) =>
@@ -149,21 +159,18 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
     }
   }
   // Many watchers get the same response, which is encoded only once.
-  const encodings = new WeakMap<object, Buffer>()
-  const encode = (response: StreamableMessage<ProtobufFields>) => {
-    if (response instanceof StreamedMessage) return encodeStreamed(responseFields, response)
-    const known = encodings.get(response)
-    if (known) return known
-    const encoded = encodeMessage(responseFields, response)
-    encodings.set(response, encoded)
-    return encoded
+  const encodings = new WeakMap<object, RpcMessage>()
+  const encodeOnce = (response: StreamableMessage<ProtobufFields>) => {
+    if (response instanceof StreamedMessage) return encode(response)
+    if (!encodings.has(response)) encodings.set(response, encode(response))
+    return encodings.get(response)!
   }
   return {
     stream: ({ headers, requests, send, signal }) =>
       method.stream({
         headers,
         requests: decodeAll(requestFields, requests),
-        send: response => send(encode(response)),
+        send: response => send(encodeOnce(response)),
         signal,
       }),
   }

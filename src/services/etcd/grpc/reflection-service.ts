@@ -12,7 +12,7 @@ import {
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type DescribedFile, describeServices } from './descriptors.ts'
-import { type EtcdMethods, streaming } from './method.ts'
+import { type EtcdServices, streaming } from './method.ts'
 
 /** Exactly one field besides the host is set. It may be empty, and is then still there if it is `encoded`. */
 const ReflectionRequest = {
@@ -34,9 +34,7 @@ const ReflectionResponse = {
 const VERSIONS = ['grpc.reflection.v1', 'grpc.reflection.v1alpha']
 
 /** Returns the procedures of some services, and those that describe them. */
-export function withReflection(
-  services: Readonly<Record<string, EtcdMethods>>,
-): Readonly<Record<string, EtcdMethods>> {
+export function withReflection(services: EtcdServices): EtcdServices {
   let files: readonly DescribedFile[] | undefined
   const answer = (request: Parameters<typeof answerTo>[0]) => {
     files ??= describeServices(all)

@@ -15,7 +15,7 @@ import { onAbort } from '../../../base/connection-fault.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { AccessPermit } from '../../../kv/access/access-permit.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
-import { KvError, KvStatus } from '../../../kv/errors.ts'
+import { KvError } from '../../../kv/errors.ts'
 import { CompactedError } from '../../../kv/machine/history.ts'
 import { EventType } from '../../../kv/messages.ts'
 import { isInSpan, spanOf } from '../../../kv/mvcc/keys.ts'
@@ -23,6 +23,7 @@ import { KV_KEY_BYTES_MAX } from '../../../kv/mvcc/range.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
 import type { DecodedMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { STATUS_NAMES } from './call-counts.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
 import { type EtcdMethods, type MessageStream, streaming } from './method.ts'
 import { type WatchCreateRequest, WatchFilter, WatchRequest, WatchResponse } from './watch-messages.ts'
@@ -39,13 +40,6 @@ const FILTERS_MAX = 100
 const FIRST_KEY = Buffer.of(0)
 /** Time after which a request for progress is tried again, if a watch was behind. */
 const PROGRESS_RETRY_MS = 20
-
-const codeNames: Readonly<Record<number, string>> = {
-  [KvStatus.INVALID_ARGUMENT]: 'InvalidArgument',
-  [KvStatus.PERMISSION_DENIED]: 'PermissionDenied',
-  [KvStatus.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
-  [KvStatus.UNAUTHENTICATED]: 'Unauthenticated',
-}
 
 export interface WatchMethodsOptions {
   readonly clock: Clock
@@ -303,7 +297,7 @@ function permitOf({ key, rangeEnd }: Create, authorizer: KvAuthorizer, { headers
 /** Returns why a watch is refused, as etcd writes it. Throws any error that is not about rights. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof KvError)) throw error
-  return `rpc error: code = ${codeNames[error.code]} desc = ${error.message}`
+  return `rpc error: code = ${STATUS_NAMES[error.code]} desc = ${error.message}`
 }
 
 /** Throws the error for a watch whose client has lost the right to it. */

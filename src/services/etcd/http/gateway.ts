@@ -16,7 +16,7 @@ import {
   StreamedMessage,
   streamJson,
 } from '../../../protocol/protobuf/streamed-message.ts'
-import type { EtcdMethod, EtcdMethods, MessageStream } from '../grpc/method.ts'
+import type { EtcdMethod, EtcdServices, MessageStream } from '../grpc/method.ts'
 import { httpStatusOf, kvFailureOf, kvJsonResponse } from './responses.ts'
 
 type Streaming = Extract<EtcdMethod, { readonly stream: unknown }>
@@ -101,7 +101,7 @@ export const GATEWAY_ROUTES: ReadonlyMap<string, { readonly service: string; rea
   )
 
 /** Returns the procedures by service. Opens the store if necessary. */
-export type OpenServices = () => Promise<Readonly<Record<string, EtcdMethods>>>
+export type OpenServices = () => Promise<EtcdServices>
 
 /** Answers a request whose path begins with `/v3/`. */
 export async function serveGateway(

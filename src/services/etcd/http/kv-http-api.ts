@@ -13,7 +13,7 @@ import type { AuditLog } from '../../../security/audit-log.ts'
 import { type RouteMatch, type Routes, routeFinder } from '../../router.ts'
 import { KvOpener, type KvOpenerOptions, servicesWithoutStore } from '../grpc/kv-opener.ts'
 import type { KvServingNode } from '../grpc/kv-serving-node.ts'
-import type { EtcdMethods } from '../grpc/method.ts'
+import type { EtcdServices } from '../grpc/method.ts'
 import { serveGateway } from './gateway.ts'
 import { serveHealth, serveProbe, serveVersion } from './health.ts'
 import { HttpTransactions, type HttpTransactionsOptions } from './http-transactions.ts'
@@ -41,8 +41,7 @@ const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_T
 
 export interface ServedKv {
   readonly node: KvServingNode
-  /** The procedures of etcd's API, by service. */
-  readonly services: Readonly<Record<string, EtcdMethods>>
+  readonly services: EtcdServices
 }
 
 export interface KvHttpApiOptions extends HttpTransactionsOptions, KvOpenerOptions {
@@ -99,7 +98,7 @@ export class KvHttpApi {
     return probe ? (onlyGet(request) ?? probe) : kvTextResponse(404, '404 page not found\n')
   }
 
-  async #servicesFor(path: string, { header, signal }: HttpRequest<Buffer>): Promise<ServedKv['services']> {
+  async #servicesFor(path: string, { header, signal }: HttpRequest<Buffer>): Promise<EtcdServices> {
     const hasFallback = PATHS_WITHOUT_STORE.includes(path)
     try {
       return (await this.#opening.wait({ headers: header, signal }, hasFallback)).services
