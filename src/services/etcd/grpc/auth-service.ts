@@ -1,8 +1,8 @@
 /**
  * etcd's service `Auth`: users, roles, and the login of clients.
  *
- * The users are those of the cluster, so they can also log in to Kafka. `guard` decides who may call these
- * procedures.
+ * The users are those of the cluster, so they can also log in to Kafka. `authorize` decides who may call
+ * these procedures.
  */
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { NewAccessCommand } from '../../../kv/access/access-command.ts'
@@ -46,23 +46,6 @@ const EVERYTHING: EncodableMessage<typeof Permission> = {
   rangeEnd: Buffer.of(0),
 }
 
-export function authMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
-  return {
-    ...loginMethods(() => headerOf(node), authorizer),
-    ...switchMethods(node, authorizer),
-    ...userMethods(node, authorizer),
-    ...roleMethods(node, authorizer),
-  }
-}
-
-/** Returns a function that changes users or roles for a client, and answers when that is done. */
-function changing(node: KvServingNode, authorizer: KvAuthorizer) {
-  return async (headers: RpcHeaders, command: NewAccessCommand) => {
-    await authorizer.accounts.change(command, await authorizer.userOf(headers))
-    return { header: headerOf(node) }
-  }
-}
-
 /** The procedures for clients that have yet to log in. They work without the store. */
 export function loginMethods(
   responseHeader: () => ReturnType<typeof headerOf>,
@@ -85,22 +68,22 @@ export function loginMethods(
   }
 }
 
-function switchMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
+export function authMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
   const { accounts } = authorizer
-  const change = changing(node, authorizer)
+  const { access } = accounts
+  /** Changes users or roles for a client, and answers when that is done. */
+  const change = async (headers: RpcHeaders, command: NewAccessCommand) => {
+    await accounts.change(command, await authorizer.userOf(headers))
+    return { header: headerOf(node) }
+  }
   return {
+    ...loginMethods(() => headerOf(node), authorizer),
     AuthEnable: unary({}, { header }, (_, headers) => change(headers, { login: { isEnabled: true } })),
     AuthDisable: unary({}, { header }, async (_, headers) => {
       if (accounts.needsLogin) throw new KvError('LOGIN_REQUIRED')
       return change(headers, { login: { isEnabled: false } })
     }),
-  }
-}
 
-function userMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
-  const { accounts } = authorizer
-  const change = changing(node, authorizer)
-  return {
     UserAdd: unary(AuthUserAddRequest, { header }, async ({ name, password, options }, headers) => {
       const credentials = options?.noPassword ? [] : await accounts.credentialsOf(password)
       return change(headers, { addUser: { name, credentials } })
@@ -123,13 +106,7 @@ function userMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods
     UserRevokeRole: unary({ name: string(1), role: string(2) }, { header }, ({ name, role }, headers) =>
       change(headers, { revokeRole: { user: name, role } }),
     ),
-  }
-}
 
-function roleMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMethods {
-  const { access } = authorizer.accounts
-  const change = changing(node, authorizer)
-  return {
     RoleAdd: unary(Name, { header }, ({ name }, headers) => change(headers, { addRole: { name } })),
     RoleGet: unary(Role, { header, perm: repeated(message(2, Permission)) }, async ({ role }) => {
       const permissions = access.roles.get(role)

@@ -46,22 +46,13 @@ export function kvMethods(node: KvServingNode, authorizer: KvAuthorizer): EtcdMe
     ...(await callOf(headers, caller)),
   })
 
+  const range = async (request: RangeRequest, headers: RpcHeaders, caller?: RpcCaller) =>
+    store.serveRange(request, readConsistencyOf(headers, request.serializable), await callOf(headers, caller))
   return {
-    Range: unary(RangeRequest, RangeResponse, async (request, headers, caller) =>
-      store.serveRange(
-        request,
-        readConsistencyOf(headers, request.serializable),
-        await callOf(headers, caller),
-      ),
-    ),
+    Range: unary(RangeRequest, RangeResponse, range),
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
       checkStreamedRange(request)
-      const reading = readConsistencyOf(stream.headers, request.serializable)
-      const response = await store.serveRange(
-        request,
-        reading,
-        await callOf(stream.headers, rpcCallerOf(stream)),
-      )
+      const response = await range(request, stream.headers, rpcCallerOf(stream))
       if (response instanceof StreamedMessage)
         await largeStreams.run(() => sendInParts(response, stream.send))
       else await stream.send({ rangeResponse: response })

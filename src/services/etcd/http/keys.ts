@@ -71,24 +71,20 @@ function keyOf(path: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-async function get(key: Buffer, { request, query, store, transaction }: KeyRequest): Promise<HttpResponse> {
-  const found = transaction
-    ? await transaction.get(key)
-    : (
-        await readItems(
-          store,
-          { key, revision: numberOf(query, 'revision') ?? 0 },
-          freshnessOf(request, query),
-        )
-      ).items[0]
+async function get(key: Buffer, call: KeyRequest): Promise<HttpResponse> {
+  const { request, transaction } = call
+  const found = transaction ? await transaction.get(key) : (await readPage({ key }, call)).items[0]
   if (!found) return kvJsonResponse(404, { message: 'there is no such key' })
   const isKnown = found.revision !== undefined && request.header('if-none-match') === etagOf(found)
   return isKnown ? { status: 304, headers: headersOf(found) } : show(found)
 }
 
-/** A client chooses with `?serializable=true`, as in etcd, or with headers. */
-const freshnessOf = ({ header }: HttpRequest<Buffer>, query: URLSearchParams) =>
-  readConsistencyOf(header, query.get('serializable') === 'true')
+/** A client chooses the freshness with `?serializable=true`, as in etcd, or with headers. */
+function readPage(range: Partial<RangeRequest>, { request, query, store }: KeyRequest) {
+  const revision = numberOf(query, 'revision') ?? 0
+  const freshness = readConsistencyOf(request.header, query.get('serializable') === 'true')
+  return readItems(store, { ...range, revision }, freshness)
+}
 
 function show(item: KvItem): HttpResponse {
   const headers = { 'content-type': 'application/octet-stream', ...headersOf(item) }
@@ -138,7 +134,8 @@ async function wait(
   }
 }
 
-async function list({ request, query, store, rights, transaction }: KeyRequest): Promise<HttpResponse> {
+async function list(call: KeyRequest): Promise<HttpResponse> {
+  const { query, rights, transaction } = call
   const prefix = Buffer.from(query.get('prefix') ?? '')
   const after = query.get('after')
   const first = prefix.length === 0 ? Buffer.of(0) : prefix
@@ -148,11 +145,7 @@ async function list({ request, query, store, rights, transaction }: KeyRequest):
   const limit = numberOf(query, 'limit') || LIMIT
   const { items, more, revision } = transaction
     ? await transaction.list(range, limit)
-    : await readItems(
-        store,
-        { ...range, limit, revision: numberOf(query, 'revision') ?? 0 },
-        freshnessOf(request, query),
-      )
+    : await readPage({ ...range, limit }, call)
   return kvJsonResponse(200, { revision, more, keys: items.map(describe) })
 }
 

@@ -3,25 +3,19 @@ import type { HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
 import { KvStatus } from '../../../kv/errors.ts'
 
+type Headers = HttpResponse['headers']
+
 export interface KvHttpFailure {
   /** Status code of gRPC. */
   readonly code: number
   readonly message: string
 }
 
-export function kvJsonResponse(
-  status: number,
-  value: unknown,
-  headers: Readonly<Record<string, string>> = {},
-): HttpResponse {
+export function kvJsonResponse(status: number, value: unknown, headers?: Headers): HttpResponse {
   return { status, headers: { 'content-type': 'application/json', ...headers }, body: JSON.stringify(value) }
 }
 
-export function kvTextResponse(
-  status: number,
-  body: string,
-  headers: Readonly<Record<string, string>> = {},
-): HttpResponse {
+export function kvTextResponse(status: number, body: string, headers?: Headers): HttpResponse {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8', ...headers }, body }
 }
 
