@@ -86,7 +86,7 @@ const services: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'election/resign': 'Resign',
   },
 }
-/** The procedures with many answers. Others with a stream have one answer, for which the client may wait. */
+/** The procedures with many answers. */
 const streams: ReadonlySet<string> = new Set(['Watch', 'LeaseKeepAlive', 'Snapshot', 'Observe'])
 /** Maximum size of their bodies, which may stay in memory for days. The server does not count them. */
 const STREAM_BODY_BYTES_MAX = 128 << 10
@@ -114,15 +114,15 @@ export async function serveGateway(
   if (request.method !== 'POST')
     return kvJsonResponse(501, { code: KvStatus.UNIMPLEMENTED, message: 'Method Not Allowed' })
   try {
-    const hasManyAnswers = streams.has(route.name)
-    if (hasManyAnswers && request.body.length > STREAM_BODY_BYTES_MAX) throw new KvError('REQUEST_TOO_LARGE')
+    if (streams.has(route.name) && request.body.length > STREAM_BODY_BYTES_MAX)
+      throw new KvError('REQUEST_TOO_LARGE')
     const text = textOf(request.body)
     const method = (await open())[route.service]?.[route.name]
     if (!method) {
       const message = `unknown method ${route.name} for service ${route.service}`
       return kvJsonResponse(501, { code: KvStatus.UNIMPLEMENTED, message })
     }
-    if ('stream' in method) return await answerStream(method, text, request, hasManyAnswers)
+    if ('stream' in method) return await answerStream(method, text, request)
     const response = await callWith(text, method, request)
     return answerWith(method.response, response, request.signal)
   } catch (error) {
@@ -186,25 +186,6 @@ function textOf(body: Buffer): string {
   }
 }
 
-/** Carries out a procedure with a stream. The body of the request has all messages of the client. */
-async function answerStream(
-  method: Streaming,
-  text: string,
-  { header, signal }: HttpRequest<Buffer>,
-  hasManyAnswers: boolean,
-): Promise<HttpResponse> {
-  // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
-  for (const _ of messagesOf(method, text));
-  const serve = (send: MessageStream['send']) =>
-    method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
-  if (hasManyAnswers) return answerInLines(method, serve)
-  let answer: Parameters<MessageStream['send']>[0] = {}
-  await serve(async response => {
-    answer = response
-  })
-  return answerWith(method.response, answer, signal)
-}
-
 function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof protobufFromJson>> {
   const parser = parserOf(text)
   for (let message = nextMessage(parser, request); message; message = nextMessage(parser, request))
@@ -215,14 +196,20 @@ async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
   yield* messages
 }
 
-/** Sends each answer of a stream as a line. The status depends on whether an error comes before the first. */
-async function answerInLines(
+/**
+ * Carries out a procedure with a stream. The body of the request has all messages of the client, and each
+ * answer is a line. The status depends on whether an error comes before the first.
+ */
+async function answerStream(
   method: Streaming,
-  serve: (send: MessageStream['send']) => Promise<void>,
+  text: string,
+  { header, signal }: HttpRequest<Buffer>,
 ): Promise<HttpResponse> {
+  // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
+  for (const _ of messagesOf(method, text));
   const writer = Promise.withResolvers<WritePart>()
   const started = Promise.withResolvers<void>()
-  const served = serve(async response => {
+  const send: MessageStream['send'] = async response => {
     started.resolve()
     const write = await writer.promise
     if (!(response instanceof StreamedMessage))
@@ -230,7 +217,8 @@ async function answerInLines(
     await write('{"result":')
     await writeStreamed(method.response, response, write)
     await write('}\n')
-  })
+  }
+  const served = method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
   try {
     await Promise.race([started.promise, served])
   } catch (error) {

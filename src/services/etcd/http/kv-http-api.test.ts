@@ -5,7 +5,7 @@ import { seed } from '../../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { AlarmType } from '../../../kv/machine/alarms.ts'
 import { id64, string } from '../../../protocol/protobuf/protobuf-message.ts'
-import { streaming } from '../grpc/method.ts'
+import { blockingUnary, streaming } from '../grpc/method.ts'
 
 test('health, version and unknown paths do not start the store', async () => {
   const { ask, countOpened } = await openWeb()
@@ -335,7 +335,7 @@ test('the gateway ends a stream with its error, or answers with the error if not
       }),
     },
     'v3lockpb.Lock': {
-      Lock: streaming(Message, Message, async ({ send }) => send({ text: 'mine' })),
+      Lock: blockingUnary(Message, Message, async () => ({ text: 'mine' })),
     },
   }
   const { ask } = await openWeb({}, services)
