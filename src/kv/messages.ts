@@ -5,6 +5,7 @@
 import {
   bool,
   bytes,
+  completeMessage,
   type DecodedMessage,
   type EncodableMessage,
   encoded,
@@ -141,3 +142,21 @@ export const TxnResponse = {
   responses: repeated(message(3, ResponseOp)),
 }
 export type TxnResponse = EncodableMessage<typeof TxnResponse>
+
+export function rangeOp(request: Partial<RangeRequest>): RequestOp {
+  return completeMessage(RequestOp, { range: completeMessage(RangeRequest, request) })
+}
+
+export function putOp(request: Partial<PutRequest>): RequestOp {
+  return completeMessage(RequestOp, { put: completeMessage(PutRequest, request) })
+}
+
+export function deleteOp(request: Partial<DeleteRangeRequest>): RequestOp {
+  return completeMessage(RequestOp, { deleteRange: completeMessage(DeleteRangeRequest, request) })
+}
+
+/** Returns a condition on the revision of a key's last change, which is 0 if the key does not exist. */
+export function compareRevision(key: Buffer, result: keyof typeof CompareResult, modRevision: number) {
+  const target = CompareTarget.MOD
+  return completeMessage(Compare, { key, target, result: CompareResult[result], modRevision })
+}

@@ -4,11 +4,11 @@ import {
   Compare,
   CompareResult,
   CompareTarget,
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
+  deleteOp,
+  putOp,
+  type RequestOp,
   type ResponseOp,
+  rangeOp,
   type TxnRequest,
 } from '../../kv/messages.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
@@ -134,21 +134,16 @@ function targetOf(condition: KvCondition, place: string): Partial<Compare> {
 
 function operationOf(operation: KvOperation, place: string): RequestOp {
   requireOne(operation, ['get', 'list', 'put', 'delete'], place)
-  if ('get' in operation)
-    return complete({ range: rangeRequest(copyArgument(operation.get, `${place}.get`)) })
+  if ('get' in operation) return rangeOp(requestRangeOf(copyArgument(operation.get, `${place}.get`)))
   if ('list' in operation)
-    return complete({ range: rangeRequest({ prefix: copyArgument(operation.list, `${place}.list`) }) })
-  if ('delete' in operation) {
-    const range = requestRangeOf(operation.delete, `${place}.delete`)
-    return complete({ deleteRange: completeMessage(DeleteRangeRequest, range) })
-  }
+    return rangeOp(requestRangeOf({ prefix: copyArgument(operation.list, `${place}.list`) }))
+  if ('delete' in operation) return deleteOp(requestRangeOf(operation.delete, `${place}.delete`))
   const { put, value, lease } = operation
-  const request = {
+  return putOp({
     key: copyArgument(put, `${place}.put`),
     value: copyArgument(value, `${place}.value`),
     lease: idOfLease(lease, `${place}.lease`),
-  }
-  return complete({ put: completeMessage(PutRequest, request) })
+  })
 }
 
 /** Returns the id of a lease, or 0 for none. JavaScript may pass an id in its place, which has no `id`. */
@@ -162,9 +157,6 @@ function requireId(id: bigint, name: string): bigint {
   if (typeof id === 'bigint' && BigInt.asIntN(64, id) === id) return id
   return rejectArgument(name, id, 'the id of a lease, which is a bigint of 64 bits')
 }
-
-const complete = (operation: Partial<RequestOp>) => completeMessage(RequestOp, operation)
-const rangeRequest = (keys: KvKeys) => completeMessage(RangeRequest, requestRangeOf(keys))
 
 /** Returns the results of the operations that were carried out. */
 export function resultsOf<Text>(

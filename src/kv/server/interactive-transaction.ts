@@ -12,17 +12,14 @@
  * The anomalies are those of Berenson and others, "A Critique of ANSI SQL Isolation Levels" (1995).
  */
 import { ownCopyOf } from '../../base/buffer-pool.ts'
-import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { KvError } from '../errors.ts'
 import {
-  Compare,
-  CompareResult,
-  CompareTarget,
-  DeleteRangeRequest,
-  PutRequest,
+  type Compare,
+  compareRevision,
+  deleteOp,
+  putOp,
   type RangeRequest,
-  RequestOp,
   type TxnRequest,
 } from '../messages.ts'
 import { isInSpan, spanOf } from '../mvcc/keys.ts'
@@ -110,7 +107,8 @@ export class InteractiveTransaction {
     for (const item of items) this.#record(isUnchanged(item.key, item))
     const last = items.at(-1)
     const end = more && last ? successorOf(last.key) : rangeEnd
-    this.#expectNothingNew({ key, rangeEnd: end })
+    // Keys that are new since the transaction began have a newer revision.
+    this.#record({ ...compareRevision(key, 'LESS', this.revision + 1), rangeEnd: end })
     const found = new Map<string, KvItem>(items.map(item => [item.key.toString('latin1'), item]))
     for (const { key, value } of written) {
       const name = key.toString('latin1')
@@ -140,10 +138,7 @@ export class InteractiveTransaction {
   async toRequest(): Promise<TxnRequest> {
     const success = [...this.#writes].map(([name, written]) => {
       const key = Buffer.from(name, 'latin1')
-      const operation = written
-        ? { put: completeMessage(PutRequest, { key, ...written }) }
-        : { deleteRange: completeMessage(DeleteRangeRequest, { key }) }
-      return completeMessage(RequestOp, operation)
+      return written ? putOp({ key, ...written }) : deleteOp({ key })
     })
     const compare = [...this.#compares.values()]
     if (this.isolation === 'serializable') return { compare, success, failure: [] }
@@ -160,13 +155,6 @@ export class InteractiveTransaction {
   #read(range: Partial<RangeRequest>): Promise<KvItemPage> {
     const { revision } = this
     return readItems(this.#store, { ...range, revision }, { level: 'local', minRevision: revision })
-  }
-
-  /** Keys that are new since the transaction began have a newer revision. */
-  #expectNothingNew(range: Range): void {
-    const modRevision = this.revision + 1
-    const compare = { ...range, target: CompareTarget.MOD, result: CompareResult.LESS, modRevision }
-    this.#record(completeMessage(Compare, compare))
   }
 
   /** Notes that the transaction depends on something that it has read. */
@@ -190,11 +178,5 @@ export class InteractiveTransaction {
 
 /** Returns the condition that a key is as it was read. `item` is undefined if the key did not exist. */
 function isUnchanged(key: Buffer, item: KvItem | undefined): Compare {
-  const modRevision = item?.revision ?? 0
-  return completeMessage(Compare, {
-    key,
-    target: CompareTarget.MOD,
-    result: CompareResult.EQUAL,
-    modRevision,
-  })
+  return compareRevision(key, 'EQUAL', item?.revision ?? 0)
 }

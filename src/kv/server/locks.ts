@@ -14,12 +14,11 @@ import {
   Compare,
   CompareResult,
   CompareTarget,
-  DeleteRangeRequest,
+  deleteOp,
   EventType,
   type KeyValue,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
+  putOp,
+  rangeOp,
   SortOrder,
   SortTarget,
 } from '../messages.ts'
@@ -53,15 +52,9 @@ export class KvLocks {
     owner?: QuotaOwner,
   ): Promise<{ place: LockWaiter; newest: number }> {
     const key = Buffer.concat([waiterPrefixOf(name), Buffer.from(lease.toString(16))])
-    const { succeeded, responses, header } = await this.#store.transact(
-      {
-        compare: [createdAt({ key, revision: 0 })],
-        success: [putOf(key, value, lease)],
-        failure: [completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })],
-      },
-      undefined,
-      { owner },
-    )
+    const compare = [createdAt({ key, revision: 0 })]
+    const txn = { compare, success: [putOp({ key, value, lease })], failure: [rangeOp({ key })] }
+    const { succeeded, responses, header } = await this.#store.transact(txn, undefined, { owner })
     const newest = header!.revision!
     if (succeeded) return { place: { key, revision: newest }, newest }
     const present = responses![0]!.range!.kvs![0]! as KeyValue
@@ -72,14 +65,8 @@ export class KvLocks {
 
   /** Replaces the value of a place. Returns the new revision. Throws NOT_LEADER if the place is lost. */
   async update(place: LockWaiter, lease: bigint, value: Buffer, owner?: QuotaOwner): Promise<number> {
-    const { succeeded, header } = await this.#store.transact(
-      {
-        compare: [createdAt(place)],
-        success: [putOf(place.key, value, lease)],
-      },
-      undefined,
-      { owner },
-    )
+    const txn = { compare: [createdAt(place)], success: [putOp({ key: place.key, value, lease })] }
+    const { succeeded, header } = await this.#store.transact(txn, undefined, { owner })
     if (!succeeded) throw new KvError('NOT_LEADER')
     return header!.revision!
   }
@@ -88,9 +75,7 @@ export class KvLocks {
   async leave(place: LockWaiter): Promise<number> {
     const { header } = await this.#store.transact({
       compare: [createdAt(place)],
-      success: [
-        completeMessage(RequestOp, { deleteRange: completeMessage(DeleteRangeRequest, { key: place.key }) }),
-      ],
+      success: [deleteOp({ key: place.key })],
     })
     return header!.revision!
   }
@@ -221,8 +206,4 @@ const NO_BYTES = Buffer.alloc(0)
 function createdAt({ key, revision }: LockWaiter): Compare {
   const { EQUAL: result } = CompareResult
   return completeMessage(Compare, { key, result, target: CompareTarget.CREATE, createRevision: revision })
-}
-
-function putOf(key: Buffer, value: Buffer, lease: bigint): RequestOp {
-  return completeMessage(RequestOp, { put: completeMessage(PutRequest, { key, value, lease }) })
 }

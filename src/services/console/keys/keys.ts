@@ -5,11 +5,10 @@
  */
 import * as v from 'valibot'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
-import { Compare, CompareTarget, DeleteRangeRequest, PutRequest, RequestOp } from '../../../kv/messages.ts'
+import { compareRevision, deleteOp, putOp, type RequestOp } from '../../../kv/messages.ts'
 import type { KeyVersion } from '../../../kv/mvcc/view.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
-import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import { loginOriginOf } from '../../../security/password-authenticator.ts'
 import { apiError } from '../../api/failure.ts'
 import { nonNegativeInteger } from '../../api/input.ts'
@@ -139,7 +138,7 @@ export const keyRoutes = {
       return compareAndSet(input, call, async (key, store, owner) => {
         const lease = ttl === undefined ? 0n : (await grantLease(store, call.host.random, { ttl }, owner)).id
         const ignoreLease = ttl === undefined && input.revision > 0
-        return { put: completeMessage(PutRequest, { key, value, lease, ignoreLease }) }
+        return putOp({ key, value, lease, ignoreLease })
       })
     },
   }),
@@ -148,10 +147,7 @@ export const keyRoutes = {
     summary: 'Deletes a key, unless somebody else has changed it.',
     input: v.strictObject({ key, revision: v.pipe(replaced, v.minValue(1)) }),
     right: 'delegated',
-    serve: (input, call) =>
-      compareAndSet(input, call, async key => ({
-        deleteRange: completeMessage(DeleteRangeRequest, { key }),
-      })),
+    serve: (input, call) => compareAndSet(input, call, async key => deleteOp({ key })),
   }),
 }
 
@@ -185,7 +181,7 @@ async function historyOf(newest: KeyVersion, store: KvStore) {
 async function compareAndSet(
   input: { key: string; revision: number },
   call: ConsoleCall,
-  prepare: (key: Buffer, store: KvStore, owner: QuotaOwner) => Promise<Partial<RequestOp>>,
+  prepare: (key: Buffer, store: KvStore, owner: QuotaOwner) => Promise<RequestOp>,
 ): Promise<{ revision: number }> {
   const [user, key] = [await KvCaller.of(call), parseKey(input.key)]
   user.require('write', key)
@@ -196,8 +192,8 @@ async function compareAndSet(
   const { store } = await user.node.open()
   const { succeeded, header } = await store.transact(
     {
-      compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: input.revision })],
-      success: [completeMessage(RequestOp, await prepare(key, store, user.rights.user))],
+      compare: [compareRevision(key, 'EQUAL', input.revision)],
+      success: [await prepare(key, store, user.rights.user)],
     },
     undefined,
     { owner: user.rights.keyOwner },

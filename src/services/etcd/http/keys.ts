@@ -10,18 +10,17 @@ import type { Clock } from '../../../base/clock.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../../base/http/http.ts'
 import { rpcCallerOf } from '../../../base/rpc.ts'
 import {
-  Compare,
-  CompareResult,
-  CompareTarget,
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
+  type Compare,
+  compareRevision,
+  deleteOp,
+  putOp,
+  type RangeRequest,
+  type RequestOp,
+  rangeOp,
 } from '../../../kv/messages.ts'
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import type { InteractiveTransaction } from '../../../kv/server/interactive-transaction.ts'
 import { endOfPrefix, type KvItem, readItems } from '../../../kv/server/items.ts'
-import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import type { AuditLog } from '../../../security/audit-log.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import type { Routes } from '../../router.ts'
@@ -31,8 +30,6 @@ import type { TransactionRequest } from './http-transactions.ts'
 import { kvJsonResponse, RequestError } from './responses.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
-
-const NO_KEY = Buffer.alloc(0)
 
 /** Maximum number of keys in a list, unless the client asks for another one. */
 const LIMIT = 1_000
@@ -113,7 +110,7 @@ async function wait(
   try {
     const watch = {
       owner: await authorizer.ownerOf(request.header),
-      span: spanOf(key, NO_KEY),
+      span: spanOf(key),
       startRevision: isAfter ? revision + 1 : 0,
       isWanted: () => true,
     }
@@ -169,7 +166,7 @@ async function put(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
     transaction.write(key, { value, lease })
     return { status: 204 }
   }
-  const change = { put: completeMessage(PutRequest, { key, value, lease, prevKv: true }) }
+  const change = putOp({ key, value, lease, prevKv: true })
   const { refusal, revision, response } = await changeIf(key, change, one)
   return refusal ?? { status: response?.put?.prevKv ? 204 : 201, headers: { etag: `"${revision}"` } }
 }
@@ -189,29 +186,18 @@ async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
     transaction.write(key, undefined)
     return report('if its transaction commits')
   }
-  const change = { deleteRange: completeMessage(DeleteRangeRequest, { key }) }
-  const { refusal, response } = await changeIf(key, change, one)
+  const { refusal, response } = await changeIf(key, deleteOp({ key }), one)
   if (refusal) return refusal
   return response?.deleteRange?.deleted ? report() : kvJsonResponse(404, { message: 'there is no such key' })
 }
 
 /** Carries out a change if the key is as the client expects. Both are one command. */
-async function changeIf(
-  key: Buffer,
-  change: Partial<RequestOp>,
-  { request, store, authorizer, rights }: KeyRequest,
-) {
+async function changeIf(key: Buffer, change: RequestOp, { request, store, authorizer, rights }: KeyRequest) {
   const compare = conditionsOf(key, request)
   // The answer to a condition says something about the key.
   if (compare.length > 0) rights.requireRead(key)
   const { succeeded, responses, header } = await store.transact(
-    {
-      compare,
-      success: [completeMessage(RequestOp, change)],
-      failure: [
-        completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key, keysOnly: true }) }),
-      ],
-    },
+    { compare, success: [change], failure: [rangeOp({ key, keysOnly: true })] },
     await sessionOf(request.header, authorizer),
     { caller: rpcCallerOf(request), owner: rights.keyOwner },
   )
@@ -226,13 +212,11 @@ async function changeIf(
 
 function conditionsOf(key: Buffer, { header }: HttpRequest<Buffer>): Compare[] {
   const conditions: Compare[] = []
-  const add = (result: number, modRevision: number) =>
-    conditions.push(completeMessage(Compare, { key, target: CompareTarget.MOD, result, modRevision }))
   const [match, noneMatch] = [header('if-match'), header('if-none-match')]
-  if (match === '*') add(CompareResult.GREATER, 0)
-  else if (match !== undefined) add(CompareResult.EQUAL, revisionOf(match))
-  if (noneMatch === '*') add(CompareResult.EQUAL, 0)
-  else if (noneMatch !== undefined) add(CompareResult.NOT_EQUAL, revisionOf(noneMatch))
+  if (match === '*') conditions.push(compareRevision(key, 'GREATER', 0))
+  else if (match !== undefined) conditions.push(compareRevision(key, 'EQUAL', revisionOf(match)))
+  if (noneMatch === '*') conditions.push(compareRevision(key, 'EQUAL', 0))
+  else if (noneMatch !== undefined) conditions.push(compareRevision(key, 'NOT_EQUAL', revisionOf(noneMatch)))
   return conditions
 }
 
