@@ -52,30 +52,28 @@ export async function checkKv(
   if (shard && !shard.owned) return { revision, compactedRevision, keys: 0, hash: EMPTY_HASH, shard }
   // A region may have a part of a copy, and the changes of keys that it has handed over.
   const span = shard ? spanFrom(shard.owned!) : ALL_KEYS
-  const listed = { first, last: revision, span }
-  await checkLatest(engine, state.partialChanges > 0 ? { ...listed, last: revision + 1 } : listed, report)
-  await checkChanges(engine, listed, report)
-  await checkHistory(engine, listed, report)
-  await checkLeased(engine, report)
+  const check = { engine, report, first, last: revision, span }
+  await checkLatest(state.partialChanges > 0 ? { ...check, last: revision + 1 } : check)
+  await checkChanges(check)
+  await checkHistory(check)
+  await checkLeased(check)
   const view = viewAt(0, engine, state)
   let keys = 0
   for await (const versions of view.scan(span)) keys += versions.length
   return { revision, compactedRevision, keys, shard, hash: await stateHashOf(view, async () => {}) }
 }
 
-/** The revisions and the keys of which the list has all changes. */
-interface Listed {
+interface Check {
+  readonly engine: KeyValueEngine
+  readonly report: (problem: string) => void
+  /** The revisions and the keys of which the list has all changes. */
   readonly first: number
   readonly last: number
   readonly span: KvSpan
 }
 
 /** Every latest version that is not compacted is in the list of changes, and in that of its lease. */
-async function checkLatest(
-  engine: KeyValueEngine,
-  { first, last, span }: Listed,
-  report: (problem: string) => void,
-): Promise<void> {
+async function checkLatest({ engine, report, first, last, span }: Check): Promise<void> {
   for await (const versions of new LatestView(engine).scan(span)) {
     for (const version of versions) {
       const { key, modRevision, lease } = version
@@ -90,11 +88,7 @@ async function checkLatest(
 }
 
 /** Every change that is not compacted has its version. */
-async function checkChanges(
-  engine: KeyValueEngine,
-  { first, last, span }: Listed,
-  report: (problem: string) => void,
-): Promise<void> {
+async function checkChanges({ engine, report, first, last, span }: Check): Promise<void> {
   for await (const entries of chunksOf(engine, eventRange(first, last + 1))) {
     for (const entry of entries) {
       const place = revisionOfEvent(entry.key)
@@ -109,11 +103,7 @@ async function checkChanges(
 }
 
 /** Every older version that is not compacted is in the list of changes. */
-async function checkHistory(
-  engine: KeyValueEngine,
-  { first, span }: Listed,
-  report: (problem: string) => void,
-): Promise<void> {
+async function checkHistory({ engine, report, first, span }: Check): Promise<void> {
   for await (const entries of chunksOf(engine, historyRange(span))) {
     for (const { key: engineKey, value } of entries) {
       const { key, ...place } = parseHistoryKey(engineKey)
@@ -125,7 +115,7 @@ async function checkHistory(
   }
 }
 
-async function checkLeased(engine: KeyValueEngine, report: (problem: string) => void): Promise<void> {
+async function checkLeased({ engine, report }: Check): Promise<void> {
   for await (const entries of chunksOf(engine, ALL_LEASED)) {
     for (const { key: engineKey } of entries) {
       const key = keyOfLeased(engineKey)

@@ -19,13 +19,8 @@ const DEPTH_MAX = 128
 /** Throws if a transaction is invalid, whatever the store contains. */
 export function checkTxn(txn: TxnRequest, limits: KvLimits): void {
   const { operations } = limits.max
-  checkOperations(
-    txn,
-    limits,
-    operations,
-    { left: operations * LISTS_MAX, comparisonsLeft: operations * LISTS_MAX },
-    0,
-  )
+  const total = { limits, left: operations * LISTS_MAX, comparisonsLeft: operations * LISTS_MAX }
+  checkOperations(txn, operations, total, 0)
   // A single operation cannot change a key twice, unless it is a transaction.
   for (const list of [txn.success, txn.failure]) if (list.length > 1 || list[0]?.txn) findChanges(list)
 }
@@ -36,16 +31,15 @@ export function checkTxn(txn: TxnRequest, limits: KvLimits): void {
  */
 function checkOperations(
   { compare, success, failure }: TxnRequest,
-  limits: KvLimits,
   operationsMax: number,
-  total: { left: number; comparisonsLeft: number; fields?: FieldBudget },
+  total: { limits: KvLimits; left: number; comparisonsLeft: number; fields?: FieldBudget },
   depth: number,
 ): void {
   const longest = Math.max(compare.length, success.length, failure.length)
   total.left -= success.length + failure.length
   total.comparisonsLeft -= compare.length
   if (longest > operationsMax || Math.min(total.left, total.comparisonsLeft) < 0 || depth > DEPTH_MAX)
-    limits.refuse('operations', 'TOO_MANY_OPERATIONS')
+    total.limits.refuse('operations', 'TOO_MANY_OPERATIONS')
   compare.forEach(checkKeys)
   for (const { range, put, deleteRange, txn } of [...success, ...failure]) {
     if (range) checkRange(range)
@@ -53,13 +47,7 @@ function checkOperations(
     if (deleteRange) checkKeys(deleteRange)
     if (!txn) continue
     total.fields ??= new FieldBudget()
-    checkOperations(
-      decodeMessage(TxnRequest, txn, total.fields),
-      limits,
-      operationsMax - longest,
-      total,
-      depth + 1,
-    )
+    checkOperations(decodeMessage(TxnRequest, txn, total.fields), operationsMax - longest, total, depth + 1)
   }
 }
 

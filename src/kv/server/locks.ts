@@ -23,6 +23,7 @@ import {
   SortTarget,
 } from '../messages.ts'
 import { type KvSpan, spanOf } from '../mvcc/keys.ts'
+import type { KvEvent } from '../mvcc/write-set.ts'
 import type { KvStore } from './kv-store.ts'
 import { type LockWaiter, LockWaiters, waiterPrefixOf, waiterRangeOf } from './lock-waiters.ts'
 
@@ -30,6 +31,13 @@ import { type LockWaiter, LockWaiters, waiterPrefixOf, waiterRangeOf } from './l
 export interface KvLockHolder {
   readonly revision: number
   readonly kv: KeyValue
+}
+
+/** A participant that waits for the changes after a revision. */
+interface Wait {
+  readonly after: number
+  readonly signal: AbortSignal
+  readonly owner: QuotaOwner
 }
 
 export class KvLocks {
@@ -98,7 +106,7 @@ export class KvLocks {
           if (!list.has(place)) return undefined
           const previous = list.before(place)
           if (!previous) return list.revision
-          since = await this.#whenDeleted([place.key, previous.key], list.revision, signal, owner)
+          since = await this.#whenDeleted([place.key, previous.key], { after: list.revision, signal, owner })
         }
       })
     } catch (error) {
@@ -127,25 +135,20 @@ export class KvLocks {
     const { key, rangeEnd } = waiterRangeOf(name)
     while (!signal.aborted) {
       const { revision, kv } = await this.findFirst(name, rpcCallerOf({ signal }))
+      const wait = { after: revision, signal, owner }
       if (!kv) {
         // The first key that is put has the turn.
-        await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal, owner)
+        await this.#next(spanOf(key, rangeEnd), ({ type }) => type === EventType.PUT, wait)
         continue
       }
       yield { revision, kv }
-      yield* this.#valuesOf(kv.key, revision, signal, owner)
+      yield* this.#valuesOf(kv.key, wait)
     }
   }
 
   /** Yields the values that a key gets after a revision, until it is deleted. */
-  async *#valuesOf(
-    key: Buffer,
-    after: number,
-    signal: AbortSignal,
-    owner: QuotaOwner,
-  ): AsyncIterable<KvLockHolder> {
-    const span = spanOf(key, NO_BYTES)
-    const options = { span, owner, startRevision: after + 1, isWanted: () => true }
+  async *#valuesOf(key: Buffer, { after, signal, owner }: Wait): AsyncIterable<KvLockHolder> {
+    const options = { span: spanOf(key), owner, startRevision: after + 1, isWanted: () => true }
     try {
       for await (const { revision, events } of this.#store.watches.watch(options, signal)) {
         for (const { type, kv } of events) {
@@ -159,18 +162,13 @@ export class KvLocks {
   }
 
   /** Resolves when one of two keys was deleted after a revision. Returns a revision that has the change. */
-  async #whenDeleted(
-    keys: readonly Buffer[],
-    after: number,
-    signal: AbortSignal,
-    owner: QuotaOwner,
-  ): Promise<number> {
+  async #whenDeleted(keys: readonly Buffer[], wait: Wait): Promise<number> {
     const [from, last] = keys.toSorted(Buffer.compare)
-    const span = { from: from!, to: spanOf(last!, NO_BYTES).to! }
-    const isWanted = (type: number, key: Buffer) =>
-      type === EventType.DELETE && keys.some(one => one.equals(key))
-    const revision = await this.#next(span, isWanted, after, signal, owner)
-    signal.throwIfAborted()
+    const span = { from: from!, to: spanOf(last!).to! }
+    const isWanted = ({ type, kv }: KvEvent) =>
+      type === EventType.DELETE && keys.some(key => key.equals(kv.key))
+    const revision = await this.#next(span, isWanted, wait)
+    wait.signal.throwIfAborted()
     return revision
   }
 
@@ -178,19 +176,8 @@ export class KvLocks {
    * Resolves after the next change of a kind, or when the signal is aborted. Returns the revision of the
    * change, or the one after `after` if the store has forgotten the changes since then.
    */
-  async #next(
-    span: KvSpan,
-    isWanted: (type: number, key: Buffer) => boolean,
-    after: number,
-    signal: AbortSignal,
-    owner: QuotaOwner,
-  ): Promise<number> {
-    const options = {
-      span,
-      owner,
-      startRevision: after + 1,
-      isWanted: ({ type, kv }: { type: number; kv: KeyValue }) => isWanted(type, kv.key),
-    }
+  async #next(span: KvSpan, isWanted: (event: KvEvent) => boolean, { after, signal, owner }: Wait) {
+    const options = { span, owner, startRevision: after + 1, isWanted }
     try {
       for await (const { revision } of this.#store.watches.watch(options, signal)) return revision
     } catch (error) {
@@ -199,8 +186,6 @@ export class KvLocks {
     return after + 1
   }
 }
-
-const NO_BYTES = Buffer.alloc(0)
 
 /** Returns the condition that a key was created in a revision. Revision 0 means that there is no such key. */
 function createdAt({ key, revision }: LockWaiter): Compare {
