@@ -5,6 +5,7 @@
  */
 import type { KvAuthState } from '../../security/kv-auth-state.ts'
 import { type KvSpan, spanOf } from '../mvcc/keys.ts'
+import { contains, hullOf } from '../mvcc/spans.ts'
 
 /** The role that may do everything. It need not exist as a role. */
 export const ROOT_ROLE = 'root'
@@ -34,10 +35,8 @@ export class KeyRights {
 
   /** Returns whether a user may read or write all keys of a range. */
   allows(user: string, kind: keyof Rights, key: Buffer, rangeEnd: Buffer): boolean {
-    const { from, to } = spanOf(key, rangeEnd)
-    return this.#rightsOf(user)[kind].some(
-      span => span.from.compare(from) <= 0 && (!span.to || (to !== undefined && to.compare(span.to) <= 0)),
-    )
+    const wanted = spanOf(key, rangeEnd)
+    return this.#rightsOf(user)[kind].some(span => contains(span, wanted))
   }
 
   /** Returns the keys that a user may read, in their order. */
@@ -90,8 +89,7 @@ function joined(spans: readonly KvSpan[]): KvSpan[] {
   for (const span of [...spans].sort((a, b) => a.from.compare(b.from))) {
     const last = result.at(-1)
     if (!last || (last.to && last.to.compare(span.from) < 0)) result.push(span)
-    else if (last.to && (!span.to || span.to.compare(last.to) > 0))
-      result[result.length - 1] = span.to ? { from: last.from, to: span.to } : { from: last.from }
+    else result[result.length - 1] = hullOf([last, span])
   }
   return result
 }

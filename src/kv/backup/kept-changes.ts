@@ -3,22 +3,22 @@
  * everything since the compacted revision. The engine may already have some changes of the next revision.
  */
 import { historyRange, keyOfLatest, latestKey, latestRange, parseHistoryKey } from '../mvcc/keys.ts'
+import { ALL_KEYS } from '../mvcc/spans.ts'
 import { chunksOf, decodeVersion, type EngineReader, type Revisions } from '../mvcc/view.ts'
+import { deletedVersion } from '../mvcc/write-set.ts'
 import type { StoredChange } from './etcd-entries.ts'
-
-const ALL = { from: Buffer.alloc(0) }
 
 export async function* keptChanges(
   engine: EngineReader,
   { revision, compactedRevision }: Pick<Revisions, 'revision' | 'compactedRevision'>,
 ): AsyncIterable<readonly StoredChange[]> {
-  for await (const entries of chunksOf(engine, latestRange(ALL)))
+  for await (const entries of chunksOf(engine, latestRange(ALL_KEYS)))
     yield entries
       .map(({ key, value }) => changeOf(keyOfLatest(key), value))
       .filter(one => one.modRevision <= revision)
   /** The last key of which a version was found that is not newer than the compacted revision. */
   let last: Buffer | undefined
-  for await (const entries of chunksOf(engine, historyRange(ALL))) {
+  for await (const entries of chunksOf(engine, historyRange(ALL_KEYS))) {
     const changes: StoredChange[] = []
     for (const { key: engineKey, value } of entries) {
       const { key, ...place } = parseHistoryKey(engineKey)
@@ -34,15 +34,13 @@ export async function* keptChanges(
       }
       changes.push(
         isDeletion
-          ? { ...place, isDeletion, kv: { ...NOTHING, key, modRevision: place.modRevision } }
+          ? { ...place, isDeletion, kv: deletedVersion(key, place.modRevision) }
           : changeOf(key, value),
       )
     }
     yield changes
   }
 }
-
-const NOTHING = { createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n }
 
 function changeOf(key: Buffer, stored: Buffer): StoredChange {
   const kv = decodeVersion(key, stored)

@@ -70,7 +70,7 @@ export class SnapshotReader {
     let revision = Math.max(1, compactedRevision)
     for await (const changes of changesIn(bolt, file.path)) {
       for (const { kv } of changes) {
-        checkKeys({ key: kv.key, rangeEnd: NO_KEY })
+        checkKeys({ key: kv.key })
         revision = Math.max(revision, kv.modRevision)
       }
     }
@@ -85,7 +85,6 @@ export class SnapshotReader {
 }
 
 const COMPACTIONS: readonly string[] = [MetaKey.SCHEDULED_COMPACTION, MetaKey.FINISHED_COMPACTION]
-const NO_KEY = Buffer.alloc(0)
 
 async function* changesIn(bolt: BoltFile, path: string): AsyncIterable<readonly StoredChange[]> {
   for await (const entries of bolt.entriesOf(EtcdBucket.KEY))

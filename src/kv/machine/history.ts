@@ -18,7 +18,7 @@ import {
   revisionOfEvent,
 } from '../mvcc/keys.ts'
 import { chunksOf, decodeVersion, type EngineReader, type KeyVersion, type Revisions } from '../mvcc/view.ts'
-import type { KvEvent } from '../mvcc/write-set.ts'
+import { deletedVersion, type KvEvent } from '../mvcc/write-set.ts'
 import { FIRST_REVISION } from './machine-state.ts'
 
 /** An entry in the list of changes. */
@@ -48,7 +48,6 @@ const SLICE_WORK = 256
 /** Memory for an event besides its keys and values. */
 const EVENT_OVERHEAD = 200
 const HISTORY_END = historyRange({ from: Buffer.alloc(0) }).to
-const NOTHING = { createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n }
 
 export class KvHistory {
   readonly #engine: EngineReader
@@ -85,7 +84,7 @@ export class KvHistory {
   async eventOf(change: ListedChange, needsPrevious: boolean): Promise<KvEvent> {
     const { type, key, modRevision } = change
     const kv =
-      type === EventType.DELETE ? { ...NOTHING, key, modRevision } : (await versionAt(this.#engine, change))!
+      type === EventType.DELETE ? deletedVersion(key, modRevision) : (await versionAt(this.#engine, change))!
     const hasPrevious = needsPrevious && kv.version !== 1 && modRevision > this.#revisions.compactedRevision
     const prevKv = hasPrevious ? await this.#versionBefore(change) : undefined
     const event = { type, kv, prevKv }

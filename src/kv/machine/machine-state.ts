@@ -1,5 +1,6 @@
 /** The part of a machine's state that is not in the entries of keys. The engine stores it with each batch. */
 import {
+  completeMessage,
   type DecodedMessage,
   decodeStored,
   encodeMessage,
@@ -45,16 +46,5 @@ export function encodeState(state: KvMachineState): Buffer {
 }
 
 export function newState(incarnation: string): KvMachineState {
-  return {
-    incarnation,
-    appliedEnd: 0,
-    revision: FIRST_REVISION,
-    compactedRevision: 0,
-    checkpointBytes: 0,
-    alarms: [],
-    partialChanges: 0,
-    restores: 0,
-    shard: undefined,
-    generations: 0,
-  }
+  return completeMessage(KvMachineState, { incarnation, revision: FIRST_REVISION })
 }

@@ -14,7 +14,7 @@ import {
   repeated,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
-import type { EngineOperation } from '../../storage/engine.ts'
+import { type EngineOperation, NO_VALUE } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType } from '../messages.ts'
 import { EVERYTHING, eventKey, eventRange, historyKey, latestKey, leasedKey } from '../mvcc/keys.ts'
@@ -44,7 +44,6 @@ export const RestoreCommand = {
 }
 type RestoreCommand = DecodedMessage<typeof RestoreCommand>
 
-const NO_VALUE = Buffer.alloc(0)
 const NUMBER_MAX = 2 ** 32 - 1
 /** A store with a higher revision could not have many more. */
 const REVISION_MAX = 2 ** 52
@@ -70,7 +69,7 @@ export function checkRestore({ revision, compactedRevision, changes }: RestoreCo
     isValid &&= kv !== undefined && isBetween(kv.modRevision, 1, revision) && isBetween(change, 0, NUMBER_MAX)
     isValid &&= [kv!.createRevision, kv!.version].every(one => isBetween(one, 0, REVISION_MAX))
     if (!isValid) break
-    checkKeys({ key: kv!.key, rangeEnd: NO_VALUE })
+    checkKeys({ key: kv!.key })
     bytes += kv!.key.length + kv!.value.length
   }
   if (!isValid) throw new KvError('INVALID_CHANGE')

@@ -52,12 +52,10 @@ function checkOperations(
 }
 
 function checkPut({ key, value, lease, ignoreValue, ignoreLease }: PutRequest): void {
-  checkKeys({ key, rangeEnd: NO_KEY })
+  checkKeys({ key })
   if (ignoreValue && value.length > 0) throw new KvError('VALUE_PROVIDED')
   if (ignoreLease && lease !== 0n) throw new KvError('LEASE_PROVIDED')
 }
-
-const NO_KEY = Buffer.alloc(0)
 
 /** The keys that some operations may put, as latin1 strings, and the spans that they may delete. */
 interface Changes {

@@ -172,7 +172,7 @@ export function eventsAfter(place: ChangeRevision): Required<EngineRange> {
 }
 
 export function revisionOfEvent(engineKey: Buffer): ChangeRevision {
-  return parseChange(engineKey.subarray(1))
+  return { modRevision: readUint64(engineKey, 1), change: engineKey.readUInt32BE(9) }
 }
 
 export function leaseKey(lease: bigint): Buffer {
@@ -238,10 +238,6 @@ function rangeOf(kind: number, { from, to }: KvSpan, encode: (key: Buffer) => Bu
 function writeChange(engineKey: Buffer, at: number, { modRevision, change }: ChangeRevision): void {
   writeUint64(engineKey, modRevision, at)
   engineKey.writeUInt32BE(change, at + 8)
-}
-
-function parseChange(bytes: Buffer): ChangeRevision {
-  return { modRevision: readUint64(bytes, 0), change: bytes.readUInt32BE(8) }
 }
 
 function leaseBytes(lease: bigint): Buffer {

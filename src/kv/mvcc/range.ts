@@ -7,6 +7,7 @@
  */
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { PART_BYTES } from '../../protocol/protobuf/streamed-message.ts'
+import { NO_VALUE } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from '../messages.ts'
 import { type KvSpan, restOf, spanOf } from './keys.ts'
@@ -17,7 +18,7 @@ import type { KeyVersion } from './view.ts'
 export const KV_KEY_BYTES_MAX = 32_000
 
 /** Throws if a key is missing, or too long for the engine. */
-export function checkKeys({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd: Buffer }): void {
+export function checkKeys({ key, rangeEnd = NO_VALUE }: { key: Buffer; rangeEnd?: Buffer }): void {
   if (key.length === 0) throw new KvError('EMPTY_KEY')
   if (key.length > KV_KEY_BYTES_MAX || rangeEnd.length > KV_KEY_BYTES_MAX)
     throw new KvError('REQUEST_TOO_LARGE')
@@ -107,8 +108,6 @@ export function responseWith(version: KeyVersion | undefined, request: RangeRequ
   const kvs = isShown ? [request.keysOnly ? withoutValue(version) : version] : []
   return { kvs, more: false, count: version ? 1 : 0 }
 }
-
-const NO_VALUE = Buffer.alloc(0)
 
 /** Nothing in the result keeps the value in memory. */
 function withoutValue({ key, createRevision, modRevision, version, lease, change }: KeyVersion): KeyVersion {

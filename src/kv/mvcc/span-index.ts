@@ -6,6 +6,7 @@
  * same span share a node. Keys are latin1 strings here, because V8 compares them much faster than buffers.
  */
 import { type KvSpan, keyNameOf } from './keys.ts'
+import { spanNamesOf } from './span-set.ts'
 
 interface Interval {
   readonly from: string
@@ -20,9 +21,6 @@ interface Node<T> extends Interval {
   /** Highest end of this span and of those below it. */
   toMax: string
 }
-
-/** Comes after all latin1 strings. */
-const NO_END = '\u0100'
 
 export class SpanIndex<T extends { readonly span: KvSpan }> {
   #root: Node<T> | undefined
@@ -40,9 +38,8 @@ export class SpanIndex<T extends { readonly span: KvSpan }> {
   }
 
   add(item: T): void {
-    const { from, to } = item.span
-    const interval = { from: keyNameOf(from), to: to ? keyNameOf(to) : NO_END }
-    this.#root = this.#insert(this.#root, interval, item)
+    const [from, to] = spanNamesOf(item.span)
+    this.#root = this.#insert(this.#root, { from, to }, item)
   }
 
   delete(item: T): void {

@@ -7,16 +7,16 @@
 import { crc32c } from '../../base/crc32c.ts'
 import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { KeyValue } from '../messages.ts'
+import { ALL_KEYS } from './spans.ts'
 import type { MvccView } from './view.ts'
 
-const EVERYTHING = { from: Buffer.alloc(0) }
 /** The checksum without any keys, as in etcd. A client would take 0 for a missing answer. */
 export const EMPTY_HASH = 1_084_519_789
 
 /** `pause` lets others do something. It is called often, because there may be many keys. */
 export async function stateHashOf(view: MvccView, pause: () => Promise<void>): Promise<number> {
   let hash = 0
-  for await (const versions of view.scan(EVERYTHING)) {
+  for await (const versions of view.scan(ALL_KEYS)) {
     for (const version of versions) {
       const encoded = encodeMessage(KeyValue, version)
       const bytes = Buffer.allocUnsafe(4 + encoded.length)

@@ -8,7 +8,7 @@
  */
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
-import { BATCH_BYTES_MAX, type EngineOperation } from '../../storage/engine.ts'
+import { BATCH_BYTES_MAX, type EngineOperation, NO_VALUE } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import { EventType, type KeyValue } from '../messages.ts'
 import { eventKey, historyKey, type KvSpan, keyNameOf, latestKey, latestRange, leasedKey } from './keys.ts'
@@ -24,7 +24,6 @@ export interface KvEvent {
   readonly prevKv: KeyValue | undefined
 }
 
-const NO_VALUE = Buffer.alloc(0)
 const NO_RUNS: readonly number[] = []
 const DELETED = Buffer.alloc(0)
 /** A part has about this many changes, */
@@ -37,6 +36,10 @@ const STATE_BYTES_MAX = 4 << 10
 /** Throws if the engine could not write this many bytes together. */
 export function requireBatchSize(bytes: number): void {
   if (bytes > BATCH_BYTES_MAX - STATE_BYTES_MAX) throw new KvError('CHANGE_TOO_LARGE')
+}
+
+export function deletedVersion(key: Buffer, modRevision: number): KeyValue {
+  return { key, createRevision: 0, modRevision, version: 0, value: NO_VALUE, lease: 0n }
 }
 
 export class WriteSet implements MvccView {
@@ -165,7 +168,7 @@ export class WriteSet implements MvccView {
     const { key } = previous
     const place = { modRevision: this.revision, change: this.#nextNumber }
     if (this.changeCount++ < this.firstChange) return false
-    const kv = { key, createRevision: 0, modRevision: this.revision, version: 0, value: NO_VALUE, lease: 0n }
+    const kv = deletedVersion(key, this.revision)
     // The deletion comes before the previous version in the engine, which adds ascending keys fastest.
     this.#add({ type: 'put', key: historyKey(key, place), value: DELETED })
     this.#record({ type: EventType.DELETE, kv, prevKv: previous }, place.change)

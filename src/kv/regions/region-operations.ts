@@ -49,7 +49,6 @@ const RETRY_MS = 100
 /** Time for which a list waits for a region without a leader, and the number that it asks together. */
 const DESCRIBE_MS = 1_000
 const AT_ONCE = 64
-const NO_END = Buffer.alloc(0)
 
 export class RegionOperations {
   readonly #options: RegionOperationsOptions
@@ -103,7 +102,7 @@ export class RegionOperations {
    */
   async split(key: Buffer): Promise<number> {
     const { root } = this.#options
-    if (key.length > 0) checkKeys({ key, rangeEnd: NO_END })
+    if (key.length > 0) checkKeys({ key })
     const tried = new Set<number>()
     return this.#run('split', async map => {
       const { region, span } = map.ownerOf(key)

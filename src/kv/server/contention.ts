@@ -8,9 +8,11 @@
  * Only transactions that compete for such a key wait. Reads and all other transactions never do.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import { setNewest } from '../../base/collections/maps.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import type { CommandOutcome } from '../machine/kv-machine.ts'
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from '../messages.ts'
+import { keyNameOf } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import { ContendedKey, type ContentionStep } from './contended-key.ts'
 import type { WatchChanges } from './watcher.ts'
@@ -73,11 +75,11 @@ export class Contention {
   /** Notes the changes of a revision. */
   notice(events: readonly KvEvent[]): void {
     if (this.#keys.size === 0) return
-    for (const { kv } of events) this.#keys.get(nameOf(kv.key))?.change(kv)
+    for (const { kv } of events) this.#keys.get(keyNameOf(kv.key))?.change(kv)
   }
 
   find(key: Buffer): ContendedKey | undefined {
-    return this.#keys.get(nameOf(key))
+    return this.#keys.get(keyNameOf(key))
   }
 
   /** Carries out a transaction when it is time for it. */
@@ -88,7 +90,7 @@ export class Contention {
       if (outcome.txn?.succeeded === false) this.#recordFailure(txn)
       return outcome
     }
-    const key = this.#keys.get(nameOf(condition.key))!
+    const key = this.#keys.get(keyNameOf(condition.key))!
     const entering = key.enter(condition, caller)
     const hasTurn = entering === 'pass'
     let outcome = await (hasTurn ? ways.propose() : this.#takeTurn(key, condition, entering, caller, ways))
@@ -103,7 +105,7 @@ export class Contention {
 
   /** Resolves with true when a transaction of another broker has its turn, or with false if it gets none. */
   async waitForTurn({ condition, timeoutMs, waitedMs }: TurnRequest): Promise<boolean> {
-    const name = nameOf(condition.key)
+    const name = keyNameOf(condition.key)
     this.#add(name)
     return (
       (await this.#keys.get(name)?.waitForTurn(condition, { hasGone: false, timeoutMs }, waitedMs)) ?? false
@@ -152,24 +154,19 @@ export class Contention {
     if (!failure.every(({ range }) => range)) return undefined
     const changes = ({ key }: Compare) =>
       success.some(({ put, deleteRange }) => (put ?? deleteRange)?.key.equals(key))
-    return compare.find(one => isAboutVersion(one) && this.#keys.has(nameOf(one.key)) && changes(one))
+    return compare.find(one => isAboutVersion(one) && this.#keys.has(keyNameOf(one.key)) && changes(one))
   }
 
   #recordFailure({ compare }: TxnRequest): void {
     const now = this.#options.clock.mono()
     for (const one of compare) {
       if (!isAboutVersion(one)) continue
-      const name = nameOf(one.key)
+      const name = keyNameOf(one.key)
       const failures = this.#failures.get(name)
       if (failures && now - failures.since < FAILURES_MS) {
         failures.count++
         if (failures.count >= FAILURES) this.#add(name)
-        continue
-      }
-      this.#failures.delete(name)
-      const [oldest] = this.#failures.keys()
-      if (this.#failures.size >= COUNTED_MAX) this.#failures.delete(oldest!)
-      this.#failures.set(name, { count: 1, since: now })
+      } else setNewest(this.#failures, name, { count: 1, since: now }, COUNTED_MAX)
     }
   }
 
@@ -210,8 +207,4 @@ function isAboutVersion({ key, result, target, rangeEnd, modRevision, version }:
   if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || key.length > KEY_BYTES_MAX) return false
   if (target === CompareTarget.MOD) return modRevision > 0
   return target === CompareTarget.VERSION ? version > 0 : target === CompareTarget.VALUE
-}
-
-function nameOf(key: Buffer): string {
-  return key.toString('latin1')
 }
