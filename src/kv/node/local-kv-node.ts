@@ -50,7 +50,6 @@ interface OpenStore {
   readonly store: KvStore
   readonly engine: KeyValueEngine
   readonly log: PartitionReplicatedLog
-  readonly partition: Partition
   readonly space: KvSpaceMonitor
   readonly compaction: AutoCompaction | undefined
 }
@@ -240,8 +239,8 @@ export class LocalKvNode implements KvNode {
       const regions = this.#openRegions({
         root: region,
         rootLog: options.log,
-        rootHasRoom: bytes => space.add(bytes),
-        rootShares: space.shares,
+        rootHasRoom: bytes => space.size.add(bytes),
+        rootShares: space.size.shares,
       })
       const store = new KvStore({
         ...this.#options,
@@ -255,7 +254,7 @@ export class LocalKvNode implements KvNode {
       const compaction = this.#compactByItself(store)
       this.replica = replica
       this.onOpen.notify(replica)
-      return { replica, store, engine, log, partition, space, compaction }
+      return { replica, store, engine, log, space, compaction }
     } catch (error) {
       if (isError(error)) this.#recordFailure(error, partition)
       this.#syncs?.stop()
@@ -265,7 +264,7 @@ export class LocalKvNode implements KvNode {
     }
   }
 
-  #compactByItself({ compactable: store }: KvStore): AutoCompaction | undefined {
+  #compactByItself(store: KvStore): AutoCompaction | undefined {
     const { config, agreement, clock } = this.#options
     const retention = () => agreement.all.map(kvRetentionOf).reduce(longerRetention)
     return (

@@ -34,7 +34,7 @@ async function start(retention: HistoryRetention) {
     timeoutMs: 1_000,
     logBytesMin: 1 << 30,
   })
-  const store = storeOf(region, clock).compactable
+  const store = storeOf(region, clock)
   const holds = new HistoryHolds(clock, () => HOUR_MS)
   open.push(
     new AutoCompaction({ store, clock, tasks: strictTasks(clock), retention: () => retention, holds }),

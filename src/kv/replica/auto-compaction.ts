@@ -16,10 +16,10 @@ export type HistoryRetention = { readonly revisions: number } | { readonly ms: n
 
 /** The store, as it is compacted. */
 export interface Compactable {
-  readonly isLeading: boolean
+  readonly region: { readonly isLeading: boolean }
   readonly revision: number
   readonly compactedRevision: number
-  compact(revision: number): Promise<unknown>
+  autoCompact(revision: number): Promise<unknown>
 }
 
 export interface AutoCompactionOptions {
@@ -81,8 +81,8 @@ export class AutoCompaction {
     const { store, clock, holds } = this.#options
     this.#record()
     const revision = holds.limit(this.#findRevision())
-    if (store.isLeading && revision > store.compactedRevision) {
-      await store.compact(revision)
+    if (store.region.isLeading && revision > store.compactedRevision) {
+      await store.autoCompact(revision)
       this.#lastAt = clock.mono()
     }
   }

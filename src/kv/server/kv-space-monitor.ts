@@ -13,7 +13,6 @@ import { KvError } from '../errors.ts'
 import type { KvLimits } from '../limits.ts'
 import { AlarmType, isOutOfSpace } from '../machine/alarms.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
-import type { UserShares } from '../replica/user-shares.ts'
 import { KvSize } from './kv-size.ts'
 
 export interface KvSpaceMonitorOptions {
@@ -33,28 +32,14 @@ const ROUND_MS = 1_000
 
 export class KvSpaceMonitor {
   readonly #options: KvSpaceMonitorOptions
-  readonly #size: KvSize
+  readonly size: KvSize
   readonly #task: BackgroundTask
   #isRaising = false
 
   constructor(options: KvSpaceMonitorOptions) {
     this.#options = options
-    this.#size = new KvSize(options.region, options.clock, options.limits.max.quota)
+    this.size = new KvSize(options.region, options.clock, options.limits.max.quota)
     this.#task = options.tasks.start('kv-space', { everyMs: ROUND_MS }, () => this.#round())
-  }
-
-  /** Size of the store, as its quota counts it. */
-  get bytes(): number {
-    return this.#size.bytes
-  }
-
-  get shares(): UserShares {
-    return this.#size.shares
-  }
-
-  /** Notes that the root of several regions gets some bytes. Returns false if its quota does not allow it. */
-  add(bytes: number): boolean {
-    return this.#size.add(bytes)
   }
 
   /**
@@ -71,7 +56,7 @@ export class KvSpaceMonitor {
       onDiskFull()
       throw new KvError('NO_SPACE')
     }
-    const isFull = !alarm && !isRouted && !this.#size.add(bytes)
+    const isFull = !alarm && !isRouted && !this.size.add(bytes)
     if (isFull) this.#change({ isRaised: true, isTemporary: false })
     if (isFull || alarm) limits.refuse('quota', 'NO_SPACE')
   }

@@ -34,7 +34,7 @@ export function kvStatsOf(store: KvStore) {
     /** Size of the files. */
     diskBytes: engineBytesOf(machine.engine),
     /** Size of the entries, as the quota counts it. */
-    bytes: space.bytes,
+    bytes: space.size.bytes,
     /** Infinite if there is no quota. */
     quotaBytes: limits.max.quota,
     isOutOfSpace: isOutOfSpace(machine.alarms),

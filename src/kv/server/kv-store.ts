@@ -58,7 +58,6 @@ import type { RegionOperations } from '../regions/region-operations.ts'
 import { afterCommit } from '../regions/region-router.ts'
 import type { Regions } from '../regions/regions.ts'
 import { type KeyListing, RoutedView } from '../regions/routed-reads.ts'
-import type { Compactable } from '../replica/auto-compaction.ts'
 import type { ReadConsistency } from '../replica/read-barrier.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 import { Contention } from './contention.ts'
@@ -155,23 +154,6 @@ export class KvStore {
 
   get regions(): RegionOperations {
     return this.routing.admin
-  }
-
-  /** The store as it compacts itself. That needs no room among the requests of clients. */
-  get compactable(): Compactable {
-    const store = this
-    return {
-      get isLeading() {
-        return store.region.isLeading
-      },
-      get revision() {
-        return store.revision
-      },
-      get compactedRevision() {
-        return store.compactedRevision
-      },
-      compact: revision => this.#compact(revision, command => this.region.propose(command)),
-    }
   }
 
   /** Resolves when `revision` has every write that was answered before the call. */
@@ -299,6 +281,11 @@ export class KvStore {
     const newest = await this.#compact(revision, command => this.propose(command), isPhysical)
     if (isPhysical) await this.region.cleaner.run()
     return newest
+  }
+
+  /** Like `compact`, when the store does it by itself. That needs no room among the requests of clients. */
+  autoCompact(revision: number): Promise<number> {
+    return this.#compact(revision, command => this.region.propose(command))
   }
 
   /** Ends a lease, and deletes its keys. Returns the revision of the store. `isOwn` passes the limits. */

@@ -182,8 +182,9 @@ export class RequestLimiter {
   ) {
     const { encoded, cost, charge, weight, owner, hasSession, competes, isTxn } = submission
     const { space, region } = this.#options
+    const { shares } = space.size
     const serve = async () => {
-      const release = charge && (await space.shares.reserve(charge.owner, charge.bytes, charge.copies))
+      const release = charge && (await shares.reserve(charge.owner, charge.bytes, charge.copies))
       try {
         // The client may have sent its next write meanwhile.
         requireCaller(caller)

@@ -71,7 +71,7 @@ export class WatchLane implements ChangeSource {
   /** Reads on up to a revision that the oracle has handed out. Resolves when it has, or has ended. */
   async reach(revision: number): Promise<void> {
     this.#wanted = Math.max(this.#wanted, revision)
-    while (this.revision < revision && this.#isOpen) {
+    while (this.revision < revision && !this.hasGone) {
       this.#reading ??= this.#read().finally(() => {
         this.#reading = undefined
       })
@@ -79,13 +79,9 @@ export class WatchLane implements ChangeSource {
     }
   }
 
-  /** Ends the reads that are under way. */
+  /** Whether the lane has ended. That also ends the reads that are under way. */
   get hasGone(): boolean {
-    return !this.#isOpen
-  }
-
-  get #isOpen(): boolean {
-    return this.watchers.size > 0 && !this.#router.isClosed
+    return this.watchers.size === 0 || this.#router.isClosed
   }
 
   async #read(): Promise<void> {
@@ -148,7 +144,7 @@ export class WatchLane implements ChangeSource {
 
   /** Waits a moment after an error that time mends. Throws any other. */
   async #rest(error: unknown): Promise<void> {
-    if (!this.#isOpen) throw new KvError('STOPPED')
+    if (this.hasGone) throw new KvError('STOPPED')
     if (!isKvError(error, 'NO_LEADER', 'TIMED_OUT', 'LEADER_CHANGED', 'NOT_CAPABLE')) throw error
     await this.#stall()
   }
@@ -161,7 +157,7 @@ export class WatchLane implements ChangeSource {
   }
 
   #pollAll(): void {
-    if (!this.#isOpen) return
+    if (this.hasGone) return
     for (const piece of this.#router.lastMap.cut(this.#span))
       if (!this.#polled.has(piece.region)) void this.#poll(piece)
   }
@@ -172,13 +168,13 @@ export class WatchLane implements ChangeSource {
     const mapped = router.lastMap
     try {
       // The same span is polled again, until the map changes.
-      while (this.#isOpen && router.lastMap === mapped) {
+      while (!this.hasGone && router.lastMap === mapped) {
         const poll = { span, after: Math.max(this.revision, this.#wanted) }
         await this.reach((await router.ask(region, { poll }, 2 * POLL_MS)).changedRevision)
       }
     } catch (error) {
       if (isKvError(error, 'WRONG_REGION')) await router.refresh().catch(() => {})
-      if (this.#isOpen) await this.#stall()
+      if (!this.hasGone) await this.#stall()
     }
     this.#polled.delete(region)
     this.#pollAll()

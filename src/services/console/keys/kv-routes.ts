@@ -30,7 +30,7 @@ export const kvRoutes = {
         revision: store.revision,
         compactedRevision: store.compactedRevision,
         // Of a store with regions, this is only the size of the first.
-        bytes: store.space.bytes,
+        bytes: store.space.size.bytes,
         quotaBytes: Number.isFinite(store.limits.max.quota) ? store.limits.max.quota : undefined,
         leases: isRoot ? store.region.leases.count : undefined,
         regions: (await store.routing.router.map()).pieces.length,

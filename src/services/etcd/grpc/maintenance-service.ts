@@ -78,7 +78,7 @@ export function maintenanceMethods(node: KvServingNode, clock: Clock): EtcdMetho
         header: headerOf(node),
         version: ETCD_VERSION,
         dbSize: engineBytesOf(region.machine.engine),
-        dbSizeInUse: space.bytes,
+        dbSizeInUse: space.size.bytes,
         leader: BigInt(node.leaderId),
         raftIndex: region.committedEnd,
         raftAppliedIndex: region.machine.appliedEnd,
