@@ -6,6 +6,7 @@
  */
 
 import { CorruptionError } from '../../base/disk.ts'
+import type { KeyedSemaphore } from '../../base/semaphore.ts'
 import { retryAtLeader } from '../../cluster/leader-router.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { isFailoverError, NotAppliedError, wasNotApplied } from '../../protocol/call-error.ts'
@@ -25,18 +26,16 @@ import type { BlobNodeContext } from './blob-node-context.ts'
 
 /** Time from the first copy of a command with a ticket to the last one. */
 const OUTCOME_MS = 20_000
+const CALL_TIMEOUT_MS = 10_000
+/** In its window, a query counts as a part of a large answer. */
+const QUERY_BYTES = 128 << 10
 
 /** The ways to the replicas of a blob log. */
 export interface BlobRoutes {
   /** Returns this broker's replica, if it has one that is up to date. */
   local(topicId: string): BlobReplica | undefined
-  /** Lets a broker, which may be this one, answer a request. */
-  call<Input, Output>(
-    nodeId: number,
-    topicId: string,
-    method: PeerMethod<Input, Output>,
-    input: Input,
-  ): Promise<Output>
+  /** For each broker, one permit for each byte of the calls that have no answer. */
+  readonly windows: KeyedSemaphore<number>
   readonly tickets: CommandTickets
 }
 
@@ -154,16 +153,25 @@ export class BlobClient implements BlobLog<BlobMachine> {
   async #openAtLeader(): Promise<AnyReader> {
     const nodeId = this.#leaderId()
     const reader = this.#context.random.bytes(12).toString('base64url')
-    const routes = this.#routes
-    await routes.call(nodeId, this.id, blobMethods.openReader, reader)
+    await this.#call(nodeId, blobMethods.openReader, reader)
     return {
-      read: (name, input) => routes.call(nodeId, this.id, blobMethods.read, { name, input, reader }),
-      close: () => void routes.call(nodeId, this.id, blobMethods.closeReader, reader).catch(() => {}),
+      read: (name, input) => this.#call(nodeId, blobMethods.read, { name, input, reader }),
+      close: () => void this.#call(nodeId, blobMethods.closeReader, reader).catch(() => {}),
     }
   }
 
   #askLeader<Input, Output>(method: PeerMethod<Input, Output>, input: Input): Promise<Output> {
-    return this.#routes.call(this.#leaderId(), this.id, method, input)
+    return this.#call(this.#leaderId(), method, input)
+  }
+
+  /** Lets a broker, which may be this one, answer a request. */
+  #call<Input, Output>(nodeId: number, method: PeerMethod<Input, Output>, input: Input): Promise<Output> {
+    return this.#context.cluster.peers.call(nodeId, method, input, {
+      timeoutMs: CALL_TIMEOUT_MS,
+      partition: { topicId: this.id, index: 0 },
+      throttle: (send, bytes) =>
+        this.#routes.windows.run(nodeId, send, method.id === blobMethods.read.id ? QUERY_BYTES : bytes),
+    })
   }
 
   /** Lets the other replicas answer a query that has met damage. One good copy is enough. */
@@ -171,7 +179,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     for (const { nodeId } of this.#voters) {
       if (nodeId === this.#context.cluster.nodeId) continue
       try {
-        return await this.#routes.call(nodeId, this.id, blobMethods.read, query)
+        return await this.#call(nodeId, blobMethods.read, query)
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error
       }

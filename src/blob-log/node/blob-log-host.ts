@@ -1,5 +1,5 @@
 /**
- * The blob logs on one broker. This opens the replicas that the broker has, carries calls between brokers,
+ * The blob logs on one broker. This opens the replicas that the broker has, serves the calls of others,
  * and has the `BlobLogs` of each service. It is loaded with the first of them.
  *
  * Invariant: few bytes of calls are on their way to a broker at any time. They share a link with Raft, whose
@@ -30,17 +30,14 @@ import { BlobEngines } from './blob-engines.ts'
 import type { BlobNodeContext } from './blob-node-context.ts'
 import { FullFollower } from './full-follower.ts'
 import { type BlobOwner, HostedBlobReplica } from './hosted-blob-replica.ts'
-import { RefillSource } from './refill-source.ts'
 
 /** The memory for batches that is kept for reuse. */
 const POOL_BYTES = 8 << 20
 const LISTINGS_MAX = 4
 /** Far more than Node's thread pool runs at a time, so the disk stays busy. */
 const READS_MAX = 64
-const CALL_TIMEOUT_MS = 10_000
-/** The bytes of the calls to one broker that have no answer. A query counts as a part of a large answer. */
+/** The bytes of the calls to one broker that have no answer. */
 const WINDOW_BYTES = 2 << 20
-const QUERY_BYTES = 128 << 10
 
 export class BlobLogHost {
   readonly #context: BlobNodeContext
@@ -51,7 +48,6 @@ export class BlobLogHost {
   readonly #readSlots = new Semaphore(READS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedBlobReplica>()
-  readonly #windows = new KeyedSemaphore<number>(WINDOW_BYTES)
   readonly #routes: BlobRoutes
 
   constructor(context: BlobNodeContext) {
@@ -59,7 +55,7 @@ export class BlobLogHost {
     this.#engines = new BlobEngines(context)
     this.#routes = {
       local: topicId => this.#hosted.get(topicId)?.upToDate,
-      call: (...call) => this.#call(...call),
+      windows: new KeyedSemaphore(WINDOW_BYTES),
       tickets: new CommandTickets(context.random),
     }
     this.#handle(blobMethods.write, (hosted, command) => hosted.write(command))
@@ -68,12 +64,12 @@ export class BlobLogHost {
     this.#handle(blobMethods.closeReader, (hosted, id) => hosted.closeReader(id))
     this.#handle(blobMethods.usage, hosted => hosted.replica.usage)
     this.#handle(blobMethods.freeBytes, hosted => hosted.freeBytes())
-    this.#handle(blobMethods.prepareRefill, (hosted, bytesMax) => hosted.prepareRefill(bytesMax))
+    this.#handle(blobMethods.prepareRefill, async (hosted, bytesMax) => hosted.refillSource.prepare(bytesMax))
   }
 
   /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
   async open(replicated: ReplicatedLog, owner: BlobOwner): Promise<StateMachine> {
-    const { machines, space, cleaner, clock, tasks, logger, turnBudget } = this.#context
+    const { machines, space, cleaner, clock, turnBudget } = this.#context
     const log = replicated as PartitionReplicatedLog
     const { partition } = log
     const { topicId, topic: name } = partition
@@ -101,7 +97,6 @@ export class BlobLogHost {
     })
     const client = this.#clientOf({ name, topicId }, machine)
     const follower = new FullFollower(this.#context, partition, bytesMax => client.prepareRefill(bytesMax))
-    const source = new RefillSource(this.#context, partition, replica)
     const unsubscribe = space.onFull.subscribe(root => void (root === partition.log.root && follower.check()))
     const onClose = () => {
       unsubscribe()
@@ -110,18 +105,8 @@ export class BlobLogHost {
     }
     // A disk that does not tell its size counts as 1 PiB, because JSON has no infinity.
     const freeBytes = () => (room.validateSpace() ? 0 : Math.min(2 ** 50, room.freeBytes()))
-    const hosted = new HostedBlobReplica({
-      replica,
-      partition,
-      client,
-      owner,
-      clock,
-      tasks,
-      logger,
-      freeBytes,
-      source,
-      onClose,
-    })
+    const options = { replica, partition, client, owner, freeBytes, onClose }
+    const hosted = new HostedBlobReplica(this.#context, options)
     this.#hosted.set(topicId, hosted)
     return hosted
   }
@@ -236,20 +221,6 @@ export class BlobLogHost {
     const hosted = this.#hosted.get(topicId)
     if (!hosted) throw new NotAppliedError()
     return hosted
-  }
-
-  #call<Input, Output>(
-    nodeId: number,
-    topicId: string,
-    method: PeerMethod<Input, Output>,
-    input: Input,
-  ): Promise<Output> {
-    return this.#context.cluster.peers.call(nodeId, method, input, {
-      timeoutMs: CALL_TIMEOUT_MS,
-      partition: { topicId, index: 0 },
-      throttle: (send, requestBytes) =>
-        this.#windows.run(nodeId, send, method.id === blobMethods.read.id ? QUERY_BYTES : requestBytes),
-    })
   }
 
   #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, machine: BlobMachine): BlobClient {

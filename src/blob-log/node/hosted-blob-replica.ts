@@ -2,10 +2,8 @@
  * A replica of a blob log as the broker sees it. It answers calls, keeps the views that other brokers have
  * opened, and tells the service for how long this broker leads.
  */
-import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
-import type { Logger } from '../../base/logger.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { NotAppliedError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -15,7 +13,8 @@ import type { AnyReader, BlobReplica } from '../blob-replica.ts'
 import type { BlobOperation } from '../calls.ts'
 import { type LeaderJob, runLeaderJob } from '../leader-job.ts'
 import { receiptExpiryJob } from '../receipts.ts'
-import type { RefillSource } from './refill-source.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
+import { RefillSource } from './refill-source.ts'
 
 /** The view of another broker ends after this time without a query, because that broker may have died. */
 export const READER_IDLE_MS = 600_000
@@ -33,24 +32,26 @@ export interface HostedBlobReplicaOptions {
   readonly partition: Partition
   readonly client: BlobLog<BlobMachine>
   readonly owner: BlobOwner
-  readonly clock: Clock
-  readonly logger: Logger
-  readonly tasks: BackgroundTasks
   readonly freeBytes: () => number
-  readonly source: RefillSource
   readonly onClose: () => Promise<void>
 }
 
 export class HostedBlobReplica implements StateMachine {
   readonly replica: BlobReplica
   readonly client: BlobLog<BlobMachine>
+  readonly refillSource: RefillSource
+  readonly freeBytes: () => number
+  readonly #context: BlobNodeContext
   readonly #options: HostedBlobReplicaOptions
   readonly #readers = new Map<string, { reader: AnyReader; timer: Timer }>()
   #leadership: AbortController | undefined
 
-  constructor(options: HostedBlobReplicaOptions) {
+  constructor(context: BlobNodeContext, options: HostedBlobReplicaOptions) {
     this.replica = options.replica
     this.client = options.client
+    this.refillSource = new RefillSource(context, options.partition, options.replica)
+    this.freeBytes = options.freeBytes
+    this.#context = context
     this.#options = options
   }
 
@@ -64,14 +65,14 @@ export class HostedBlobReplica implements StateMachine {
   }
 
   lead(): void {
-    const { owner, logger, tasks } = this.#options
+    const { logger, tasks } = this.#context
     this.follow()
     this.#leadership = new AbortController()
     const { signal } = this.#leadership
     const watch = (notify: (key: Buffer) => void) => onAbort(signal, this.replica.onPut.subscribe(notify))
     const leadership = { log: this.client, logger, tasks, signal, watch }
     runLeaderJob(receiptExpiryJob as LeaderJob<BlobMachine>, leadership)
-    owner.leadBlobLog?.(leadership)
+    this.#options.owner.leadBlobLog?.(leadership)
   }
 
   follow(): void {
@@ -98,21 +99,13 @@ export class HostedBlobReplica implements StateMachine {
     return this.#keep(reader, known.reader).read(name, input)
   }
 
-  freeBytes(): number {
-    return this.#options.freeBytes()
-  }
-
-  async prepareRefill(bytesMax: number): Promise<boolean> {
-    return this.#options.source.prepare(bytesMax)
-  }
-
   async openReader(id: string): Promise<void> {
     this.#keep(id, await this.replica.openReader())
   }
 
   #keep(id: string, reader: AnyReader): AnyReader {
     this.#readers.get(id)?.timer.cancel()
-    const timer = this.#options.clock.after(READER_IDLE_MS, () => this.closeReader(id), 'blob-reader')
+    const timer = this.#context.clock.after(READER_IDLE_MS, () => this.closeReader(id), 'blob-reader')
     this.#readers.set(id, { reader, timer })
     return reader
   }
