@@ -12,6 +12,7 @@ import { readPolicy } from '../policy.ts'
 import { malformedXml, parseDocument, readXml, type XmlFields, xmlResponse } from '../xml.ts'
 import { tagFields, tagsIn } from './attributes.ts'
 import { OWNER, requireOpenBucket } from './buckets.ts'
+import { objectAddressOf, onSetting, onVersion } from './calls.ts'
 
 const BUCKET_TAGS_MAX = 50
 const USER_GRANTEE = 'Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"'
@@ -21,7 +22,7 @@ const ACL = {
 }
 
 export const bucketSettingOperations: readonly S3Operation[] = [
-  getter('GetBucketTagging', 'tagging', async call =>
+  onSetting('GetBucketTagging', 'GET', 'tagging', async call =>
     xmlResponse('Tagging', { TagSet: tagFields(await requireSetting(call, 'tags', 'NoSuchTagSet')) }),
   ),
   setter('PutBucketTagging', 'tagging', 204, async call => ({
@@ -29,11 +30,11 @@ export const bucketSettingOperations: readonly S3Operation[] = [
     value: tagsIn((await readXml(call, 'Tagging')).require('TagSet'), BUCKET_TAGS_MAX),
   })),
   deleter('DeleteBucketTagging', 'tagging', 'tags'),
-  getter('GetBucketVersioning', 'versioning', async call =>
+  onSetting('GetBucketVersioning', 'GET', 'versioning', async call =>
     xmlResponse('VersioningConfiguration', { Status: await settingOf(call, 'versioning') }),
   ),
   setter('PutBucketVersioning', 'versioning', 200, readVersioning),
-  getter('GetBucketCors', 'cors', async call =>
+  onSetting('GetBucketCors', 'GET', 'cors', async call =>
     xmlResponse(
       'CORSConfiguration',
       corsFields(await requireSetting(call, 'cors', 'NoSuchCORSConfiguration')),
@@ -41,7 +42,7 @@ export const bucketSettingOperations: readonly S3Operation[] = [
   ),
   setter('PutBucketCors', 'cors', 200, async call => ({ kind: 'cors', value: await readCors(call) })),
   deleter('DeleteBucketCors', 'cors', 'cors'),
-  getter('GetBucketLifecycleConfiguration', 'lifecycle', async call => {
+  onSetting('GetBucketLifecycleConfiguration', 'GET', 'lifecycle', async call => {
     const rules = await requireSetting(call, 'lifecycle', 'NoSuchLifecycleConfiguration')
     return xmlResponse('LifecycleConfiguration', { Rule: rules.map(ruleFields) })
   }),
@@ -50,7 +51,7 @@ export const bucketSettingOperations: readonly S3Operation[] = [
     return { kind: 'lifecycle', value: await readLifecycle(call) }
   }),
   deleter('DeleteBucketLifecycle', 'lifecycle', 'lifecycle'),
-  getter('GetBucketPolicy', 'policy', async call => ({
+  onSetting('GetBucketPolicy', 'GET', 'policy', async call => ({
     status: 200,
     headers: { 'content-type': 'application/json' },
     body: (await requireSetting(call, 'policy', 'NoSuchBucketPolicy')).text,
@@ -61,23 +62,16 @@ export const bucketSettingOperations: readonly S3Operation[] = [
     return { kind: 'policy', value: await readPolicy(call) }
   }),
   deleter('DeleteBucketPolicy', 'policy', 'policy'),
-  getter('GetBucketPolicyStatus', 'policyStatus', async call =>
+  onSetting('GetBucketPolicyStatus', 'GET', 'policyStatus', async call =>
     xmlResponse('PolicyStatus', { IsPublic: (await settingOf(call, 'policy')) !== undefined }),
   ),
   fixed('GetBucketAcl', 'acl', 'AccessControlPolicy', ACL),
-  {
-    name: 'PutBucketAcl',
-    method: 'PUT',
-    target: 'bucket',
-    subresources: ['acl'],
-    right: 'ALTER_CONFIGS',
-    handle: putAcl,
-  },
-  objectAcl('GetObjectAcl', 'GET', 'READ', async call => {
+  onSetting('PutBucketAcl', 'PUT', 'acl', putAcl),
+  onVersion('GetObjectAcl', 'GET', 'acl', async call => {
     await requireTarget(call)
     return xmlResponse('AccessControlPolicy', ACL)
   }),
-  objectAcl('PutObjectAcl', 'PUT', 'WRITE', putAcl),
+  onVersion('PutObjectAcl', 'PUT', 'acl', putAcl),
   { ...fixed('GetBucketLocation', 'location', 'LocationConstraint', {}), right: 'DESCRIBE' },
   fixed('GetBucketAccelerateConfiguration', 'accelerate', 'AccelerateConfiguration', {}),
   fixed('GetBucketLogging', 'logging', 'BucketLoggingStatus', {}),
@@ -92,17 +86,6 @@ export const bucketSettingOperations: readonly S3Operation[] = [
   absent('GetPublicAccessBlock', 'publicAccessBlock', 'NoSuchPublicAccessBlockConfiguration'),
 ]
 
-function getter(name: string, subresource: string, handle: S3Operation['handle']): S3Operation {
-  return {
-    name,
-    method: 'GET',
-    target: 'bucket',
-    subresources: [subresource],
-    right: 'DESCRIBE_CONFIGS',
-    handle,
-  }
-}
-
 function setter(
   name: string,
   subresource: string,
@@ -116,7 +99,7 @@ function setter(
       call.audit({ detail: JSON.stringify(change.value) })
     return { status }
   }
-  return { ...getter(name, subresource, handle), method: 'PUT', right: 'ALTER_CONFIGS' }
+  return onSetting(name, 'PUT', subresource, handle)
 }
 
 function deleter(name: string, subresource: string, kind: ConfigurationChange['kind']): S3Operation {
@@ -124,23 +107,16 @@ function deleter(name: string, subresource: string, kind: ConfigurationChange['k
 }
 
 function fixed(name: string, subresource: string, root: string, fields: XmlFields): S3Operation {
-  return getter(name, subresource, call => requireOpenBucket(call).then(() => xmlResponse(root, fields)))
+  return onSetting(name, 'GET', subresource, call =>
+    requireOpenBucket(call).then(() => xmlResponse(root, fields)),
+  )
 }
 
 function absent(name: string, subresource: string, code: S3ErrorCode): S3Operation {
-  return getter(name, subresource, async call => {
+  return onSetting(name, 'GET', subresource, async call => {
     await requireOpenBucket(call)
     throw s3Error(code, undefined, { BucketName: call.bucketName })
   })
-}
-
-function objectAcl(
-  name: string,
-  method: 'GET' | 'PUT',
-  right: 'READ' | 'WRITE',
-  handle: S3Operation['handle'],
-): S3Operation {
-  return { name, method, target: 'object', subresources: ['acl'], parameters: ['versionId'], right, handle }
 }
 
 async function settingOf<K extends keyof BucketConfiguration>(
@@ -167,7 +143,7 @@ async function readVersioning(call: S3Call): Promise<ConfigurationChange> {
 
 async function requireTarget(call: S3Call): Promise<void> {
   if (call.key === '') return requireOpenBucket(call)
-  await (await call.bucket()).read('headObject', { key: call.key, versionId: call.query.get('versionId') })
+  await (await call.bucket()).read('headObject', objectAddressOf(call))
 }
 
 /** Takes the one ACL that everything has. The routing has refused the headers for all others. */

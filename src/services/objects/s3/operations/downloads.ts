@@ -22,7 +22,7 @@ import {
   STANDARD_HEADERS,
   versionHeaders,
 } from './attributes.ts'
-import { objectAddressOf, transferOwnerOf, withReader } from './calls.ts'
+import { objectAddressOf, onVersion, transferOwnerOf, withReader } from './calls.ts'
 import { partNumberOf, partPageOf } from './multipart.ts'
 
 /** With more downloads, none reads ahead. Each then holds one chunk, and waits for no client but its own. */
@@ -43,15 +43,9 @@ export const downloadOperations: readonly S3Operation[] = [
     right: 'READ',
     handle: async call => withReader(await call.bucket(), async reader => (await headOf(call, reader)).head),
   },
-  {
-    name: 'GetObjectAttributes',
-    method: 'GET',
-    target: 'object',
-    subresources: ['attributes'],
-    parameters: ['versionId'],
-    right: 'READ',
-    handle: async call => withReader(await call.bucket(), reader => describeObject(call, reader)),
-  },
+  onVersion('GetObjectAttributes', 'GET', 'attributes', async call =>
+    withReader(await call.bucket(), reader => describeObject(call, reader)),
+  ),
 ]
 
 /** Some bytes of an object, from `start` up to, but without, `end`. */

@@ -11,6 +11,7 @@ import type { NotificationRule } from '../../state/model.ts'
 import { awaitEvents } from '../../store/relay.ts'
 import type { S3Call, S3Operation } from '../operation.ts'
 import { readXml, type XmlNode, xmlResponse } from '../xml.ts'
+import { onSetting } from './calls.ts'
 
 const ARN = 'arn:loggerhead:kafka:::'
 const RULES_MAX = 100
@@ -18,23 +19,9 @@ const KINDS = ['Topic', 'Queue'] as const
 const EVENT =
   /^s3:(ObjectCreated:(\*|Put|Post|Copy|CompleteMultipartUpload)|(ObjectRemoved|LifecycleExpiration):(\*|Delete|DeleteMarkerCreated)|ObjectTagging:(\*|Put|Delete))$/
 
-const shared = { target: 'bucket', subresources: ['notification'] } as const
-
 export const notificationOperations: readonly S3Operation[] = [
-  {
-    ...shared,
-    name: 'GetBucketNotificationConfiguration',
-    method: 'GET',
-    right: 'DESCRIBE_CONFIGS',
-    handle: get,
-  },
-  {
-    ...shared,
-    name: 'PutBucketNotificationConfiguration',
-    method: 'PUT',
-    right: 'ALTER_CONFIGS',
-    handle: put,
-  },
+  onSetting('GetBucketNotificationConfiguration', 'GET', 'notification', get),
+  onSetting('PutBucketNotificationConfiguration', 'PUT', 'notification', put),
 ]
 
 async function get(call: S3Call) {

@@ -16,14 +16,13 @@ import {
   versionHeaders,
   writeConditionsOf,
 } from './attributes.ts'
-import { objectAddressOf, storePayload } from './calls.ts'
+import { objectAddressOf, onVersion, storePayload } from './calls.ts'
 
 const DELETIONS_MAX = 1_000
 /** Number of deletions that one request has in progress. They share their syncs. */
 const PARALLEL_DELETIONS = 100
 
 const ofVersion = { target: 'object', parameters: ['versionId'] } as const
-const ofTags = { ...ofVersion, subresources: ['tagging'] } as const
 
 export const objectOperations: readonly S3Operation[] = [
   { name: 'PutObject', method: 'PUT', target: 'object', right: 'WRITE', handle: putObject },
@@ -36,31 +35,14 @@ export const objectOperations: readonly S3Operation[] = [
     right: 'DELETE',
     handle: deleteObjects,
   },
-  {
-    name: 'GetObjectTagging',
-    method: 'GET',
-    ...ofTags,
-    right: 'READ',
-    async handle(call) {
-      const { version, versionId } = await (await call.bucket()).read('headObject', objectAddressOf(call))
-      return xmlResponse('Tagging', { TagSet: tagFields(version.tags) }, versionHeaders({ versionId }))
-    },
-  },
-  {
-    name: 'PutObjectTagging',
-    method: 'PUT',
-    ...ofTags,
-    right: 'WRITE',
-    handle: async call =>
-      tagObject(call, tagsIn((await readXml(call, 'Tagging')).require('TagSet').only('Tag'))),
-  },
-  {
-    name: 'DeleteObjectTagging',
-    method: 'DELETE',
-    ...ofTags,
-    right: 'WRITE',
-    handle: call => tagObject(call),
-  },
+  onVersion('GetObjectTagging', 'GET', 'tagging', async call => {
+    const { version, versionId } = await (await call.bucket()).read('headObject', objectAddressOf(call))
+    return xmlResponse('Tagging', { TagSet: tagFields(version.tags) }, versionHeaders({ versionId }))
+  }),
+  onVersion('PutObjectTagging', 'PUT', 'tagging', async call =>
+    tagObject(call, tagsIn((await readXml(call, 'Tagging')).require('TagSet').only('Tag'))),
+  ),
+  onVersion('DeleteObjectTagging', 'DELETE', 'tagging', call => tagObject(call)),
 ]
 
 async function putObject(call: S3Call): Promise<HttpResponse> {

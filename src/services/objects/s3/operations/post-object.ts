@@ -15,7 +15,7 @@ import { requireObjectKey } from '../request.ts'
 import { refuseUnsupported } from '../routing.ts'
 import { parseDocument, xmlResponse } from '../xml.ts'
 import { checksumHeaders, objectAttributesOf, tagsIn, versionHeaders } from './attributes.ts'
-import { storePayload } from './calls.ts'
+import { storePayload, withinSize } from './calls.ts'
 
 export const formOperations: readonly S3Operation[] = [
   {
@@ -50,18 +50,10 @@ async function post(call: S3Call, { fields, filename, file }: UploadForm): Promi
     ...objectAttributesOf(fields),
     ...(document && { tags: tagsIn(document.require('TagSet')) }),
   }
-  async function* limited() {
-    let bytes = 0
-    for await (const part of file) {
-      bytes += part.length
-      if (bytes > bytesMax) throw s3Error('EntityTooLarge', undefined, { MaxSizeAllowed: `${bytesMax}` })
-      yield part
-    }
-    if (bytes < bytesMin) throw s3Error('EntityTooSmall', undefined, { MinSizeAllowed: `${bytesMin}` })
-  }
   const named = fields.get('x-amz-checksum-algorithm')
   if (named) fields.set('x-amz-sdk-checksum-algorithm', named)
-  const payload = openPayload(limited(), fields, undefined, { budget: host.turnBudget })
+  const limited = withinSize(file, bytesMin, bytesMax)
+  const payload = openPayload(limited, fields, undefined, { budget: host.turnBudget })
   const cause = { ...call.cause, user: principal.user }
   const found = await storePayload(call, payload, (bucket, blob) =>
     bucket.write('putObject', { key, cause, via: 'Post', ...attributes, ...blob }),
