@@ -2,7 +2,7 @@
  * The messages of RPC (RFC 5531), and of NFS and MOUNT in version 3 (RFC 1813). The position of a procedure
  * in its table is its number.
  */
-import { type FileTime, TRANSFER_BYTES_MAX } from '../state/model.ts'
+import { FILE_ERRORS, type FileTime, TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
   array,
   bool,
@@ -62,26 +62,10 @@ export const replyHead = struct({ xid: uint32, type: enumeration(['reply'], 1), 
 
 /** MOUNT has the same numbers for the errors that it knows. */
 const STATUS = {
-  PERM: 1,
-  NOENT: 2,
+  ...FILE_ERRORS,
   IO: 5,
-  ACCES: 13,
-  EXIST: 17,
   XDEV: 18,
-  NOTDIR: 20,
-  ISDIR: 21,
-  INVAL: 22,
-  FBIG: 27,
-  NOSPC: 28,
-  ROFS: 30,
-  MLINK: 31,
-  NAMETOOLONG: 63,
-  NOTEMPTY: 66,
-  DQUOT: 69,
-  STALE: 70,
   BADHANDLE: 10_001,
-  NOT_SYNC: 10_002,
-  BAD_COOKIE: 10_003,
   NOTSUPP: 10_004,
   TOOSMALL: 10_005,
   BADTYPE: 10_007,

@@ -28,25 +28,27 @@ export const FileType = {
 } as const
 export type FileType = (typeof FileType)[keyof typeof FileType]
 
-/** The errors of `nfsstat3`, without their prefix. */
-export type FileErrorCode =
-  | 'PERM'
-  | 'NOENT'
-  | 'ACCES'
-  | 'EXIST'
-  | 'NOTDIR'
-  | 'ISDIR'
-  | 'INVAL'
-  | 'FBIG'
-  | 'NOSPC'
-  | 'ROFS'
-  | 'MLINK'
-  | 'NAMETOOLONG'
-  | 'NOTEMPTY'
-  | 'DQUOT'
-  | 'STALE'
-  | 'NOT_SYNC'
-  | 'BAD_COOKIE'
+/** The names and numbers are those of `nfsstat3`, without the prefix. */
+export const FILE_ERRORS = {
+  PERM: 1,
+  NOENT: 2,
+  ACCES: 13,
+  EXIST: 17,
+  NOTDIR: 20,
+  ISDIR: 21,
+  INVAL: 22,
+  FBIG: 27,
+  NOSPC: 28,
+  ROFS: 30,
+  MLINK: 31,
+  NAMETOOLONG: 63,
+  NOTEMPTY: 66,
+  DQUOT: 69,
+  STALE: 70,
+  NOT_SYNC: 10_002,
+  BAD_COOKIE: 10_003,
+} as const
+export type FileErrorCode = keyof typeof FILE_ERRORS
 
 /** `SWEEPING` is not for clients: the file cannot grow yet, and the caller must repeat the call. */
 export type FileStatus = 'OK' | 'SWEEPING' | FileErrorCode
