@@ -54,12 +54,12 @@ export class InternalTopics {
     const { partitions, onTopicDeleted, leaders } = options.cluster
     partitions.onLead.subscribe(partition => this.#lead(partition))
     partitions.onFollow.subscribe(partition => this.#follow(partition))
-    partitions.onLeave.subscribe(partition => this.#findFolderOwner(partition.topic)?.leave?.(partition))
+    partitions.onLeave.subscribe(partition => this.#findOwner(partition.topic)?.leave?.(partition))
     onTopicDeleted.subscribe(({ name: topic, topicId, partitions }) => {
-      for (const index of partitions.keys()) this.#findFolderOwner(topic)?.leave?.({ topic, topicId, index })
+      for (const index of partitions.keys()) this.#findOwner(topic)?.leave?.({ topic, topicId, index })
     })
     PartitionReplicatedLog.serve(leaders, async partition => {
-      const owner = this.#findFolderOwner(partition.topic)
+      const owner = this.#findOwner(partition.topic)
       if (!owner?.openLog) throw new KafkaError('NOT_COORDINATOR')
       return owner.openLog(partition)
     })
@@ -192,14 +192,14 @@ export class InternalTopics {
   }
 
   #ownerOf({ topic, topicId }: Partition): TopicOwner | undefined {
-    const owner = this.#findFolderOwner(topic)
+    const owner = this.#findOwner(topic)
     // The leader of a deleted topic steps down after its owner has left. The owner must not open it again.
     if (!owner || !this.#options.cluster.metadata.findTopicById(topicId)) return undefined
     this.onReplica.notify(topic)
     return owner
   }
 
-  #findFolderOwner(topic: string): TopicOwner | undefined {
+  #findOwner(topic: string): TopicOwner | undefined {
     return this.#owners.get(this.find(topic)?.name ?? '')
   }
 }

@@ -2,7 +2,7 @@
  * The regions of the store on one broker. It connects the broker's parts, which route and coordinate, with
  * the servers of its replicas. Until the first split, nothing here runs.
  *
- *     KvStore ─► Transactions, RoutedView ─► Router ─► RegionServer (the leader) ─► Stamper ─► log ─► Machine
+ *     KvStore ─► RegionTransactions, RoutedView ─► RegionRouter ─► RegionServer (leader) ─► Sequencer ─► log
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { RpcCaller } from '../../base/rpc.ts'

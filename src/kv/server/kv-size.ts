@@ -63,7 +63,7 @@ export class KvSize {
     }
     if (this.#engineBytes + this.#addedBytes < this.#quota || this.#estimatedBytes < this.#quota) return true
     const hasRoom = this.#countedBytes + bytes < this.#quota
-    // With shares, estimates must not raise the alarm: writes that store nothing decompress them too.
+    // With shares, estimates must not raise the alarm: writes that store nothing inflate them too.
     const hasGrown =
       this.shares.isInUse || this.#estimatedBytes - this.#countedBytes > this.#quota * RECOUNT_SHARE
     const isCompacted = this.#region.machine.compactedRevision > this.#countedRevision

@@ -68,7 +68,7 @@ export class WatchCatchUp implements WatchSource {
       try {
         this.#admit()
         open = this.#served.size > 0 ? await this.#source.open() : undefined
-        const from = open && this.#findRetentionStart(open.revision)
+        const from = open && this.#findStepStart(open.revision)
         if (from !== undefined) await this.#step(open!.history, from, open!.revision)
       } catch (error) {
         for (const watcher of this.#watchers) watcher.fail(error as Error)
@@ -108,7 +108,7 @@ export class WatchCatchUp implements WatchSource {
   }
 
   /** Returns the revision with which the next step begins, or undefined if there is nothing to read. */
-  #findRetentionStart(revision: number): number | undefined {
+  #findStepStart(revision: number): number | undefined {
     const isForLast = this.#steps++ % 2 === 0
     let start: number | undefined
     let lowest = Infinity

@@ -177,7 +177,7 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
     Defragment: root,
     Snapshot: root,
   },
-  // `watch-methods` checks each watch of a stream.
+  // `watch-service` checks each watch of a stream.
   'etcdserverpb.Watch': { Watch: everyone },
   'etcdserverpb.Auth': {
     AuthStatus: withLogin,

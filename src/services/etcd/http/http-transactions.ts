@@ -49,7 +49,7 @@ interface Open {
   timer: Timer
 }
 
-interface StepResponse {
+interface SentCommit {
   readonly answer: Promise<HttpResponse>
   readonly session: WriteSession | undefined
   /** `unknown` if the store has not answered. The commit may take effect all the same. */
@@ -69,7 +69,7 @@ export class HttpTransactions {
   readonly #options: HttpTransactionsOptions
   readonly #open = new Map<string, Open>()
   /** The answers to commits, also to those that are under way. */
-  readonly #answered = new Map<string, StepResponse>()
+  readonly #answered = new Map<string, SentCommit>()
 
   constructor(options: HttpTransactionsOptions) {
     this.#options = options
@@ -160,12 +160,12 @@ export class HttpTransactions {
   }
 
   /** Keeps the answer to a commit for a while. */
-  #keep(id: string, answer: Promise<HttpResponse>, session: WriteSession | undefined): StepResponse {
+  #keep(id: string, answer: Promise<HttpResponse>, session: WriteSession | undefined): SentCommit {
     const [oldest] = this.#answered.keys()
     if (this.#answered.size >= ANSWERS_MAX) this.#forget(oldest!)
     const { clock, idleMs } = this.#options
     const timer = clock.after(idleMs, () => this.#answered.delete(id), 'kv-transaction')
-    const answered: StepResponse = { answer, session, outcome: 'pending', timer }
+    const answered: SentCommit = { answer, session, outcome: 'pending', timer }
     this.#answered.set(id, answered)
     return answered
   }
@@ -219,7 +219,7 @@ async function commit(
 
 /** Returns whether the store knows more about a commit than this broker, if it is asked in a session. */
 function canRecall(
-  { outcome, session: first }: StepResponse,
+  { outcome, session: first }: SentCommit,
   { lease, sequence, user }: WriteSession,
 ): boolean {
   return outcome === 'unknown' && first?.lease === lease && first.sequence === sequence && first.user === user
