@@ -1,6 +1,7 @@
 /**
  * Takes a call to the leader of a partition, or to the controller, from any broker. `retryAtLeader` is the
- * only loop that waits for a leader, and has the only rule for sending a call again.
+ * loop that waits for a leader, and has the only rule for sending a call again. A caller that must
+ * release something between attempts, as `RegionRouter.repeat` does, uses `callOnce` and its outcome.
  *
  * Invariants:
  * - A call is repeated only if nothing was applied, or if it is idempotent.

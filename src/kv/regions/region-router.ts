@@ -138,7 +138,10 @@ export class RegionRouter {
     return (await this.#sharedAskOracle()).revision - wanted.count + upTo
   }
 
-  /** Runs `attempt` until it is no longer refused for a reason that time mends. */
+  /**
+   * Runs `attempt` until it is no longer refused for a reason that time mends. That includes a missing
+   * leader: a transaction that waited for one inside its call would keep its locks in the other regions.
+   */
   async repeat<T>(attempt: () => Promise<T>, timeoutMs = () => ROUTER_TIMEOUT_MS): Promise<T> {
     const { clock } = this.#options
     const { generation } = this
