@@ -253,7 +253,7 @@ groupSuite('raw share delivery', scenario => {
     const failures = {
       released: () => one.finish('release'),
       closed: one.close,
-      disconnected: () => one.disconnect(),
+      disconnected: () => one.quit(),
       expired: async () => {},
     }
     const deliveries: Record<string, string[]> = {}
@@ -273,7 +273,7 @@ groupSuite('raw share delivery', scenario => {
     const [one] = await prepare(admin, { batches: [8] })
     const accepted: number[] = []
     await drain(admin, one, async () => {
-      if (one.delivered.includes(5)) return one.disconnect()
+      if (one.delivered.includes(5)) return one.quit()
       accepted.push(...one.delivered)
       return one.finish('accept')
     })
