@@ -10,8 +10,7 @@ import {
   kafkaSchemas,
   vectors,
 } from '../../test/support/fixtures/kafka-reference.ts'
-import { allMessages, findAnyMessage } from './catalogue.ts'
-import { apis } from './messages/index.ts'
+import { allMessages, apis, findAnyMessage } from './catalogue.ts'
 import type { Produce } from './messages/produce.ts'
 import {
   type AnyField,

@@ -1,286 +1,97 @@
 /**
- * Lists all APIs of Kafka 4.4 by key.
+ * Exports all APIs of Kafka 4.4, and nothing else, because `catalogue` makes a list of them.
  *
  * Only tools and tests use this file. The broker imports only the APIs that it serves, each from its own
  * file.
  */
-import type { AnyApi } from '../schema.ts'
-import { AddOffsetsToTxn } from './add-offsets-to-txn.ts'
-import { AddPartitionsToTxn } from './add-partitions-to-txn.ts'
-import { AddRaftVoter } from './add-raft-voter.ts'
-import { AllocateProducerIds } from './allocate-producer-ids.ts'
-import { AlterClientQuotas } from './alter-client-quotas.ts'
-import { AlterConfigs } from './alter-configs.ts'
-import { AlterPartition } from './alter-partition.ts'
-import { AlterPartitionReassignments } from './alter-partition-reassignments.ts'
-import { AlterReplicaLogDirs } from './alter-replica-log-dirs.ts'
-import { AlterShareGroupOffsets } from './alter-share-group-offsets.ts'
-import { AlterUserScramCredentials } from './alter-user-scram-credentials.ts'
-import { ApiVersions } from './api-versions.ts'
-import { AssignReplicasToDirs } from './assign-replicas-to-dirs.ts'
-import { BeginQuorumEpoch } from './begin-quorum-epoch.ts'
-import { BrokerHeartbeat } from './broker-heartbeat.ts'
-import { BrokerRegistration } from './broker-registration.ts'
-import { ConsumerGroupDescribe } from './consumer-group-describe.ts'
-import { ConsumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
-import { ControllerRegistration } from './controller-registration.ts'
-import { CreateAcls } from './create-acls.ts'
-import { CreateDelegationToken } from './create-delegation-token.ts'
-import { CreatePartitions } from './create-partitions.ts'
-import { CreateTopics } from './create-topics.ts'
-import { DeleteAcls } from './delete-acls.ts'
-import { DeleteGroups } from './delete-groups.ts'
-import { DeleteRecords } from './delete-records.ts'
-import { DeleteShareGroupOffsets } from './delete-share-group-offsets.ts'
-import { DeleteShareGroupState } from './delete-share-group-state.ts'
-import { DeleteTopics } from './delete-topics.ts'
-import { DescribeAcls } from './describe-acls.ts'
-import { DescribeClientQuotas } from './describe-client-quotas.ts'
-import { DescribeCluster } from './describe-cluster.ts'
-import { DescribeConfigs } from './describe-configs.ts'
-import { DescribeDelegationToken } from './describe-delegation-token.ts'
-import { DescribeGroups } from './describe-groups.ts'
-import { DescribeLogDirs } from './describe-log-dirs.ts'
-import { DescribeProducers } from './describe-producers.ts'
-import { DescribeQuorum } from './describe-quorum.ts'
-import { DescribeShareGroupOffsets } from './describe-share-group-offsets.ts'
-import { DescribeTopicPartitions } from './describe-topic-partitions.ts'
-import { DescribeTransactions } from './describe-transactions.ts'
-import { DescribeUserScramCredentials } from './describe-user-scram-credentials.ts'
-import { ElectLeaders } from './elect-leaders.ts'
-import { EndQuorumEpoch } from './end-quorum-epoch.ts'
-import { EndTxn } from './end-txn.ts'
-import { Envelope } from './envelope.ts'
-import { ExpireDelegationToken } from './expire-delegation-token.ts'
-import { Fetch } from './fetch.ts'
-import { FetchSnapshot } from './fetch-snapshot.ts'
-import { FindCoordinator } from './find-coordinator.ts'
-import { GetTelemetrySubscriptions } from './get-telemetry-subscriptions.ts'
-import { Heartbeat } from './heartbeat.ts'
-import { IncrementalAlterConfigs } from './incremental-alter-configs.ts'
-import { InitProducerId } from './init-producer-id.ts'
-import { InitializeShareGroupState } from './initialize-share-group-state.ts'
-import { JoinGroup } from './join-group.ts'
-import { LeaveGroup } from './leave-group.ts'
-import { ListConfigResources } from './list-config-resources.ts'
-import { ListGroups } from './list-groups.ts'
-import { ListOffsets } from './list-offsets.ts'
-import { ListPartitionReassignments } from './list-partition-reassignments.ts'
-import { ListTransactions } from './list-transactions.ts'
-import { Metadata } from './metadata.ts'
-import { OffsetCommit } from './offset-commit.ts'
-import { OffsetDelete } from './offset-delete.ts'
-import { OffsetFetch } from './offset-fetch.ts'
-import { OffsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
-import { Produce } from './produce.ts'
-import { PushTelemetry } from './push-telemetry.ts'
-import { ReadShareGroupState } from './read-share-group-state.ts'
-import { ReadShareGroupStateSummary } from './read-share-group-state-summary.ts'
-import { RemoveRaftVoter } from './remove-raft-voter.ts'
-import { RenewDelegationToken } from './renew-delegation-token.ts'
-import { SaslAuthenticate } from './sasl-authenticate.ts'
-import { SaslHandshake } from './sasl-handshake.ts'
-import { ShareAcknowledge } from './share-acknowledge.ts'
-import { ShareFetch } from './share-fetch.ts'
-import { ShareGroupDescribe } from './share-group-describe.ts'
-import { ShareGroupHeartbeat } from './share-group-heartbeat.ts'
-import { StreamsGroupDescribe } from './streams-group-describe.ts'
-import { StreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
-import { StreamsGroupTopologyDescriptionUpdate } from './streams-group-topology-description-update.ts'
-import { SyncGroup } from './sync-group.ts'
-import { TxnOffsetCommit } from './txn-offset-commit.ts'
-import { UnregisterBroker } from './unregister-broker.ts'
-import { UnregisterController } from './unregister-controller.ts'
-import { UpdateFeatures } from './update-features.ts'
-import { UpdateRaftVoter } from './update-raft-voter.ts'
-import { Vote } from './vote.ts'
-import { WriteShareGroupState } from './write-share-group-state.ts'
-import { WriteTxnMarkers } from './write-txn-markers.ts'
-
-export {
-  AddOffsetsToTxn,
-  AddPartitionsToTxn,
-  AddRaftVoter,
-  AllocateProducerIds,
-  AlterClientQuotas,
-  AlterConfigs,
-  AlterPartition,
-  AlterPartitionReassignments,
-  AlterReplicaLogDirs,
-  AlterShareGroupOffsets,
-  AlterUserScramCredentials,
-  ApiVersions,
-  AssignReplicasToDirs,
-  BeginQuorumEpoch,
-  BrokerHeartbeat,
-  BrokerRegistration,
-  ConsumerGroupDescribe,
-  ConsumerGroupHeartbeat,
-  ControllerRegistration,
-  CreateAcls,
-  CreateDelegationToken,
-  CreatePartitions,
-  CreateTopics,
-  DeleteAcls,
-  DeleteGroups,
-  DeleteRecords,
-  DeleteShareGroupOffsets,
-  DeleteShareGroupState,
-  DeleteTopics,
-  DescribeAcls,
-  DescribeClientQuotas,
-  DescribeCluster,
-  DescribeConfigs,
-  DescribeDelegationToken,
-  DescribeGroups,
-  DescribeLogDirs,
-  DescribeProducers,
-  DescribeQuorum,
-  DescribeShareGroupOffsets,
-  DescribeTopicPartitions,
-  DescribeTransactions,
-  DescribeUserScramCredentials,
-  ElectLeaders,
-  EndQuorumEpoch,
-  EndTxn,
-  Envelope,
-  ExpireDelegationToken,
-  Fetch,
-  FetchSnapshot,
-  FindCoordinator,
-  GetTelemetrySubscriptions,
-  Heartbeat,
-  IncrementalAlterConfigs,
-  InitializeShareGroupState,
-  InitProducerId,
-  JoinGroup,
-  LeaveGroup,
-  ListConfigResources,
-  ListGroups,
-  ListOffsets,
-  ListPartitionReassignments,
-  ListTransactions,
-  Metadata,
-  OffsetCommit,
-  OffsetDelete,
-  OffsetFetch,
-  OffsetForLeaderEpoch,
-  Produce,
-  PushTelemetry,
-  ReadShareGroupState,
-  ReadShareGroupStateSummary,
-  RemoveRaftVoter,
-  RenewDelegationToken,
-  SaslAuthenticate,
-  SaslHandshake,
-  ShareAcknowledge,
-  ShareFetch,
-  ShareGroupDescribe,
-  ShareGroupHeartbeat,
-  StreamsGroupDescribe,
-  StreamsGroupHeartbeat,
-  StreamsGroupTopologyDescriptionUpdate,
-  SyncGroup,
-  TxnOffsetCommit,
-  UnregisterBroker,
-  UnregisterController,
-  UpdateFeatures,
-  UpdateRaftVoter,
-  Vote,
-  WriteShareGroupState,
-  WriteTxnMarkers,
-}
-
-export const apis: readonly AnyApi[] = [
-  Produce,
-  Fetch,
-  ListOffsets,
-  Metadata,
-  OffsetCommit,
-  OffsetFetch,
-  FindCoordinator,
-  JoinGroup,
-  Heartbeat,
-  LeaveGroup,
-  SyncGroup,
-  DescribeGroups,
-  ListGroups,
-  SaslHandshake,
-  ApiVersions,
-  CreateTopics,
-  DeleteTopics,
-  DeleteRecords,
-  InitProducerId,
-  OffsetForLeaderEpoch,
-  AddPartitionsToTxn,
-  AddOffsetsToTxn,
-  EndTxn,
-  WriteTxnMarkers,
-  TxnOffsetCommit,
-  DescribeAcls,
-  CreateAcls,
-  DeleteAcls,
-  DescribeConfigs,
-  AlterConfigs,
-  AlterReplicaLogDirs,
-  DescribeLogDirs,
-  SaslAuthenticate,
-  CreatePartitions,
-  CreateDelegationToken,
-  RenewDelegationToken,
-  ExpireDelegationToken,
-  DescribeDelegationToken,
-  DeleteGroups,
-  ElectLeaders,
-  IncrementalAlterConfigs,
-  AlterPartitionReassignments,
-  ListPartitionReassignments,
-  OffsetDelete,
-  DescribeClientQuotas,
-  AlterClientQuotas,
-  DescribeUserScramCredentials,
-  AlterUserScramCredentials,
-  Vote,
-  BeginQuorumEpoch,
-  EndQuorumEpoch,
-  DescribeQuorum,
-  AlterPartition,
-  UpdateFeatures,
-  Envelope,
-  FetchSnapshot,
-  DescribeCluster,
-  DescribeProducers,
-  BrokerRegistration,
-  BrokerHeartbeat,
-  UnregisterBroker,
-  DescribeTransactions,
-  ListTransactions,
-  AllocateProducerIds,
-  ConsumerGroupHeartbeat,
-  ConsumerGroupDescribe,
-  ControllerRegistration,
-  GetTelemetrySubscriptions,
-  PushTelemetry,
-  AssignReplicasToDirs,
-  ListConfigResources,
-  DescribeTopicPartitions,
-  ShareGroupHeartbeat,
-  ShareGroupDescribe,
-  ShareFetch,
-  ShareAcknowledge,
-  AddRaftVoter,
-  RemoveRaftVoter,
-  UpdateRaftVoter,
-  InitializeShareGroupState,
-  ReadShareGroupState,
-  WriteShareGroupState,
-  DeleteShareGroupState,
-  ReadShareGroupStateSummary,
-  StreamsGroupHeartbeat,
-  StreamsGroupDescribe,
-  DescribeShareGroupOffsets,
-  AlterShareGroupOffsets,
-  DeleteShareGroupOffsets,
-  StreamsGroupTopologyDescriptionUpdate,
-  UnregisterController,
-]
+export { AddOffsetsToTxn } from './add-offsets-to-txn.ts'
+export { AddPartitionsToTxn } from './add-partitions-to-txn.ts'
+export { AddRaftVoter } from './add-raft-voter.ts'
+export { AllocateProducerIds } from './allocate-producer-ids.ts'
+export { AlterClientQuotas } from './alter-client-quotas.ts'
+export { AlterConfigs } from './alter-configs.ts'
+export { AlterPartition } from './alter-partition.ts'
+export { AlterPartitionReassignments } from './alter-partition-reassignments.ts'
+export { AlterReplicaLogDirs } from './alter-replica-log-dirs.ts'
+export { AlterShareGroupOffsets } from './alter-share-group-offsets.ts'
+export { AlterUserScramCredentials } from './alter-user-scram-credentials.ts'
+export { ApiVersions } from './api-versions.ts'
+export { AssignReplicasToDirs } from './assign-replicas-to-dirs.ts'
+export { BeginQuorumEpoch } from './begin-quorum-epoch.ts'
+export { BrokerHeartbeat } from './broker-heartbeat.ts'
+export { BrokerRegistration } from './broker-registration.ts'
+export { ConsumerGroupDescribe } from './consumer-group-describe.ts'
+export { ConsumerGroupHeartbeat } from './consumer-group-heartbeat.ts'
+export { ControllerRegistration } from './controller-registration.ts'
+export { CreateAcls } from './create-acls.ts'
+export { CreateDelegationToken } from './create-delegation-token.ts'
+export { CreatePartitions } from './create-partitions.ts'
+export { CreateTopics } from './create-topics.ts'
+export { DeleteAcls } from './delete-acls.ts'
+export { DeleteGroups } from './delete-groups.ts'
+export { DeleteRecords } from './delete-records.ts'
+export { DeleteShareGroupOffsets } from './delete-share-group-offsets.ts'
+export { DeleteShareGroupState } from './delete-share-group-state.ts'
+export { DeleteTopics } from './delete-topics.ts'
+export { DescribeAcls } from './describe-acls.ts'
+export { DescribeClientQuotas } from './describe-client-quotas.ts'
+export { DescribeCluster } from './describe-cluster.ts'
+export { DescribeConfigs } from './describe-configs.ts'
+export { DescribeDelegationToken } from './describe-delegation-token.ts'
+export { DescribeGroups } from './describe-groups.ts'
+export { DescribeLogDirs } from './describe-log-dirs.ts'
+export { DescribeProducers } from './describe-producers.ts'
+export { DescribeQuorum } from './describe-quorum.ts'
+export { DescribeShareGroupOffsets } from './describe-share-group-offsets.ts'
+export { DescribeTopicPartitions } from './describe-topic-partitions.ts'
+export { DescribeTransactions } from './describe-transactions.ts'
+export { DescribeUserScramCredentials } from './describe-user-scram-credentials.ts'
+export { ElectLeaders } from './elect-leaders.ts'
+export { EndQuorumEpoch } from './end-quorum-epoch.ts'
+export { EndTxn } from './end-txn.ts'
+export { Envelope } from './envelope.ts'
+export { ExpireDelegationToken } from './expire-delegation-token.ts'
+export { Fetch } from './fetch.ts'
+export { FetchSnapshot } from './fetch-snapshot.ts'
+export { FindCoordinator } from './find-coordinator.ts'
+export { GetTelemetrySubscriptions } from './get-telemetry-subscriptions.ts'
+export { Heartbeat } from './heartbeat.ts'
+export { IncrementalAlterConfigs } from './incremental-alter-configs.ts'
+export { InitProducerId } from './init-producer-id.ts'
+export { InitializeShareGroupState } from './initialize-share-group-state.ts'
+export { JoinGroup } from './join-group.ts'
+export { LeaveGroup } from './leave-group.ts'
+export { ListConfigResources } from './list-config-resources.ts'
+export { ListGroups } from './list-groups.ts'
+export { ListOffsets } from './list-offsets.ts'
+export { ListPartitionReassignments } from './list-partition-reassignments.ts'
+export { ListTransactions } from './list-transactions.ts'
+export { Metadata } from './metadata.ts'
+export { OffsetCommit } from './offset-commit.ts'
+export { OffsetDelete } from './offset-delete.ts'
+export { OffsetFetch } from './offset-fetch.ts'
+export { OffsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
+export { Produce } from './produce.ts'
+export { PushTelemetry } from './push-telemetry.ts'
+export { ReadShareGroupState } from './read-share-group-state.ts'
+export { ReadShareGroupStateSummary } from './read-share-group-state-summary.ts'
+export { RemoveRaftVoter } from './remove-raft-voter.ts'
+export { RenewDelegationToken } from './renew-delegation-token.ts'
+export { SaslAuthenticate } from './sasl-authenticate.ts'
+export { SaslHandshake } from './sasl-handshake.ts'
+export { ShareAcknowledge } from './share-acknowledge.ts'
+export { ShareFetch } from './share-fetch.ts'
+export { ShareGroupDescribe } from './share-group-describe.ts'
+export { ShareGroupHeartbeat } from './share-group-heartbeat.ts'
+export { StreamsGroupDescribe } from './streams-group-describe.ts'
+export { StreamsGroupHeartbeat } from './streams-group-heartbeat.ts'
+export { StreamsGroupTopologyDescriptionUpdate } from './streams-group-topology-description-update.ts'
+export { SyncGroup } from './sync-group.ts'
+export { TxnOffsetCommit } from './txn-offset-commit.ts'
+export { UnregisterBroker } from './unregister-broker.ts'
+export { UnregisterController } from './unregister-controller.ts'
+export { UpdateFeatures } from './update-features.ts'
+export { UpdateRaftVoter } from './update-raft-voter.ts'
+export { Vote } from './vote.ts'
+export { WriteShareGroupState } from './write-share-group-state.ts'
+export { WriteTxnMarkers } from './write-txn-markers.ts'
