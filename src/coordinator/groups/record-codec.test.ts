@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { decode } from '../../protocol/codec.ts'
-import { GroupMetadataKey } from '../../protocol/internal/classic-group-records.ts'
-import { OffsetCommitKey } from '../../protocol/internal/offset-records.ts'
+import { groupMetadata } from '../../protocol/internal/classic-group-records.ts'
+import { offsetCommit } from '../../protocol/internal/offset-records.ts'
 import { groupKeyTypeOf, groupRecord, offsetRecord, readGroup, readOffset } from './record-codec.ts'
 
 /** Keys and values as Apache Kafka 4.3.0 wrote them to `__consumer_offsets`. */
@@ -30,8 +30,8 @@ const written = {
 function readGroupRecordKey(key: Buffer) {
   const type = groupKeyTypeOf(key)
   if (type === 'unknown' || type === 'part') return { type }
-  if (type === 'group') return { type, groupId: decode(GroupMetadataKey, 0, key.subarray(2)).group }
-  const { group, topic, partition } = decode(OffsetCommitKey, 0, key.subarray(2))
+  if (type === 'group') return { type, groupId: decode(groupMetadata.key, 0, key.subarray(2)).group }
+  const { group, topic, partition } = decode(offsetCommit.key, 0, key.subarray(2))
   return { type, groupId: group, topic, partitionIndex: partition }
 }
 

@@ -8,17 +8,17 @@
  */
 
 import { decode } from '../../protocol/codec.ts'
-import { GroupMetadataKey, GroupMetadataValue } from '../../protocol/internal/classic-group-records.ts'
+import { groupMetadata } from '../../protocol/internal/classic-group-records.ts'
 import { groupRecords, readRecordValue } from '../../protocol/internal/coordinator-records.ts'
-import { OffsetCommitKey, OffsetCommitValue } from '../../protocol/internal/offset-records.ts'
+import { legacyOffsetCommit, offsetCommit } from '../../protocol/internal/offset-records.ts'
 import { encodeWithPrefix } from '../../protocol/internal/prefixed-message.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { GroupRecord } from './classic/group-record.ts'
 
-const OFFSET_KEY = 1
+const OFFSET_KEY = offsetCommit.number
 /** Type of an offset's key in Kafka before 0.9. */
-const OLD_OFFSET_KEY = 0
-export const GROUP_KEY = 2
+const OLD_OFFSET_KEY = legacyOffsetCommit.number
+export const GROUP_KEY = groupMetadata.number
 const GROUP_VERSION = 3
 const OFFSET_VERSION = 4
 const EXPIRING_OFFSET_VERSION = 1
@@ -36,8 +36,8 @@ export interface CommittedOffset {
 
 export function groupRecord(groupId: string, group: GroupRecord | null): KeyedRecord {
   return {
-    key: encodeWithPrefix(GROUP_KEY, GroupMetadataKey, 0, { group: groupId }),
-    value: group && encodeWithPrefix(GROUP_VERSION, GroupMetadataValue, GROUP_VERSION, group),
+    key: encodeWithPrefix(GROUP_KEY, groupMetadata.key, 0, { group: groupId }),
+    value: group && encodeWithPrefix(GROUP_VERSION, groupMetadata.value, GROUP_VERSION, group),
   }
 }
 
@@ -48,7 +48,7 @@ export function offsetRecord(
   committed: CommittedOffset | null,
 ): KeyedRecord {
   return {
-    key: encodeWithPrefix(OFFSET_KEY, OffsetCommitKey, 0, { group: groupId, topic, partition }),
+    key: encodeWithPrefix(OFFSET_KEY, offsetCommit.key, 0, { group: groupId, topic, partition }),
     value: committed && encodeOffset(committed),
   }
 }
@@ -74,14 +74,14 @@ export function isLastOfGroup(key: Buffer): boolean {
 }
 
 export function readGroup(value: Buffer): GroupRecord {
-  return readRecordValue(groupRecords.groupMetadata, value)
+  return readRecordValue(groupMetadata, value)
 }
 
 export function readOffset(value: Buffer): CommittedOffset {
-  return decode(OffsetCommitValue, value.readInt16BE(0), value.subarray(2))
+  return decode(offsetCommit.value, value.readInt16BE(0), value.subarray(2))
 }
 
 function encodeOffset(committed: CommittedOffset): Buffer {
   const version = committed.expireTimestamp >= 0 ? EXPIRING_OFFSET_VERSION : OFFSET_VERSION
-  return encodeWithPrefix(version, OffsetCommitValue, version, committed)
+  return encodeWithPrefix(version, offsetCommit.value, version, committed)
 }

@@ -14,6 +14,7 @@ import {
   readRecordValue,
   shareStateRecords,
 } from '../../protocol/internal/coordinator-records.ts'
+import { shareSnapshot, shareUpdate } from '../../protocol/internal/share-state-records.ts'
 import { isTransactionMarker, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import type { EngineOperation } from '../../storage/engine.ts'
 import { readUint64, writeUint64 } from '../../storage/int64.ts'
@@ -21,7 +22,6 @@ import { type PartitionState, REST_START } from '../../storage/state/partition-s
 import type { AppliedStore } from '../apply-log.ts'
 import { type ShareKey, type ShareState, withUpdate } from './share-state.ts'
 
-const { shareSnapshot, shareUpdate } = shareStateRecords
 const STATE = 's'.charCodeAt(0)
 const TYPE_BYTES = 2
 const HEAD_BYTES = 12

@@ -8,15 +8,10 @@
  * operator moves the offsets. `createTimestamp` tells a state from an earlier one with the same epochs.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import {
-  encodeRecordKey,
-  encodeRecordValue,
-  shareStateRecords,
-} from '../../protocol/internal/coordinator-records.ts'
+import { encodeRecordKey, encodeRecordValue } from '../../protocol/internal/coordinator-records.ts'
+import { shareSnapshot, shareUpdate } from '../../protocol/internal/share-state-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { mergeStateBatches, type StateBatches } from '../delivery/state-batches.ts'
-
-const { shareSnapshot, shareUpdate } = shareStateRecords
 
 export interface ShareKey {
   readonly groupId: string

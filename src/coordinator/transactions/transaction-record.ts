@@ -6,33 +6,32 @@
  */
 
 import { decode } from '../../protocol/codec.ts'
-import { readRecordValue, transactionRecords } from '../../protocol/internal/coordinator-records.ts'
+import { readRecordValue } from '../../protocol/internal/coordinator-records.ts'
 import { encodeWithPrefix } from '../../protocol/internal/prefixed-message.ts'
-import { TransactionLogKey, TransactionLogValue } from '../../protocol/internal/transaction-records.ts'
+import { transactionLog } from '../../protocol/internal/transaction-records.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { NO_PRODUCER_EPOCH } from '../../protocol/record-batch.ts'
 import { TRANSACTION_STATUSES, type TransactionState } from './transaction.ts'
 
-const KEY_TYPE = 0
 const VERSION = 1
 
 /** Returns the record of a state, or the tombstone of a transactional id without one. */
 export function transactionRecord(transactionalId: string, state: TransactionState | null): KeyedRecord {
   return {
-    key: encodeWithPrefix(KEY_TYPE, TransactionLogKey, 0, { transactionalId }),
+    key: encodeWithPrefix(transactionLog.number, transactionLog.key, 0, { transactionalId }),
     value: state && encodeState(state),
   }
 }
 
 /** Returns the transactional id in the key of a record, or undefined if the record has an unknown type. */
 export function readTransactionalId(key: Buffer): string | undefined {
-  if (key.length < 2 || key.readInt16BE(0) !== KEY_TYPE) return undefined
-  return decode(TransactionLogKey, 0, key.subarray(2)).transactionalId
+  if (key.length < 2 || key.readInt16BE(0) !== transactionLog.number) return undefined
+  return decode(transactionLog.key, 0, key.subarray(2)).transactionalId
 }
 
 function encodeState(state: TransactionState): Buffer {
   const { partitions, status } = state
-  return encodeWithPrefix(VERSION, TransactionLogValue, VERSION, {
+  return encodeWithPrefix(VERSION, transactionLog.value, VERSION, {
     ...state,
     transactionTimeoutMs: state.timeoutMs,
     transactionStatus: TRANSACTION_STATUSES.indexOf(status),
@@ -47,7 +46,7 @@ function encodeState(state: TransactionState): Buffer {
 }
 
 export function readTransactionState(bytes: Buffer): TransactionState {
-  const value = readRecordValue(transactionRecords.transactionLog, bytes)
+  const value = readRecordValue(transactionLog, bytes)
   const partitions = value.transactionPartitions ?? []
   return {
     producerId: value.producerId,

@@ -2,17 +2,14 @@
  * Defines the records for classic groups in `__consumer_offsets`. One record contains the generation and all
  * members of a group. v3 adds static members.
  */
-import { arrayOf, bytes, int32, int64, message, string } from '../schema.ts'
+import { arrayOf, bytes, int32, int64, string } from '../schema.ts'
+import { recordType } from './record-schema.ts'
 
-export const GroupMetadataKey = message('GroupMetadataKey', {
-  versions: [0, 0],
-  fields: { group: string },
-})
-
-export const GroupMetadataValue = message('GroupMetadataValue', {
+export const groupMetadata = recordType(2, 'GroupMetadata', {
   versions: [0, 4],
   flexibleSince: 4,
-  fields: {
+  key: { group: string },
+  value: {
     protocolType: string,
     generation: int32,
     protocol: string.nullable(),

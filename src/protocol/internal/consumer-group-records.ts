@@ -3,7 +3,8 @@
  * group, its members with their subscriptions, the target assignment, and the current assignment of each
  * member.
  */
-import { arrayOf, bytes, hash64, int8, int32, int64, message, string, struct, uuid } from '../schema.ts'
+import { arrayOf, bytes, hash64, int8, int32, int64, string, struct, uuid } from '../schema.ts'
+import { recordType } from './record-schema.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -11,26 +12,14 @@ const topicPartitions = {
   assignmentEpochs: arrayOf(int32).nullable().tagged(0),
 }
 
-export const ConsumerGroupMetadataKey = message('ConsumerGroupMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
+export const consumerGroupMetadata = recordType(3, 'ConsumerGroupMetadata', {
+  key: { groupId: string },
+  value: { epoch: int32, metadataHash: hash64.tagged(0) },
 })
 
-export const ConsumerGroupMetadataValue = message('ConsumerGroupMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: { epoch: int32, metadataHash: hash64.tagged(0) },
-})
-
-export const ConsumerGroupPartitionMetadataKey = message('ConsumerGroupPartitionMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
-})
-
-export const ConsumerGroupPartitionMetadataValue = message('ConsumerGroupPartitionMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const consumerGroupPartitionMetadata = recordType(4, 'ConsumerGroupPartitionMetadata', {
+  key: { groupId: string },
+  value: {
     topics: arrayOf({
       topicId: uuid,
       topicName: string,
@@ -40,15 +29,9 @@ export const ConsumerGroupPartitionMetadataValue = message('ConsumerGroupPartiti
   },
 })
 
-export const ConsumerGroupMemberMetadataKey = message('ConsumerGroupMemberMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ConsumerGroupMemberMetadataValue = message('ConsumerGroupMemberMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const consumerGroupMemberMetadata = recordType(5, 'ConsumerGroupMemberMetadata', {
+  key: { groupId: string, memberId: string },
+  value: {
     instanceId: string.nullable(),
     rackId: string.nullable(),
     clientId: string,
@@ -66,60 +49,30 @@ export const ConsumerGroupMemberMetadataValue = message('ConsumerGroupMemberMeta
   },
 })
 
-export const ConsumerGroupTargetAssignmentMetadataKey = message('ConsumerGroupTargetAssignmentMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
+export const consumerGroupTargetAssignmentMetadata = recordType(6, 'ConsumerGroupTargetAssignmentMetadata', {
+  key: { groupId: string },
+  value: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
 })
 
-export const ConsumerGroupTargetAssignmentMetadataValue = message(
-  'ConsumerGroupTargetAssignmentMetadataValue',
-  {
-    versions: [0, 0],
-    flexibleSince: 0,
-    fields: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
-  },
-)
-
-export const ConsumerGroupTargetAssignmentMemberKey = message('ConsumerGroupTargetAssignmentMemberKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ConsumerGroupTargetAssignmentMemberValue = message('ConsumerGroupTargetAssignmentMemberValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const consumerGroupTargetAssignmentMember = recordType(7, 'ConsumerGroupTargetAssignmentMember', {
+  key: { groupId: string, memberId: string },
+  value: {
     topicPartitions: arrayOf({ topicId: uuid, partitions: arrayOf(int32) }),
   },
 })
 
-export const ConsumerGroupCurrentMemberAssignmentKey = message('ConsumerGroupCurrentMemberAssignmentKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ConsumerGroupCurrentMemberAssignmentValue = message(
-  'ConsumerGroupCurrentMemberAssignmentValue',
-  {
-    versions: [0, 0],
-    flexibleSince: 0,
-    fields: {
-      memberEpoch: int32,
-      previousMemberEpoch: int32,
-      state: int8,
-      assignedPartitions: arrayOf(topicPartitions),
-      partitionsPendingRevocation: arrayOf(topicPartitions),
-    },
+export const consumerGroupCurrentMemberAssignment = recordType(8, 'ConsumerGroupCurrentMemberAssignment', {
+  key: { groupId: string, memberId: string },
+  value: {
+    memberEpoch: int32,
+    previousMemberEpoch: int32,
+    state: int8,
+    assignedPartitions: arrayOf(topicPartitions),
+    partitionsPendingRevocation: arrayOf(topicPartitions),
   },
-)
-
-export const ConsumerGroupRegularExpressionKey = message('ConsumerGroupRegularExpressionKey', {
-  versions: [0, 0],
-  fields: { groupId: string, regularExpression: string },
 })
 
-export const ConsumerGroupRegularExpressionValue = message('ConsumerGroupRegularExpressionValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: { topics: arrayOf(string), version: int64, timestamp: int64 },
+export const consumerGroupRegularExpression = recordType(16, 'ConsumerGroupRegularExpression', {
+  key: { groupId: string, regularExpression: string },
+  value: { topics: arrayOf(string), version: int64, timestamp: int64 },
 })

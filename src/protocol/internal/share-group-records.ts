@@ -2,7 +2,8 @@
  * Defines the records for share groups (KIP-932) in `__consumer_offsets`. They contain the group, its members
  * and their assignments.
  */
-import { arrayOf, hash64, int8, int32, int64, message, string, uuid } from '../schema.ts'
+import { arrayOf, hash64, int8, int32, int64, string, uuid } from '../schema.ts'
+import { recordType } from './record-schema.ts'
 
 const topicPartitionsInfo = {
   topicId: uuid,
@@ -10,15 +11,9 @@ const topicPartitionsInfo = {
   partitions: arrayOf(int32),
 }
 
-export const ShareGroupMemberMetadataKey = message('ShareGroupMemberMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ShareGroupMemberMetadataValue = message('ShareGroupMemberMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const shareGroupMemberMetadata = recordType(10, 'ShareGroupMemberMetadata', {
+  key: { groupId: string, memberId: string },
+  value: {
     rackId: string.nullable(),
     clientId: string,
     clientHost: string,
@@ -26,50 +21,26 @@ export const ShareGroupMemberMetadataValue = message('ShareGroupMemberMetadataVa
   },
 })
 
-export const ShareGroupMetadataKey = message('ShareGroupMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
+export const shareGroupMetadata = recordType(11, 'ShareGroupMetadata', {
+  key: { groupId: string },
+  value: { epoch: int32, metadataHash: hash64 },
 })
 
-export const ShareGroupMetadataValue = message('ShareGroupMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: { epoch: int32, metadataHash: hash64 },
+export const shareGroupTargetAssignmentMetadata = recordType(12, 'ShareGroupTargetAssignmentMetadata', {
+  key: { groupId: string },
+  value: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
 })
 
-export const ShareGroupTargetAssignmentMetadataKey = message('ShareGroupTargetAssignmentMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
-})
-
-export const ShareGroupTargetAssignmentMetadataValue = message('ShareGroupTargetAssignmentMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
-})
-
-export const ShareGroupTargetAssignmentMemberKey = message('ShareGroupTargetAssignmentMemberKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ShareGroupTargetAssignmentMemberValue = message('ShareGroupTargetAssignmentMemberValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const shareGroupTargetAssignmentMember = recordType(13, 'ShareGroupTargetAssignmentMember', {
+  key: { groupId: string, memberId: string },
+  value: {
     topicPartitions: arrayOf({ topicId: uuid, partitions: arrayOf(int32) }),
   },
 })
 
-export const ShareGroupCurrentMemberAssignmentKey = message('ShareGroupCurrentMemberAssignmentKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const ShareGroupCurrentMemberAssignmentValue = message('ShareGroupCurrentMemberAssignmentValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const shareGroupCurrentMemberAssignment = recordType(14, 'ShareGroupCurrentMemberAssignment', {
+  key: { groupId: string, memberId: string },
+  value: {
     memberEpoch: int32,
     previousMemberEpoch: int32,
     state: int8,
@@ -77,15 +48,9 @@ export const ShareGroupCurrentMemberAssignmentValue = message('ShareGroupCurrent
   },
 })
 
-export const ShareGroupStatePartitionMetadataKey = message('ShareGroupStatePartitionMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
-})
-
-export const ShareGroupStatePartitionMetadataValue = message('ShareGroupStatePartitionMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const shareGroupStatePartitionMetadata = recordType(15, 'ShareGroupStatePartitionMetadata', {
+  key: { groupId: string },
+  value: {
     initializingTopics: arrayOf(topicPartitionsInfo),
     initializedTopics: arrayOf(topicPartitionsInfo),
     deletingTopics: arrayOf({ topicId: uuid, topicName: string }),

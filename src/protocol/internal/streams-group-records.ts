@@ -2,7 +2,8 @@
  * Defines the records for Kafka Streams groups (KIP-1071) in `__consumer_offsets`. They contain the group,
  * its topology, its members and their tasks.
  */
-import { arrayOf, hash64, int8, int16, int32, int64, message, string, struct, uint16 } from '../schema.ts'
+import { arrayOf, hash64, int8, int16, int32, int64, string, struct, uint16 } from '../schema.ts'
+import { recordType } from './record-schema.ts'
 
 const taskIds = {
   subtopologyId: string,
@@ -22,15 +23,9 @@ const topicInfo = {
   topicConfigs: arrayOf({ key: string, value: string }),
 }
 
-export const StreamsGroupMetadataKey = message('StreamsGroupMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
-})
-
-export const StreamsGroupMetadataValue = message('StreamsGroupMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const streamsGroupMetadata = recordType(17, 'StreamsGroupMetadata', {
+  key: { groupId: string },
+  value: {
     epoch: int32,
     metadataHash: hash64,
     validatedTopologyEpoch: int32.tagged(0).default(-1),
@@ -40,15 +35,9 @@ export const StreamsGroupMetadataValue = message('StreamsGroupMetadataValue', {
   },
 })
 
-export const StreamsGroupMemberMetadataKey = message('StreamsGroupMemberMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const StreamsGroupMemberMetadataValue = message('StreamsGroupMemberMetadataValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const streamsGroupMemberMetadata = recordType(19, 'StreamsGroupMemberMetadata', {
+  key: { groupId: string, memberId: string },
+  value: {
     instanceId: string.nullable(),
     rackId: string.nullable(),
     clientId: string,
@@ -61,44 +50,23 @@ export const StreamsGroupMemberMetadataValue = message('StreamsGroupMemberMetada
   },
 })
 
-export const StreamsGroupTargetAssignmentMetadataKey = message('StreamsGroupTargetAssignmentMetadataKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
+export const streamsGroupTargetAssignmentMetadata = recordType(20, 'StreamsGroupTargetAssignmentMetadata', {
+  key: { groupId: string },
+  value: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
 })
 
-export const StreamsGroupTargetAssignmentMetadataValue = message(
-  'StreamsGroupTargetAssignmentMetadataValue',
-  {
-    versions: [0, 0],
-    flexibleSince: 0,
-    fields: { assignmentEpoch: int32, assignmentTimestamp: int64.tagged(0) },
-  },
-)
-
-export const StreamsGroupTargetAssignmentMemberKey = message('StreamsGroupTargetAssignmentMemberKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const StreamsGroupTargetAssignmentMemberValue = message('StreamsGroupTargetAssignmentMemberValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const streamsGroupTargetAssignmentMember = recordType(21, 'StreamsGroupTargetAssignmentMember', {
+  key: { groupId: string, memberId: string },
+  value: {
     activeTasks: arrayOf(taskIds),
     standbyTasks: arrayOf(taskIds),
     warmupTasks: arrayOf(taskIds),
   },
 })
 
-export const StreamsGroupCurrentMemberAssignmentKey = message('StreamsGroupCurrentMemberAssignmentKey', {
-  versions: [0, 0],
-  fields: { groupId: string, memberId: string },
-})
-
-export const StreamsGroupCurrentMemberAssignmentValue = message('StreamsGroupCurrentMemberAssignmentValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const streamsGroupCurrentMemberAssignment = recordType(22, 'StreamsGroupCurrentMemberAssignment', {
+  key: { groupId: string, memberId: string },
+  value: {
     memberEpoch: int32,
     previousMemberEpoch: int32,
     state: int8,
@@ -111,15 +79,9 @@ export const StreamsGroupCurrentMemberAssignmentValue = message('StreamsGroupCur
   },
 })
 
-export const StreamsGroupTopologyKey = message('StreamsGroupTopologyKey', {
-  versions: [0, 0],
-  fields: { groupId: string },
-})
-
-export const StreamsGroupTopologyValue = message('StreamsGroupTopologyValue', {
-  versions: [0, 0],
-  flexibleSince: 0,
-  fields: {
+export const streamsGroupTopology = recordType(23, 'StreamsGroupTopology', {
+  key: { groupId: string },
+  value: {
     epoch: int32,
     subtopologies: arrayOf({
       subtopologyId: string,

@@ -3,16 +3,13 @@
  * the previous and the next producer id (KIP-890). Also defines the entries of transaction indexes.
  */
 import { arrayOf, int8, int16, int32, int64, message, string } from '../schema.ts'
+import { recordType } from './record-schema.ts'
 
-export const TransactionLogKey = message('TransactionLogKey', {
-  versions: [0, 0],
-  fields: { transactionalId: string },
-})
-
-export const TransactionLogValue = message('TransactionLogValue', {
+export const transactionLog = recordType(0, 'TransactionLog', {
   versions: [0, 1],
   flexibleSince: 1,
-  fields: {
+  key: { transactionalId: string },
+  value: {
     producerId: int64,
     previousProducerId: int64.since(1).tagged(0).default(-1),
     nextProducerId: int64.since(1).tagged(1).default(-1),

@@ -1,27 +1,12 @@
 /** The stored form of a classic group, and its conversion. */
+
+import type { groupMetadata } from '../../../protocol/internal/classic-group-records.ts'
+import type { DecodedOf } from '../../../protocol/schema.ts'
 import type { ClassicDescription } from '../group.ts'
 import { type ClassicMember, NO_BYTES, protocolMetadataOf } from './classic-member.ts'
 
-/** The fields of Kafka's GroupMetadataValue. */
-export interface GroupRecord {
-  protocolType: string
-  generation: number
-  protocol: string | null
-  leader: string | null
-  currentStateTimestamp: number
-  members: readonly MemberRecord[]
-}
-
-export interface MemberRecord {
-  memberId: string
-  groupInstanceId: string | null
-  clientId: string
-  clientHost: string
-  rebalanceTimeout: number
-  sessionTimeout: number
-  subscription: Buffer
-  assignment: Buffer
-}
+export type GroupRecord = DecodedOf<typeof groupMetadata.value>
+export type MemberRecord = GroupRecord['members'][number]
 
 export function toMemberRecord(member: ClassicMember, protocolName: string | null): MemberRecord {
   return {

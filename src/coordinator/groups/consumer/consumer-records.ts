@@ -1,5 +1,4 @@
 /** The records of a consumer group, which are Kafka's types 3 to 8 and 16. */
-import type { ConsumerGroupMemberMetadataValue } from '../../../protocol/internal/consumer-group-records.ts'
 import {
   encodeRecordValue,
   groupRecords,
@@ -19,7 +18,7 @@ import {
 import { MEMBER_STATES } from '../heartbeat/reconcile.ts'
 import type { GroupRecordFormat } from '../heartbeat/record-format.ts'
 
-export type ConsumerMetadata = Decoded<typeof ConsumerGroupMemberMetadataValue.fields>
+export type ConsumerMetadata = Decoded<typeof member.value.fields>
 
 export const BLANK_CONSUMER: ConsumerMetadata = {
   instanceId: null,

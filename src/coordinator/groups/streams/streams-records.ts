@@ -9,7 +9,6 @@ import {
   groupRecords,
   readRecordValue,
 } from '../../../protocol/internal/coordinator-records.ts'
-import type { StreamsGroupMemberMetadataValue } from '../../../protocol/internal/streams-group-records.ts'
 import type { Decoded } from '../../../protocol/schema.ts'
 import {
   assignmentFrom,
@@ -23,7 +22,7 @@ import {
 import { MEMBER_STATES } from '../heartbeat/reconcile.ts'
 import type { GroupRecordFormat } from '../heartbeat/record-format.ts'
 
-export type StreamsMetadata = Decoded<typeof StreamsGroupMemberMetadataValue.fields>
+export type StreamsMetadata = Decoded<typeof member.value.fields>
 
 export const BLANK_STREAMS_MEMBER: StreamsMetadata = {
   instanceId: null,

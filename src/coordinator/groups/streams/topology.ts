@@ -9,12 +9,12 @@
  * - The topics of a copartition group, which are joined, must all have the same number.
  */
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { StreamsGroupTopologyValue } from '../../../protocol/internal/streams-group-records.ts'
+import type { streamsGroupTopology } from '../../../protocol/internal/streams-group-records.ts'
 import type { Decoded } from '../../../protocol/schema.ts'
 import { validateTopicName } from '../../../storage/log/segment-names.ts'
 import { requireValidRequest } from '../heartbeat/request-checks.ts'
 
-export type StreamsTopology = Decoded<typeof StreamsGroupTopologyValue.fields>
+export type StreamsTopology = Decoded<typeof streamsGroupTopology.value.fields>
 export type Subtopology = StreamsTopology['subtopologies'][number]
 /** `partitions` and `replicationFactor` are 0 if the topology leaves them open. */
 export type StreamsInternalTopic = Subtopology['stateChangelogTopics'][number]
