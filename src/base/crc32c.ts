@@ -7,7 +7,7 @@
  * bytes has been processed. If it cannot be loaded, the lookup tables are used for all inputs. Both methods
  * return the same checksums, so one checksum can be computed partly with each of them.
  */
-import { createRequire } from 'node:module'
+import { lazyLibrary } from './lazy-library.ts'
 
 type NativeCrc = (bytes: Uint8Array, seed: number) => number
 
@@ -88,7 +88,7 @@ function buildTables(): Int32Array {
  */
 function loadNative(): NativeCrc | null {
   try {
-    return createRequire(import.meta.url)('@node-rs/crc32').crc32c
+    return lazyLibrary<{ crc32c: NativeCrc }>('@node-rs/crc32')().crc32c
   } catch {
     return null
   }

@@ -370,20 +370,8 @@ describe('the world outside is handed in:', () => {
     },
     // Compression is deterministic, so simulations do not need to replace it. So is CRC32.
     { what: 'node:zlib', in: [/^src\/protocol\/compression\.ts$/, /\/s3\/payload\/checksums\.ts$/] },
-    // These files call `createRequire`: to load native libraries that may be missing, to load a library for
-    // regular expressions when the first pattern arrives, and to read the package's version.
-    {
-      what: 'node:module',
-      in: [
-        /^src\/base\/(?:crc32c|lazy-library|linear-pattern)\.ts$/,
-        // The validator of JSON Schema is loaded for the first payload.
-        /^src\/schemas\/json\/validator\.ts$/,
-        // Only Windows needs a library to start programs.
-        /^src\/base\/node\/foreground-process\.ts$/,
-        /^src\/protocol\/compression\/native-library\.ts$/,
-        /^src\/cli\/main\.ts$/,
-      ],
-    },
+    // These files call `createRequire`: to load libraries on first use, and to read the package's version.
+    { what: 'node:module', in: [/^src\/base\/lazy-library\.ts$/, /^src\/cli\/main\.ts$/] },
     // It only checks that bytes are UTF-8.
     { what: 'node:buffer', in: [/^src\/(?:schemas|services\/(?:registry|bus|console))\//] },
     // Groups use it only to compare values.

@@ -1,11 +1,11 @@
 /** Runs a program that the user has named, as a shell would. */
 import { spawn as spawnExecutable } from 'node:child_process'
-import { createRequire } from 'node:module'
 import { constants } from 'node:os'
+import { lazyLibrary } from '../lazy-library.ts'
 
 /** On Windows, `npm` and many other commands are batch files, which Node's own function does not start. */
-const spawn: typeof spawnExecutable =
-  process.platform === 'win32' ? createRequire(import.meta.url)('cross-spawn') : spawnExecutable
+const spawn =
+  process.platform === 'win32' ? lazyLibrary<typeof spawnExecutable>('cross-spawn')() : spawnExecutable
 
 /** Thrown if a program cannot be started, or has ended with an error. */
 export class ProgramError extends Error {

@@ -5,7 +5,8 @@
  * never receive such a batch. If a library does not exist for a platform, the broker still runs, but refuses
  * batches with this codec.
  */
-import { createRequire } from 'node:module'
+
+import { lazyLibrary } from '../../base/lazy-library.ts'
 import { KafkaError } from '../errors.ts'
 
 /**
@@ -13,17 +14,14 @@ import { KafkaError } from '../errors.ts'
  * or throws the same error.
  */
 export function nativeLibrary<Library>(name: string): () => Library {
-  let library: Library | undefined
+  const load = lazyLibrary<Library>(name)
   let failure: unknown
   return () => {
-    if (library === undefined && failure === undefined) {
-      try {
-        library = createRequire(import.meta.url)(name) as Library
-      } catch (error) {
-        failure = error
-      }
+    try {
+      if (failure === undefined) return load()
+    } catch (error) {
+      failure = error
     }
-    if (library !== undefined) return library
     throw new KafkaError(
       'UNSUPPORTED_COMPRESSION_TYPE',
       `the package ${name} does not load here, it may have no binary for this platform; gzip and zstd do not need one`,

@@ -9,10 +9,10 @@
  * A schema is compiled in small units, each when a value first reaches it. `format` is only an annotation,
  * and dynamic references are not followed.
  */
-import { createRequire } from 'node:module'
 import type { Ajv2020, AnySchema, ErrorObject } from 'ajv/dist/2020.js'
 
 import { type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
+import { lazyLibrary } from '../../base/lazy-library.ts'
 import { CompiledCache } from '../compiled-cache.ts'
 import { cite, SchemaBudget, SchemaError } from '../format.ts'
 import { isMultiple } from './comparison.ts'
@@ -394,11 +394,10 @@ function deepestOf(errors: readonly ErrorObject[]): Fault {
   return faults.reduce((best, fault) => (fault.path.length >= best.path.length ? fault : best))
 }
 
-let library: typeof import('ajv/dist/2020.js') | undefined
+const loadAjv = lazyLibrary<typeof import('ajv/dist/2020.js')>('ajv/dist/2020.js')
 
 function newAjv(search: (pattern: string, text: string) => boolean): Ajv2020 {
-  library ??= createRequire(import.meta.url)('ajv/dist/2020.js') as typeof import('ajv/dist/2020.js')
-  const { Ajv2020, _ } = library
+  const { Ajv2020, _ } = loadAjv()
   const regExp = (pattern: string) => ({
     test: (text: string) => search(pattern, text),
     toString: () => pattern,
