@@ -53,33 +53,6 @@ export type FieldKind =
   | 'array'
   | 'struct'
 
-interface Shape {
-  readonly kind: FieldKind
-  /** The type of an array's elements. */
-  readonly element?: AnyField
-  /** The fields of a struct. */
-  readonly fields?: Fields
-  readonly firstVersion: number
-  readonly lastVersion: number
-  /** First version in which the field may be null. Infinity if the field may never be null. */
-  readonly nullableFrom: number
-  readonly tag: number | undefined
-  /**
-   * Whether flexible versions use the compact encoding for this field. False if they use the old encoding.
-   */
-  readonly compact: boolean
-  /** Value of the field if a message does not contain it. */
-  readonly fallback: unknown
-  /** Whether the field may be left out of a message that is encoded. */
-  readonly omittable: boolean
-  /** Whether an `EncodedArray` may stand for this array. */
-  readonly takesEncoded: boolean
-  /** Whether this int64 is a hash, of which only the low 53 bits are decoded. */
-  readonly isHash: boolean
-  /** Whether this int64 may be `MAX_INT64`, although that is not its default. */
-  readonly allowsMax: boolean
-}
-
 /** The elements of an array, already encoded in the version of their message. */
 export interface EncodedArray {
   /** Number of elements. */
@@ -88,53 +61,40 @@ export interface EncodedArray {
   readonly parts: readonly Buffer[]
 }
 
-const plain = {
-  firstVersion: 0,
-  lastVersion: Infinity,
-  nullableFrom: Infinity,
-  tag: undefined,
-  compact: true,
-  omittable: false,
-  takesEncoded: false,
-  isHash: false,
-  allowsMax: false,
-}
-
 /** The type and the modifiers of a field. A field never changes: each modifier returns a new field. */
-export class Field<Read, Write = Read, Optional extends boolean = false> implements Shape {
+export class Field<Read, Write = Read, Optional extends boolean = false> {
   // These properties exist only for the type checker, not at run time.
   declare readonly read: Read
   declare readonly write: Write
   declare readonly optional: Optional
 
-  readonly kind: FieldKind
+  readonly kind!: FieldKind
+  /** The type of an array's elements. */
   readonly element?: AnyField
+  /** The fields of a struct. */
   readonly fields?: Fields
-  readonly firstVersion: number
-  readonly lastVersion: number
-  readonly nullableFrom: number
+  readonly firstVersion: number = 0
+  readonly lastVersion: number = Infinity
+  /** First version in which the field may be null. Infinity if the field may never be null. */
+  readonly nullableFrom: number = Infinity
   readonly tag: number | undefined
-  readonly compact: boolean
+  /**
+   * Whether flexible versions use the compact encoding for this field. False if they use the old encoding.
+   */
+  readonly compact: boolean = true
+  /** Value of the field if a message does not contain it. */
   readonly fallback: unknown
-  readonly omittable: boolean
-  readonly takesEncoded: boolean
-  readonly isHash: boolean
-  readonly allowsMax: boolean
+  /** Whether the field may be left out of a message that is encoded. */
+  readonly omittable: boolean = false
+  /** Whether an `EncodedArray` may stand for this array. */
+  readonly takesEncoded: boolean = false
+  /** Whether this int64 is a hash, of which only the low 53 bits are decoded. */
+  readonly isHash: boolean = false
+  /** Whether this int64 may be `MAX_INT64`, although that is not its default. */
+  readonly allowsMax: boolean = false
 
-  constructor(shape: Shape) {
-    this.kind = shape.kind
-    if (shape.element) this.element = shape.element
-    if (shape.fields) this.fields = shape.fields
-    this.firstVersion = shape.firstVersion
-    this.lastVersion = shape.lastVersion
-    this.nullableFrom = shape.nullableFrom
-    this.tag = shape.tag
-    this.compact = shape.compact
-    this.fallback = shape.fallback
-    this.omittable = shape.omittable
-    this.takesEncoded = shape.takesEncoded
-    this.isHash = shape.isHash
-    this.allowsMax = shape.allowsMax
+  constructor(shape: Pick<AnyField, 'kind' | 'fallback'> & Partial<AnyField>) {
+    Object.assign(this, shape)
   }
 
   since(version: number): Field<Read, Write, Optional> {
@@ -188,36 +148,32 @@ export type Encodable<F extends Fields> = {
   readonly [K in Exclude<keyof F, Omittable<F>>]: F[K]['write']
 } & { readonly [K in Omittable<F>]?: F[K]['write'] }
 
-export const int8 = new Field<number>({ ...plain, kind: 'int8', fallback: 0 })
-export const int16 = new Field<number>({ ...plain, kind: 'int16', fallback: 0 })
-export const uint16 = new Field<number>({ ...plain, kind: 'uint16', fallback: 0 })
-export const int32 = new Field<number>({ ...plain, kind: 'int32', fallback: 0 })
-export const uint32 = new Field<number>({ ...plain, kind: 'uint32', fallback: 0 })
+export const int8 = new Field<number>({ kind: 'int8', fallback: 0 })
+export const int16 = new Field<number>({ kind: 'int16', fallback: 0 })
+export const uint16 = new Field<number>({ kind: 'uint16', fallback: 0 })
+export const int32 = new Field<number>({ kind: 'int32', fallback: 0 })
+export const uint32 = new Field<number>({ kind: 'uint32', fallback: 0 })
 /** An int64. Values outside ±(2^53−1) are refused, never rounded. */
-export const int64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0 })
+export const int64 = new Field<number>({ kind: 'int64', fallback: 0 })
 /** An int64 that is only compared. Of a value outside ±(2^53−1), the low 53 bits are kept. */
-export const hash64 = new Field<number>({ ...plain, kind: 'int64', fallback: 0, isHash: true })
+export const hash64 = new Field<number>({ kind: 'int64', fallback: 0, isHash: true })
 /** An int64 in which a client may send `MAX_INT64` for a value that it does not know. */
-export const int64OrMax = new Field<number>({ ...plain, kind: 'int64', fallback: 0, allowsMax: true })
-export const float64 = new Field<number>({ ...plain, kind: 'float64', fallback: 0 })
-export const bool = new Field<boolean>({ ...plain, kind: 'bool', fallback: false })
-export const string = new Field<string>({ ...plain, kind: 'string', fallback: '' })
+export const int64OrMax = new Field<number>({ kind: 'int64', fallback: 0, allowsMax: true })
+export const float64 = new Field<number>({ kind: 'float64', fallback: 0 })
+export const bool = new Field<boolean>({ kind: 'bool', fallback: false })
+export const string = new Field<string>({ kind: 'string', fallback: '' })
 /** Bytes. The decoded value is a copy, so it remains valid after the buffer of the frame is reused. */
-export const bytes = new Field<Buffer>({ ...plain, kind: 'bytes', fallback: Buffer.alloc(0) })
+export const bytes = new Field<Buffer>({ kind: 'bytes', fallback: Buffer.alloc(0) })
 /**
  * Record batches, which are decoded as a slice of the frame. When they are encoded, large batches are not
  * copied.
  */
-export const records = new Field<Buffer, RecordsPart>({
-  ...plain,
-  kind: 'records',
-  fallback: Buffer.alloc(0),
-})
+export const records = new Field<Buffer, RecordsPart>({ kind: 'records', fallback: Buffer.alloc(0) })
 /**
  * A uuid, which has 16 bytes in a message. In JavaScript, it is a string in the form that Kafka prints: 22
  * characters of URL-safe base64.
  */
-export const uuid = new Field<string>({ ...plain, kind: 'uuid', fallback: ZERO_UUID })
+export const uuid = new Field<string>({ kind: 'uuid', fallback: ZERO_UUID })
 
 /** Default value of arrays. It is frozen, because all messages without the array share it. */
 const noElements: readonly never[] = Object.freeze([])
@@ -226,7 +182,6 @@ export function arrayOf<F extends Fields>(fields: F): Field<readonly Decoded<F>[
 export function arrayOf<R, W, O extends boolean>(element: Field<R, W, O>): Field<readonly R[], readonly W[]>
 export function arrayOf(element: AnyField | Fields): Field<readonly unknown[]> {
   return new Field({
-    ...plain,
     kind: 'array',
     element: element instanceof Field ? element : struct(element),
     fallback: noElements,
@@ -235,7 +190,7 @@ export function arrayOf(element: AnyField | Fields): Field<readonly unknown[]> {
 
 export function struct<F extends Fields>(fields: F): Field<Decoded<F>, Encodable<F>> {
   const absent = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.fallback]))
-  return new Field({ ...plain, kind: 'struct', fields, fallback: Object.freeze(absent) })
+  return new Field({ kind: 'struct', fields, fallback: Object.freeze(absent) })
 }
 
 export interface Message<F extends Fields = Fields> {
