@@ -7,7 +7,7 @@
  *   come as numbers.
  * - Defaults are not written. Unknown fields and unknown names of enums are ignored.
  */
-import { type Json, JsonError, JsonNumber, type JsonObject } from '../../base/json/json-parser.ts'
+import { isJsonArray, isJsonObject, type Json, JsonError, JsonNumber } from '../../base/json/json-parser.ts'
 import {
   completeMessage,
   type DecodedMessage,
@@ -49,7 +49,7 @@ export function protobufFromJson<F extends ProtobufFields>(fields: F, json: Json
 }
 
 function readMembers(fields: ProtobufFields, json: Json): Record<string, unknown> {
-  if (!isObject(json)) throw new JsonError(`unexpected token ${show(json)}`)
+  if (!isJsonObject(json)) throw new JsonError(`unexpected token ${show(json)}`)
   const message: Record<string, unknown> = {}
   for (const [property, { name, camelCase }] of namesOf(fields)) {
     const value = json.get(name) ?? json.get(camelCase)
@@ -65,7 +65,7 @@ function readMembers(fields: ProtobufFields, json: Json): Record<string, unknown
 
 function readField(field: ProtobufField, json: Json, name: string): unknown {
   if (!field.isRepeated) return readValue(field, json, name)
-  if (!isArray(json)) throw new JsonError(`unexpected token ${show(json)}`)
+  if (!isJsonArray(json)) throw new JsonError(`unexpected token ${show(json)}`)
   return json.map(one => readValue(field, one, name)).filter(one => one !== undefined)
 }
 
@@ -196,17 +196,9 @@ function innerOf(fields: (() => ProtobufFields) | undefined): ProtobufFields {
   return fields()
 }
 
-function isObject(json: Json): json is JsonObject {
-  return typeof json === 'object' && json !== null && 'get' in json
-}
-
-function isArray(json: Json): json is readonly Json[] {
-  return Array.isArray(json)
-}
-
 /** Returns the beginning of a value, for an error message. */
 function show(json: Json): string {
-  if (isObject(json)) return '{'
-  if (isArray(json)) return '['
+  if (isJsonObject(json)) return '{'
+  if (isJsonArray(json)) return '['
   return json instanceof JsonNumber ? json.text.slice(0, 100) : JSON.stringify(json).slice(0, 100)
 }

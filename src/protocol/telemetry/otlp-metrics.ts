@@ -33,9 +33,7 @@ export interface PointLimits {
   readonly attributesMax: number
 }
 
-const VARINT = WireType.VARINT
-const FIXED64 = WireType.FIXED64
-const BYTES = WireType.BYTES
+const { VARINT, FIXED64, BYTES } = WireType
 const DELTA_TEMPORALITY = 1n
 
 /**
@@ -44,10 +42,8 @@ const DELTA_TEMPORALITY = 1n
  */
 export function readMetricPoints(bytes: Buffer, limits: PointLimits): MetricPoint[] {
   const points: MetricPoint[] = []
-  for (const [tag, reader] of fieldsOf(new ProtobufReader(bytes))) {
-    if (tag === field(1, BYTES)) readResourceMetrics(reader.message(), limits, points)
-    else reader.skip(tag)
-  }
+  for (const resource of messagesIn(new ProtobufReader(bytes), 1))
+    readResourceMetrics(resource, limits, points)
   return points
 }
 
@@ -63,20 +59,25 @@ function* fieldsOf(reader: ProtobufReader): Iterable<readonly [number, ProtobufR
   while (!reader.isAtEnd) yield [reader.tag(), reader]
 }
 
+/** Yields the messages in a repeated field, and skips all other fields. */
+function* messagesIn(message: ProtobufReader, number: number): Iterable<ProtobufReader> {
+  for (const [tag, reader] of fieldsOf(message)) {
+    if (tag === field(number, BYTES)) yield reader.message()
+    else reader.skip(tag)
+  }
+}
+
 function readResourceMetrics(message: ProtobufReader, limits: PointLimits, points: MetricPoint[]): void {
   const attributes: MetricAttribute[] = []
   const scopes: ProtobufReader[] = []
   for (const [tag, reader] of fieldsOf(message)) {
-    if (tag === field(1, BYTES)) readAttributes(reader.message(), 1, attributes, limits)
+    if (tag === field(1, BYTES))
+      for (const attribute of messagesIn(reader.message(), 1)) readAttribute(attribute, attributes, limits)
     else if (tag === field(2, BYTES)) scopes.push(reader.message())
     else reader.skip(tag)
   }
-  for (const scope of scopes) {
-    for (const [tag, reader] of fieldsOf(scope)) {
-      if (tag === field(2, BYTES)) readMetric(reader.message(), attributes, limits, points)
-      else reader.skip(tag)
-    }
-  }
+  for (const scope of scopes)
+    for (const metric of messagesIn(scope, 2)) readMetric(metric, attributes, limits, points)
 }
 
 function readMetric(
@@ -139,18 +140,6 @@ function readPoint(
     else reader.skip(tag)
   }
   return value
-}
-
-function readAttributes(
-  message: ProtobufReader,
-  number: number,
-  attributes: MetricAttribute[],
-  limits: PointLimits,
-): void {
-  for (const [tag, reader] of fieldsOf(message)) {
-    if (tag === field(number, BYTES)) readAttribute(reader.message(), attributes, limits)
-    else reader.skip(tag)
-  }
 }
 
 function readAttribute(message: ProtobufReader, attributes: MetricAttribute[], limits: PointLimits): void {
