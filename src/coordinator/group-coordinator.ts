@@ -123,6 +123,8 @@ export interface GroupCoordinatorOptions {
 
 /** Coordinates the groups of all partitions of `__consumer_offsets` that this node leads. */
 export class GroupCoordinator {
+  /** The coordinators by partition, including those that are still loading. */
+  readonly runtime: CoordinatorRuntime<GroupPartition>
   readonly memory: GroupMemory
   readonly describe: GroupDescriber
   readonly rebalances: RebalanceHistory
@@ -133,7 +135,6 @@ export class GroupCoordinator {
   readonly #budget: TurnBudget
   readonly #topics: TopicDirectory
   readonly #settings: GroupSettings
-  readonly #runtime: CoordinatorRuntime<GroupPartition>
   readonly #logger: CoordinatorLogger
   readonly #expiry: BackgroundTask
   /** The topics for the next pass of `onTopicDeleted`, and the promise of the last pass. */
@@ -161,7 +162,7 @@ export class GroupCoordinator {
     }
     const regexTime = new DutyCycle(REGEX_SHARE)
     const world = { clock, topics: options.topics, settings, memory: this.memory, regexTime }
-    this.#runtime = new CoordinatorRuntime({
+    this.runtime = new CoordinatorRuntime({
       kind: 'groups',
       tasks,
       clock,
@@ -176,18 +177,13 @@ export class GroupCoordinator {
   /** Stops all coordinators. Waiting members get NOT_COORDINATOR. */
   close(): void {
     this.#expiry.stop()
-    this.#runtime.close()
-  }
-
-  /** The coordinators by partition, including those that are still loading. */
-  get runtime(): CoordinatorRuntime<GroupPartition> {
-    return this.#runtime
+    this.runtime.close()
   }
 
   /** Number of groups that this node coordinates. */
   get size(): number {
     let count = 0
-    for (const { size } of this.#runtime.coordinators()) count += size
+    for (const { size } of this.runtime.coordinators()) count += size
     return count
   }
 
@@ -391,7 +387,7 @@ export class GroupCoordinator {
 
   /** Ends a transaction in a partition of `__consumer_offsets`. Resolves when this is durable. */
   async endTransaction(partitionIndex: number, end: TransactionEnd): Promise<void> {
-    await this.#runtime.require(partitionIndex).endTransaction(end)
+    await this.runtime.require(partitionIndex).endTransaction(end)
   }
 
   async fetchOffsets(
@@ -419,11 +415,11 @@ export class GroupCoordinator {
   }
 
   async list(request: RequestOf<typeof ListGroups>): Promise<ResponseOf<typeof ListGroups>> {
-    if (this.#runtime.isLoading) return { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, groups: [] }
+    if (this.runtime.isLoading) return { errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, groups: [] }
     const states = new Set(request.statesFilter.map(state => state.toLowerCase()))
     const types = new Set(request.typesFilter.map(type => type.toLowerCase()))
     const groups = []
-    for (const partition of this.#runtime.coordinators()) {
+    for (const partition of this.runtime.coordinators()) {
       for (const { group } of partition.groups()) {
         const { id: groupId, state: groupState, type: groupType } = group
         if (states.size > 0 && !states.has(groupState.toLowerCase())) continue
@@ -469,7 +465,7 @@ export class GroupCoordinator {
       return this.#forgetting
     this.#forgetting = this.#forgetting.then(async () => {
       const topics = this.#deletedTopics.splice(0)
-      for (const partition of [...this.#runtime.coordinators()]) {
+      for (const partition of [...this.runtime.coordinators()]) {
         await this.#tend(partition, 'offsets of a deleted topic could not be removed', () =>
           deleteTopicOffsets(partition, topics, this.#budget),
         )
@@ -481,7 +477,7 @@ export class GroupCoordinator {
   /** Removes expired offsets. A timer calls this method every `offsets.retention.check.interval.ms`. */
   async expireOffsets(): Promise<void> {
     const yieldTurn = () => pause(this.#clock, 0, 'offset expiry, next slice')
-    for (const partition of [...this.#runtime.coordinators()]) {
+    for (const partition of [...this.runtime.coordinators()]) {
       await this.#tend(partition, 'offset expiry failed', () =>
         expireOffsets(partition, this.#topics, this.#time, yieldTurn),
       )
@@ -489,7 +485,7 @@ export class GroupCoordinator {
   }
 
   #require(groupId: string): GroupPartition {
-    return this.#runtime.require(this.coordinatorPartition(groupId))
+    return this.runtime.require(this.coordinatorPartition(groupId))
   }
 
   /**

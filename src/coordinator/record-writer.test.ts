@@ -10,18 +10,17 @@ function open(batchBytesMax = 1_000) {
   const log = new MemoryCoordinatorLog()
   const applied: string[] = []
   const failures: unknown[] = []
-  const apply = async (entries: LoggedEntry[], next: number) => {
+  const apply = async (entries: readonly LoggedEntry[], next: number) => {
     applied.push(
       `${entries.map(entry => (isTransactionMarker(entry) ? 'end' : entry.key)).join(' ')} → ${next}`,
     )
+    return []
   }
-  const writer = new RecordWriter({
-    log,
-    clock,
-    batchBytesMax: () => batchBytesMax,
-    apply,
-    fail: error => failures.push(error),
-  })
+  const writer = new RecordWriter(
+    { log, clock, fail: error => failures.push(error) },
+    { apply },
+    batchBytesMax,
+  )
   return { clock, log, writer, applied, failures }
 }
 
@@ -77,19 +76,13 @@ test('after a failed append all waiting calls are rejected and nothing more is w
 test('a closed writer appends nothing more, and acknowledges nothing that it was storing', async () => {
   const clock = new ManualClock()
   const log = new MemoryCoordinatorLog()
-  const slow = Promise.withResolvers<void>()
-  const writer = new RecordWriter({
-    log,
-    clock,
-    batchBytesMax: () => 1_000,
-    apply: () => slow.promise,
-    fail() {},
-  })
+  const slow = Promise.withResolvers<number[]>()
+  const writer = new RecordWriter({ log, clock, fail() {} }, { apply: () => slow.promise })
   const outcomes = [Promise.allSettled([writer.append(records('a'))])]
   await clock.settle()
   outcomes.push(Promise.allSettled([writer.append(records('b'))]))
   writer.close()
-  slow.resolve()
+  slow.resolve([])
   const [first, second] = (await Promise.all(outcomes)).flat()
   expect([first!.status, second!.status]).toEqual(['rejected', 'rejected'])
   expect(log.records.map(({ key }) => String(key))).toEqual(['a'])

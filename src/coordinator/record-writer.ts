@@ -12,16 +12,18 @@
  */
 import type { Clock } from '../base/clock.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { KeyedRecord, LoggedEntry, StateRecord } from '../protocol/logged-entry.ts'
-import type { ProducerIdAndEpoch } from '../protocol/record-batch.ts'
+import type { KeyedRecord, StateRecord } from '../protocol/logged-entry.ts'
+import { BATCH_HEADER_BYTES, type ProducerIdAndEpoch } from '../protocol/record-batch.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
+import type { AppliedStore } from './apply-log.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
+import type { PartitionContext } from './runtime.ts'
 
 /** Requests are refused while at least this many bytes are waiting to be appended. */
 const UNSAVED_BYTES_MAX = 16 * 1024 * 1024
 /** Upper bound for the number of bytes that a record needs in a batch in addition to its key and value. */
 const RECORD_OVERHEAD_BYTES = 32
-const BATCH_HEADER_BYTES = 61
+const DEFAULT_BATCH_BYTES_MAX = 1_048_588
 /** The duration of an append says something about the next one for this long. */
 const RECENT_MS = 3_000
 
@@ -38,8 +40,8 @@ interface Unit {
 export class RecordWriter {
   readonly #log: CoordinatorLog
   readonly #clock: Clock
-  readonly #batchBytesMax: () => number
-  readonly #apply: (entries: LoggedEntry[], nextOffset: number) => Promise<unknown>
+  readonly #store: Pick<AppliedStore, 'apply'>
+  readonly #defaultBatchBytesMax: number
   readonly #fail: (error: unknown) => void
   #units: Unit[] = []
   #unsavedBytes = 0
@@ -50,23 +52,20 @@ export class RecordWriter {
   /** The promise that the latest call to `append` has returned. */
   #last: Promise<void> = Promise.resolve()
 
-  constructor(options: {
-    log: CoordinatorLog
-    clock: Clock
-    /** Returns the current maximum size of a batch in bytes. */
-    batchBytesMax: () => number
-    /** Applies committed entries to the state. */
-    apply: (entries: LoggedEntry[], nextOffset: number) => Promise<unknown>
-    /**
-     * Called at most once, after the first failure. The promises of the lost records are rejected afterwards.
-     */
-    fail: (error: unknown) => void
-  }) {
-    this.#log = options.log
-    this.#clock = options.clock
-    this.#batchBytesMax = options.batchBytesMax
-    this.#apply = options.apply
-    this.#fail = options.fail
+  /**
+   * `fail` is called at most once, after the first failure. The promises of the lost records are rejected
+   * afterwards. `defaultBatchBytesMax` applies if the log has no limit of its own.
+   */
+  constructor(
+    { log, clock, fail }: Pick<PartitionContext, 'log' | 'clock' | 'fail'>,
+    store: Pick<AppliedStore, 'apply'>,
+    defaultBatchBytesMax = DEFAULT_BATCH_BYTES_MAX,
+  ) {
+    this.#log = log
+    this.#clock = clock
+    this.#fail = fail
+    this.#store = store
+    this.#defaultBatchBytesMax = defaultBatchBytesMax
   }
 
   /** False if requests should be refused, because too many records are waiting to be appended. */
@@ -199,7 +198,7 @@ export class RecordWriter {
     this.#requireOpen()
     const producerId = producer?.producerId
     const logged = records.map(({ key, value }, i) => ({ offset: first + i, key, value, producerId }))
-    await this.#apply(logged, first + records.length)
+    await this.#store.apply(logged, first + records.length)
     this.#requireOpen()
   }
 
@@ -210,13 +209,17 @@ export class RecordWriter {
     // If the end was there already, the state may lack it: perhaps the engine failed before it was committed,
     // and was filled again from the records that were committed by then.
     const offset = appended ?? this.#log.endOffset - 1
-    await this.#apply([{ offset, producerId, isCommit }], offset + 1)
+    await this.#store.apply([{ offset, producerId, isCommit }], offset + 1)
     this.#requireOpen()
   }
 
   /** Throws if the writer was closed during a wait. Another coordinator may have taken over since. */
   #requireOpen(): void {
     if (this.#failure !== null) throw this.#failure.error
+  }
+
+  #batchBytesMax(): number {
+    return this.#log.batchBytesMax ?? this.#defaultBatchBytesMax
   }
 
   #takeBatch(): [Unit, ...Unit[]] {

@@ -71,14 +71,14 @@ type TopicResult = NonNullable<ResponseOf<typeof AddPartitionsToTxn>['resultsByT
 /** Coordinates the transactions of all partitions of `__transaction_state` that this node leads. */
 export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
-  readonly #runtime: CoordinatorRuntime<TransactionPartition>
+  readonly runtime: CoordinatorRuntime<TransactionPartition>
   readonly #expiry: BackgroundTask
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
     const { clock, tasks, logger } = options
     const world = { ...options.world, requireRoom: this.#requireRoom.bind(this) }
-    this.#runtime = new CoordinatorRuntime({
+    this.runtime = new CoordinatorRuntime({
       kind: 'transactions',
       tasks,
       clock,
@@ -94,11 +94,7 @@ export class TransactionCoordinator {
 
   close(): void {
     this.#expiry.stop()
-    this.#runtime.close()
-  }
-
-  get runtime(): CoordinatorRuntime<TransactionPartition> {
-    return this.#runtime
+    this.runtime.close()
   }
 
   coordinatorPartition(transactionalId: string): number {
@@ -206,7 +202,7 @@ export class TransactionCoordinator {
    * coordinates all of them.
    */
   async findOpen(indexes: readonly number[]): Promise<TransactionState[]> {
-    const partitions = indexes.map(index => this.#runtime.require(index))
+    const partitions = indexes.map(index => this.runtime.require(index))
     return (await Promise.all(partitions.map(partition => partition.findOpen()))).flat()
   }
 
@@ -257,7 +253,7 @@ export class TransactionCoordinator {
     const known = new Set<string>(TRANSACTION_STATUSES)
     const unknownStateFilters = request.stateFilters.filter(state => !known.has(state))
     const nothing = { unknownStateFilters, transactionStates: [] }
-    if (this.#runtime.isLoading) return { ...nothing, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
+    if (this.runtime.isLoading) return { ...nothing, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
     let isWanted: (one: StoredTransaction) => boolean
     try {
       isWanted = this.#filterOf(request)
@@ -266,7 +262,7 @@ export class TransactionCoordinator {
       return { ...nothing, errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
     }
     const transactionStates = []
-    for (const { store } of [...this.#runtime.coordinators()])
+    for (const { store } of [...this.runtime.coordinators()])
       for await (const page of store.all())
         for (const stored of page) {
           const { transactionalId, state } = stored
@@ -301,7 +297,7 @@ export class TransactionCoordinator {
     const { partitionsMax, onLimit } = this.#options.settings
     let used = growth
     let held = growth
-    for (const { openSize } of this.#runtime.coordinators()) {
+    for (const { openSize } of this.runtime.coordinators()) {
       used += openSize.used
       held += openSize.heldBy(owner)
     }
@@ -311,13 +307,13 @@ export class TransactionCoordinator {
   }
 
   #require(transactionalId: string): TransactionPartition {
-    return this.#runtime.require(this.coordinatorPartition(transactionalId))
+    return this.runtime.require(this.coordinatorPartition(transactionalId))
   }
 
   async #expire(): Promise<void> {
     const { time, settings } = this.#options
     time.read()
-    for (const partition of [...this.#runtime.coordinators()]) {
+    for (const partition of [...this.runtime.coordinators()]) {
       await partition.expire(time.ageOf, settings.expirationMs()).catch(this.#expiry.reportFailure)
     }
   }

@@ -15,7 +15,7 @@ export async function openGroupPartition(
   shared: Omit<GroupWorld, 'appendMs'>,
   parts: Pick<GroupPartitionOptions, 'countGroups' | 'shareCalls' | 'rebalances'>,
 ): Promise<GroupPartition> {
-  const { log, engine, clock, partitionIndex } = context
+  const { log, engine, partitionIndex } = context
   const given = shared.settings
   const settings: GroupSettings = {
     ...given,
@@ -33,13 +33,7 @@ export async function openGroupPartition(
   try {
     const store = await GroupStore.open(state)
     await applyLog(context, store)
-    const writer = new RecordWriter({
-      log,
-      clock,
-      batchBytesMax: () => settings.batchBytesMax,
-      apply: (entries, nextOffset) => store.apply(entries, nextOffset),
-      fail: context.fail,
-    })
+    const writer = new RecordWriter(context, store, given.batchBytesMax)
     const world = { ...shared, settings, appendMs: () => writer.appendMs }
     partition = new GroupPartition({ ...parts, context, store, writer, world })
     await log.jumpIfDue?.(async () => {}) // `generationMin` needs no record

@@ -39,8 +39,6 @@ const RECORDS_MIN = 10_000
 const RECORDS_PER_STATE = 4
 /** No window of a leader has as many. Each write costs time in proportion to them. */
 const BATCHES_MAX = 60_000
-/** Used if the log has no limit of its own. */
-const BATCH_BYTES_MAX = 1_048_588
 
 export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry {
   wakeAt: number
@@ -58,18 +56,11 @@ export class ShareStatePartition implements PartitionCoordinator, DeadlineEntry 
   #isDropped = false
 
   private constructor(context: PartitionContext, world: ShareStateWorld, store: ShareStateStore) {
-    const { log, clock, fail } = context
     this.#context = context
     this.#world = world
     this.#store = store
-    this.#writer = new RecordWriter({
-      log,
-      clock,
-      batchBytesMax: () => log.batchBytesMax ?? BATCH_BYTES_MAX,
-      apply: (entries, nextOffset) => store.apply(entries, nextOffset),
-      fail,
-    })
-    this.wakeAt = clock.mono() + SWEEP_MS
+    this.#writer = new RecordWriter(context, store)
+    this.wakeAt = context.clock.mono() + SWEEP_MS
     context.deadlines.watch(this)
   }
 

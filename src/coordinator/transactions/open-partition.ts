@@ -6,28 +6,19 @@ import { fenceAllProducers } from './fence-all.ts'
 import { TransactionPartition, type TransactionWorld } from './transaction-partition.ts'
 import { TransactionStore } from './transaction-store.ts'
 
-/** Used if the log has no limit of its own. */
-const BATCH_BYTES_MAX = 1_048_588
-
 /** Applies the new records of the log to the store, and then continues with the open transactions. */
 export async function openTransactionPartition(
   context: PartitionContext,
   world: TransactionWorld,
 ): Promise<TransactionPartition> {
-  const { log, engine, clock, partitionIndex, fail } = context
+  const { log, engine, partitionIndex, fail } = context
   const owner = { kind: 'transactions', partitionIndex, incarnation: log.incarnation } as const
   const state = await engine.openState(owner, fail)
   let partition: TransactionPartition | undefined
   try {
     const store = await TransactionStore.open(state)
     await applyLog(context, store)
-    const writer = new RecordWriter({
-      log,
-      clock,
-      batchBytesMax: () => log.batchBytesMax ?? BATCH_BYTES_MAX,
-      apply: (entries, nextOffset) => store.apply(entries, nextOffset),
-      fail,
-    })
+    const writer = new RecordWriter(context, store)
     partition = new TransactionPartition({ context, store, writer, world })
     await log.jumpIfDue?.(() => fenceAllProducers(store, writer, world, context.logger))
     await partition.load()
