@@ -30,7 +30,13 @@ import {
 } from './classic/group-responses.ts'
 import { ConsumerGroup } from './consumer/consumer-group.ts'
 import { downgradeGroup } from './consumer/conversion.ts'
-import type { Group, GroupTime, MemberClaim, OffsetCommitInput } from './group.ts'
+import {
+  type Group,
+  type GroupTime,
+  type MemberClaim,
+  notFoundText,
+  type OffsetCommitInput,
+} from './group.ts'
 import { estimateHeapBytes, GROUP_BYTES } from './group-memory.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
@@ -41,6 +47,9 @@ import { groupRecord } from './record-codec.ts'
 import { groupsFromRecords } from './restore.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { type ShareStateCalls, ShareStates } from './share/share-states.ts'
+import type { StreamsGroup } from './streams/streams-group.ts'
+
+type TypedGroup = ConsumerGroup | ShareGroup | StreamsGroup
 
 export interface GroupPartitionOptions {
   readonly context: PartitionContext
@@ -104,6 +113,13 @@ export class GroupPartition implements PartitionCoordinator {
 
   find(groupId: string): GroupEntry | undefined {
     return this.#groups.get(groupId)
+  }
+
+  /** Throws GROUP_ID_NOT_FOUND if the group does not exist, or has another type. */
+  require<Type extends TypedGroup['type']>(groupId: string, type: Type) {
+    const group = this.find(groupId)?.group
+    if (group?.type === type) return group as Extract<TypedGroup, { type: Type }>
+    throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, type, group))
   }
 
   now(): GroupTime {
@@ -419,12 +435,12 @@ export class GroupPartition implements PartitionCoordinator {
    * Appends one decision of a group, as one batch. If this fails, the runtime drops this coordinator, and the
    * waiting clients get an error.
    */
-  #save(entry: GroupEntry | undefined, records: readonly KeyedRecord[]): void {
+  #save(entry: GroupEntry, records: readonly KeyedRecord[]): void {
     if (records.length === 0) return
     const saved = this.#writer.appendUnlimited(records)
-    if (entry) entry.saved = saved
+    entry.saved = saved
     const done = () => {
-      if (entry?.saved === saved) entry.saved = null
+      if (entry.saved === saved) entry.saved = null
     }
     saved.then(done, error => this.#isDropped || this.#context.fail(error))
   }

@@ -7,6 +7,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
+import type { DescribedGroup } from '../../protocol/messages/describe-groups.ts'
 
 /**
  * In a `classic` group, one member assigns the partitions. In a `consumer` group (KIP-848), a `share` group
@@ -75,19 +76,7 @@ export interface CommittedPartition {
   readonly partitionIndex: number
 }
 
-export interface ClassicDescription {
-  groupState: string
-  protocolType: string
-  protocolData: string
-  members: {
-    memberId: string
-    groupInstanceId: string | null
-    clientId: string
-    clientHost: string
-    memberMetadata: Buffer
-    memberAssignment: Buffer
-  }[]
-}
+export type ClassicDescription = Omit<DescribedGroup, 'errorCode' | 'groupId'>
 
 /**
  * Throws UNKNOWN_MEMBER_ID for a member whose group has been deleted or has become classic, so that it joins

@@ -4,28 +4,16 @@
  * Responses use the field names of Kafka's schemas, and are the same for all versions of an API.
  */
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { JoinGroup } from '../../../protocol/messages/join-group.ts'
+import type { SyncGroup } from '../../../protocol/messages/sync-group.ts'
+import type { DecodedResponseOf } from '../../../protocol/schema.ts'
 import type { RebalanceEvent } from '../rebalances/event.ts'
 import { type ClassicMember, NO_BYTES, protocolMetadataOf } from './classic-member.ts'
 import type { GroupRecord } from './group-record.ts'
 import type { ClassicMembership } from './membership.ts'
 
-export interface JoinResponse {
-  errorCode: number
-  generationId: number
-  protocolType: string | null
-  protocolName: string | null
-  leader: string
-  skipAssignment: boolean
-  memberId: string
-  members: { memberId: string; groupInstanceId: string | null; metadata: Buffer }[]
-}
-
-export interface SyncResponse {
-  errorCode: number
-  protocolType: string | null
-  protocolName: string | null
-  assignment: Buffer
-}
+export type JoinResponse = Omit<DecodedResponseOf<typeof JoinGroup>, 'throttleTimeMs'>
+export type SyncResponse = Omit<DecodedResponseOf<typeof SyncGroup>, 'throttleTimeMs'>
 
 export type GroupResponse =
   | { type: 'join'; requestId: number; response: JoinResponse }

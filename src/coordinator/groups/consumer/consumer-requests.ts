@@ -4,7 +4,7 @@
  */
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
-import { notFoundText, requireGroupOfMember } from '../group.ts'
+import { requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
 import { requireValidHeartbeat, requireValidRequest } from '../heartbeat/request-checks.ts'
@@ -37,26 +37,20 @@ export async function serveConsumerHeartbeat(
   if (request.subscribedTopicNames || request.subscribedTopicRegex) partition.requireRoom()
   requireGroupOfMember(memberEpoch, partition.find(groupId)?.group)
   const group =
-    memberEpoch === JOIN_EPOCH ? groupToJoin(partition, groupId) : requireConsumerGroup(partition, groupId)
+    memberEpoch === JOIN_EPOCH ? groupToJoin(partition, groupId) : partition.require(groupId, 'consumer')
   if (memberEpoch >= 0) return await partition.step(group, () => group.heartbeat(request, client))
   await partition.step(group, () => group.leave(request, memberEpoch))
   return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
 }
 
 export function describeConsumerGroup(partition: GroupPartition, groupId: string) {
-  return describeConsumers(requireConsumerGroup(partition, groupId), partition.world.topics)
+  return describeConsumers(partition.require(groupId, 'consumer'), partition.world.topics)
 }
 
 /** A new group takes the place of the present one only if the join succeeds. */
 function groupToJoin(partition: GroupPartition, groupId: string): ConsumerGroup {
   partition.requireRoom(groupId)
   const present = partition.find(groupId)?.group
-  if (present && !(present instanceof ClassicGroup)) return requireConsumerGroup(partition, groupId)
+  if (present && !(present instanceof ClassicGroup)) return partition.require(groupId, 'consumer')
   return present?.size ? upgradeGroup(present, partition.world) : new ConsumerGroup(groupId, partition.world)
-}
-
-function requireConsumerGroup(partition: GroupPartition, groupId: string): ConsumerGroup {
-  const group = partition.find(groupId)?.group
-  if (group instanceof ConsumerGroup) return group
-  throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, 'consumer', group))
 }

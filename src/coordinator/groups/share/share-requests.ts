@@ -1,7 +1,7 @@
 /** Serves the requests of share groups in a partition: checks them, and finds or creates the group. */
-import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { namedPartitionsOf } from '../consumer/description.ts'
-import { notFoundText, requireGroupOfMember } from '../group.ts'
+import { requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH } from '../heartbeat/members.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
@@ -38,7 +38,7 @@ export async function serveShareHeartbeat(
   if (request.subscribedTopicNames) partition.requireRoom()
   requireGroupOfMember(memberEpoch, partition.find(groupId)?.group)
   const isJoin = memberEpoch === JOIN_EPOCH
-  const group = isJoin ? findOrCreate(partition, groupId) : requireShareGroup(partition, groupId)
+  const group = isJoin ? findOrCreate(partition, groupId) : partition.require(groupId, 'share')
   if (memberEpoch === LEAVE_EPOCH) {
     await partition.step(group, () => group.leave({ memberId, instanceId: null }, memberEpoch))
     return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
@@ -52,7 +52,7 @@ export async function serveShareHeartbeat(
 }
 
 export function describeShareGroup(partition: GroupPartition, groupId: string) {
-  const group = requireShareGroup(partition, groupId)
+  const group = partition.require(groupId, 'share')
   return {
     errorCode: ErrorCode.NONE,
     groupId,
@@ -98,7 +98,7 @@ export async function serveDeleteShareOffsets(
   groupId: string,
   topicIds: readonly string[],
 ) {
-  const group = requireShareGroup(partition, groupId)
+  const group = partition.require(groupId, 'share')
   const known = topicIds.filter(topicId => group.topics.has(topicId))
   return await partition.shares.delete(group, known, () => new Set(known))
 }
@@ -106,12 +106,6 @@ export async function serveDeleteShareOffsets(
 function findOrCreate(partition: GroupPartition, groupId: string): ShareGroup {
   partition.requireRoom(groupId)
   return partition.find(groupId)
-    ? requireShareGroup(partition, groupId)
+    ? partition.require(groupId, 'share')
     : new ShareGroup(groupId, partition.world)
-}
-
-function requireShareGroup(partition: GroupPartition, groupId: string): ShareGroup {
-  const group = partition.find(groupId)?.group
-  if (group instanceof ShareGroup) return group
-  throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, 'share', group))
 }

@@ -1,9 +1,9 @@
 /** Serves the requests of streams groups in a partition: checks them, and finds or creates their group. */
 import { encode } from '../../../protocol/codec.ts'
-import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { notFoundText, requireGroupOfMember } from '../group.ts'
+import { requireGroupOfMember } from '../group.ts'
 import type { GroupPartition } from '../group-partition.ts'
 import { JOIN_EPOCH } from '../heartbeat/members.ts'
 import { requireStorable } from '../heartbeat/record-format.ts'
@@ -70,7 +70,7 @@ export async function serveStreamsHeartbeat(
   const isFree = !present || (present.type === 'classic' && present.state === 'Empty')
   if (memberEpoch === JOIN_EPOCH) partition.requireRoom(groupId)
   const isNew = memberEpoch === JOIN_EPOCH && isFree
-  const group = isNew ? new StreamsGroup(groupId, partition.world) : requireStreamsGroup(partition, groupId)
+  const group = isNew ? new StreamsGroup(groupId, partition.world) : partition.require(groupId, 'streams')
   if (memberEpoch < 0) {
     await partition.step(group, () => group.leaveWith(request))
     return { ...BLANK_STREAMS_RESPONSE, errorCode: ErrorCode.NONE, memberId, memberEpoch }
@@ -95,14 +95,14 @@ export async function serveTopologyDescription(
   )
   const { length } = encode(StreamsGroupTopologyDescriptionUpdate.request, 0, request)
   requireStorable('description', [], length, partition.settings.batchBytesMax)
-  const group = requireStreamsGroup(partition, request.groupId)
+  const group = partition.require(request.groupId, 'streams')
   await partition.step(group, () => group.describeTopology(request))
 }
 
 const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1, AVAILABLE: 3 }
 
 export function describeStreamsGroup(partition: GroupPartition, groupId: string, withDescription: boolean) {
-  const group = requireStreamsGroup(partition, groupId)
+  const group = partition.require(groupId, 'streams')
   const { sent, plan, description } = group.topology
   const counted = (topic: StreamsInternalTopic) => ({
     ...topic,
@@ -142,10 +142,4 @@ export function describeStreamsGroup(partition: GroupPartition, groupId: string,
       }
     }),
   }
-}
-
-function requireStreamsGroup(partition: GroupPartition, groupId: string): StreamsGroup {
-  const group = partition.find(groupId)?.group
-  if (group instanceof StreamsGroup) return group
-  throw new KafkaError('GROUP_ID_NOT_FOUND', notFoundText(groupId, 'streams', group))
 }
