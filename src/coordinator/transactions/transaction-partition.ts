@@ -14,6 +14,7 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, pause, withTimeout } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -261,11 +262,7 @@ export class TransactionPartition implements PartitionCoordinator {
   }
 
   #entryOf(id: string): Entry {
-    let entry = this.#entries.get(id)
-    if (!entry) {
-      entry = new Entry(id, this)
-      this.#entries.set(id, entry)
-    }
+    const entry = ensureEntry(this.#entries, id, () => new Entry(id, this))
     if (this.#idle.delete(entry)) this.#idleWeight -= weightOf(id)
     return entry
   }

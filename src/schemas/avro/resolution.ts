@@ -5,7 +5,7 @@
  * ends recursion. Kinds are those of Confluent's registry. Where it only says that a union lacks a branch,
  * the path and the advice here name the cause inside that branch.
  */
-import { ensureEntry } from '../../base/collections/maps.ts'
+import { addToList, ensureEntry } from '../../base/collections/maps.ts'
 import { cite, type SchemaBudget, type SchemaDifference } from '../format.ts'
 import {
   type AvroEnum,
@@ -114,7 +114,7 @@ class Resolution {
       for (const branch of union.branches.filter(isNamedType)) {
         this.#budget.spend(2 + branch.aliases.length)
         for (const key of [branch.name.full, `*.${branch.name.short}`, ...aliasesOf(branch)])
-          if (!index.get(key)?.push(branch)) index.set(key, [branch])
+          addToList(index, key, branch)
       }
     }
     const namesakes = (index.get(name.full) ?? []).concat(index.get(`*.${name.short}`) ?? [])

@@ -7,6 +7,7 @@
  */
 import { LRUCache } from 'lru-cache'
 import { type Clock, TurnBudget } from '../../base/clock.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Thread, ThreadTask } from '../../base/thread.ts'
 import type { MessageIndexes, SchemaLimits, SchemaStrictness } from '../../schemas/format.ts'
@@ -253,9 +254,7 @@ export class ThreadedAnalyzer {
   }
 
   #digestOf(definition: SchemaDefinition): string {
-    const digest = this.#digests.get(definition) ?? digestOf(definition.schema)
-    this.#digests.set(definition, digest)
-    return digest
+    return ensureEntry(this.#digests, definition, () => digestOf(definition.schema))
   }
 }
 

@@ -2,6 +2,8 @@
  * The input of the assignors of consumer groups. An assignor is a pure function: the same input always has
  * the same result, and each partition of a subscribed topic is in exactly one target.
  */
+
+import { addToList } from '../../../base/collections/maps.ts'
 import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
@@ -26,7 +28,7 @@ export function* subscribersByTopic<Topic, Reader>(
 ): SlicedWork<Map<Topic, Reader[]>> {
   const byTopic = new Map<Topic, Reader[]>()
   for (const reader of readers) {
-    for (const topic of topicsOf(reader)) byTopic.get(topic)?.push(reader) ?? byTopic.set(topic, [reader])
+    for (const topic of topicsOf(reader)) addToList(byTopic, topic, reader)
     yield
   }
   return byTopic

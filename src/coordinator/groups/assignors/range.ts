@@ -7,7 +7,7 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addToSet } from '../../../base/collections/maps.ts'
+import { addToList, addToSet } from '../../../base/collections/maps.ts'
 import type { TargetAssignment } from '../heartbeat/assignment.ts'
 import type { SlicedWork } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
@@ -20,8 +20,7 @@ export function* assignRanges(members: readonly AssignorMember[]): SlicedWork<Ta
   const readers = yield* subscribersByTopic([...subscriptions.keys()], i => subscriptions[i]!)
   const alike = new Map<string, TopicLayout[]>()
   for (const [topic, own] of readers) {
-    const key = `${topic.partitions} ${own}`
-    alike.get(key)?.push(topic) ?? alike.set(key, [topic])
+    addToList(alike, `${topic.partitions} ${own}`, topic)
     yield
   }
   for (const topics of alike.values()) {

@@ -7,6 +7,7 @@
  * - A group has one such task at a time. While that of an operator runs, no member can join.
  */
 import { type Clock, waitAtMost } from '../../../base/clock.ts'
+import { ensureEntry } from '../../../base/collections/maps.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
 import { errorCodeOf } from '../../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
@@ -158,9 +159,7 @@ export class ShareStates {
   }
 
   #tasksOf(group: ShareGroup): Tasks {
-    const tasks = this.#tasks.get(group) ?? { turns: new Semaphore(1), tending: undefined, operators: 0 }
-    this.#tasks.set(group, tasks)
-    return tasks
+    return ensureEntry(this.#tasks, group, () => ({ turns: new Semaphore(1), operators: 0 }))
   }
 }
 
@@ -171,7 +170,7 @@ function ignoreDeletedTopic(error: unknown): void {
 
 interface Tasks {
   readonly turns: Semaphore
-  tending: Promise<void> | undefined
+  tending?: Promise<void> | undefined
   /** The number of requests of operators that run or wait. */
   operators: number
 }

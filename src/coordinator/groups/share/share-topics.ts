@@ -8,6 +8,8 @@
  *
  * Invariant: only initialized partitions are assigned.
  */
+
+import { ensureEntry } from '../../../base/collections/maps.ts'
 import {
   encodeRecordValue,
   groupRecords,
@@ -103,15 +105,13 @@ export class ShareTopics {
   }
 
   add(topicId: string, topicName: string, partitions: readonly number[], isAwaited = false): void {
-    const blank = {
+    const topic = ensureEntry(this.#byId, topicId, () => ({
       topicName,
       initializing: new Set<number>(),
       initialized: new Set<number>(),
       isDeleting: false,
       isAwaited,
-    }
-    const topic = this.#byId.get(topicId) ?? blank
-    this.#byId.set(topicId, topic)
+    }))
     this.#partitions -= sizeOf(topic)
     for (const partition of partitions)
       if (!topic.initialized.has(partition)) topic.initializing.add(partition)

@@ -1,4 +1,6 @@
 /** The routes under `/schemas`: by id, by GUID, and the list of all. */
+
+import { addToList } from '../../../base/collections/maps.ts'
 import { SCHEMA_TYPES } from '../../../schemas/formats.ts'
 import type { Routes } from '../../router.ts'
 import { ruleSetRulesOf } from '../state/annotations.ts'
@@ -151,7 +153,7 @@ async function listSchemas(call: RegistryCall, state: RegistryState) {
       hasPrefix(alias, qualifySubject(prefix, call.context)) &&
       call.rights.maySee(alias)
     )
-      aliases.get(subject)?.push(alias) ?? aliases.set(subject, [alias])
+      addToList(aliases, subject, alias)
     return false
   })
   const versionsOf = (subject: string | undefined) =>

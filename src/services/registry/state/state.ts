@@ -14,7 +14,7 @@
  */
 
 import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
-import { addToSet, deleteNested } from '../../../base/collections/maps.ts'
+import { addToSet, adjustCount, deleteNested } from '../../../base/collections/maps.ts'
 import { partitionPoint, SortedSet } from '../../../base/collections/sorted-set.ts'
 import { jumpFrom } from '../../../base/counter-jump.ts'
 import type { RegistryMode, ScopeConfig } from './config.ts'
@@ -307,9 +307,7 @@ export class RegistryState {
     const { context } = version.schema
     this.bytes += sign * (REGISTRY_ENTRY_BYTES + version.subject.length)
     if (version.deletion) return void (sign > 0 ? this.deleted.add(version) : this.deleted.delete(version))
-    const live = this.countLive(context) + sign
-    if (live > 0) this.#liveVersions.set(context, live)
-    else this.#liveVersions.delete(context)
+    adjustCount(this.#liveVersions, context, sign)
   }
 
   #addSchema(context: string, id: number, wanted: SchemaDefinition): StoredSchema {
