@@ -72,15 +72,12 @@ export class RegistryAccess implements SchemaAccess {
         const schema = findVersion(view.state, name, LATEST_VERSION, false)?.schema
         if (!schema) throw subjectNotFound(name)
         if (schema.definition.ruleSet)
-          throw new RegistryError(
-            RegistryCode.NOT_PERMITTED,
-            `${name} has rules, which only a serializer runs`,
-          )
+          throw new RegistryError('NOT_PERMITTED', `${name} has rules, which only a serializer runs`)
         return { id: schema.id, source: this.#sourceOf(view, schema) }
       })
       const result = await analyzer.runFor(signal, encodePayload, { ...found, json: text, message })
       if ('bytes' in result) return result.bytes
-      throw new RegistryError(RegistryCode.BAD_REQUEST, `the JSON does not fit ${subject}: ${result.fault}`)
+      throw new RegistryError('BAD_REQUEST', `the JSON does not fit ${subject}: ${result.fault}`)
     })
   }
 

@@ -122,7 +122,7 @@ export class ThreadedAnalyzer {
     const { schemaType: type, schema: text } = definition
     if (!isSchemaType(type))
       throw new RegistryError(
-        RegistryCode.INVALID_SCHEMA,
+        'INVALID_SCHEMA',
         `schemaType is ${JSON.stringify(type.slice(0, 100))}, and must be one of ${SCHEMA_TYPES.join(', ')}`,
       )
     const needed = dependencies.map(({ name, version }) => ({ name, definition: version.schema.definition }))
@@ -159,7 +159,7 @@ export class ThreadedAnalyzer {
     if (bytes > this.#limits.schemaBytesMax) {
       const problem = `in the form in which it is stored, the schema has ${bytes} bytes`
       throw limitError(
-        RegistryCode.SCHEMA_TOO_LARGE,
+        'SCHEMA_TOO_LARGE',
         this.#limits,
         'schemaBytesMax',
         problem,
@@ -231,12 +231,12 @@ export class ThreadedAnalyzer {
   ): Promise<Output> {
     const output = await this.#queue(asker, task, { ...job, limits: this.#jobLimits } as Input)
     if (!('fault' in output)) return output
-    if (!output.limit) throw new RegistryError(RegistryCode.INVALID_SCHEMA, `${problem}: ${output.fault}`)
+    if (!output.limit) throw new RegistryError('INVALID_SCHEMA', `${problem}: ${output.fault}`)
     const what =
       output.limit === 'depthMax'
         ? 'the schema is nested too deeply'
         : 'the work on the schema takes too many steps'
-    throw limitError(RegistryCode.INVALID_SCHEMA, this.#limits, output.limit, what, 'simplify it')
+    throw limitError('INVALID_SCHEMA', this.#limits, output.limit, what, 'simplify it')
   }
 
   /** Tasks wait here and not in the thread, so that those for which nobody waits any more are dropped. */
@@ -249,7 +249,7 @@ export class ThreadedAnalyzer {
       if (this.#clock.mono() <= deadlineMs && !signal?.aborted) return this.#forRequests.run(task, input)
       const text =
         'the work on the schema has not ended in time: try again, or choose a level that is not transitive'
-      throw new RegistryError(RegistryCode.TIMEOUT, text)
+      throw new RegistryError('TIMEOUT', text)
     })
   }
 

@@ -13,7 +13,7 @@ import {
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type Routes, routeFinder } from '../../router.ts'
 import type { HostAuth } from '../../service.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 import { RawText, RegistryCall, type RegistryContext, type RegistryRoute, route } from './call.ts'
 import { DEFAULT_TYPE, responseTypeOf } from './media.ts'
 import { RegistryRights } from './rights.ts'
@@ -103,12 +103,8 @@ function routeOf({ method, url }: Pick<HttpRequest, 'method' | 'url'>) {
   const [, named] = hasContext ? segments.splice(0, 2) : []
   const found = findRoute(method, ['', ...(segments.length > 0 ? segments : [''])])
   if ('methods' in found) {
-    if (found.methods.length === 0)
-      throw new RegistryError(RegistryCode.NOT_FOUND, `the registry has no path ${path}`)
-    throw new RegistryError(
-      RegistryCode.METHOD_NOT_ALLOWED,
-      `${path} supports only ${found.methods.join(', ')}`,
-    )
+    if (found.methods.length === 0) throw new RegistryError('NOT_FOUND', `the registry has no path ${path}`)
+    throw new RegistryError('METHOD_NOT_ALLOWED', `${path} supports only ${found.methods.join(', ')}`)
   }
   const context = named === undefined ? undefined : contextNamed(decode(named))
   return { ...found, context, query: queryOf(url) }
@@ -118,7 +114,7 @@ function decode(segment: string): string {
   try {
     return decodeURIComponent(segment)
   } catch {
-    throw new RegistryError(RegistryCode.BAD_REQUEST, `${segment} is not percent-encoded UTF-8`)
+    throw new RegistryError('BAD_REQUEST', `${segment} is not percent-encoded UTF-8`)
   }
 }
 
@@ -159,15 +155,14 @@ export function registryErrorOf(error: unknown): RegistryError {
     const message = text.startsWith('{') ? (JSON.parse(text) as { error: string }).error : text
     if (status !== 413) return new RegistryError(status, message)
     return new RegistryError(
-      RegistryCode.SCHEMA_TOO_LARGE,
+      'SCHEMA_TOO_LARGE',
       `${message}: see loggerhead.schemas.schema.max.bytes`,
       'schemaBytesMax',
     )
   }
   if (!(error instanceof KafkaError)) throw error
   if (error.error === 'LEADER_NOT_AVAILABLE')
-    return new RegistryError(RegistryCode.NO_LEADER, `${error.message}: try again`)
-  if (error.error === 'REQUEST_TIMED_OUT')
-    return new RegistryError(RegistryCode.TIMEOUT, `${error.message}: try again`)
-  return new RegistryError(RegistryCode.STORE_ERROR, `the topic _schemas cannot be used: ${error.message}`)
+    return new RegistryError('NO_LEADER', `${error.message}: try again`)
+  if (error.error === 'REQUEST_TIMED_OUT') return new RegistryError('TIMEOUT', `${error.message}: try again`)
+  return new RegistryError('STORE_ERROR', `the topic _schemas cannot be used: ${error.message}`)
 }

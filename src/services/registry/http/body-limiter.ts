@@ -4,7 +4,7 @@
  */
 import { type Clock, nextTurn } from '../../../base/clock.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 
 /** Size up to which a body waits for no other, and is parsed on the event loop. */
 export const SMALL_BYTES = 128 << 10
@@ -26,7 +26,7 @@ export class BodyLimiter {
    */
   async enter(bytes: number): Promise<() => void> {
     if (this.#bytes + bytes > BYTES_MAX)
-      throw new RegistryError(RegistryCode.BUSY, 'too many schemas wait for this broker: try again')
+      throw new RegistryError('BUSY', 'too many schemas wait for this broker: try again')
     this.#bytes += REQUEST_BYTES + bytes
     const isLarge = bytes > SMALL_BYTES
     if (isLarge) {

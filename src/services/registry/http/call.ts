@@ -5,7 +5,7 @@ import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http/http.ts'
 import type { SchemaFailure } from '../../../schemas/tasks.ts'
 import type { SchemaStore } from '../log/store.ts'
-import { limitError, RegistryCode, RegistryError } from '../state/errors.ts'
+import { limitError, RegistryError } from '../state/errors.ts'
 import { type JsonFields, object } from '../state/fields.ts'
 import type { ProposedSchema } from '../state/matching.ts'
 import { type RegistryView, type ResolvedSchema, resolveAlias, resolveReferences } from '../state/queries.ts'
@@ -120,7 +120,7 @@ export class RegistryCall {
       text.toLowerCase() === 'latest' ? LATEST_VERSION : /^[+-]?\d+$/.test(text) ? Number(text) : 0
     if (number === LATEST_VERSION || (number > 0 && number < 2 ** 31)) return number
     throw new RegistryError(
-      RegistryCode.INVALID_VERSION,
+      'INVALID_VERSION',
       `the version is ${text}, and must be latest or a number from 1 to 2147483647`,
     )
   }
@@ -171,7 +171,7 @@ export class RegistryCall {
   async #readBody(bytesMax: number): Promise<JsonFields> {
     requireBodyType(this.#request.header('content-type'))
     const body = await this.#request.body.read(bytesMax)
-    if (!isUtf8(body)) throw new RegistryError(RegistryCode.BAD_REQUEST, 'the body must be UTF-8')
+    if (!isUtf8(body)) throw new RegistryError('BAD_REQUEST', 'the body must be UTF-8')
     const json = body.subarray(0, BOM.length).equals(BOM) ? body.subarray(BOM.length) : body
     this.#leave = await this.#parts.bodies.enter(body.length)
     const isLarge = body.length > SMALL_BYTES
@@ -179,15 +179,12 @@ export class RegistryCall {
       ? await this.#parts.texts.parseBody(json, this.signal)
       : parseSmall(json.toString())
     if ('fault' in parsed)
-      throw new RegistryError(
-        RegistryCode.BAD_REQUEST,
-        `the body is no JSON that the registry takes: ${parsed.fault}`,
-      )
-    if (parsed.value === null) throw new RegistryError(RegistryCode.NO_BODY, 'the request needs a body')
+      throw new RegistryError('BAD_REQUEST', `the body is no JSON that the registry takes: ${parsed.fault}`)
+    if (parsed.value === null) throw new RegistryError('NO_BODY', 'the request needs a body')
     const fields = object(parsed.value, 'the body')
     if (hasTooManyValues({ ...fields, references: null }))
       throw new RegistryError(
-        RegistryCode.BAD_REQUEST,
+        'BAD_REQUEST',
         `beside its references, a body may have ${VALUES_MAX} values: send less metadata`,
       )
     return fields
@@ -201,7 +198,7 @@ export class RegistryCall {
     const bytes = Buffer.byteLength(schema)
     if (bytes > limits.schemaBytesMax)
       throw limitError(
-        RegistryCode.SCHEMA_TOO_LARGE,
+        'SCHEMA_TOO_LARGE',
         limits,
         'schemaBytesMax',
         `the schema has ${bytes} bytes`,
@@ -209,7 +206,7 @@ export class RegistryCall {
       )
     if (JSON.stringify(beside).length > SMALL_BYTES)
       throw new RegistryError(
-        RegistryCode.SCHEMA_TOO_LARGE,
+        'SCHEMA_TOO_LARGE',
         `references, metadata and rules may have ${SMALL_BYTES} bytes together`,
       )
     return {
@@ -239,7 +236,7 @@ export class RegistryCall {
   #number(name: string): number {
     const text = this.query.get(name) || '0'
     if (/^[+-]?\d+$/.test(text)) return Number(text)
-    throw new RegistryError(RegistryCode.NOT_FOUND, `${name} is ${text}, and must be a number`)
+    throw new RegistryError('NOT_FOUND', `${name} is ${text}, and must be a number`)
   }
 }
 

@@ -1,5 +1,5 @@
 /** The media types of the API. All of them are JSON. */
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 
 export const DEFAULT_TYPE = 'application/vnd.schemaregistry.v1+json'
 /** In the order in which the registry prefers them. */
@@ -10,7 +10,7 @@ export function requireBodyType(header: string | undefined): void {
   const type = header?.replace(/;.*/s, '').trim().toLowerCase()
   if (!type || TYPES.includes(type) || type === 'application/octet-stream' || type === '*/*') return
   throw new RegistryError(
-    RegistryCode.UNSUPPORTED_MEDIA_TYPE,
+    'UNSUPPORTED_MEDIA_TYPE',
     `the body has the type ${type}: send JSON with the header Content-Type: application/json`,
   )
 }
@@ -36,5 +36,5 @@ export function responseTypeOf(header: string | undefined): string {
   const scores = TYPES.map(scoreOf)
   const best = Math.max(...scores)
   if (best > 0) return TYPES[scores.indexOf(best)]!
-  throw new RegistryError(RegistryCode.NOT_ACCEPTABLE, `the registry answers only with ${TYPES.join(', ')}`)
+  throw new RegistryError('NOT_ACCEPTABLE', `the registry answers only with ${TYPES.join(', ')}`)
 }

@@ -10,7 +10,7 @@ import type { AuditEntry } from '../../../security/audit-log.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { HostAuth } from '../../service.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 import { isContext, topicOfSubject } from '../state/subjects.ts'
 
 export class RegistryRights {
@@ -64,9 +64,6 @@ export class RegistryRights {
   }
 
   refusal(right: string): RegistryError {
-    return new RegistryError(
-      RegistryCode.FORBIDDEN,
-      `the user ${this.#principal.user} needs the right ${right}`,
-    )
+    return new RegistryError('FORBIDDEN', `the user ${this.#principal.user} needs the right ${right}`)
   }
 }

@@ -4,7 +4,7 @@ import { addToList } from '../../../base/collections/maps.ts'
 import { SCHEMA_TYPES } from '../../../schemas/formats.ts'
 import type { Routes } from '../../router.ts'
 import { ruleSetRulesOf } from '../state/annotations.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 import { findById, hasPrefix, type RegistryView, resolveAlias, subjectsWith } from '../state/queries.ts'
 import type { RegistryState, StoredSchema, SubjectVersion } from '../state/state.ts'
 import { isContext, qualifySubject } from '../state/subjects.ts'
@@ -65,7 +65,7 @@ type Search = (state: RegistryState, isCurrent: boolean) => SubjectVersion | und
 function searchOf(call: RegistryCall): Search {
   const { id } = call.parameters
   if (!/^[+-]?\d+$/.test(id!) || Number(id) !== (Number(id) | 0))
-    throw new RegistryError(RegistryCode.NOT_FOUND, `the id is ${id}, and must be a number`)
+    throw new RegistryError('NOT_FOUND', `the id is ${id}, and must be a number`)
   const scope = qualifySubject(call.query.get('subject') ?? '', call.context)
   return (state, isCurrent) => {
     const hint = resolveAlias(state, scope)
@@ -181,8 +181,5 @@ function* union(subjects: Iterable<string | undefined>, others: readonly string[
 }
 
 function schemaNotFound({ parameters }: RegistryCall): RegistryError {
-  return new RegistryError(
-    RegistryCode.SCHEMA_NOT_FOUND,
-    `Schema ${parameters.id ?? parameters.guid} not found`,
-  )
+  return new RegistryError('SCHEMA_NOT_FOUND', `Schema ${parameters.id ?? parameters.guid} not found`)
 }

@@ -1,7 +1,7 @@
 /** The routes under `/config`, `/mode` and `/contexts`. */
 import type { Routes } from '../../router.ts'
 import { COMPATIBILITY_LEVELS, REGISTRY_MODES, readConfig, type ScopeConfig } from '../state/config.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 import { optional, text } from '../state/fields.ts'
 import { modeOf, ownConfigOf, ownModeOf, scopeConfigOf, subjectsWith } from '../state/queries.ts'
 import { DEFAULT_CONTEXT } from '../state/subjects.ts'
@@ -51,7 +51,7 @@ export const scopeRoutes: Routes<RegistryRoute> = {
 export function contextNamed(text: string): string {
   const name = text.replace(/^:|:$/g, '')
   if (name.includes(':'))
-    throw new RegistryError(RegistryCode.BAD_REQUEST, `the context ${text} has a colon in its name`)
+    throw new RegistryError('BAD_REQUEST', `the context ${text} has a colon in its name`)
   return name.startsWith('.') ? name : `.${name}`
 }
 
@@ -61,7 +61,7 @@ function describeConfig(call: RegistryCall, { store }: RegistryContext) {
     const config = call.flag('defaultToGlobal') ? scopeConfigOf(view, scope) : ownConfigOf(view, scope)
     if (config) return config
     throw new RegistryError(
-      RegistryCode.NO_CONFIG,
+      'NO_CONFIG',
       `${scope} has no config of its own: add defaultToGlobal=true for the one that applies`,
     )
   })
@@ -75,7 +75,7 @@ async function setConfig(call: RegistryCall, { store }: RegistryContext) {
   const level = COMPATIBILITY_LEVELS.find(level => level === wanted?.toUpperCase())
   if (wanted !== undefined && !level)
     throw new RegistryError(
-      RegistryCode.INVALID_LEVEL,
+      'INVALID_LEVEL',
       `compatibility is ${wanted}, and must be one of ${COMPATIBILITY_LEVELS.join(', ')}`,
     )
   const isSent = (name: string) => (name === 'compatibilityLevel' ? 'compatibility' : name) in fields
@@ -102,7 +102,7 @@ function describeMode(call: RegistryCall, { store }: RegistryContext) {
     const mode = call.flag('defaultToGlobal') ? modeOf(state, scope) : ownModeOf(state, scope)
     if (mode) return { mode }
     throw new RegistryError(
-      RegistryCode.NO_MODE,
+      'NO_MODE',
       `${scope} has no mode of its own: add defaultToGlobal=true for the one that applies`,
     )
   })
@@ -116,7 +116,7 @@ async function setMode(call: RegistryCall, { store }: RegistryContext) {
   // Null removes the mode. A misspelled field must not do that.
   if (!mode && fields.mode !== null)
     throw new RegistryError(
-      RegistryCode.INVALID_MODE,
+      'INVALID_MODE',
       `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()

@@ -120,7 +120,7 @@ export const subjectRoutes: Routes<RegistryRoute> = {
       [fields.schemaTagsToAdd, fields.schemaTagsToRemove].some(tags => Array.isArray(tags) && tags.length > 0)
     )
       throw new RegistryError(
-        RegistryCode.INVALID_SCHEMA,
+        'INVALID_SCHEMA',
         'this registry does not edit the tags of a schema: write them into its text',
       )
     const numbers = {
@@ -248,5 +248,5 @@ function isInvalidSchema(error: unknown): error is RegistryError {
 
 function missingSchema(state: RegistryState, subject: string, includesDeleted: boolean): RegistryError {
   if (!hasSubject(state, subject, includesDeleted)) return subjectNotFound(subject)
-  return new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, `Schema not found in subject '${subject}'.`)
+  return new RegistryError('SCHEMA_NOT_FOUND', `Schema not found in subject '${subject}'.`)
 }

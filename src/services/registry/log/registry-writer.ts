@@ -27,7 +27,7 @@ import { peerMethod } from '../../../protocol/peer-method.ts'
 import type { SharedLog } from '../../../state-machines/shared-log.ts'
 import type { HostLeaders } from '../../service.ts'
 import type { RegistryCommand } from '../state/decisions.ts'
-import { RegistryCode, RegistryError } from '../state/errors.ts'
+import { RegistryError } from '../state/errors.ts'
 import type { RegistryRecord } from '../state/records.ts'
 import type { RegistryDecision } from '../state/registration.ts'
 import type { RegistryState } from '../state/state.ts'
@@ -156,7 +156,7 @@ export class RegistryWriter {
       try {
         if (clock.mono() > deadlineMs)
           throw new RegistryError(
-            RegistryCode.TIMEOUT,
+            'TIMEOUT',
             'the registry has too many writes, and has not made this one: try again',
           )
         const before = usageOf(copy.state)
@@ -180,9 +180,7 @@ export class RegistryWriter {
       } catch (error) {
         if (error instanceof RegistryError) return end(error)
         if (error instanceof KafkaError)
-          return end(
-            new RegistryError(RegistryCode.STORE_ERROR, `_schemas takes no records: ${error.message}`),
-          )
+          return end(new RegistryError('STORE_ERROR', `_schemas takes no records: ${error.message}`))
         throw error
       }
     }
@@ -220,7 +218,7 @@ export class RegistryWriter {
   ): Promise<number | undefined> {
     const { log, clock } = this.#options
     const obstacle = this.validateWritable(copy.state)
-    if (obstacle) throw new RegistryError(RegistryCode.STORE_ERROR, obstacle)
+    if (obstacle) throw new RegistryError('STORE_ERROR', obstacle)
     const timestamp = clock.wall()
     const encoded = batch.map(({ key, value }) => ({
       key: Buffer.from(key),
@@ -232,7 +230,7 @@ export class RegistryWriter {
     const { batchBytesMax = Infinity } = log.form ?? {}
     if (bytes > batchBytesMax)
       throw new RegistryError(
-        RegistryCode.SCHEMA_TOO_LARGE,
+        'SCHEMA_TOO_LARGE',
         `the record has ${bytes} bytes, and max.message.bytes of _schemas is ${batchBytesMax}: raise that setting`,
       )
     // The decision on a large schema has used up this turn.

@@ -5,7 +5,7 @@
  * Invariant: each value has one form, with sorted keys and without empty parts. So its JSON identifies it,
  * and is that of Confluent's records.
  */
-import { RegistryCode, RegistryError } from './errors.ts'
+import { RegistryError } from './errors.ts'
 import {
   flag,
   type JsonFieldReader,
@@ -85,8 +85,7 @@ export function ruleSetRulesOf({
 export function requireRunnable(ruleSet: RuleSet | undefined): void {
   const names = new Set<string>()
   for (const [index, { name, type, mode }] of ruleSetRulesOf(ruleSet).entries()) {
-    const refuse = (remedy: string) =>
-      new RegistryError(RegistryCode.INVALID_RULES, `rule ${name ?? index}: ${remedy}`)
+    const refuse = (remedy: string) => new RegistryError('INVALID_RULES', `rule ${name ?? index}: ${remedy}`)
     if (!name || names.has(name)) throw refuse('give it a name that no other rule has')
     if (!type) throw refuse('give it a type')
     if (MIGRATION_MODES.includes(mode) !== index < (ruleSet!.migrationRules?.length ?? 0))

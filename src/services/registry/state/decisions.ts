@@ -6,7 +6,7 @@
  */
 import { requireRunnable } from './annotations.ts'
 import { type RegistryMode, readConfig, type ScopeConfig } from './config.ts'
-import { RegistryCode, RegistryError, subjectNotFound } from './errors.ts'
+import { RegistryError, subjectNotFound } from './errors.ts'
 import type { JsonFields } from './fields.ts'
 import type { AnalyzerView } from './matching.ts'
 import {
@@ -104,14 +104,14 @@ function deleteVersion(
   const name = `version ${version.version} of ${subject}`
   if (version.deletion && !isPermanent)
     throw new RegistryError(
-      RegistryCode.VERSION_SOFT_DELETED,
+      'VERSION_SOFT_DELETED',
       `${name} is soft-deleted already: add permanent=true to remove it for good`,
     )
   requireWritable(state, subject)
   requireUnreferenced(state, version, referrer => isPermanent || !referrer.deletion)
   if (isPermanent && !version.deletion)
     throw new RegistryError(
-      RegistryCode.VERSION_NOT_SOFT_DELETED,
+      'VERSION_NOT_SOFT_DELETED',
       `${name} is in use: delete it without permanent=true first`,
     )
   const { id, definition } = version.schema
@@ -133,7 +133,7 @@ async function deleteSubject(
   if (all.length === 0) throw subjectNotFound(subject)
   if (live.length === 0 && !isPermanent)
     throw new RegistryError(
-      RegistryCode.SUBJECT_SOFT_DELETED,
+      'SUBJECT_SOFT_DELETED',
       `${subject} is soft-deleted already: add permanent=true to remove it for good`,
     )
   requireWritable(state, subject)
@@ -147,7 +147,7 @@ async function deleteSubject(
     )
     if (isPermanent && !version.deletion)
       throw new RegistryError(
-        RegistryCode.SUBJECT_NOT_SOFT_DELETED,
+        'SUBJECT_NOT_SOFT_DELETED',
         `${subject} is in use: delete it without permanent=true first`,
       )
   }
@@ -167,7 +167,7 @@ function requireUnreferenced(
   for (const { id, versions } of state.referrersOf(target)) {
     if (!versions.some(counts)) continue
     const text = `the schema with id ${id} refers to version ${target.version} of ${target.subject}: delete that schema first`
-    throw new RegistryError(RegistryCode.REFERENCE_EXISTS, text)
+    throw new RegistryError('REFERENCE_EXISTS', text)
   }
 }
 
@@ -236,7 +236,7 @@ async function setMode(
     : liveVersionsOf(state, scope).length
   if (live > 0) {
     const text = `${scope || 'the registry'} has schemas, whose ids an import could contradict: delete them, or add force=true`
-    throw new RegistryError(RegistryCode.NOT_PERMITTED, text)
+    throw new RegistryError('NOT_PERMITTED', text)
   }
   const deleted: SubjectVersion[] = []
   for (const version of [...(isContext(scope) ? state.deleted : state.versionsOf(scope))]) {
@@ -275,7 +275,7 @@ function deleteContext(state: RegistryState, context: string): RegistryDecision 
   const [first] = state.subjects.from(scope)
   if (first?.startsWith(scope))
     throw new RegistryError(
-      RegistryCode.CONTEXT_NOT_EMPTY,
+      'CONTEXT_NOT_EMPTY',
       `the context ${context} has subjects: delete them for good first`,
     )
   return {

@@ -57,9 +57,10 @@ export class RegistryError extends Error {
   /** The limit that was reached, if that is the cause. */
   readonly limit: keyof RegistryLimits | undefined
 
-  constructor(code: number, message: string, limit?: keyof RegistryLimits) {
+  /** A code is given by its name, unless it comes from another broker or is an HTTP status. */
+  constructor(code: keyof typeof RegistryCode | number, message: string, limit?: keyof RegistryLimits) {
     super(message)
-    this.code = code
+    this.code = typeof code === 'number' ? code : RegistryCode[code]
     this.limit = limit
   }
 
@@ -70,7 +71,7 @@ export class RegistryError extends Error {
 
 /** Returns the error for a limit. It says what is too much, and names the setting with its value. */
 export function limitError(
-  code: number,
+  code: keyof typeof RegistryCode,
   limits: RegistryLimits,
   limit: keyof RegistryLimits,
   problem: string,
@@ -80,9 +81,9 @@ export function limitError(
 }
 
 export function subjectNotFound(subject: string): RegistryError {
-  return new RegistryError(RegistryCode.SUBJECT_NOT_FOUND, `Subject '${subject}' not found.`)
+  return new RegistryError('SUBJECT_NOT_FOUND', `Subject '${subject}' not found.`)
 }
 
 export function versionNotFound(version: number): RegistryError {
-  return new RegistryError(RegistryCode.VERSION_NOT_FOUND, `Version ${version} not found.`)
+  return new RegistryError('VERSION_NOT_FOUND', `Version ${version} not found.`)
 }

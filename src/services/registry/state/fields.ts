@@ -2,7 +2,7 @@
  * Reads the fields of parsed JSON, from a request or a record, as leniently as Confluent's registry does:
  * null is the same as nothing, and a number may be a text, or a text a number. Other values get status 400.
  */
-import { RegistryCode, RegistryError } from './errors.ts'
+import { RegistryError } from './errors.ts'
 
 export type JsonFields = Readonly<Record<string, unknown>>
 
@@ -69,5 +69,5 @@ export function unlessEmpty<T extends string | object>(value: T | undefined): T 
 }
 
 function refuse(name: string, wanted: string): never {
-  throw new RegistryError(RegistryCode.BAD_REQUEST, `${name} must be ${wanted}`)
+  throw new RegistryError('BAD_REQUEST', `${name} must be ${wanted}`)
 }

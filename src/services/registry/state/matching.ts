@@ -12,7 +12,7 @@ import {
   withVersion,
 } from './annotations.ts'
 import { compatibilityOf, isImporting, type ScopeConfig } from './config.ts'
-import { RegistryCode, RegistryError } from './errors.ts'
+import { RegistryError } from './errors.ts'
 import {
   findVersion,
   modeOf,
@@ -79,7 +79,7 @@ export async function prepare(
 ): Promise<PreparedSchema> {
   if (definition.schema.trim() === '')
     throw new RegistryError(
-      RegistryCode.INVALID_SCHEMA,
+      'INVALID_SCHEMA',
       'the request has no schema: send {"schema":"TEXT"}, with the schema as a string',
     )
   const config = scopeConfigOf(inspection, subject)

@@ -4,14 +4,7 @@
  */
 
 import type { CompatibilityLevel, RegistryMode, ScopeConfig } from './config.ts'
-import {
-  limitError,
-  RegistryCode,
-  RegistryError,
-  type RegistryLimits,
-  subjectNotFound,
-  versionNotFound,
-} from './errors.ts'
+import { limitError, RegistryError, type RegistryLimits, subjectNotFound, versionNotFound } from './errors.ts'
 import { LATEST_VERSION, type SchemaDefinition, type SchemaReference } from './schema-definition.ts'
 import { type RegistryState, type StoredSchema, type SubjectVersion, versionsIn } from './state.ts'
 import {
@@ -200,7 +193,7 @@ export function resolveReferences(
     const found = findVersion(state, qualifySubject(subject, context), version, includesDeleted)
     if (found) return found
     const text = `the schema refers to version ${version} of ${qualifySubject(subject, context)}, which ${state.findVersion(qualifySubject(subject, context), version) ? 'is soft-deleted' : 'does not exist'}: register that first`
-    throw new RegistryError(RegistryCode.INVALID_SCHEMA, text)
+    throw new RegistryError('INVALID_SCHEMA', text)
   }
   const visit = (from: Pick<StoredSchema, 'context' | 'definition'>) => {
     for (const reference of from.definition.references ?? []) {
@@ -210,7 +203,7 @@ export function resolveReferences(
         ++links > LINKS_PER_REFERENCE * limits.referencesMax
       )
         throw limitError(
-          RegistryCode.INVALID_SCHEMA,
+          'INVALID_SCHEMA',
           limits,
           'referencesMax',
           'the schema refers to too many others',
@@ -226,7 +219,7 @@ export function resolveReferences(
   visit({ context, definition })
   if (bytes > SIZE_FACTOR * limits.schemaBytesMax) {
     const problem = `with its references, the schema has ${bytes} bytes, more than ${SIZE_FACTOR} times the limit for one`
-    throw limitError(RegistryCode.SCHEMA_TOO_LARGE, limits, 'schemaBytesMax', problem, 'refer to less')
+    throw limitError('SCHEMA_TOO_LARGE', limits, 'schemaBytesMax', problem, 'refer to less')
   }
   const references = definition.references.map(one => ({ ...one, version: require(context, one).version }))
   return { definition: { ...definition, references }, dependencies }

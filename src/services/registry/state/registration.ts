@@ -10,7 +10,7 @@
 import { isFairShare } from '../../../base/owner-quota.ts'
 import { propertyOf, requireRunnable, VERSION_PROPERTY, withVersion } from './annotations.ts'
 import { isImporting } from './config.ts'
-import { limitError, RegistryCode, RegistryError } from './errors.ts'
+import { limitError, RegistryError } from './errors.ts'
 import {
   type AnalyzerView,
   annotate,
@@ -96,7 +96,7 @@ export async function decideRegistration(
       : registration.version
   if (version !== next && !isImport)
     throw new RegistryError(
-      RegistryCode.INVALID_SCHEMA,
+      'INVALID_SCHEMA',
       `the next version of ${subject} is ${next}, not ${version}: name that one, or none`,
     )
   return addVersion(inspection, subject, version, id ?? state.nextId(contextOf(subject)), prepared.definition)
@@ -130,7 +130,7 @@ export function requireWritable(state: RegistryState, scope: string): void {
   const mode = modeOf(state, scope)
   if (mode === 'READONLY' || mode === 'READONLY_OVERRIDE')
     throw new RegistryError(
-      RegistryCode.NOT_PERMITTED,
+      'NOT_PERMITTED',
       `${scope || 'the registry'} has the mode ${mode}: set READWRITE to change it`,
     )
 }
@@ -142,7 +142,7 @@ function requireMode(state: RegistryState, { subject, id }: SchemaRegistration):
     id === undefined
       ? `${subject} has the mode IMPORT: name the id of the schema, or set READWRITE`
       : `only an import may name an id: leave it out, or set the mode IMPORT for ${subject}`
-  throw new RegistryError(RegistryCode.NOT_PERMITTED, text)
+  throw new RegistryError('NOT_PERMITTED', text)
 }
 
 /** Adds what a new version inherits. A request without a text changes only the annotations of the latest. */
@@ -175,7 +175,7 @@ async function requireCompatible(
   const { version, reasons } = conflict
   const more = reasons.length > REASONS_MAX ? [`and ${reasons.length - REASONS_MAX} more`] : []
   const text = `the schema is incompatible with version ${version} of ${subject} (${config.compatibilityLevel}): ${[...reasons.slice(0, REASONS_MAX), ...more].join('; ')}`
-  throw new RegistryError(RegistryCode.INCOMPATIBLE_SCHEMA, text)
+  throw new RegistryError('INCOMPATIBLE_SCHEMA', text)
 }
 
 function addVersion(
@@ -188,7 +188,7 @@ function addVersion(
   const { state } = view
   const context = contextOf(subject)
   const known = state.findById(context, id)
-  const refuse = (text: string) => new RegistryError(RegistryCode.NOT_PERMITTED, text)
+  const refuse = (text: string) => new RegistryError('NOT_PERMITTED', text)
   if (id > INT32_MAX || version > INT32_MAX)
     throw refuse(`${subject} has no ids or versions left: use another context`)
   if (known && !isSameDefinition(known.definition, definition))
@@ -226,7 +226,7 @@ function requireRoomForVersion(
   const { state, limits, held } = view
   const { length } = state.versionsOf(subject)
   const refuse = (limit: 'subjectsMax' | 'versionsMax' | 'contextsMax', problem: string) =>
-    limitError(RegistryCode.NOT_PERMITTED, limits, limit, problem, 'delete some for good')
+    limitError('NOT_PERMITTED', limits, limit, problem, 'delete some for good')
   if (length >= limits.versionsMax) throw refuse('versionsMax', `${subject} has ${length} versions`)
   if (length === 0 && !isFairShare(held?.subjects ?? 0, limits.subjectsMax - state.subjects.size - 1))
     throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
@@ -239,7 +239,7 @@ function requireRoomForVersion(
 export function requireRoom({ state, limits, held }: RegistryView, bytes: number): void {
   if (!isFairShare(bytes > 0 ? (held?.bytes ?? 0) : 0, limits.bytesMax - state.bytes - bytes))
     throw limitError(
-      RegistryCode.NOT_PERMITTED,
+      'NOT_PERMITTED',
       limits,
       'bytesMax',
       `the registry has ${state.bytes} bytes${held?.bytes ? `, ${held.bytes} of them from this user` : ''}`,

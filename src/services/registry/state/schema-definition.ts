@@ -2,7 +2,7 @@
 import { formatGuid } from '../../../schemas/wire-format.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { guidInputOf, readMetadata, readRuleSet, type SchemaAnnotations } from './annotations.ts'
-import { RegistryCode, RegistryError } from './errors.ts'
+import { RegistryError } from './errors.ts'
 import { int32, type JsonFields, listOf, object, optional, text, unlessEmpty } from './fields.ts'
 
 /** The fields have the names and the order of Confluent's JSON. */
@@ -40,7 +40,7 @@ function readReference(value: unknown, place: string): SchemaReference {
   const [name, subject] = [optional(fields, 'name', text), optional(fields, 'subject', text)]
   const version = optional(fields, 'version', int32)
   if (name !== undefined && subject !== undefined && version !== undefined) return { name, subject, version }
-  throw new RegistryError(RegistryCode.INVALID_SCHEMA, 'each reference needs a name, a subject and a version')
+  throw new RegistryError('INVALID_SCHEMA', 'each reference needs a name, a subject and a version')
 }
 
 /**

@@ -7,7 +7,7 @@
  * A *scope* is what can have a config or a mode: a subject, a context such as `:.staging:`, the default
  * context as the empty text, or `:.__GLOBAL:` for all contexts.
  */
-import { RegistryCode, RegistryError } from './errors.ts'
+import { RegistryError } from './errors.ts'
 
 export const DEFAULT_CONTEXT = '.'
 /** Stands for any context in the prefix of a list: `:*:orders`. */
@@ -75,7 +75,7 @@ export function requireSubject(subject: string): void {
 
 function refuse(subject: string, reason: string): never {
   throw new RegistryError(
-    RegistryCode.INVALID_SUBJECT,
+    'INVALID_SUBJECT',
     `${JSON.stringify(subject.slice(0, 300))} cannot be a subject: ${reason}`,
   )
 }
