@@ -5,6 +5,7 @@ import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http/http.ts'
 import type { SchemaFailure } from '../../../schemas/tasks.ts'
 import type { SchemaStore } from '../log/store.ts'
+import type { RegistryCommand } from '../state/decisions.ts'
 import { limitError, RegistryError } from '../state/errors.ts'
 import { type JsonFields, object } from '../state/fields.ts'
 import type { ProposedSchema } from '../state/matching.ts'
@@ -77,21 +78,15 @@ export class RegistryCall {
   constructor(
     request: Omit<HttpRequest, 'clientHost'>,
     parts: RegistryContext,
-    {
-      right,
-      rights,
-      parameters,
-      query,
-      context,
-    }: Pick<RegistryRoute, 'right'> & Pick<RegistryCall, 'rights' | 'parameters' | 'query' | 'context'>,
+    match: Pick<RegistryRoute, 'right'> & Pick<RegistryCall, 'rights' | 'parameters' | 'query' | 'context'>,
   ) {
     this.#request = request
     this.#parts = parts
-    this.#right = right
-    this.rights = rights
-    this.parameters = parameters
-    this.query = query
-    this.context = context
+    this.#right = match.right
+    this.rights = match.rights
+    this.parameters = match.parameters
+    this.query = match.query
+    this.context = match.context
   }
 
   /** Aborted when the client has gone. */
@@ -226,6 +221,11 @@ export class RegistryCall {
     for (const { version } of dependenciesOf({ ...this.#parts.store.view, state }, subject, definition))
       this.rights.require('DESCRIBE', version.subject)
     return subject
+  }
+
+  /** Carries out a command, which counts towards the user's share of the registry. */
+  write(command: RegistryCommand): Promise<unknown> {
+    return this.#parts.store.write(command, this.rights.owner)
   }
 
   /** Frees what the request has held. */

@@ -39,11 +39,8 @@ export const scopeRoutes: Routes<RegistryRoute> = {
     }),
   ),
 
-  'DELETE /contexts/:subject': route(administrator, (call, { store }) =>
-    store.write(
-      { kind: 'delete-context', context: contextNamed(call.parameters.subject!) },
-      call.rights.owner,
-    ),
+  'DELETE /contexts/:subject': route(administrator, call =>
+    call.write({ kind: 'delete-context', context: contextNamed(call.parameters.subject!) }),
   ),
 }
 
@@ -68,7 +65,7 @@ function describeConfig(call: RegistryCall, { store }: RegistryContext) {
 }
 
 /** A `PUT` calls the level `compatibility`, and all other requests `compatibilityLevel`. */
-async function setConfig(call: RegistryCall, { store }: RegistryContext) {
+async function setConfig(call: RegistryCall) {
   const { scope } = call
   const fields = await call.fields()
   const wanted = optional(fields, 'compatibility', text)
@@ -83,7 +80,7 @@ async function setConfig(call: RegistryCall, { store }: RegistryContext) {
     isSent(name),
   )
   const changes = Object.fromEntries(sent.map(([name, value]) => [name, value ?? null]))
-  const config = (await store.write({ kind: 'set-config', scope, changes }, call.rights.owner)) as ScopeConfig
+  const config = (await call.write({ kind: 'set-config', scope, changes })) as ScopeConfig
   return Object.fromEntries(
     Object.entries(config).map(([name, value]) => [
       name === 'compatibilityLevel' ? 'compatibility' : name,
@@ -92,8 +89,8 @@ async function setConfig(call: RegistryCall, { store }: RegistryContext) {
   )
 }
 
-function deleteConfig({ scope, rights }: RegistryCall, { store }: RegistryContext) {
-  return store.write({ kind: 'delete-config', scope }, rights.owner)
+function deleteConfig(call: RegistryCall) {
+  return call.write({ kind: 'delete-config', scope: call.scope })
 }
 
 function describeMode(call: RegistryCall, { store }: RegistryContext) {
@@ -108,7 +105,7 @@ function describeMode(call: RegistryCall, { store }: RegistryContext) {
   })
 }
 
-async function setMode(call: RegistryCall, { store }: RegistryContext) {
+async function setMode(call: RegistryCall) {
   const { scope } = call
   const fields = await call.fields()
   const wanted = optional(fields, 'mode', text)
@@ -120,13 +117,10 @@ async function setMode(call: RegistryCall, { store }: RegistryContext) {
       `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()
-  await store.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') }, call.rights.owner)
+  await call.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') })
   return { mode: wanted ?? null }
 }
 
-function deleteMode(call: RegistryCall, { store }: RegistryContext) {
-  return store.write(
-    { kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') },
-    call.rights.owner,
-  )
+function deleteMode(call: RegistryCall) {
+  return call.write({ kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') })
 }

@@ -61,14 +61,11 @@ export const subjectRoutes: Routes<RegistryRoute> = {
   }),
 
   'DELETE /subjects/:subject': route('DELETE', async (call, { store }) =>
-    store.write(
-      {
-        kind: 'delete-subject',
-        subject: call.subject(await store.sync()),
-        isPermanent: call.flag('permanent'),
-      },
-      call.rights.owner,
-    ),
+    call.write({
+      kind: 'delete-subject',
+      subject: call.subject(await store.sync()),
+      isPermanent: call.flag('permanent'),
+    }),
   ),
 
   'GET /subjects/:subject/metadata': route('DESCRIBE', (call, parts) =>
@@ -127,15 +124,12 @@ export const subjectRoutes: Routes<RegistryRoute> = {
       id: id >= 0 ? id : undefined,
       version: version === 0 ? undefined : Math.max(version, LATEST_VERSION),
     }
-    const registered = (await store.write(
-      {
-        kind: 'register',
-        subject,
-        ...proposal,
-        ...numbers,
-      },
-      call.rights.owner,
-    )) as RegisteredSchema
+    const registered = (await call.write({
+      kind: 'register',
+      subject,
+      ...proposal,
+      ...numbers,
+    })) as RegisteredSchema
     if (!call.query.has('format')) return registered
     // The schema is stored. Without a leader, what it refers to is almost always here already.
     await store.sync().catch(() => {})
@@ -160,10 +154,7 @@ export const subjectRoutes: Routes<RegistryRoute> = {
   'DELETE /subjects/:subject/versions/:version': route('DELETE', async (call, { store }) => {
     const { version } = call
     const subject = call.subject(await store.sync())
-    return store.write(
-      { kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') },
-      call.rights.owner,
-    )
+    return call.write({ kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') })
   }),
 
   'POST /compatibility/subjects/:subject/versions': route('DESCRIBE', (call, parts) =>
