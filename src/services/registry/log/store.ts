@@ -32,17 +32,13 @@ export class SchemaStore {
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
-    const { log, clock, logger } = options
     const follower = new RegistryFollower(options)
     this.#options = options
     this.#follower = follower
-    this.#turns = new TurnBudget(clock)
+    this.#turns = new TurnBudget(options.clock)
     this.#writer = new RegistryWriter({
-      log,
-      leaders: options.leaders,
+      ...options,
       follower,
-      clock,
-      logger,
       decide: (state, command, deadlineMs, held) =>
         decide({ ...this.#inspect(state, deadlineMs), held }, command),
     })

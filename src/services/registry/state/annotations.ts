@@ -152,30 +152,18 @@ export function guidInputOf({ metadata, ruleSet }: SchemaAnnotations): string {
     sortedEntries(metadata.properties),
     metadata.sensitive,
   ]
-  const ofRule = ({
-    name,
-    doc,
-    kind,
-    mode,
-    type,
-    tags,
-    params,
-    expr,
-    onSuccess,
-    onFailure,
-    disabled,
-  }: Rule) => [
-    name,
-    doc,
-    kind,
-    mode,
-    type,
-    tags,
-    sortedEntries(params),
-    expr,
-    onSuccess,
-    onFailure,
-    disabled ? '\x01' : '',
+  const ofRule = (rule: Rule) => [
+    rule.name,
+    rule.doc,
+    rule.kind,
+    rule.mode,
+    rule.type,
+    rule.tags,
+    sortedEntries(rule.params),
+    rule.expr,
+    rule.onSuccess,
+    rule.onFailure,
+    rule.disabled ? '\x01' : '',
   ]
   const ofRules = ruleSet && ['\x01', ruleSetRulesOf(ruleSet).map(ofRule), ruleSet.enableAt]
   return [ofMetadata, ofRules].flat(5).join('')
