@@ -3,8 +3,8 @@
  * with the record's type, and the value with its version.
  */
 import { decode } from '../../protocol/codec.ts'
-import type { MetadataRecordSchema } from '../../protocol/internal/cluster-metadata.ts'
 import { encodeWithPrefix } from '../../protocol/internal/prefixed-message.ts'
+import type { RecordSchema } from '../../protocol/internal/record-schema.ts'
 import type { Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 
 export interface KeyedBytes {
@@ -28,7 +28,7 @@ const PREFIX_BYTES = 2
 
 /** Returns the codec of a change that has another shape than its record. */
 export function mappedCodec<Key extends Fields, Value extends Fields, Written, Read>(
-  schema: MetadataRecordSchema<Key, Value>,
+  schema: RecordSchema<Key, Value>,
   { write, read }: Mapping<NoInfer<Key>, NoInfer<Value>, Written, Read>,
 ): MetadataCodec<Written, Read> {
   return {
@@ -50,9 +50,7 @@ export function mappedCodec<Key extends Fields, Value extends Fields, Written, R
 }
 
 /** Returns the codec of a change that has the fields of its record's key, and the record's `value`. */
-export function plainCodec<Key extends Fields, Value extends Fields>(
-  schema: MetadataRecordSchema<Key, Value>,
-) {
+export function plainCodec<Key extends Fields, Value extends Fields>(schema: RecordSchema<Key, Value>) {
   return mappedCodec(schema, {
     write: (change: Encodable<Key> & { value: Encodable<Value> | null }) => ({
       key: change,
@@ -63,9 +61,7 @@ export function plainCodec<Key extends Fields, Value extends Fields>(
 }
 
 /** Returns the codec of a change that has all fields of its record. It refuses a record without a value. */
-export function flatCodec<Key extends Fields, Value extends Fields>(
-  schema: MetadataRecordSchema<Key, Value>,
-) {
+export function flatCodec<Key extends Fields, Value extends Fields>(schema: RecordSchema<Key, Value>) {
   return mappedCodec(schema, {
     write: (change: Encodable<Key> & Encodable<Value>) => ({ key: change, value: change }),
     read: (key, value) => ({ ...key, ...(value ?? decode(schema.value, 0, Buffer.alloc(0))) }),

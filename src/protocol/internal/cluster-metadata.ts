@@ -3,37 +3,16 @@ import {
   arrayOf,
   bool,
   bytes,
-  type Fields,
   float64,
   int8,
   int32,
   int64,
-  type Message,
-  message,
   string,
   struct,
   uuid,
   ZERO_UUID,
 } from '../schema.ts'
-
-export interface MetadataRecordSchema<Key extends Fields, Value extends Fields> {
-  readonly number: number
-  readonly key: Message<Key>
-  readonly value: Message<Value>
-}
-
-/** A key has no version and no tagged fields, because compaction compares its bytes. */
-function recordType<Key extends Fields, Value extends Fields>(
-  number: number,
-  name: string,
-  { key, value, newestVersion = 0 }: { key: Key; value: Value; newestVersion?: number },
-): MetadataRecordSchema<Key, Value> {
-  return {
-    number,
-    key: message(`${name}MetadataKey`, { versions: [0, 0], fields: key }),
-    value: message(`${name}MetadataValue`, { versions: [0, newestVersion], flexibleSince: 0, fields: value }),
-  }
-}
+import { recordType } from './record-schema.ts'
 
 const partitionKey = { topicId: uuid, index: int32 }
 
@@ -56,8 +35,8 @@ const replica = {
  */
 export const MetadataRecordType = {
   /** Since v1, each partition has a record of its own. */
-  TOPIC: recordType(1, 'Topic', {
-    newestVersion: 1,
+  TOPIC: recordType(1, 'TopicMetadata', {
+    versions: [0, 1],
     key: { topicId: uuid },
     value: {
       name: string,
@@ -71,7 +50,7 @@ export const MetadataRecordType = {
     },
   }),
 
-  CONFIG: recordType(2, 'Config', {
+  CONFIG: recordType(2, 'ConfigMetadata', {
     key: { resourceType: int32, resourceName: string },
     value: {
       configs: arrayOf({ name: string, value: string }),
@@ -83,20 +62,20 @@ export const MetadataRecordType = {
     },
   }),
 
-  PRODUCER_IDS: recordType(3, 'ProducerIds', { key: {}, value: { nextProducerId: int64 } }),
+  PRODUCER_IDS: recordType(3, 'ProducerIdsMetadata', { key: {}, value: { nextProducerId: int64 } }),
 
   /**
    * `entity` contains one or more names, such as a user and a client id, sorted by type. A null name means
    * the default for that type.
    */
-  CLIENT_QUOTA: recordType(4, 'ClientQuota', {
+  CLIENT_QUOTA: recordType(4, 'ClientQuotaMetadata', {
     key: { entity: arrayOf({ entityType: string, entityName: string.nullable() }) },
     value: { values: arrayOf({ key: string, value: float64 }) },
   }),
 
   /** Version 1 is written only while replicas are replaced. */
-  PARTITION: recordType(5, 'Partition', {
-    newestVersion: 2,
+  PARTITION: recordType(5, 'PartitionMetadata', {
+    versions: [0, 2],
     key: partitionKey,
     value: {
       /**
@@ -122,7 +101,7 @@ export const MetadataRecordType = {
     },
   }),
 
-  BROKER: recordType(6, 'Broker', {
+  BROKER: recordType(6, 'BrokerMetadata', {
     key: { nodeId: int32 },
     value: {
       /** Ids of the log directories. */
@@ -166,9 +145,9 @@ export const MetadataRecordType = {
   }),
 
   /** The level of a feature that the whole cluster uses. */
-  FEATURE_LEVEL: recordType(7, 'FeatureLevel', { key: { name: string }, value: { level: int32 } }),
+  FEATURE_LEVEL: recordType(7, 'FeatureLevelMetadata', { key: { name: string }, value: { level: int32 } }),
 
-  SCRAM_CREDENTIAL: recordType(8, 'ScramCredential', {
+  SCRAM_CREDENTIAL: recordType(8, 'ScramCredentialMetadata', {
     key: { user: string, mechanism: int8 },
     value: {
       salt: bytes,
@@ -180,7 +159,7 @@ export const MetadataRecordType = {
   }),
 
   /** An access rule. Everything is in the key, so that no rule can replace another one. */
-  ACL: recordType(9, 'Acl', {
+  ACL: recordType(9, 'AclMetadata', {
     key: {
       resourceType: int8,
       resourceName: string,
@@ -193,7 +172,7 @@ export const MetadataRecordType = {
     value: {},
   }),
 
-  DELEGATION_TOKEN: recordType(10, 'DelegationToken', {
+  DELEGATION_TOKEN: recordType(10, 'DelegationTokenMetadata', {
     key: { tokenId: string },
     value: {
       owner: string,
@@ -207,22 +186,22 @@ export const MetadataRecordType = {
   }),
 
   /** The permissions of a role in the key-value store. */
-  STORE_ROLE: recordType(11, 'KvRole', {
+  STORE_ROLE: recordType(11, 'KvRoleMetadata', {
     key: { name: string },
     value: { permissions: arrayOf({ kind: int8, key: bytes, rangeEnd: bytes }) },
   }),
 
   /** The roles that a user has in the key-value store. The password is a credential for SCRAM. */
-  STORE_USER: recordType(12, 'KvUser', { key: { name: string }, value: { roles: arrayOf(string) } }),
+  STORE_USER: recordType(12, 'KvUserMetadata', { key: { name: string }, value: { roles: arrayOf(string) } }),
 
   /** Whether clients of the key-value store must log in. */
-  STORE_LOGIN: recordType(13, 'KvLogin', { key: {}, value: { isEnabled: bool } }),
+  STORE_LOGIN: recordType(13, 'KvLoginMetadata', { key: {}, value: { isEnabled: bool } }),
 
   /** The UUID of a cluster that was founded without one, before release 1.0. No broker appends it now. */
-  CLUSTER_UUID: recordType(14, 'ClusterUuid', { key: {}, value: { uuid } }),
+  CLUSTER_UUID: recordType(14, 'ClusterUuidMetadata', { key: {}, value: { uuid } }),
 
   /** The part of a partition that is in the bucket. */
-  TIER: recordType(15, 'Tier', {
+  TIER: recordType(15, 'TierMetadata', {
     key: partitionKey,
     value: {
       version: int64,
@@ -243,7 +222,7 @@ export const MetadataRecordType = {
   }),
 
   /** Objects of a topic that must leave the bucket. */
-  PURGE: recordType(16, 'Purge', {
+  PURGE: recordType(16, 'PurgeMetadata', {
     key: { topicId: uuid },
     value: {
       name: string,
@@ -256,7 +235,7 @@ export const MetadataRecordType = {
     },
   }),
 
-  ACCESS_KEY: recordType(17, 'AccessKey', {
+  ACCESS_KEY: recordType(17, 'AccessKeyMetadata', {
     key: { accessKeyId: string },
     value: {
       user: string,
@@ -267,20 +246,23 @@ export const MetadataRecordType = {
   }),
 
   /** An authority, an account or an order with its certificate; see docs/formats/certificates.md. */
-  CERTIFICATE: recordType(18, 'Certificate', { key: { name: string }, value: { json: bytes } }),
+  CERTIFICATE: recordType(18, 'CertificateMetadata', { key: { name: string }, value: { json: bytes } }),
 
   /** The public keys that verify the login tokens of a node. */
-  LOGIN_KEYS: recordType(19, 'LoginKeys', { key: { nodeId: int32 }, value: { keys: arrayOf(string) } }),
+  LOGIN_KEYS: recordType(19, 'LoginKeysMetadata', {
+    key: { nodeId: int32 },
+    value: { keys: arrayOf(string) },
+  }),
 
-  LOGOUTS: recordType(20, 'Logouts', {
+  LOGOUTS: recordType(20, 'LogoutsMetadata', {
     key: { account: string },
     value: { endedUpTo: int64, listed: arrayOf({ id: string, issuedAt: int64 }) },
   }),
 
-  REVOCATIONS: recordType(21, 'Revocations', { key: { user: string }, value: { count: int32 } }),
+  REVOCATIONS: recordType(21, 'RevocationsMetadata', { key: { user: string }, value: { count: int32 } }),
 
   /** The gaps in the offsets of a partition. */
-  GAPS: recordType(22, 'Gaps', {
+  GAPS: recordType(22, 'GapsMetadata', {
     key: partitionKey,
     value: { gaps: arrayOf(gapFields), changedAtMs: int64.default(0).tagged(0) },
   }),

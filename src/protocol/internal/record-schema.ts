@@ -10,7 +10,7 @@ export interface RecordSchema<Key extends Fields = Fields, Value extends Fields 
 
 /**
  * `versions` and `flexibleSince` are those of the value, which by default has a single, flexible version. A
- * key always has a single version, and is never flexible.
+ * key has no version and no tagged fields, because compaction compares its bytes.
  */
 export function recordType<Key extends Fields, Value extends Fields>(
   number: number,
