@@ -84,7 +84,7 @@ import { BrokerAuthenticator } from './connections/broker-authenticator.ts'
 import { ConnectionLimiter } from './connections/connection-limiter.ts'
 import { DescriptorBudget, openFilesMaxOf, unopenedFilesOf } from './connections/descriptor-budget.ts'
 import { SocketServer } from './connections/socket-server.ts'
-import { type CoordinatorParts, openCoordinators } from './coordinators.ts'
+import { openCoordinators } from './coordinators.ts'
 import type { BrokerContext } from './dispatch/broker-context.ts'
 import { advertisedApis, Dispatcher } from './dispatch/dispatch.ts'
 import { serveBrokerRequests } from './dispatch/forwarded-request.ts'
@@ -288,7 +288,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const { topicCreation, engines, housekeeping } = cluster
   const internalTopics = new InternalTopics({ table, config, clock, cluster: cluster.cluster, topicCreation })
   internalTopics.onReplica.subscribe(topic => start.extensions?.onReplica(topic))
-  const groups = openGroups({ ...start, ...storage, ...cluster, internalTopics })
+  const groups = openGroups(start, storage, cluster, internalTopics)
   const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
   const tiering = new Tiering({ world: start, time: storage.time, pool: storage.pool, context }, running => {
@@ -299,7 +299,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const open = await listen(start, storage, context)
   await internalTopics.start()
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
-  const metrics = registerMetrics({ ...start, ...storage, ...cluster, ...open }, context)
+  const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
   const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster))
   start.stops.push(() => overtaken.close())
@@ -397,7 +397,17 @@ async function openCluster(start: Start, { folders, directories, producers, time
   start.backups = await BackupRequests.open({ cluster, directories, disk, clock, time, random, logger })
   stops.push(() => start.backups?.close())
   const floorOf = (log: PartitionLog) => Math.min(engines.floorOf(log), cluster.heldByAllEnd(log))
-  const housekeeping = openHousekeeping({ ...start, space, time, directories, cluster, agreement, floorOf })
+  const housekeeping = openHousekeeping({
+    config,
+    space,
+    clock,
+    logger,
+    time,
+    directories,
+    cluster,
+    agreement,
+    floorOf,
+  })
   stops.push(() => housekeeping.close())
   await certificates.start(cluster, settings)
   start.limiter.follow(settings)
@@ -427,13 +437,29 @@ async function openCluster(start: Start, { folders, directories, producers, time
     topicCreation,
     users,
     signedLogins,
-    askController: askAsBroker,
+    askAsBroker,
   }
 }
 
-function openGroups(parts: Start & CoordinatorParts) {
-  const { close, ...coordinators } = openCoordinators(parts)
-  parts.stops.push(close)
+function openGroups(
+  start: Start,
+  { time }: OpenStorage,
+  opened: OpenCluster,
+  internalTopics: InternalTopics,
+) {
+  const { config, clock, random, logger, limitHits, rebalances, tasks, stops } = start
+  const { cluster, settings, engines, topicCreation, askAsBroker: askController } = opened
+  const world = { config, clock, time, random, logger, limitHits, rebalances, tasks }
+  const parts = { cluster, settings, engines, internalTopics, topicCreation, askController }
+  const { close, ...coordinators } = openCoordinators({
+    ...world,
+    ...parts,
+    agreement: opened.agreement,
+    authorizer: opened.authorizer,
+    users: opened.users,
+    host: start.host,
+  })
+  stops.push(close)
   return coordinators
 }
 
@@ -529,19 +555,37 @@ function contextOf(
 }
 
 async function listen(start: Start, { pool }: OpenStorage, context: BrokerContext) {
-  const { config, clock, stops } = start
+  const { config, clock, random, network, readDocument, logger, limiter, limitHits, stops } = start
   const dispatcher = new Dispatcher(context, handlers)
   const { credentials } = context.cluster.metadata
   const { users, tokens } = context
-  const onClose = (close: Stop) => stops.push(close)
-  const logins = new BrokerAuthenticator({ ...start, dispatcher, credentials, users, tokens, onClose })
+  const logins = new BrokerAuthenticator({
+    config,
+    clock,
+    random,
+    logger,
+    dispatcher,
+    credentials,
+    users,
+    tokens,
+    readDocument,
+    onClose: close => stops.push(close),
+  })
   const server = new SocketServer({
-    ...start,
-    ...context,
+    config,
+    clock,
+    logger,
+    limitHits,
+    throttle: context.throttle,
+    responses: context.responses,
+    resources: context.resources,
+    serviceMemory: context.serviceMemory,
     logins,
+    network,
     certificates: start.certificates.byListener,
     dispatcher,
     pool,
+    limiter,
     onBroken: error => reportBroken(start, error),
   })
   const serviceClients = new LazyServiceClients(context, server)
@@ -564,8 +608,14 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   return { server, dispatcher, logins, serviceClients }
 }
 
-function registerMetrics(parts: Start & OpenStorage & OpenCluster & OpenServer, context: BrokerContext) {
-  const { config, clock, logger, host, stops } = parts
+function registerMetrics(
+  start: Start,
+  { pool, cache, producers }: OpenStorage,
+  { engines, housekeeping }: OpenCluster,
+  context: BrokerContext,
+  { server, dispatcher, logins }: OpenServer,
+): MetricRegistry {
+  const { config, clock, logger, host, limiter, rebalances, stops } = start
   const loop = new LoopMonitor({ clock, logger, blockMs: config.value('loggerhead.request.block.ms') })
   loop.start()
   stops.push(() => loop.close())
@@ -575,7 +625,21 @@ function registerMetrics(parts: Start & OpenStorage & OpenCluster & OpenServer, 
     samplesMax: config.value('loggerhead.metrics.series.max'),
     pause: () => nextTurn(clock),
   })
-  registerBrokerMetrics(metrics, { ...parts, context, producers: parts.producers.limit, loop })
+  registerBrokerMetrics(metrics, {
+    context,
+    host,
+    server,
+    dispatcher,
+    logins,
+    limiter,
+    rebalances,
+    pool,
+    cache,
+    producers: producers.limit,
+    engines,
+    housekeeping,
+    loop,
+  })
   return metrics
 }
 

@@ -19,7 +19,16 @@ import { RetentionEnforcer } from '../../storage/directory/retention-enforcer.ts
 import { Scrubber } from '../../storage/directory/scrubber.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 
-export type Housekeeping = ReturnType<typeof openHousekeeping>
+export interface Housekeeping {
+  readonly space: DiskSpaceMonitor
+  readonly retention: RetentionEnforcer
+  readonly cleaner: LogCleaner
+  readonly scrubber: Scrubber
+  readonly repairs: SegmentRepairs
+  /** Begins to delete data. The partitions must have their current settings. */
+  start(tasks: BackgroundTasks): Promise<void>
+  close(): Promise<void>
+}
 
 export interface HousekeepingOptions extends Pick<World, 'clock'> {
   config: Config
@@ -52,7 +61,7 @@ export async function openDiskSpace(
   return space
 }
 
-export function openHousekeeping(options: HousekeepingOptions) {
+export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   const { config, clock, time, logger, directories, space } = options
   const parts = { directories, clock, time, logger }
   // A broker that is cut off does not learn that somebody has raised a retention.
@@ -79,8 +88,7 @@ export function openHousekeeping(options: HousekeepingOptions) {
     space,
     retention,
     cleaner,
-    /** Begins to delete data. The partitions must have their current settings. */
-    async start(tasks: BackgroundTasks) {
+    async start(tasks) {
       space.onFull.subscribe(() => void retention.run({ urgent: true }))
       await space.start(tasks)
       diskMonitor?.start(tasks, root => space.refusalOf(root) !== undefined)
@@ -95,7 +103,7 @@ export function openHousekeeping(options: HousekeepingOptions) {
   }
 }
 
-function startRepairs(options: HousekeepingOptions) {
+function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubber' | 'repairs'> {
   const { config, cluster } = options
   const { quorum } = cluster
   const scrubber = new Scrubber({

@@ -52,7 +52,15 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
     },
   })
   participants.coordinator = transactions
-  const hanging = new HangingTransactions({ ...parts, logger, transactions, participants })
+  const hanging = new HangingTransactions({
+    tasks: parts.tasks,
+    cluster,
+    clock,
+    logger,
+    transactions,
+    participants,
+    confirmMetadata,
+  })
   return { participants, transactions, hanging }
 }
 
