@@ -26,13 +26,8 @@ const changes: readonly (readonly [file: string, before: string, after: string])
   ['metadata/feature-level.ts', 'FeatureLevel = {', `FeatureLevel = { NEXT: ${NEXT_LEVEL},`],
   [
     'metadata/metadata-records.ts',
-    '  switch (change.type) {',
-    "  switch (change.type) {\n    case 'note': return { key: Buffer.of(0, 99), value: Buffer.of(0, 0) }",
-  ],
-  [
-    'metadata/metadata-records.ts',
-    '  switch (type) {',
-    "  switch (type) {\n    case 99: return { type: 'note' }",
+    'const CODECS: Codecs = {',
+    'const CODECS: Codecs = { note: { number: 99, encode: () => ({ key: Buffer.of(0, 99), value: Buffer.of(0, 0) }), decode: () => ({}) },',
   ],
   [
     'controller/controller.ts',
