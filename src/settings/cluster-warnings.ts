@@ -1,6 +1,6 @@
 /** Finds settings with which a cluster would start, but not work as its operator expects. */
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
-import { isLoopback } from './listeners.ts'
+import { hasTls, isLoopback } from './listeners.ts'
 import { areAllLocal, type QuorumConfig, quorumSettingOf } from './quorum.ts'
 import type { StartupSettings } from './startup-settings.ts'
 
@@ -30,7 +30,7 @@ export function clusterWarnings(settings: StartupSettings): string[] {
  * Apache Kafka replicates records. Our brokers replicate them on the controller listener.
  */
 function encryptionWarnings(settings: StartupSettings, { listener }: QuorumConfig): string[] {
-  if (listener.protocol.endsWith('SSL') || isLoopback(listener.host)) return []
+  if (hasTls(listener) || isLoopback(listener.host)) return []
   const name = settings.value(BROKER_LISTENER)
   const setting = name === null ? 'security.inter.broker.protocol' : BROKER_LISTENER
   const protocol =
@@ -46,7 +46,7 @@ function encryptionWarnings(settings: StartupSettings, { listener }: QuorumConfi
 
 /** Returns a warning if this node will refuse the other nodes, or will accept them without TLS. */
 function linkWarnings(settings: StartupSettings, quorum: QuorumConfig): string[] {
-  if (quorum.listener.protocol.endsWith('SSL')) {
+  if (hasTls(quorum.listener)) {
     if (!settings.value(OPTIONAL_TLS)) return []
     const remedy = 'remove it when all nodes have TLS'
     return [`${shown(settings, OPTIONAL_TLS)} accepts other nodes without TLS: ${remedy}`]

@@ -15,7 +15,7 @@ import {
 } from '../../certificates/listener-tls.ts'
 import { ScramMechanism } from '../../security/credentials.ts'
 import { PrincipalRules } from '../../security/principal-rules.ts'
-import { isLoopback, type ListenerConfig } from '../../settings/listeners.ts'
+import { hasSasl, isLoopback, type ListenerConfig } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 
 /** The settings that decide how clients log in. Before the start, `config` serves as both. */
@@ -89,7 +89,6 @@ function admissionBy(
   reachable: readonly ListenerConfig[],
   { config, settings }: LoginSettings,
 ): ListenerAdmission {
-  const hasSasl = ({ protocol }: ListenerConfig) => protocol.startsWith('SASL')
   const needsCertificate = ({ name, protocol }: ListenerConfig) =>
     protocol.endsWith('SSL') && clientCertificatesOf(settings, name, protocol) === 'required'
   const taking = (isWanted: (mechanism: string) => boolean) =>

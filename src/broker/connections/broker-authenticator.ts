@@ -4,10 +4,12 @@
  * Who guesses passwords is slowed down: each failure from the same address doubles the time until a client
  * learns of the next one. A right password waits only behind wrong ones from its own network.
  */
+
 import { adjustCount } from '../../base/collections/maps.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
 import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
+import { hasSasl } from '../../settings/listeners.ts'
 import { FailureDelays } from '../authentication/failure-delays.ts'
 import { type MechanismParts, saslMechanisms } from '../authentication/sasl-mechanisms.ts'
 import { type LoginOutcomes, type RefusingDispatcher, SaslGate } from './sasl-gate.ts'
@@ -29,7 +31,7 @@ export class BrokerAuthenticator implements LoginOutcomes {
     this.#options = options
     const { config, clock } = options
     this.#delays = new FailureDelays(clock, config.value('connection.failed.authentication.delay.ms'))
-    const withLogins = config.listeners.filter(({ protocol }) => protocol.startsWith('SASL_'))
+    const withLogins = config.listeners.filter(hasSasl)
     this.#byListener = new Map(withLogins.map(({ name }) => [name, mechanismsOf(options, name)]))
   }
 
