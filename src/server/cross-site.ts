@@ -55,7 +55,7 @@ export function refuseCrossSite(
     const isRead = method === 'GET' || method === 'HEAD'
     const isMonitoring = isRead && isMonitoringPath(path)
     const host = header(':authority') ?? header('host') ?? ''
-    // Prometheus has links to the metrics of its targets, and a runbook has links to the console.
+    // Prometheus has links to the metrics of its targets, and a runbook has links to the page.
     const isLink = (isMonitoring || (isRead && path === pagePath)) && header('sec-fetch-dest') === 'document'
     const cors = corsHeadersOf(header('origin'), origins?.allowed)
     if (!isLink && !cors && !checksOrigins && isOfOtherSite(header, host))

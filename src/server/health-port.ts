@@ -2,7 +2,7 @@
  * Describes the port for health and metrics, at `loggerhead.http.host` and `loggerhead.http.port`.
  *
  * It must answer while other clients use up the limits of the broker. So it takes its connections from the
- * reserve, speaks only HTTP/1.1, and has small limits of its own. The console shares these connections, so
+ * reserve, speaks only HTTP/1.1, and has small limits of its own. Services share these connections, so
  * a new client takes the place of an old one when the port is full.
  *
  * Without access rules, everyone who can reach the port can read the metrics. So the default is to listen on
@@ -12,12 +12,12 @@ import { errorMessageOf } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
 import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/admission.ts'
 import { httpScheme } from '../services/endpoints.ts'
+import { httpPortModeOf, OPEN_SERVICES_TEXT } from '../services/http-port-mode.ts'
 import type { Config } from '../settings/load.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
 const SETTING = 'loggerhead.http.port'
-const CONSOLE_MODE = 'loggerhead.console.mode'
 const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
@@ -34,18 +34,10 @@ export function isMonitoringPath(path: string): boolean {
   return MONITORING_PATH.test(path)
 }
 
-/** Returns what the port serves beyond health and metrics. A broker without the console lacks the setting. */
-export function consoleModeOf(config: Config) {
-  return config.table.has(CONSOLE_MODE)
-    ? (config.anyValue(CONSOLE_MODE) as 'on' | 'read-only' | 'off')
-    : undefined
-}
-
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
-  const hasConsole = (consoleModeOf(config) ?? 'off') !== 'off'
-  if (!hasConsole || !admissionPolicyOf({ config, settings: config }).remote.isOpen) return text
-  return `${text}. So is the console, with all records, because the listeners ask for no login: ${CONSOLE_MODE}=off closes it`
+  const { isOpen } = admissionPolicyOf({ config, settings: config }).remote
+  return isOpen && httpPortModeOf(config) !== 'off' ? `${text}. ${OPEN_SERVICES_TEXT}` : text
 }
 
 /**

@@ -21,6 +21,7 @@ import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroker } from '../broker/broker.ts'
 import type { Services } from '../services/catalogue.ts'
 import type { ContractKey } from '../services/contract.ts'
+import { httpPortModeOf, MONITORING_ONLY_FAILURE } from '../services/http-port-mode.ts'
 import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { jsonResponse } from '../services/router.ts'
@@ -28,18 +29,12 @@ import type { PastTopics, Service, ServiceDefinition } from '../services/service
 import { usesSource } from '../settings/security/certificate-sources.ts'
 import { authorizeMetrics, mayReadReasons } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
-import { consoleModeOf, openHealthPort } from './health-port.ts'
+import { openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
 import { notServedText, validatePortAccess } from './port-access.ts'
 import { type HealthReport, healthRoutes, type MonitoringSources } from './routes.ts'
 import type { SiblingServices } from './service-host.ts'
-
-const CONSOLE_OFF = {
-  error: 'CONSOLE_OFF',
-  message:
-    'this port serves only health and metrics, because loggerhead.console.mode=off: restart one broker with loggerhead.console.mode=on, and make sure that its listeners demand a login or that only you can reach it',
-}
 
 export interface ServedBrokerOptions extends Omit<BrokerStartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
@@ -88,7 +83,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const services: HostedService[] = definitions.map(
     one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
-  const phase = new Phase(services, consoleModeOf(start.config) === 'off')
+  const phase = new Phase(services, httpPortModeOf(start.config) === 'off')
   const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
@@ -301,7 +296,8 @@ class Phase implements MonitoringSources {
     const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
     const service = prober ?? this.#services.find(({ definition }) => definition.httpPaths?.test(path))
     if (!service) return undefined
-    if (!prober && this.#isOnlyForMonitoring) return Promise.resolve(jsonResponse(404, CONSOLE_OFF))
+    if (!prober && this.#isOnlyForMonitoring)
+      return Promise.resolve(jsonResponse(404, MONITORING_ONLY_FAILURE))
     if (!prober && service.port?.endpoints.length === 0)
       return Promise.resolve(
         jsonResponse(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }),

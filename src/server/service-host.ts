@@ -13,6 +13,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { PeerMethod } from '../protocol/peer-method.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
+import { httpPortModeOf } from '../services/http-port-mode.ts'
 import type { Port } from '../services/port.ts'
 import type {
   HostAuth,
@@ -27,7 +28,6 @@ import type {
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
-import { consoleModeOf } from './health-port.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
@@ -148,7 +148,7 @@ function authOf(
     get isProtected() {
       return admissionPolicyOf(context).isProtected
     },
-    isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
+    isHttpPortReadOnly: httpPortModeOf(context.config) === 'read-only',
     authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, context),
     userIdOf: (user, source) => users.idOf(user, source),

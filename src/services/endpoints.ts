@@ -7,6 +7,7 @@ import { isLoopback } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress, areAllLocal, isWildcard, ownHost } from '../settings/quorum.ts'
 import { list, type Setting } from '../settings/setting.ts'
+import { httpPortModeOf } from './http-port-mode.ts'
 
 /** The port of a URL that names none, by its scheme. */
 const USUAL_PORTS = { http: 80, https: 443, nbd: 10_809, nbds: 10_809, nfs: 2049 }
@@ -108,7 +109,7 @@ function hostOf({ quorum, nodeId, listeners }: Config): string {
 
 /** Returns the URL at which a browser on this machine finds the console. Undefined if that is off. */
 export function consoleUrlOf({ host, port }: Address, config: Config): string | undefined {
-  if (config.anyValue('loggerhead.console.mode') === 'off') return undefined
+  if (httpPortModeOf(config) === 'off') return undefined
   // Browsers refuse the addresses that stand for all of them.
   return `${httpScheme(config)}://${formatAddress({ host: isWildcard(host) ? 'localhost' : host, port })}`
 }

@@ -68,6 +68,12 @@ export const loggerheadSettings = {
     min: 65_536,
     doc: 'Maximum size of the responses that a client has not read. Above it, further requests wait.',
   }),
+  'loggerhead.console.mode': string('on', {
+    oneOf: ['on', 'read-only', 'off'],
+    doc:
+      'What loggerhead.http.port serves. on: the console, and the APIs for volumes, file systems and certificates. ' +
+      'read-only: the same, but nothing can be changed. off: only health and metrics.',
+  }),
   'loggerhead.container': boolean(false, {
     doc: 'Reads environment variables as Kafka’s images do (see docs/reference/docker.md). True in the image of Loggerhead.',
   }),

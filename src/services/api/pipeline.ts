@@ -11,15 +11,13 @@
  */
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
+import { READ_ONLY_PORT_TEXT } from '../http-port-mode.ts'
 import { type Routes, routeFinder } from '../router.ts'
 import type { Caller, HostAuth, ServiceHost } from '../service.ts'
 import { apiError, apiFailureOf, responseToFailure } from './failure.ts'
 import { checkInput, readJsonBody, readQuery } from './input.ts'
 import { requireRouteRight } from './rights.ts'
 import type { ApiCall, ApiRoute } from './route.ts'
-
-const READ_ONLY =
-  'this port changes nothing, because loggerhead.console.mode=read-only: use a broker that was started with loggerhead.console.mode=on'
 
 export interface AuthorizedRequest<Route> {
   /** The route's key in its table. */
@@ -74,7 +72,7 @@ export class RoutePipeline<Route extends ApiRoute> {
       const isGet = route.name.startsWith('GET ')
       const isChange = !isGet && !route.isSafe
       if (isChange && api.port === 'http' && host.auth.isHttpPortReadOnly)
-        throw apiError(403, 'READ_ONLY', READ_ONLY)
+        throw apiError(403, 'READ_ONLY', READ_ONLY_PORT_TEXT)
       const readBody = () => readJsonBody(request, host.turnBudget, route.bodyBytesMax)
       const given =
         api.hasInputInBody && !isGet

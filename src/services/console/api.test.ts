@@ -9,11 +9,11 @@ import type { HttpHandler } from '../../base/http/http.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { deleteAcls } from '../../client/admin/acls.ts'
 import { onTopic } from '../api/rights.ts'
-import type { Service } from '../service.ts'
+import type { Service, ServiceHost } from '../service.ts'
 import { ConsoleApi } from './api.ts'
 import { webConsole } from './definition.ts'
 import { liveRoutes, sleep } from './live.ts'
-import { type ConsoleCall, type ConsoleHost, Download, route } from './route.ts'
+import { type ConsoleCall, Download, route } from './route.ts'
 
 /** Returns a console with routes for tests, and what they hold at the moment. */
 function sampleConsole() {
@@ -100,7 +100,7 @@ function sampleConsole() {
       serve: () => ({}),
     }),
   }
-  const open = (host: ConsoleHost): Service => {
+  const open = (host: ServiceHost): Service => {
     const api = new ConsoleApi(host, routes)
     const http: HttpHandler = async request => {
       const { body, ...head } = await api.serve(request)

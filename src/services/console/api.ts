@@ -15,8 +15,8 @@ import { checkInput } from '../api/input.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
 import { requireRouteRight } from '../api/rights.ts'
 import { jsonResponse } from '../router.ts'
-import type { Caller } from '../service.ts'
-import { type ConsoleCall, type ConsoleHost, type ConsoleRoute, Download } from './route.ts'
+import type { Caller, ServiceHost } from '../service.ts'
+import { type ConsoleCall, type ConsoleRoute, Download } from './route.ts'
 import { authenticateConsole } from './sessions.ts'
 
 const PREFIX = '/api/v1'
@@ -33,13 +33,13 @@ type Origin = Pick<ConsoleCall, 'principal' | 'request' | 'signal'>
 
 export class ConsoleApi {
   readonly pipeline: RoutePipeline<ConsoleRoute>
-  readonly #host: ConsoleHost
+  readonly #host: ServiceHost
   readonly #routes: ReadonlyMap<string, ConsoleRoute>
   readonly #singletons = new Map<unknown, { close?(): unknown }>()
   readonly #stop = new AbortController()
   readonly #starts = new Semaphore(1)
 
-  constructor(host: ConsoleHost, routes: Readonly<Record<string, ConsoleRoute>>) {
+  constructor(host: ServiceHost, routes: Readonly<Record<string, ConsoleRoute>>) {
     this.#host = host
     this.#routes = new Map(Object.entries(routes))
     this.pipeline = new RoutePipeline<ConsoleRoute>(host, {
@@ -160,7 +160,7 @@ export class ConsoleApi {
         client ??= host.topics.client(caller.principal)
         return client
       },
-      singleton: <Instance extends object>(of: new (host: ConsoleHost) => Instance) => {
+      singleton: <Instance extends object>(of: new (host: ServiceHost) => Instance) => {
         if (!this.#singletons.has(of)) this.#singletons.set(of, new of(host))
         return this.#singletons.get(of) as Instance
       },
@@ -205,7 +205,7 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: ConsoleC
 }
 
 /** Joins the lines that are ready in one turn. Otherwise each record of a tail would cost a system call. */
-async function* joined(lines: AsyncGenerator<string>, { clock }: ConsoleHost): AsyncGenerator<string> {
+async function* joined(lines: AsyncGenerator<string>, { clock }: ServiceHost): AsyncGenerator<string> {
   try {
     let coming = lines.next()
     while (!(await coming).done) {

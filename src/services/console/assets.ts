@@ -1,7 +1,7 @@
 /** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import { apiError } from '../api/failure.ts'
-import type { ConsoleHost } from './route.ts'
+import type { ServiceHost } from '../service.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
@@ -13,7 +13,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const NOT_BUILT =
   'this broker runs from its sources or from the bundle of an application, which lack the page: start it with the command loggerhead, or keep the package out of the bundle'
 
-export type Assets = Pick<ConsoleHost, 'readAsset'>
+export type Assets = Pick<ServiceHost, 'readAsset'>
 
 export async function serveAsset(request: HttpRequest, assets: Assets): Promise<HttpResponse> {
   const path = pathOf(request.url)

@@ -3,11 +3,10 @@
  * docs/internals/console.md follows a request through its parts.
  */
 import type { ServiceDefinition } from '../service.ts'
-import { settings } from './settings.ts'
 
 export const webConsole = {
   name: 'console',
-  settings,
+  settings: {},
   httpPaths: /^\/(?:$|assets\/|api\/)/,
   serveFallback: async (request, broker) => (await import('./page.ts')).serveFallback(request, broker),
   load: () => import('./console.ts'),

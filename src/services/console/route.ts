@@ -11,13 +11,10 @@ import type { HttpRequest } from '../../base/http/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type ApiRoute, routeBuilder } from '../api/route.ts'
 import type { Caller, ServiceHost } from '../service.ts'
-import type { settings } from './settings.ts'
-
-export type ConsoleHost = ServiceHost<typeof settings>
 
 /** One request, after its checks. */
 export interface ConsoleCall {
-  readonly host: ConsoleHost
+  readonly host: ServiceHost
   readonly principal: Caller
   readonly request: Pick<HttpRequest, 'header' | 'clientHost'>
   /** Aborted when the caller has gone, or the broker stops. */
@@ -28,7 +25,7 @@ export interface ConsoleCall {
   /** Runs a GET route with all its checks, and yields its output or the events of its stream. */
   follow(route: string, input: unknown, signal?: AbortSignal): AsyncIterable<unknown>
   /** Returns this broker's only instance of a class. Its `close`, if it has one, is called at the stop. */
-  singleton<Instance extends object>(of: new (host: ConsoleHost) => Instance): Instance
+  singleton<Instance extends object>(of: new (host: ServiceHost) => Instance): Instance
 }
 
 /** A file that the caller saves. Browsers never display it. */

@@ -9,9 +9,10 @@ import { type Caller, ConsoleFixture } from '../../../test/support/fixtures/cons
 import { createVolume } from '../../../test/support/fixtures/export-fixture.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
 import { SERVICES } from '../index.ts'
+import type { ServiceHost } from '../service.ts'
 import { open } from './console.ts'
 import { webConsole } from './definition.ts'
-import type { ConsoleHost, ConsoleRoute } from './route.ts'
+import type { ConsoleRoute } from './route.ts'
 import { CONSOLE_ROUTES } from './routes.ts'
 
 const routes: [string, ConsoleRoute][] = Object.entries(CONSOLE_ROUTES)
@@ -86,7 +87,7 @@ const outages = { list: async () => [], request: () => expect.unreachable('a bro
 const supervised = {
   ...webConsole,
   load: async () => ({
-    open: (host: ConsoleHost) => open({ ...host, testing: { ...host.testing, outages } }),
+    open: (host: ServiceHost) => open({ ...host, testing: { ...host.testing, outages } }),
   }),
 }
 

@@ -6,7 +6,8 @@ import type { Clock } from '../../../base/clock.ts'
 import type { BrokerResult, Unavailable } from '../../../broker/introspection/introspection.ts'
 import type { ViewSlice } from '../../../broker/introspection/view-slice.ts'
 import type { onTopic } from '../../api/rights.ts'
-import type { ConsoleCall, ConsoleHost } from '../route.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { ConsoleCall } from '../route.ts'
 
 export interface GatheredRows<Row> {
   /** Each row has the id of the broker that has sent it. */
@@ -34,7 +35,7 @@ export async function gather<Row extends object>(
 }
 
 /** Returns the ids of the nodes that can have partitions. */
-export function brokersOf({ membership }: ConsoleHost): Set<number> {
+export function brokersOf({ membership }: ServiceHost): Set<number> {
   const started = membership.members().filter(({ hasStarted }) => hasStarted)
   return new Set([membership.nodeId, ...started.map(({ nodeId }) => nodeId)])
 }
@@ -78,7 +79,7 @@ export class CachedValue<Value> {
 
 /** Calls `visit` for each item, and lets other work run in between. */
 export async function forEachInTurns<Item>(
-  { turnBudget }: ConsoleHost,
+  { turnBudget }: ServiceHost,
   items: Iterable<Item>,
   visit: (item: Item) => void,
 ) {

@@ -10,7 +10,7 @@ import type { GroupOffsets } from '../../../broker/introspection/group-lists.ts'
 import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
-import type { ConsoleHost } from '../route.ts'
+import type { ServiceHost } from '../../service.ts'
 import { brokersOf, byName, CachedValue, forEachInTurns, gather } from './gather.ts'
 
 /** The partitions by `topicPartitionKey`. One is missing if it has no leader that answers. */
@@ -29,7 +29,7 @@ const NAMED_TOPICS_MAX = 1_000
 const CALLS_AT_ONCE = 8
 const TIMES_KEPT_MS = 30_000
 
-export async function offsetRangesOf(host: ConsoleHost, names?: readonly string[]): Promise<Ranges> {
+export async function offsetRangesOf(host: ServiceHost, names?: readonly string[]): Promise<Ranges> {
   const topics = names && names.length <= NAMED_TOPICS_MAX ? [...names] : undefined
   const { rows } = await gather(topics?.length === 0 ? [] : brokersOf(host), (nodeId, skip) =>
     host.unchecked.introspection.ask(nodeId, 'partitionRanges', { topics, skip }),
@@ -41,7 +41,7 @@ export async function offsetRangesOf(host: ConsoleHost, names?: readonly string[
 
 /** Returns the offsets of groups, each from its coordinator. */
 export async function offsetsOf(
-  { unchecked }: ConsoleHost,
+  { unchecked }: ServiceHost,
   groups: readonly { name: string; nodeId: number }[],
 ) {
   const found = new Map<string, GroupOffsets>()
@@ -85,11 +85,11 @@ export class GroupStats {
   readonly groups
   /** The lags by group and topic. Reading all offsets costs much, so this only chooses and orders rows. */
   readonly lags: CachedValue<ReadonlyMap<string, readonly { topic: string; lag: number }[]>>
-  readonly #host: ConsoleHost
+  readonly #host: ServiceHost
   /** The timestamps at offsets. With them, a group that is stuck causes few reads. */
   readonly #times: CachedValue<Map<string, number | null>>
 
-  constructor(host: ConsoleHost) {
+  constructor(host: ServiceHost) {
     const { clock, unchecked } = host
     this.#host = host
     this.#times = new CachedValue(clock, async () => ({ value: new Map(), restMs: TIMES_KEPT_MS }))

@@ -4,7 +4,8 @@
  */
 import type { Unavailable, ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { onTopic } from '../../api/rights.ts'
-import type { ConsoleCall, ConsoleHost } from '../route.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { ConsoleCall } from '../route.ts'
 import { brokersOf, byName, CachedValue, describable, forEachInTurns, gather } from './gather.ts'
 
 const COUNTERS = ['recordsIn', 'bytesIn', 'bytesOut'] as const
@@ -32,11 +33,11 @@ const NO_LOAD: Load = { bytes: 0, records: 0, recordsIn: 0, bytesIn: 0, bytesOut
 export class TopicStats {
   readonly topics: CachedValue<ViewOutput<'topicList'>['rows']>
   readonly loads: CachedValue<Loads>
-  readonly #host: ConsoleHost
+  readonly #host: ServiceHost
   /** The previous readings, by broker and topic. */
   #last = { readings: new Map<string, Reading>(), expiresAt: -Infinity }
 
-  constructor(host: ConsoleHost) {
+  constructor(host: ServiceHost) {
     const { clock, unchecked, membership } = host
     this.#host = host
     this.loads = new CachedValue(clock, () => this.#readLoads())

@@ -11,12 +11,13 @@ import { apiError } from '../../api/failure.ts'
 import { integerBetween } from '../../api/input.ts'
 import { onCluster } from '../../api/rights.ts'
 import { BROKER_ACTIONS, FAULT_LIFETIME_MS, type OutageControl } from '../../outages.ts'
+import type { ServiceHost } from '../../service.ts'
 import { queryLocalBroker } from '../operations/broker-results.ts'
-import { type ConsoleHost, route } from '../route.ts'
+import { route } from '../route.ts'
 
 const ALTER_CLUSTER = onCluster(AclOperation.ALTER)
 const FOR_DEVELOPERS = {
-  exists: (host: ConsoleHost) => host.testing.allowsFaults,
+  exists: (host: ServiceHost) => host.testing.allowsFaults,
   right: () => [ALTER_CLUSTER],
 }
 /** The time that this broker gets to send its response before it is killed or frozen. */

@@ -6,7 +6,7 @@ import type {
   ViewOutput,
 } from '../../../broker/introspection/introspection.ts'
 import { apiError } from '../../api/failure.ts'
-import type { ConsoleHost } from '../route.ts'
+import type { ServiceHost } from '../../service.ts'
 
 export function splitBrokerResults<Value>(answers: readonly BrokerResult<Value>[]) {
   return {
@@ -17,7 +17,7 @@ export function splitBrokerResults<Value>(answers: readonly BrokerResult<Value>[
 
 /** Returns a view of the broker that serves the console. */
 export async function queryLocalBroker<Name extends ViewName>(
-  { unchecked, membership }: ConsoleHost,
+  { unchecked, membership }: ServiceHost,
   view: Name,
   input: ViewInput<Name>,
 ): Promise<ViewOutput<Name>> {

@@ -32,7 +32,8 @@ import { Fetch } from '../../../protocol/messages/fetch.ts'
 import { lengthOf, type SchemaLookup } from '../../../schemas/tasks.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { SchemaRegistry } from '../../registry/contract.ts'
-import type { ConsoleCall, ConsoleHost } from '../route.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { ConsoleCall } from '../route.ts'
 
 /** The bytes of one Fetch request. The event loop copies them in less than 5 ms. */
 export const FETCH_BYTES_MAX = 2 << 20
@@ -68,7 +69,7 @@ class Shared {
   readonly turns = new Semaphore(READERS_MAX)
   readonly spare: Buffer[] = []
 
-  constructor(host: ConsoleHost) {
+  constructor(host: ServiceHost) {
     this.thread = host.openThread()
   }
 

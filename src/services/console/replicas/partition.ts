@@ -5,9 +5,8 @@ import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { apiError } from '../../api/failure.ts'
 import { partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
-import type { RequiredRight } from '../../service.ts'
+import type { RequiredRight, ServiceHost } from '../../service.ts'
 import { queryLocalBroker } from '../operations/broker-results.ts'
-import type { ConsoleHost } from '../route.ts'
 
 export const PARTITION = {
   topic: v.pipe(v.string(), v.description(`A topic, or ${METADATA_TOPIC} for the metadata log.`)),
@@ -19,7 +18,7 @@ export function onLog(topic: string, operation?: number): RequiredRight {
   return topic === METADATA_TOPIC ? onCluster(operation) : onTopic(topic, operation)
 }
 
-export async function requirePartition(host: ConsoleHost, { topic, partition }: PartitionName) {
+export async function requirePartition(host: ServiceHost, { topic, partition }: PartitionName) {
   const summary = await queryLocalBroker(host, 'partition', { topic, partition })
   if (summary) return summary
   throw apiError(
