@@ -2,7 +2,7 @@
  * Defines a route of our own JSON APIs. One declaration has its permission, its input and its handler. The
  * checks in `pipeline`, the OpenAPI document and the types of the console's page all follow from it.
  */
-import type * as v from 'valibot'
+import * as v from 'valibot'
 import type { HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { HostAuth, RequiredRight, ServiceHost } from '../service.ts'
@@ -37,16 +37,11 @@ export interface RouteResponse {
   readonly type?: string
 }
 
-export interface ApiRoute<
-  Call = never,
-  Output = unknown,
-  Schema extends v.GenericSchema = v.GenericSchema,
-  Body = unknown,
-> {
+interface RouteDeclaration<Call, Output, Schema extends v.GenericSchema, Body> {
   /** One sentence for the OpenAPI document. */
   readonly summary: string
-  /** An object with the parameters of the path and the query; but see `hasInputInBody`. */
-  readonly input: Schema
+  /** An object with the parameters of the path and the query; but see `hasInputInBody`. Default: none. */
+  readonly input?: Schema
   /** The schema of a JSON body. Without it, the handler may read the body itself. */
   readonly body?: v.GenericSchema<unknown, Body>
   /** The limit of a JSON body. Default: 64 KiB. */
@@ -72,12 +67,19 @@ export interface ApiRoute<
     request: HttpRequest,
     host: ServiceHost,
   ): HttpResponse | undefined
-  /** May throw a `refusal` or a `KafkaError`. */
+  /** May throw an `apiError` or a `KafkaError`. */
   serve(input: v.InferOutput<Schema>, call: Call, body: Body): Output
 }
 
+export interface ApiRoute<Call = never, Output = unknown, Schema extends v.GenericSchema = v.GenericSchema>
+  extends RouteDeclaration<Call, Output, Schema, unknown> {
+  readonly input: Schema
+}
+
+const NO_INPUT = v.strictObject({})
+
 /**
- * Returns the function with which an API declares its routes. It infers their types, and changes nothing.
+ * Returns the function with which an API declares its routes. It infers their types.
  *
  * @example
  * const route = routeBuilder<ApiCall>()
@@ -91,7 +93,7 @@ export interface ApiRoute<
  * }
  */
 export function routeBuilder<Call, AnyOutput = unknown>() {
-  return <Schema extends v.GenericSchema, Output extends AnyOutput, Body = undefined>(
-    route: ApiRoute<Call, Output, Schema, Body>,
-  ) => route
+  return <Output extends AnyOutput, Schema extends v.GenericSchema = typeof NO_INPUT, Body = undefined>(
+    route: RouteDeclaration<Call, Output, Schema, Body>,
+  ) => ({ input: NO_INPUT, ...route }) as ApiRoute<Call, Output, Schema>
 }

@@ -12,7 +12,6 @@ export function withOpenApiRoute(others: Routes<BusRoute>): Routes<BusRoute> {
     ...others,
     [`GET ${OPENAPI_PATH}`]: route({
       summary: 'Returns this document.',
-      input: v.strictObject({}),
       responses: { 200: { description: 'The document.', schema: v.looseObject({ openapi: v.string() }) } },
       right: 'public',
       serve() {

@@ -16,7 +16,6 @@ const route = routeBuilder<ApiCall>()
 const ROUTES: Routes<ApiRoute<ApiCall, Promise<object>>> = {
   'GET /certificates': route({
     summary: "Describes this broker's certificates.",
-    input: v.strictObject({}),
     right: () => [onCluster()],
     serve: (_, { host }) => describeCertificates(host),
   }),

@@ -1,5 +1,4 @@
 /** Describes the routes as an OpenAPI 3.1 document. It has schemas only for the inputs. */
-import * as v from 'valibot'
 import { type ConsoleCall, route } from './route.ts'
 
 class KeptDocument {
@@ -9,7 +8,6 @@ class KeptDocument {
 export const openApiRoutes = {
   'GET /openapi.json': route({
     summary: 'Returns this document.',
-    input: v.strictObject({}),
     right: 'public',
     serve(_, call) {
       // Everybody may ask for it, so it is made only once.

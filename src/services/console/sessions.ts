@@ -16,7 +16,6 @@ export function authenticateConsole(request: ConsoleCall['request'], auth: HostA
 export const sessionRoutes = {
   'GET /login': route({
     summary: 'Returns how the caller can log in.',
-    input: v.strictObject({}),
     right: 'public',
     serve: (_, { host, request }) => host.auth.sessions.methodsFor(request.clientHost),
   }),
@@ -43,7 +42,6 @@ export const sessionRoutes = {
 
   'POST /logout': route({
     summary: "Revokes the bearer token of the caller's session, on all brokers.",
-    input: v.strictObject({}),
     right: 'filtered',
     isSafe: true,
     serve: (_, { host, request }) => host.auth.sessions.close(request),
@@ -51,7 +49,6 @@ export const sessionRoutes = {
 
   'GET /session': route({
     summary: 'Returns the caller, this broker, and the routes that it has.',
-    input: v.strictObject({}),
     right: 'filtered',
     serve: (_, { host, principal, routes }) => ({
       user: principal.user,

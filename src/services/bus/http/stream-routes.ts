@@ -84,7 +84,6 @@ export const streamRoutes = {
 
   'POST /tickets': route({
     summary: "Returns a ticket with which a browser follows one topic, with the caller's rights.",
-    input: v.strictObject({}),
     body: v.strictObject({
       topic: topicName,
       seconds: v.optional(integerBetween(1, 86_400), 900),

@@ -49,7 +49,6 @@ export const mirrorRoutes = {
 
   'GET /mirrors': route({
     summary: 'Lists the mirrors that the caller may see.',
-    input: v.strictObject({}),
     responses: {
       200: { description: 'The mirrors.', schema: v.object({ mirrors: v.array(DescribedMirror) }) },
     },

@@ -182,7 +182,6 @@ const actions = {
 export const subscriptionRoutes = {
   'GET /subscriptions': route({
     summary: 'Lists the subscriptions that the caller may describe.',
-    input: v.strictObject({}),
     right: 'filtered',
     responses: {
       200: {

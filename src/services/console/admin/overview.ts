@@ -3,7 +3,6 @@
  * shows it, and the sums over the topics that they may describe. The rest needs DESCRIBE on the cluster.
  */
 
-import * as v from 'valibot'
 import { withoutReasons } from '../../../base/health-check.ts'
 import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { onCluster } from '../../api/rights.ts'
@@ -13,7 +12,6 @@ import { type TopicRates, visibleTopics } from './topic-stats.ts'
 export const overviewRoutes = {
   'GET /overview': route({
     summary: 'Returns the brokers with their health and disks, and the sums over all topics.',
-    input: v.strictObject({}),
     right: 'filtered',
     async serve(_, call) {
       const { unchecked, membership } = call.host

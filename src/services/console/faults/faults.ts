@@ -77,7 +77,6 @@ export const faultRoutes = {
     ...FOR_DEVELOPERS,
     summary:
       'Lists the faults with their hits, and the brokers that can be killed. Needs ALTER on the cluster.',
-    input: v.strictObject({}),
     // Every page asks for this list. A refusal would fill the log.
     right: 'filtered',
     async serve(_, { host, principal }) {
@@ -90,7 +89,6 @@ export const faultRoutes = {
   'GET /faults/choices': route({
     ...FOR_DEVELOPERS,
     summary: 'Lists the APIs, the errors and the brokers that a fault can have.',
-    input: v.strictObject({}),
     serve: async (_, { host }) => ({
       ...(await queryLocalBroker(host, 'faultChoices', undefined)),
       brokers: host.membership.members().map(({ nodeId }) => nodeId),

@@ -53,7 +53,6 @@ export const keyRoutes = {
 
   'POST /keys/logout': route({
     summary: 'Revokes the token of the key-value store in the header `token`, on all brokers.',
-    input: v.strictObject({}),
     right: 'delegated',
     isSafe: true,
     async serve(_, call) {

@@ -20,7 +20,6 @@ const paging = v.strictObject({ skip: LISTING.skip, limit: LISTING.limit })
 export const kvRoutes = {
   'GET /store': route({
     summary: "Returns the caller's user in the key-value store, and the store's figures if it exists.",
-    input: v.strictObject({}),
     right: 'delegated',
     async serve(_, call) {
       const user = await KvCaller.of(call)
@@ -61,7 +60,6 @@ export const kvRoutes = {
 
   'GET /store/watchers': route({
     summary: 'Lists for each broker the ranges of keys that the most clients watch.',
-    input: v.strictObject({}),
     right: 'delegated',
     async serve(_, call) {
       const { node } = await asRoot(call)

@@ -31,7 +31,6 @@ const PARTITION = { topic: kafkaString, partition: int32 }
 export const clusterRoutes = {
   'GET /cluster': route({
     summary: 'Describes each broker: its log directories, and the brokers that it doubts.',
-    input: v.strictObject({}),
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
@@ -49,7 +48,6 @@ export const clusterRoutes = {
   }),
   'GET /moves': route({
     summary: 'Lists the partitions that move, and the moves that the balancer has planned and begun.',
-    input: v.strictObject({}),
     right: () => [onCluster()],
     async serve(_, { host }) {
       const [answers, layout] = await Promise.all([
@@ -106,7 +104,6 @@ export const clusterRoutes = {
   }),
   'POST /elections': route({
     summary: 'Lets the preferred leader lead each partition in which it is in sync.',
-    input: v.strictObject({}),
     right: 'delegated',
     async serve(_, { client }) {
       const outcomes = await electLeaders(await client(), ElectionType.PREFERRED, null)
