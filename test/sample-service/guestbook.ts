@@ -1,14 +1,13 @@
-/**
- * The routes of the guestbook:
- *
- *     POST /entries   stores the body in the topic `guestbook`, as the caller
- *     GET  /count     returns how many entries the caller has written
- */
-import type { HttpRequest, HttpResponse } from '../../src/base/http/http.ts'
+/** The routes of the guestbook, and the calls to the leader of its counts. */
+import type { HttpResponse } from '../../src/base/http/http.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { peerMethod } from '../../src/protocol/peer-method.ts'
+import { AclOperation } from '../../src/security/acl.ts'
+import { RoutePipeline } from '../../src/services/api/pipeline.ts'
+import { onTopic } from '../../src/services/api/rights.ts'
+import { type ApiCall, type ApiRoute, routeBuilder } from '../../src/services/api/route.ts'
 import { implement } from '../../src/services/contract.ts'
-import { jsonResponse, router } from '../../src/services/router.ts'
+import { jsonResponse } from '../../src/services/router.ts'
 import type { Service, ServiceHost } from '../../src/services/service.ts'
 import { Guestbook } from './contract.ts'
 import type { settings } from './settings.ts'
@@ -19,6 +18,8 @@ const countMethod = peerMethod<string, number>('guestbook.count', { idempotency:
 const COUNTS = { topic: countsTopic.name, index: 0 }
 const CALL = { timeoutMs: 5_000 }
 
+const route = routeBuilder<ApiCall, Promise<HttpResponse>>()
+
 export function open(host: ServiceHost<typeof settings>): Service {
   let entries = 0
   host.metrics.counter('loggerhead_guestbook_entries_total', 'Entries through this broker.', () => entries)
@@ -27,8 +28,7 @@ export function open(host: ServiceHost<typeof settings>): Service {
   host.leaders.handle(addMethod, async (_, user) => (await host.open(countsTopic)).add(user))
   host.leaders.handle(countMethod, async (_, user) => (await host.open(countsTopic)).of(user))
 
-  async function addEntry(request: HttpRequest): Promise<HttpResponse> {
-    const principal = await host.auth.authenticate(request)
+  async function addEntry({ principal, request }: ApiCall): Promise<HttpResponse> {
     const value = await request.body.read(host.settings.value('loggerhead.guestbook.entry.max.bytes'))
     const client = await host.topics.client(principal)
     try {
@@ -47,13 +47,26 @@ export function open(host: ServiceHost<typeof settings>): Service {
 
   const countOf = (user: string) => host.leaders.call(COUNTS, countMethod, user, CALL)
 
-  async function readCount(request: HttpRequest): Promise<HttpResponse> {
-    const { user } = await host.auth.authenticate(request)
-    return jsonResponse(200, { user, count: await countOf(user) })
-  }
+  const pipeline = new RoutePipeline<ApiRoute<ApiCall, Promise<HttpResponse>>>(host, {
+    port: 'own',
+    routes: {
+      'POST /entries': route({
+        summary: 'Stores the body in the topic `guestbook`, as the caller.',
+        right: () => [onTopic('guestbook', AclOperation.WRITE)],
+        serve: (_, call) => addEntry(call),
+      }),
+      'GET /count': route({
+        summary: 'Returns how many entries the caller has written.',
+        right: 'filtered',
+        serve: async (_, { principal: { user } }) => jsonResponse(200, { user, count: await countOf(user) }),
+      }),
+    },
+    respond: ({ route, input, call, body }) => route.serve(input, call, body),
+  })
 
   return {
-    http: router({ 'POST /entries': addEntry, 'GET /count': readCount }),
+    routes: pipeline.routes,
+    http: request => pipeline.serve(request),
     contracts: [implement(Guestbook, ({ principal }) => ({ count: () => countOf(principal.user) }))],
   }
 }
