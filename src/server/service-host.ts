@@ -213,6 +213,7 @@ function membershipOf(
       return cluster.controllerId >= 0
     },
     readiness,
+    requireLevel: level => metadata.requireLevel(level),
     members,
     addresses,
     traffic: () => cluster.quorum?.traffic ?? [],

@@ -360,6 +360,8 @@ export interface ServiceMembership {
   readonly hasController: boolean
   /** Tells when this broker has caught up with the others after its start. */
   readonly readiness: Pick<Readiness, 'reason' | 'whenReady'>
+  /** Throws UNSUPPORTED_VERSION below a feature level. Call it before you use what older builds lack. */
+  requireLevel(level: number): void
   /** Returns the registered and the announced brokers in the order of their ids, this one included. */
   members(): readonly ServiceMember[]
   /**

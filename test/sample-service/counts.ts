@@ -1,4 +1,4 @@
-/** A replicated state machine that counts. Each record adds one to the count of the user in its key. */
+/** A replicated state machine that counts. A record adds one for the user in its key; a tombstone clears. */
 import type { StateMachine } from '../../src/state-machines/internal-topic.ts'
 import type { ReplayHandle, ReplicatedLog } from '../../src/state-machines/replicated-log.ts'
 
@@ -14,9 +14,10 @@ class Counts implements StateMachine {
   constructor(log: ReplicatedLog) {
     this.#log = log
     // Only this callback changes the state, so all brokers have the same, also after a restart.
-    this.#replay = log.replay(({ key }) => {
+    this.#replay = log.replay(({ key, value }) => {
       const user = key.toString()
-      this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1)
+      if (value === null) this.#counts.delete(user)
+      else this.#counts.set(user, (this.#counts.get(user) ?? 0) + 1)
     })
   }
 
@@ -24,6 +25,10 @@ class Counts implements StateMachine {
   async add(user: string): Promise<void> {
     const end = await this.#log.append([{ key: Buffer.from(user), value: Buffer.of() }])
     await this.#replay.reach(end)
+  }
+
+  async clear(user: string): Promise<void> {
+    await this.#replay.reach(await this.#log.append([{ key: Buffer.from(user), value: null }]))
   }
 
   /** Returns a count with all additions that have finished before, on any broker. */

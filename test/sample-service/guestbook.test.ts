@@ -90,6 +90,24 @@ test('the counts survive the loss of their leader, and a restart of all brokers'
     expect(await countOf(cluster, leader)).toMatchObject({ count: 2 })
   }))
 
+test.each([
+  [20, 503, 1],
+  [21, 204, 0],
+])('at feature level %i, a command of level 21 gets status %i', (newest, status, count) => {
+  const settings = (nodeId: number): object => ({
+    'loggerhead.guestbook.listeners': `http://broker-${nodeId}:${PORT}`,
+  })
+  const levels = { oldest: 20, newest }
+  return SimulatedCluster.playOn({ brokers: 3, services: [guestbook], settings, levels }, async cluster => {
+    await cluster.createTopic('guestbook', [[2, 1, 3]])
+    await cluster.portOf(1, PORT).fetch('POST /entries', 'one')
+    const response = await cluster.portOf(2, PORT).fetch('DELETE /count')
+    expect(response.status).toBe(status)
+    expect(String(response.body).includes('loggerhead cluster upgrade')).toBe(status === 503)
+    expect(await countOf(cluster, 3)).toMatchObject({ count })
+  })
+})
+
 test('an entry is produced with the rights of its author, also on another broker', () =>
   play(
     async cluster => {

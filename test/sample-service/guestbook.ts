@@ -15,6 +15,9 @@ import { countsTopic } from './topics.ts'
 
 const addMethod = peerMethod<string>('guestbook.add')
 const countMethod = peerMethod<string, number>('guestbook.count', { idempotency: 'read-only' })
+const clearMethod = peerMethod<string>('guestbook.clear')
+/** The level of the later release that adds `clear`. A real service takes it from `FeatureLevel`. */
+const CLEAR_LEVEL = 21
 const COUNTS = { topic: countsTopic.name, index: 0 }
 const CALL = { timeoutMs: 5_000 }
 
@@ -27,6 +30,7 @@ export function open(host: ServiceHost<typeof settings>): Service {
   // Not every broker has a replica of the counts, so all of them ask the leader.
   host.leaders.handle(addMethod, async (_, user) => (await host.open(countsTopic)).add(user))
   host.leaders.handle(countMethod, async (_, user) => (await host.open(countsTopic)).of(user))
+  host.leaders.handle(clearMethod, async (_, user) => (await host.open(countsTopic)).clear(user))
 
   async function addEntry({ principal, request }: ApiCall): Promise<HttpResponse> {
     const value = await request.body.read(host.settings.value('loggerhead.guestbook.entry.max.bytes'))
@@ -59,6 +63,16 @@ export function open(host: ServiceHost<typeof settings>): Service {
         summary: 'Returns how many entries the caller has written.',
         right: 'filtered',
         serve: async (_, { principal: { user } }) => jsonResponse(200, { user, count: await countOf(user) }),
+      }),
+      'DELETE /count': route({
+        summary: "Sets the caller's count to zero.",
+        right: () => [onTopic('guestbook', AclOperation.WRITE)],
+        async serve(_, { principal }) {
+          // A replica with an older build would count the new record as one more entry.
+          host.membership.requireLevel(CLEAR_LEVEL)
+          await host.leaders.call(COUNTS, clearMethod, principal.user, CALL)
+          return { status: 204 }
+        },
       }),
     },
     respond: ({ route, input, call, body }) => route.serve(input, call, body),
