@@ -46,6 +46,14 @@ test.each([
   expect(lines.find(line => line.includes('http-open'))!.includes('console')).toBe(isNamed)
 })
 
+test('health ignores a query, and refuses other methods and paths', () =>
+  ConsoleFixture.play(async fixture => {
+    expect(await statusOf(fixture, 'GET /health/live?a=b')).toBe(200)
+    expect(await statusOf(fixture, 'HEAD /health/live')).toBe(200)
+    expect(await statusOf(fixture, 'POST /health/live')).toBe(405)
+    expect(await statusOf(fixture, 'GET /health/live/')).toBe(404)
+  }))
+
 test('health and metrics do not load the console', () => {
   // The simulation loads each service once, before any broker starts.
   let loads = -1

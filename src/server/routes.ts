@@ -8,55 +8,121 @@
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
 import { ensureEntry } from '../base/collections/maps.ts'
-import { type HealthCheck, withoutReasons } from '../base/health-check.ts'
-import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
-import { jsonResponse, router } from '../services/router.ts'
-
-/** The health of a broker. */
-export interface HealthReport {
-  /** A summary for people: starting, ready, not ready, stopping or failed. */
-  readonly status: string
-  readonly isLive: boolean
-  readonly isReady: boolean
-  readonly checks: readonly HealthCheck[]
-}
-
-/** The functions that provide the health and the metrics of the broker. */
-export interface MonitoringSources {
-  health(): HealthReport
-  /** Returns all metrics as text, or undefined while the broker is starting. */
-  metrics(): Promise<string> | undefined
-  /** Throws an `HttpError` if the client may not read the metrics. */
-  authorize(request: HttpRequest): Promise<void>
-  mayReadReasons(request: HttpRequest): Promise<boolean>
-  /** Returns the response of the service that has the path. Returns undefined if none has it. */
-  askService(request: HttpRequest): Promise<HttpResponse> | undefined
-}
+import { withoutReasons } from '../base/health-check.ts'
+import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
+import { NO_BODY } from '../base/http/http-exchange.ts'
+import type { Broker } from '../broker/broker.ts'
+import { MONITORING_ONLY_FAILURE } from '../services/http-port-mode.ts'
+import { jsonResponse } from '../services/router.ts'
+import { authorizeMetrics, mayReadReasons } from './authentication.ts'
+import type { HostedService } from './hosted-service.ts'
+import { notServedText } from './port-access.ts'
 
 const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** Returns the handler of all these paths. */
-export function healthRoutes(sources: MonitoringSources): HttpHandler {
-  // Scrapes that overlap share their text, and all get it in the same turn.
-  const encoded = new WeakMap<Promise<string>, Buffer>()
-  const own = router({
-    async 'GET /health/live'() {
-      const { status, isLive } = sources.health()
-      return jsonResponse(isLive ? 200 : 503, { status })
-    },
-    async 'GET /health/ready'(request) {
-      const { status, isReady, checks } = sources.health()
-      const isHidden = checks.some(({ reason }) => reason) && !(await sources.mayReadReasons(request))
-      return jsonResponse(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
-    },
-    async 'GET /metrics'(request) {
-      await sources.authorize(request)
-      const rendering = sources.metrics()
-      if (!rendering) return jsonResponse(503, { error: 'the broker is starting' })
-      const text = await rendering
-      const body = ensureEntry(encoded, rendering, () => Buffer.from(text))
-      return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
-    },
-  })
-  return request => sources.askService(request) ?? own(request)
+/** Answers in every phase of the broker, also while it starts or stops. */
+export class HealthRoutes {
+  readonly #handlers = new Map<string, HttpHandler>([
+    [
+      '/health/live',
+      async () => jsonResponse(this.#hasFailed ? 503 : 200, { status: this.#health().status }),
+    ],
+    ['/health/ready', request => this.#serveReadiness(request)],
+    ['/metrics', request => this.#serveMetrics(request)],
+  ])
+  /** Scrapes that overlap share their text, and all get it in the same turn. */
+  readonly #encodedMetrics = new WeakMap<Promise<string>, Buffer>()
+  readonly #services: readonly HostedService[]
+  readonly #isOnlyForMonitoring: boolean
+  #broker: Broker | undefined
+  #hasFailed = false
+  #waitsFor: () => string | undefined = () => undefined
+  isStopping = false
+
+  constructor(services: readonly HostedService[], isOnlyForMonitoring: boolean) {
+    this.#isOnlyForMonitoring = isOnlyForMonitoring
+    this.#services = services
+  }
+
+  get context(): Broker['context'] | undefined {
+    return this.#broker?.context
+  }
+
+  join(reason: () => string | undefined): void {
+    this.#waitsFor = () => (this.#broker ? undefined : reason())
+  }
+
+  begin(broker: Broker): void {
+    this.#broker = broker
+    void broker.failed.then(() => {
+      this.#hasFailed = true
+    })
+  }
+
+  readonly serve: HttpHandler = request => this.#askService(request) ?? this.#serveOwn(request)
+
+  async #serveOwn(request: HttpRequest): Promise<HttpResponse> {
+    const path = pathOf(request.url)
+    const handler = this.#handlers.get(path)
+    if (!handler) return jsonResponse(404, { error: 'not found', paths: [...this.#handlers.keys()] })
+    if (request.method === 'GET' || request.method === 'HEAD') return handler(request)
+    return jsonResponse(405, { error: `${path} supports only GET and HEAD` }, { allow: 'GET, HEAD' })
+  }
+
+  #health() {
+    const reason = this.#waitsFor()
+    const ofStart = reason === undefined ? [] : [{ name: 'cluster', ok: false, reason }]
+    const checks = this.#broker?.health() ?? ofStart
+    const isReady = this.#isRunning && checks.every(({ ok }) => ok)
+    return { status: this.#status(isReady), isReady, checks }
+  }
+
+  async #serveReadiness(request: HttpRequest): Promise<HttpResponse> {
+    const { status, isReady, checks } = this.#health()
+    const hasReasons = checks.some(({ reason }) => reason)
+    const isHidden = hasReasons && this.#broker && !(await mayReadReasons(request, this.#broker))
+    return jsonResponse(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
+  }
+
+  async #serveMetrics(request: HttpRequest): Promise<HttpResponse> {
+    if (!this.#broker) return jsonResponse(503, { error: 'the broker is starting' })
+    await authorizeMetrics(request, this.#broker.context)
+    const rendering = this.#broker.metrics()
+    const text = await rendering
+    const body = ensureEntry(this.#encodedMetrics, rendering, () => Buffer.from(text))
+    return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
+  }
+
+  /** Returns the response of the service that has the path. Returns undefined if none has it. */
+  #askService(request: HttpRequest): Promise<HttpResponse> | undefined {
+    const path = pathOf(request.url)
+    const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
+    const service = prober ?? this.#services.find(({ definition }) => definition.httpPaths?.test(path))
+    if (!service) return undefined
+    if (!prober && this.#isOnlyForMonitoring)
+      return Promise.resolve(jsonResponse(404, MONITORING_ONLY_FAILURE))
+    if (!prober && service.port?.endpoints.length === 0)
+      return Promise.resolve(
+        jsonResponse(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }),
+      )
+    if (!this.#isRunning) {
+      const status = this.#status(false)
+      return (
+        service.serveFallback(request, status, this.#waitsFor()) ??
+        Promise.resolve(jsonResponse(503, { status }))
+      )
+    }
+    return service.load().then(({ http }) => http(prober ? { ...request, body: NO_BODY } : request))
+  }
+
+  get #isRunning(): boolean {
+    return this.#broker !== undefined && !this.#hasFailed && !this.isStopping
+  }
+
+  #status(isReady: boolean): string {
+    if (this.#hasFailed) return 'failed'
+    if (this.isStopping) return 'stopping'
+    if (this.#broker === undefined) return 'starting'
+    return isReady ? 'ready' : 'not ready'
+  }
 }

@@ -8,32 +8,24 @@
  */
 
 import { assert } from '../base/assert.ts'
-import {
-  HttpError,
-  type HttpHandler,
-  type HttpRequest,
-  type HttpResponse,
-  pathOf,
-} from '../base/http/http.ts'
-import { NO_BODY } from '../base/http/http-exchange.ts'
+import { HttpError, type HttpHandler } from '../base/http/http.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroker } from '../broker/broker.ts'
 import type { Services } from '../services/catalogue.ts'
 import type { ContractKey } from '../services/contract.ts'
-import { httpPortModeOf, MONITORING_ONLY_FAILURE } from '../services/http-port-mode.ts'
+import { httpPortModeOf } from '../services/http-port-mode.ts'
 import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { jsonResponse } from '../services/router.ts'
 import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
-import { authorizeMetrics, mayReadReasons } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
-import { notServedText, validatePortAccess } from './port-access.ts'
-import { type HealthReport, healthRoutes, type MonitoringSources } from './routes.ts'
+import { validatePortAccess } from './port-access.ts'
+import { HealthRoutes } from './routes.ts'
 import type { SiblingServices } from './service-host.ts'
 
 export interface ServedBrokerOptions extends Omit<BrokerStartOptions, 'extensions'> {
@@ -83,8 +75,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const services: HostedService[] = definitions.map(
     one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
-  const phase = new Phase(services, httpPortModeOf(start.config) === 'off')
-  const metrics = healthRoutes(phase)
+  const routes = new HealthRoutes(services, httpPortModeOf(start.config) === 'off')
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
   const extensions: BrokerExtensions = {
@@ -96,8 +87,8 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         start.config,
         services.flatMap(({ port }) => port ?? []),
       )
-      const context = { ...start, limiter, certificates, hostNames, metrics }
-      healthPort = await openHealthPort(context, metrics, () => phase.context)
+      const context = { ...start, limiter, certificates, hostNames, metrics: routes.serve }
+      healthPort = await openHealthPort(context, routes.serve, () => routes.context)
       const listeners = []
       for (const service of services) listeners.push(...(await service.listen(context)))
       const others = { ...addressesOf(services), http: healthPort?.addresses ?? [] }
@@ -105,7 +96,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         challengePort = await (await import('./challenge-port.ts')).openChallengePort(context, others)
       return listeners
     },
-    onJoining: reason => phase.join(reason),
+    onJoining: reason => routes.join(reason),
     onReplica(topic) {
       for (const service of services) service.trackReplica(topic)
     },
@@ -117,16 +108,16 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   try {
     const broker = await startBroker({ ...start, extensions })
     loadOnCalls(broker, services, blobs)
-    phase.begin(broker)
+    routes.begin(broker)
     started.resolve(broker)
     return {
       broker,
       http: healthPort?.addresses ?? [],
       ports: addressesOf(services),
-      monitor: metrics,
+      monitor: routes.serve,
       ...accessTo(services, broker),
       async close() {
-        phase.isStopping = true
+        routes.isStopping = true
         await closeServices()
         await broker.close().finally(() => healthPort?.close())
       },
@@ -240,86 +231,4 @@ function loadOnCalls(
     )
     return sharedLogs
   })
-}
-
-/** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */
-class Phase implements MonitoringSources {
-  readonly #services: readonly HostedService[]
-  readonly #isOnlyForMonitoring: boolean
-  #broker: Broker | undefined
-  #hasFailed = false
-  #waitsFor: () => string | undefined = () => undefined
-  isStopping = false
-
-  constructor(services: readonly HostedService[], isOnlyForMonitoring: boolean) {
-    this.#isOnlyForMonitoring = isOnlyForMonitoring
-    this.#services = services
-  }
-
-  get context(): Broker['context'] | undefined {
-    return this.#broker?.context
-  }
-
-  join(reason: () => string | undefined): void {
-    this.#waitsFor = () => (this.#broker ? undefined : reason())
-  }
-
-  begin(broker: Broker): void {
-    this.#broker = broker
-    void broker.failed.then(() => {
-      this.#hasFailed = true
-    })
-  }
-
-  health(): HealthReport {
-    const reason = this.#waitsFor()
-    const ofStart = reason === undefined ? [] : [{ name: 'cluster', ok: false, reason }]
-    const checks = this.#broker?.health() ?? ofStart
-    const isReady = this.#isRunning && checks.every(({ ok }) => ok)
-    return { status: this.#status(isReady), isLive: !this.#hasFailed, isReady, checks }
-  }
-
-  metrics(): Promise<string> | undefined {
-    return this.#broker?.metrics()
-  }
-
-  async authorize(request: HttpRequest): Promise<void> {
-    if (this.#broker) await authorizeMetrics(request, this.#broker.context)
-  }
-
-  async mayReadReasons(request: HttpRequest): Promise<boolean> {
-    return !this.#broker || mayReadReasons(request, this.#broker)
-  }
-
-  askService(request: HttpRequest): Promise<HttpResponse> | undefined {
-    const path = pathOf(request.url)
-    const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
-    const service = prober ?? this.#services.find(({ definition }) => definition.httpPaths?.test(path))
-    if (!service) return undefined
-    if (!prober && this.#isOnlyForMonitoring)
-      return Promise.resolve(jsonResponse(404, MONITORING_ONLY_FAILURE))
-    if (!prober && service.port?.endpoints.length === 0)
-      return Promise.resolve(
-        jsonResponse(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }),
-      )
-    if (!this.#isRunning) {
-      const status = this.#status(false)
-      return (
-        service.serveFallback(request, status, this.#waitsFor()) ??
-        Promise.resolve(jsonResponse(503, { status }))
-      )
-    }
-    return service.load().then(({ http }) => http(prober ? { ...request, body: NO_BODY } : request))
-  }
-
-  get #isRunning(): boolean {
-    return this.#broker !== undefined && !this.#hasFailed && !this.isStopping
-  }
-
-  #status(isReady: boolean): string {
-    if (this.#hasFailed) return 'failed'
-    if (this.isStopping) return 'stopping'
-    if (this.#broker === undefined) return 'starting'
-    return isReady ? 'ready' : 'not ready'
-  }
 }

@@ -1,12 +1,5 @@
 /** Chooses the handler of a request by its method and path, and makes responses with JSON. */
-import {
-  HttpError,
-  type HttpHandler,
-  type HttpRequest,
-  type HttpResponse,
-  pathOf,
-  queryOf,
-} from '../base/http/http.ts'
+import { HttpError, type HttpResponse } from '../base/http/http.ts'
 import type { KafkaError } from '../protocol/errors.ts'
 
 /** The parts of a request's URL that a route does not fix. */
@@ -18,39 +11,11 @@ export interface RouteMatch {
 
 export type Routes<Handler> = Readonly<Record<`${string} /${string}`, Handler>>
 
-type RouteHandler = (request: HttpRequest, match: RouteMatch) => Promise<HttpResponse>
-
 /**
- * Returns a handler for some routes. A segment `:name` in a route matches any one segment that is not empty.
- * The first route that matches counts. HEAD is answered like GET, an unknown path with 404, a wrong method
- * with 405, and a parameter that cannot be decoded with 400.
- *
- * @example
- * router({ 'GET /users/:name': async (_, { parameters }) => json(200, { name: parameters.name }) })
- */
-export function router(handlers: Routes<RouteHandler>): HttpHandler {
-  const find = routeFinder(handlers)
-  const paths = [...new Set(Object.keys(handlers).map(route => route.split(' ')[1]!))]
-  return async request => {
-    const path = pathOf(request.url)
-    const found = find(request.method, path.split('/'))
-    if ('handler' in found) {
-      const query = queryOf(request.url)
-      return found.handler(request, { parameters: found.parameters, query })
-    }
-    const { methods } = found
-    if (methods.length === 0) return jsonResponse(404, { error: 'not found', paths })
-    return jsonResponse(
-      405,
-      { error: `${path} supports only ${methods.join(' and ')}` },
-      { allow: methods.join(', ') },
-    )
-  }
-}
-
-/**
- * Returns the search that `router` does, for an API with its own errors or handlers. The search takes the
- * segments of a path. Without a matching route, it returns the methods that the path has.
+ * Returns a function that finds the route for a method and the segments of a path. A segment `:name` in a
+ * route matches any one segment that is not empty. The first route that matches counts, and HEAD matches GET.
+ * Without a match, the function returns the methods that the path has. It throws an `HttpError` with status
+ * 400 for a parameter that cannot be decoded.
  */
 export function routeFinder<Handler>(handlers: Routes<Handler>) {
   const routes = Object.entries(handlers).flatMap(([route, handler]) => {
