@@ -12,32 +12,29 @@ import { HttpError, type HttpRequest, type HttpResponse } from '../base/http/htt
 import { responseTo } from '../base/http/http-exchange.ts'
 import { logBug } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
-import { SAME_THREAD, type Thread } from '../base/thread.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { blobTopicOf } from '../blob-log/node/blob-topic.ts'
-import type { Broker, BrokerStartOptions } from '../broker/broker.ts'
+import type { Broker } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { ContractKey } from '../services/contract.ts'
 import { isHttp, registeredEndpoints } from '../services/endpoints.ts'
-import type { OutageControl } from '../services/outages.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
 import { httpStatusOfError, jsonResponse } from '../services/router.ts'
-import {
-  PastTopics,
-  type Service,
-  type ServiceContext,
-  type ServiceDefinition,
-  type ServiceHost,
-  type ServiceState,
+import type {
+  Service,
+  ServiceContext,
+  ServiceDefinition,
+  ServiceHost,
+  ServiceState,
 } from '../services/service.ts'
 import type { SchemaRules } from '../settings/schema-settings.ts'
 import type { InternalTopic } from '../state-machines/internal-topic.ts'
 import type { PartitionSharedLog } from '../state-machines/partition-shared-log.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
-import { type SiblingServices, serviceHostOf } from './service-host.ts'
+import { type HostOptions, type SiblingServices, serviceHostOf } from './service-host.ts'
 
 export class HostedService {
   readonly definition: ServiceDefinition
@@ -47,12 +44,9 @@ export class HostedService {
   readonly topic: InternalTopic | undefined
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
-  readonly #openThread: () => Thread
-  readonly #readAsset: ServiceHost['readAsset']
-  readonly #pastTopics: PastTopics
-  readonly #outages: OutageControl | undefined
+  readonly #options: HostOptions
+  readonly #readAsset: ServiceHost['readAsset'] = async name => this.#options.readAsset?.(name)
   readonly #siblings: SiblingServices
-  readonly #world: Pick<BrokerStartOptions, 'host' | 'network'>
   #sharedLog: Promise<PartitionSharedLog> | undefined
   #open: OpenPort | undefined
   #loading: Promise<PortHandlers> | undefined
@@ -63,7 +57,7 @@ export class HostedService {
   /** `broker` resolves when the broker has started. */
   constructor(
     definition: ServiceDefinition,
-    options: BrokerStartOptions & { pastTopics?: PastTopics; outages?: OutageControl | undefined },
+    options: HostOptions,
     broker: Promise<Broker>,
     siblings: SiblingServices,
   ) {
@@ -77,11 +71,7 @@ export class HostedService {
     this.port = definition.port && portOf(definition.port, config)
     this.#broker = broker
     this.#siblings = siblings
-    this.#world = options
-    this.#openThread = options.openThread ?? (() => SAME_THREAD)
-    this.#readAsset = options.readAsset ?? (async () => undefined)
-    this.#outages = options.outages
-    this.#pastTopics = options.pastTopics ?? new PastTopics()
+    this.#options = options
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
     this.topic = this.#internalTopicOf(definition.state)
@@ -102,7 +92,7 @@ export class HostedService {
     else {
       const { openTcpPort } = await import('./tcp-port.ts')
       const service = { load, logBug: (error: unknown) => this.#logBug(error) }
-      this.#open = await openTcpPort({ ...context, network: this.#world.network }, this.port, service)
+      this.#open = await openTcpPort({ ...context, network: this.#options.network }, this.port, service)
     }
     const { registeredAs: name } = this.port
     if (name === undefined) return []
@@ -136,11 +126,7 @@ export class HostedService {
   }
 
   /** Answers on the port for health while the broker does not run, if the service can. */
-  serveFallback(
-    request: HttpRequest,
-    status: string,
-    reason: string | undefined,
-  ): Promise<HttpResponse> | undefined {
+  serveFallback(request: HttpRequest, status: string, reason?: string): Promise<HttpResponse> | undefined {
     return this.definition.serveFallback?.(request, { status, reason, readAsset: this.#readAsset })
   }
 
@@ -248,10 +234,7 @@ export class HostedService {
     const shared = {
       ...this.#context,
       ...this.#siblings,
-      ipAddresses: () => this.#world.host.ipAddresses(),
-      openThread: this.#openThread,
-      outages: this.#outages,
-      pastTopics: this.#pastTopics,
+      options: this.#options,
       readAsset: this.#readAsset,
       open: this.#openState.bind(this) as ServiceHost['open'],
     }

@@ -11,14 +11,13 @@ import { assert } from '../base/assert.ts'
 import { HttpError, type HttpHandler } from '../base/http/http.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
-import { type Broker, type BrokerExtensions, type BrokerStartOptions, startBroker } from '../broker/broker.ts'
+import { type Broker, type BrokerExtensions, startBroker } from '../broker/broker.ts'
 import type { Services } from '../services/catalogue.ts'
 import type { ContractKey } from '../services/contract.ts'
 import { httpPortModeOf } from '../services/http-port-mode.ts'
 import { SERVICES } from '../services/index.ts'
-import type { OutageControl } from '../services/outages.ts'
 import { jsonResponse } from '../services/router.ts'
-import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
+import type { Service, ServiceDefinition } from '../services/service.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
@@ -26,15 +25,11 @@ import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
 import { validatePortAccess } from './port-access.ts'
 import { HealthRoutes } from './routes.ts'
-import type { SiblingServices } from './service-host.ts'
+import type { HostOptions, SiblingServices } from './service-host.ts'
 
-export interface ServedBrokerOptions extends Omit<BrokerStartOptions, 'extensions'> {
+export interface ServedBrokerOptions extends HostOptions {
   /** The default is all of them. `config` must have been loaded with their settings. */
   services?: Services
-  /** By default, the broker has its own. */
-  pastTopics?: PastTopics
-  /** The control over the brokers of a local cluster, for `host.testing`. */
-  outages?: OutageControl | undefined
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
 }

@@ -2,11 +2,12 @@
 
 import { assert } from '../base/assert.ts'
 import type { Address } from '../base/network.ts'
+import { SAME_THREAD } from '../base/thread.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import type { BlobLogHost } from '../blob-log/node/blob-log-host.ts'
 import { findAccessKey } from '../broker/authentication/access-keys.ts'
 import { admissionOf, admissionPolicyOf } from '../broker/authentication/admission.ts'
-import type { Broker } from '../broker/broker.ts'
+import type { Broker, BrokerStartOptions } from '../broker/broker.ts'
 import { leaderLogOf } from '../broker/fetching/leader-log.ts'
 import { accessContextOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
@@ -14,21 +15,29 @@ import type { PeerMethod } from '../protocol/peer-method.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import { httpPortModeOf } from '../services/http-port-mode.ts'
+import type { OutageControl } from '../services/outages.ts'
 import type { Port } from '../services/port.ts'
-import type {
-  HostAuth,
-  HostTesting,
-  HostTopics,
-  RequiredRight,
-  ServiceContext,
-  ServiceHost,
-  ServiceMember,
-  ServiceMembership,
-  UncheckedAccess,
+import {
+  type HostAuth,
+  type HostTopics,
+  PastTopics,
+  type RequiredRight,
+  type ServiceContext,
+  type ServiceHost,
+  type ServiceMember,
+  type ServiceMembership,
+  type UncheckedAccess,
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { sessionsOf } from './sessions.ts'
+
+export interface HostOptions extends Omit<BrokerStartOptions, 'extensions'> {
+  /** By default, the broker has its own. */
+  pastTopics?: PastTopics
+  /** The control over the brokers of a local cluster, for `host.testing`. */
+  outages?: OutageControl | undefined
+}
 
 /** The ways from one service to the others. */
 export interface SiblingServices extends Pick<HostAuth, 'requireReach'>, Pick<ServiceHost, 'use'> {
@@ -42,19 +51,22 @@ export interface SiblingServices extends Pick<HostAuth, 'requireReach'>, Pick<Se
 export function serviceHostOf(
   name: string,
   shared: ServiceContext<never> &
-    Pick<ServiceHost, 'openThread' | 'readAsset' | 'open'> &
-    Pick<HostTesting, 'outages' | 'pastTopics'> &
-    SiblingServices & { ipAddresses(): string[] },
+    Pick<ServiceHost, 'readAsset' | 'open'> &
+    SiblingServices & { options: HostOptions },
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
   const { context } = broker
-  const { outages, pastTopics, requireReach, httpPorts, ipAddresses, blobs, ...own } = shared
+  const { options, requireReach, httpPorts, blobs, ...own } = shared
+  const { outages, pastTopics = new PastTopics(), openThread = () => SAME_THREAD } = options
   return {
     ...own,
     name,
+    openThread,
     metrics: broker.registry,
-    membership: membershipOf(broker, port, () => addressesOf(broker, httpPorts(), ipAddresses())),
+    membership: membershipOf(broker, port, () =>
+      addressesOf(broker, httpPorts(), options.host.ipAddresses()),
+    ),
     auth: authOf(name, broker, port, requireReach),
     topics: topicsOf(name, broker),
     testing: {
