@@ -29,6 +29,10 @@ export interface Authenticator extends Pick<Broker, 'logins'> {
 const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
 const TOKEN_CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 
+export function authError(status: number, error: string, challenge?: typeof CHALLENGE): HttpError {
+  return new HttpError(jsonResponse(status, { error }, challenge))
+}
+
 /**
  * Returns the account of a password. Throws an `HttpError` with status 401 if it is wrong, with 429 if the
  * client has guessed too often, and with 403 if the listeners take passwords, but not this one.
@@ -40,16 +44,16 @@ export async function requirePassword(
 ): Promise<UserAccount> {
   const account = await context.users.checkPassword(login, loginOriginOf(header, host)).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
-    throw new HttpError(jsonResponse(429, { error: 'too many wrong passwords: try again later' }))
+    throw authError(429, 'too many wrong passwords: try again later')
   })
   if (!account) {
     const fields = { event: 'login-failed', client: host }
     context.logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
-    throw new HttpError(jsonResponse(401, { error: 'the name or the password is wrong' }, CHALLENGE))
+    throw authError(401, 'the name or the password is wrong', CHALLENGE)
   }
   if (account.isAdmitted || admissionOf(host, context).withPasswords.length === 0) return account
   const error = `${login.user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
-  throw new HttpError(jsonResponse(403, { error }))
+  throw authError(403, error)
 }
 
 export function httpCallerOf({ user, userId }: UserAccount, host: string): Caller {
@@ -59,7 +63,7 @@ export function httpCallerOf({ user, userId }: UserAccount, host: string): Calle
 /** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
 function requireBasic({ header }: Credentials): { user: string; password: string } {
   const login = parseBasicAuth(header('authorization'))
-  if (!login) throw new HttpError(jsonResponse(401, { error: 'log in with a name and password' }, CHALLENGE))
+  if (!login) throw authError(401, 'log in with a name and password', CHALLENGE)
   return login
 }
 
@@ -81,11 +85,8 @@ export async function authenticateAsListener(
   const host = request.clientHost
   const { reachable, withPasswords, withTokens, withCertificates, isOpen } = admissionOf(host, context)
   if (context.config.listeners.length === 0)
-    throw new HttpError(
-      jsonResponse(403, { error: 'this node is only a controller: use the address of a broker' }),
-    )
-  if (reachable.length === 0)
-    throw new HttpError(jsonResponse(403, { error: 'the listeners serve only their own machine' }))
+    throw authError(403, 'this node is only a controller: use the address of a broker')
+  if (reachable.length === 0) throw authError(403, 'the listeners serve only their own machine')
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
   if (port !== undefined && request.header('authorization') === undefined) {
     const user = userOfCertificate({ subject: request.header(CERTIFICATE_SUBJECT), host, port }, context)
@@ -100,14 +101,14 @@ export async function authenticateAsListener(
       port === undefined || withCertificates.length === 0
         ? ', and this port accepts only passwords and tokens'
         : `: show one to an https:// address that has their truststore, and listener.name.${port}.ssl.client.auth=required`
-    throw new HttpError(jsonResponse(403, { error: `the listeners demand certificates${remedy}` }))
+    throw authError(403, `the listeners demand certificates${remedy}`)
   }
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
     if (user !== undefined)
       return { user, userId: context.users.idOf(user, 'external'), host, proof: 'oauth' }
   }
-  throw new HttpError(jsonResponse(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
+  throw authError(401, 'log in with a valid bearer token', TOKEN_CHALLENGE)
 }
 
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
@@ -139,7 +140,7 @@ export async function authorizeMetrics(
   const right = [AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return
   authorizer.recordDenial(client, ...right)
-  throw new HttpError(jsonResponse(403, { error: `${client.user} has no right to describe the cluster` }))
+  throw authError(403, `${client.user} has no right to describe the cluster`)
 }
 
 /**

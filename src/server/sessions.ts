@@ -8,16 +8,15 @@
  * Invariant: a token counts only where its password would count now.
  */
 
-import { HttpError } from '../base/http/http.ts'
 import { admissionOf } from '../broker/authentication/admission.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ANONYMOUS } from '../broker/requests/session.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { readLogin } from '../security/signed-login.ts'
-import { jsonResponse } from '../services/router.ts'
 import type { Sessions } from '../services/service.ts'
 import {
   type Authenticator,
+  authError,
   authenticateAsListener,
   bearerTokenOf,
   httpCallerOf,
@@ -49,7 +48,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const scope = await ticketScope(principal, subject, lifetimeMs)
       if (scope && !users.hasEnded(principal))
         return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
-      throw new HttpError(jsonResponse(403, { error: `the user ${principal.user} can no longer log in` }))
+      throw authError(403, `the user ${principal.user} can no longer log in`)
     },
 
     async redeemTicket(ticket, subject, host) {
@@ -60,9 +59,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (login && scope && signedLogins.verify(login, scope, Number(lifetimeMs)))
         return { user: login.user, userId: scope.userId, host }
       // Without a challenge, a browser does not ask its user for a password.
-      throw new HttpError(
-        jsonResponse(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
-      )
+      throw authError(401, `the ticket has expired, or is not for ${subject}: get a new one`)
     },
 
     methodsFor(clientHost) {
@@ -72,7 +69,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
 
     async open(login, request) {
       if (!takesPasswords(request.clientHost))
-        throw new HttpError(jsonResponse(403, { error: 'no listener takes a password from this client' }))
+        throw authError(403, 'no listener takes a password from this client')
       const account = await requirePassword(login, request, context)
       return signedLogins.sign(account.user, { ...account, purpose })
     },
@@ -89,7 +86,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       if (!login || !takesPasswords(host)) return authenticateAsListener(request, broker)
       const scope = await sessionScope(login.user, host)
       if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
-        throw new HttpError(jsonResponse(401, { error: 'the session has ended: log in again' }))
+        throw authError(401, 'the session has ended: log in again')
       return httpCallerOf(scope, host)
     },
   }
