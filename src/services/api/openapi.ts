@@ -1,7 +1,7 @@
 /** Builds the OpenAPI 3.1 document of a service's own JSON API from the valibot schemas of its routes. */
 import { type JsonSchema, toJsonSchema } from '@valibot/to-json-schema'
 import type * as v from 'valibot'
-import type { JsonApi } from './pipeline.ts'
+import type { Routes } from '../router.ts'
 import type { ApiRoute } from './route.ts'
 
 /** Bodies by their media types. One without a schema may have any content. */
@@ -29,7 +29,8 @@ const SECURITY_SCHEMES = {
 export function openApiDocumentOf(
   title: string,
   url: string,
-  { routes, hasInputInBody }: Pick<JsonApi<ApiRoute>, 'routes' | 'hasInputInBody'>,
+  routes: Routes<ApiRoute>,
+  hasInputInBody = false,
 ): object {
   const schemas = new Schemas()
   const paths: Record<string, Record<string, object>> = {}

@@ -49,6 +49,7 @@ export class RoutePipeline<Route extends ApiRoute> {
   readonly #host: ServiceHost
   readonly #api: JsonApi<Route>
   readonly #findRoute
+  #document: Promise<object> | undefined
 
   constructor(host: ServiceHost, api: JsonApi<Route>) {
     const { routes, prefix = '' } = api
@@ -97,6 +98,20 @@ export class RoutePipeline<Route extends ApiRoute> {
         found?.respondToFailure?.(apiFailureOf(error, host), request, host) ?? responseToFailure(error, host)
       )
     }
+  }
+
+  /** The routes that this broker has, by their keys in the API's table. */
+  get existingRoutes(): Routes<ApiRoute> {
+    const all = Object.entries(this.#api.routes)
+    return Object.fromEntries(all.filter(([, { exists }]) => exists?.(this.#host) !== false))
+  }
+
+  /** Returns the OpenAPI document. Everybody may ask for it, so it is made only once. */
+  describe(title: string, url: string): Promise<object> {
+    this.#document ??= import('./openapi.ts').then(({ openApiDocumentOf }) =>
+      openApiDocumentOf(title, url, this.existingRoutes, this.#api.hasInputInBody),
+    )
+    return this.#document
   }
 
   /** Returns the route for a full path. Throws a refusal with status 404 or 405. */

@@ -1,25 +1,38 @@
 /** Serves `/events/v1` through `api/pipeline`: to the clients of the port, and to other services. */
+import * as v from 'valibot'
 import { HttpError, type HttpRequest, type HttpResponse } from '../../base/http/http.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { apiError } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
-import type { Routes } from '../router.ts'
+import { jsonResponse, type Routes } from '../router.ts'
 import type { BusAccess } from './contract.ts'
 import type { Bus } from './core/context.ts'
-import type { BusRoute } from './core/route.ts'
+import { type BusRoute, route } from './core/route.ts'
 
-export const BUS_API_PREFIX = '/events/v1'
+const BUS_API_PREFIX = '/events/v1'
 /** Tools look for the OpenAPI document here, so it is also served without the prefix. */
-export const OPENAPI_PATH = '/openapi.json'
+const OPENAPI_PATH = '/openapi.json'
 
 export class BusApi {
   readonly pipeline: RoutePipeline<BusRoute>
 
   constructor(bus: Bus, routes: Routes<BusRoute>) {
     const { host } = bus
-    this.pipeline = new RoutePipeline(host, {
-      routes,
+    // Everybody may ask for the document, so all share one text.
+    let documentResponse: HttpResponse | undefined
+    const openApiRoute = route({
+      summary: 'Returns this document.',
+      responses: { 200: { description: 'The document.', schema: v.looseObject({ openapi: v.string() }) } },
+      right: 'public',
+      serve: async () => {
+        const document = await this.pipeline.describe('The event bus of Loggerhead', BUS_API_PREFIX)
+        documentResponse ??= jsonResponse(200, document)
+        return documentResponse
+      },
+    })
+    this.pipeline = new RoutePipeline<BusRoute>(host, {
+      routes: { ...routes, [`GET ${OPENAPI_PATH}`]: openApiRoute },
       prefix: BUS_API_PREFIX,
       port: 'own',
       respond: ({ route, input, call: { principal, request }, body }) =>

@@ -17,7 +17,6 @@ import { PublishMetrics } from './http/publish.ts'
 import { QueueMembers } from './http/queues.ts'
 import { SseStreams } from './http/sse-streams.ts'
 import { Mirrors } from './mirror/mirrors.ts'
-import { withOpenApiRoute } from './openapi.ts'
 import { openProxy, PROXY_ROUTES } from './proxy/proxy.ts'
 import { registerPushMetrics } from './push/metrics.ts'
 import { BUS_ROUTES, REMOTES, WORKER_KINDS } from './routes.ts'
@@ -37,7 +36,7 @@ export function open(host: BusHost): Service {
   registerPushMetrics(bus)
   registerDeliveryMetrics(bus)
   for (const method of REMOTES) method.register(bus)
-  const api = new BusApi(bus, withOpenApiRoute(BUS_ROUTES))
+  const api = new BusApi(bus, BUS_ROUTES)
   const proxy = openProxy(bus)
   return {
     routes: { ...api.pipeline.routes, ...PROXY_ROUTES },

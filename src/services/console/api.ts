@@ -34,14 +34,12 @@ type Origin = Pick<ConsoleCall, 'principal' | 'request' | 'signal'>
 export class ConsoleApi {
   readonly pipeline: RoutePipeline<ConsoleRoute>
   readonly #host: ServiceHost
-  readonly #routes: ReadonlyMap<string, ConsoleRoute>
   readonly #singletons = new Map<unknown, { close?(): unknown }>()
   readonly #stop = new AbortController()
   readonly #starts = new Semaphore(1)
 
   constructor(host: ServiceHost, routes: Readonly<Record<string, ConsoleRoute>>) {
     this.#host = host
-    this.#routes = new Map(Object.entries(routes))
     this.pipeline = new RoutePipeline<ConsoleRoute>(host, {
       routes,
       prefix: PREFIX,
@@ -152,7 +150,7 @@ export class ConsoleApi {
     const call: ConsoleCall = {
       ...caller,
       host,
-      routes: this.#routes,
+      pipeline: this.pipeline,
       async client() {
         caller.signal.throwIfAborted()
         // A route that has failed may still have work under way, and nobody would close its client.

@@ -9,6 +9,7 @@
  */
 import type { HttpRequest } from '../../base/http/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
+import type { RoutePipeline } from '../api/pipeline.ts'
 import { type ApiRoute, routeBuilder } from '../api/route.ts'
 import type { Caller, ServiceHost } from '../service.ts'
 
@@ -21,7 +22,7 @@ export interface ConsoleCall {
   readonly signal: AbortSignal
   /** Returns the Kafka client of this call, with the caller's rights. It is closed when the call ends. */
   client(): Promise<KafkaClient>
-  readonly routes: ReadonlyMap<string, ApiRoute>
+  readonly pipeline: Pick<RoutePipeline<ApiRoute>, 'existingRoutes' | 'describe'>
   /** Runs a GET route with all its checks, and yields its output or the events of its stream. */
   follow(route: string, input: unknown, signal?: AbortSignal): AsyncIterable<unknown>
   /** Returns this broker's only instance of a class. Its `close`, if it has one, is called at the stop. */

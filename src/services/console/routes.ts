@@ -10,7 +10,6 @@ import { faultRoutes } from './faults/faults.ts'
 import { keyRoutes } from './keys/keys.ts'
 import { kvRoutes } from './keys/kv-routes.ts'
 import { liveRoutes } from './live.ts'
-import { openApiRoutes } from './openapi.ts'
 import { accessRoutes } from './operations/access.ts'
 import { clientRoutes } from './operations/clients.ts'
 import { clusterRoutes } from './operations/cluster.ts'
@@ -19,6 +18,7 @@ import { readingRoutes } from './records/reading.ts'
 import { sendingRoutes } from './records/sending.ts'
 import { raftRoutes } from './replicas/raft.ts'
 import { storageRoutes } from './replicas/storage.ts'
+import { route } from './route.ts'
 import { consoleSchemaRoutes } from './schemas.ts'
 import { sessionRoutes } from './sessions.ts'
 import { consoleSubscriptionRoutes } from './subscriptions.ts'
@@ -40,7 +40,11 @@ export const CONSOLE_ROUTES = {
   ...refusalRoutes,
   ...faultRoutes,
   ...liveRoutes,
-  ...openApiRoutes,
+  'GET /openapi.json': route({
+    summary: 'Returns this document.',
+    right: 'public',
+    serve: (_, { pipeline }) => pipeline.describe('The API of the Loggerhead console', '.'),
+  }),
   ...rebalanceRoutes,
   ...recordTraceRoutes,
   ...raftRoutes,

@@ -50,12 +50,12 @@ export const sessionRoutes = {
   'GET /session': route({
     summary: 'Returns the caller, this broker, and the routes that it has.',
     right: 'filtered',
-    serve: (_, { host, principal, routes }) => ({
+    serve: (_, { host, principal, pipeline }) => ({
       user: principal.user,
       clusterId: host.membership.clusterId,
       nodeId: host.membership.nodeId,
       isReadOnly: host.auth.isHttpPortReadOnly,
-      routes: [...routes].filter(([, { exists }]) => exists?.(host) !== false).map(([name]) => name),
+      routes: Object.keys(pipeline.existingRoutes),
     }),
   }),
 }
