@@ -6,6 +6,7 @@ import type { HealthCheck } from '../../../base/health-check.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { Principal } from '../../../security/authorizer.ts'
+import { limitText } from '../../api/limit-text.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { settings } from '../settings.ts'
 
@@ -56,6 +57,14 @@ export class Bus {
     this.#stop.abort()
     await Promise.all([...this.#parts.values()].map(part => part.close?.()))
   }
+}
+
+type Limit = keyof typeof settings & `${string}.${'max' | 'bytes'}`
+
+/** Counts that a client has reached a limit, and returns the sentence for its refusal. */
+export function reportLimit(host: BusHost, setting: Limit, problem: string, remedy: string): string {
+  host.recordLimitHit(setting)
+  return limitText(problem, setting, host.settings.value(setting), remedy)
 }
 
 /** Lends a client with the rights of a principal. */

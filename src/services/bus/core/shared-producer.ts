@@ -15,10 +15,9 @@ import { type OutgoingRecord, Producer, sizeOfAll } from '../../../client/produc
 import { KafkaError } from '../../../protocol/errors.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
-import { limitText } from '../../api/limit-text.ts'
 import { accessDeniedOf, onTopic } from '../../api/rights.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, BusHost } from './context.ts'
+import { type Bus, type BusHost, reportLimit } from './context.ts'
 
 /**
  * Where a record is stored, or a `KafkaError` or `ConnectionError`. After a timeout, it may still be stored.
@@ -213,15 +212,9 @@ export class SharedProducer {
 
   /** A user gets no more than stays free, so one who is throttled or stuck leaves room for the others. */
   #reserve(session: Session, bytes: number): void {
-    const most = this.#host.settings.value(BUFFER_SETTING)
-    if (session.bytes >= most - this.#bytes) {
-      this.#host.recordLimitHit(BUFFER_SETTING)
-      const reason = limitText(
-        'too many records wait for their commit',
-        BUFFER_SETTING,
-        most,
-        'try again later',
-      )
+    if (session.bytes >= this.#host.settings.value(BUFFER_SETTING) - this.#bytes) {
+      const problem = 'too many records wait for their commit'
+      const reason = reportLimit(this.#host, BUFFER_SETTING, problem, 'try again later')
       throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
     }
     this.#bytes += bytes

@@ -35,9 +35,8 @@ import { STEP_HEADERS } from '../../../protocol/record-cursor.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { hash } from '../../../security/hashes.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
-import { limitText } from '../../api/limit-text.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, BusHost } from '../core/context.ts'
+import { type Bus, type BusHost, reportLimit } from '../core/context.ts'
 import { leaderMethod } from '../core/remote.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
 
@@ -185,10 +184,9 @@ export class IdempotencyTable {
   }
 
   #requireRoom(): void {
-    const most = this.#host.settings.value(KEYS_SETTING)
-    if (this.#size < most) return
-    this.#host.recordLimitHit(KEYS_SETTING)
-    const reason = limitText('the leader remembers too many keys', KEYS_SETTING, most, 'try again later')
+    if (this.#size < this.#host.settings.value(KEYS_SETTING)) return
+    const problem = 'the leader remembers too many keys'
+    const reason = reportLimit(this.#host, KEYS_SETTING, problem, 'try again later')
     throw new KafkaError('THROTTLING_QUOTA_EXCEEDED', reason)
   }
 

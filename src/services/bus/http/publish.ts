@@ -19,11 +19,10 @@ import { buildBatch } from '../../../protocol/record.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
 import { checkInput, nonNegativeInteger, topicName } from '../../api/input.ts'
-import { limitText } from '../../api/limit-text.ts'
 import { onTopic } from '../../api/rights.ts'
 import { jsonResponse } from '../../router.ts'
 import type { TopicImage } from '../../service.ts'
-import type { Bus, BusHost } from '../core/context.ts'
+import { type Bus, type BusHost, reportLimit } from '../core/context.ts'
 import { type BusCall, route } from '../core/route.ts'
 import { SharedProducer, unknownPartition } from '../core/shared-producer.ts'
 import {
@@ -147,15 +146,10 @@ async function readContent(request: HttpRequest, host: BusHost): Promise<Content
 }
 
 function readBody(request: HttpRequest, host: BusHost): Promise<Buffer> {
-  const most = host.settings.value(BODY_SETTING)
-  return request.body.read(most).catch(error => {
+  return request.body.read(host.settings.value(BODY_SETTING)).catch(error => {
     if (error.response?.status !== 413) throw error
-    host.recordLimitHit(BODY_SETTING)
-    throw apiError(
-      413,
-      'REQUEST_TOO_LARGE',
-      limitText('the body is too large', BODY_SETTING, most, 'send less'),
-    )
+    const message = reportLimit(host, BODY_SETTING, 'the body is too large', 'send less')
+    throw apiError(413, 'REQUEST_TOO_LARGE', message)
   })
 }
 

@@ -3,8 +3,7 @@ import { OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Thread } from '../../../base/thread.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { apiError } from '../../api/failure.ts'
-import { limitText } from '../../api/limit-text.ts'
-import type { Bus } from '../core/context.ts'
+import { type Bus, reportLimit } from '../core/context.ts'
 import type { StreamPosition } from '../events/stream-position.ts'
 import { StreamFeed } from './stream-feed.ts'
 
@@ -48,17 +47,10 @@ export class SseStreams {
   /** Counts a new stream, or refuses it. Returns the function to call when it ends. */
   admit({ user }: Principal): () => void {
     const { host } = this.#bus
-    const limit = host.settings.value(LIMIT)
-    const release = this.#open.tryTake(ownerOf(user), limit)
+    const release = this.#open.tryTake(ownerOf(user), host.settings.value(LIMIT))
     if (release) return release
-    host.recordLimitHit(LIMIT)
-    const message = limitText(
-      'this broker or this user has too many streams',
-      LIMIT,
-      limit,
-      'use another broker',
-    )
-    throw apiError(503, 'TOO_MANY_STREAMS', message)
+    const problem = 'this broker or this user has too many streams'
+    throw apiError(503, 'TOO_MANY_STREAMS', reportLimit(host, LIMIT, problem, 'use another broker'))
   }
 
   /** Returns the feed of a user for a topic. A new one begins at `end`. */

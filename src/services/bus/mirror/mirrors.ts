@@ -13,8 +13,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { newUuid } from '../../../protocol/uuid.ts'
 import { ownerOf } from '../../../security/authorizer.ts'
 import { apiError } from '../../api/failure.ts'
-import { limitText } from '../../api/limit-text.ts'
-import { type Bus, type BusHost, withPrincipalClient } from '../core/context.ts'
+import { type Bus, type BusHost, reportLimit, withPrincipalClient } from '../core/context.ts'
 import { brokerMethod } from '../core/remote.ts'
 import { notFound } from '../state/worker-calls.ts'
 import type { WorkerState } from '../state/worker-state.ts'
@@ -155,9 +154,8 @@ export class Mirrors {
     const max = host.settings.value(MIRRORS_MAX)
     const holders = this.#all.map(({ definition }) => definition.creator.user)
     if (hasRoomAmong(holders, ownerOf(user), max)) return
-    host.recordLimitHit(MIRRORS_MAX)
     const problem = `broker ${host.membership.nodeId} runs too many mirrors`
-    throw apiError(409, 'TOO_MANY_MIRRORS', limitText(problem, MIRRORS_MAX, max, 'delete one'))
+    throw apiError(409, 'TOO_MANY_MIRRORS', reportLimit(host, MIRRORS_MAX, problem, 'delete one'))
   }
 
   holdLater(delayMs: number): void {

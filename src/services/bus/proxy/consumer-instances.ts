@@ -15,8 +15,7 @@ import { hasRoomAmong, OwnerQuota } from '../../../base/owner-quota.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { apiError, apiFailureOf } from '../../api/failure.ts'
-import { limitText } from '../../api/limit-text.ts'
-import type { Bus } from '../core/context.ts'
+import { type Bus, reportLimit } from '../core/context.ts'
 import { brokerMethod } from '../core/remote.ts'
 import { proxyError } from './call.ts'
 import { type ConsumerConfig, ConsumerInstance } from './consumer-instance.ts'
@@ -100,9 +99,8 @@ export class ConsumerInstances {
       bytes > (this.#reserved.get(consumer) ?? 0) &&
       !others.allows(owner, bytes, limit * BYTES_PER_INSTANCE)
     ) {
-      host.recordLimitHit(LIMIT)
       const problem = 'the consumer instances of this broker name too many topics and partitions'
-      throw apiError(429, 'TOO_MANY_REQUESTS', limitText(problem, LIMIT, limit, 'delete one'))
+      throw apiError(429, 'TOO_MANY_REQUESTS', reportLimit(host, LIMIT, problem, 'delete one'))
     }
     this.#reserved.set(consumer, bytes)
   }
@@ -176,8 +174,7 @@ export class ConsumerInstances {
     const limit = host.settings.value(LIMIT)
     const holders = [...this.#instances.keys(), ...this.#claims.keys()].map(userOfKey)
     if (hasRoomAmong(holders, ownerOf(user), limit)) return
-    host.recordLimitHit(LIMIT)
-    const message = limitText('this broker has too many consumer instances', LIMIT, limit, 'delete one')
+    const message = reportLimit(host, LIMIT, 'this broker has too many consumer instances', 'delete one')
     throw apiError(429, 'TOO_MANY_REQUESTS', message)
   }
 

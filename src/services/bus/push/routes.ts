@@ -7,10 +7,10 @@ import { isFairShare } from '../../../base/owner-quota.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { apiError } from '../../api/failure.ts'
-import { limitText } from '../../api/limit-text.ts'
 import { onGroup } from '../../api/rights.ts'
 import type { RouteResponse } from '../../api/route.ts'
 import { jsonResponse } from '../../router.ts'
+import { reportLimit } from '../core/context.ts'
 import type { RemoteMethod } from '../core/remote.ts'
 import { type BusCall, route } from '../core/route.ts'
 import { EventFilter } from '../events/event-filter.ts'
@@ -282,9 +282,8 @@ function requireRoom({ host, principal }: Asker, after: Readers, before: Readers
   const partitionsMax = most * PARTITIONS_EACH
   const isTooWide = !fits(partitionsOf, partitionsMax)
   if (!isTooWide && fits(all => all.length, most)) return
-  host.recordLimitHit(SUBSCRIPTIONS_MAX)
   const problem = isTooWide
     ? `all subscriptions together may read ${partitionsMax} partitions`
     : 'there are too many subscriptions'
-  throw apiError(409, 'TOO_MANY_SUBSCRIPTIONS', limitText(problem, SUBSCRIPTIONS_MAX, most, 'delete one'))
+  throw apiError(409, 'TOO_MANY_SUBSCRIPTIONS', reportLimit(host, SUBSCRIPTIONS_MAX, problem, 'delete one'))
 }
