@@ -1,7 +1,7 @@
 /**
  * Registers the metrics of subscriptions. A broker reports those that it delivers, and the counts move along.
  */
-import type { MetricLabels } from '../../../base/metrics.ts'
+import type { MetricField, MetricLabels } from '../../../base/metrics.ts'
 import type { Bus } from '../core/context.ts'
 import { WorkerSupervisors } from '../state/worker-supervisor.ts'
 import type { PushStatus } from './schemas.ts'
@@ -18,26 +18,21 @@ export function registerPushMetrics(bus: Bus): void {
   })
   const samples = (read: (status: PushStatus) => number, labels: MetricLabels = {}) =>
     statuses.map(([subscription, status]) => ({ labels: { subscription, ...labels }, value: read(status) }))
-  const each = (read: (status: PushStatus) => number) => () => samples(read)
+  const fieldMetric =
+    (kind: 'gauge' | 'counter') => (name: string, field: MetricField<PushStatus>, help: string) =>
+      metrics[kind](`loggerhead_events_push_${name}`, help, () => samples(status => status[field]))
+  const [gauge, counter] = [fieldMetric('gauge'), fieldMetric('counter')]
   metrics.gauge(
     'loggerhead_events_push_state',
     '1 for the state of a subscription: active, paused, circuit-open or blocked.',
     () => statuses.map(([subscription, { state }]) => ({ labels: { subscription, state }, value: 1 })),
   )
-  metrics.gauge(
-    'loggerhead_events_push_backlog_records',
-    'Records that wait for their first attempt.',
-    each(one => one.backlog),
-  )
-  metrics.gauge(
-    'loggerhead_events_push_retries',
-    'Events that wait for another attempt.',
-    each(one => one.retries),
-  )
+  gauge('backlog_records', 'backlog', 'Records that wait for their first attempt.')
+  gauge('retries', 'retries', 'Events that wait for another attempt.')
   metrics.gauge(
     'loggerhead_events_push_oldest_event_age_seconds',
     'Age of the oldest event that is not finished, or 0.',
-    each(one => (one.oldestEventAgeMs ?? 0) / 1_000),
+    () => samples(one => (one.oldestEventAgeMs ?? 0) / 1_000),
   )
   metrics.counter(
     'loggerhead_events_push_attempts_total',
@@ -47,24 +42,12 @@ export function registerPushMetrics(bus: Bus): void {
       ...samples(one => one.failedAttempts, { result: 'failed' }),
     ],
   )
-  metrics.counter(
-    'loggerhead_events_push_dead_letters_total',
-    'Events that were written to the dead letters.',
-    each(one => one.deadLetters),
-  )
-  metrics.counter(
-    'loggerhead_events_push_dropped_events_total',
+  counter('dead_letters_total', 'deadLetters', 'Events that were written to the dead letters.')
+  counter(
+    'dropped_events_total',
+    'dropped',
     'Events that have failed for good without a topic for dead letters.',
-    each(one => one.dropped),
   )
-  metrics.counter(
-    'loggerhead_events_push_lost_records_total',
-    'Records that were deleted before a subscription had read them.',
-    each(one => one.lost),
-  )
-  metrics.counter(
-    'loggerhead_events_push_filter_errors_total',
-    'Events for which an expression of a filter has failed.',
-    each(one => one.filterErrors),
-  )
+  counter('lost_records_total', 'lost', 'Records that were deleted before a subscription had read them.')
+  counter('filter_errors_total', 'filterErrors', 'Events for which an expression of a filter has failed.')
 }
