@@ -23,7 +23,7 @@ import type { Watcher } from '../../../kv/server/watcher.ts'
 import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { apiFailureOf } from '../../api/failure.ts'
 import type { Bus } from '../core/context.ts'
-import { copyPrefix } from './copy.ts'
+import { copyPrefix, type PrefixCopyOptions } from './copy.ts'
 import { type MirrorDefinition, type MirrorStatus, spanOfMirror } from './definition.ts'
 import { MirrorTarget } from './mirror-target.ts'
 import { requireMirrorRights } from './rights.ts'
@@ -31,6 +31,9 @@ import { requireMirrorRights } from './rights.ts'
 /** The time after which a mirror without changes commits how far the store has come. */
 const ROUND_MS = 5_000
 const BACKOFF = { minMs: 100, maxMs: 30_000 }
+
+/** What one attempt has opened. */
+type Attempt = Pick<PrefixCopyOptions, 'store' | 'target' | 'check'>
 
 export class Mirror {
   readonly definition: MirrorDefinition
@@ -115,13 +118,14 @@ export class Mirror {
       this.#revision = this.heldRevision = target.revision
       await store.whenCurrent()
       this.#timeline = target.timeline ?? this.#timelineOf(store)
-      if (target.revision === 0 || target.revision > store.revision) await this.#copy(store, target, check)
+      const attempt = { store, target, check }
+      if (target.revision === 0 || target.revision > store.revision) await this.#copy(attempt)
       for (;;) {
-        await this.#follow(store, target, check).catch(error => {
+        await this.#follow(attempt).catch(error => {
           if (!isKvError(error, 'COMPACTED')) throw error
         })
         await target.abort()
-        await this.#copy(store, target, check)
+        await this.#copy(attempt)
       }
     } finally {
       await target?.abort().catch(() => {}) // the next `open` aborts it
@@ -130,7 +134,8 @@ export class Mirror {
     }
   }
 
-  async #copy(store: KvStore, target: MirrorTarget, check: () => void): Promise<void> {
+  async #copy(attempt: Attempt): Promise<void> {
+    const { store, target } = attempt
     const { logger, turnBudget: budget } = this.#bus.host
     const { name } = this.definition
     const fields = { event: 'mirror-copied-again', mirror: name, revision: target.revision }
@@ -142,22 +147,15 @@ export class Mirror {
     this.heldRevision = revision
     this.#timeline = this.#timelineOf(store)
     const span = spanOfMirror(this.definition)
-    const hadRecords = await copyPrefix({
-      store,
-      span,
-      revision,
-      target,
-      budget,
-      signal: this.#stop.signal,
-      check,
-    })
+    const hadRecords = await copyPrefix({ ...attempt, span, revision, budget, signal: this.#stop.signal })
     if (hadRecords && target.revision === 0)
       warn('an earlier copy has no checkpoint, so changes may be missing')
-    await this.#commit(target, revision, check)
+    await this.#commit(attempt, revision)
   }
 
   /** Ends only with an error. */
-  async #follow(store: KvStore, target: MirrorTarget, check: () => void): Promise<void> {
+  async #follow(attempt: Attempt): Promise<void> {
+    const { store, target, check } = attempt
     const { clock, settings } = this.#bus.host
     const span = spanOfMirror(this.definition)
     // A restore ends only the watches that are open.
@@ -169,10 +167,10 @@ export class Mirror {
     this.#phase = 'following'
     try {
       for (let committedMs = -Infinity; ; watcher.done()) {
-        const revision = await this.#writeNext(store, watcher, target, check)
+        const revision = await this.#writeNext(attempt, watcher)
         check()
         if (revision === target.revision && clock.mono() - committedMs < refreshMs) continue
-        await this.#commit(target, revision, check)
+        await this.#commit(attempt, revision)
         committedMs = clock.mono()
       }
     } finally {
@@ -182,12 +180,8 @@ export class Mirror {
   }
 
   /** Waits for changes, for one round at most, and writes them. Returns the revision that they reach. */
-  async #writeNext(
-    store: KvStore,
-    watcher: Watcher,
-    target: MirrorTarget,
-    check: () => void,
-  ): Promise<number> {
+  async #writeNext(attempt: Attempt, watcher: Watcher): Promise<number> {
+    const { store, target } = attempt
     this.#idle = watcher
     if (!watcher.hasNews(Infinity)) await this.#sleep(ROUND_MS)
     this.#stop.signal.throwIfAborted()
@@ -196,12 +190,12 @@ export class Mirror {
     this.#idle = undefined
     const changes = await watcher.take()
     if (changes instanceof StoredChanges)
-      for await (const events of changes.parts(false)) await this.#write(events, target, check)
-    else if (changes) await this.#write(changes.events, target, check)
+      for await (const events of changes.parts(false)) await this.#write(attempt, events)
+    else if (changes) await this.#write(attempt, changes.events)
     return changes?.revision ?? target.revision
   }
 
-  async #write(events: readonly KvEvent[], target: MirrorTarget, check: () => void): Promise<void> {
+  async #write({ target, check }: Attempt, events: readonly KvEvent[]): Promise<void> {
     check()
     for (const { type, kv } of events) {
       await (type === EventType.DELETE ? target.delete(kv.key, kv.modRevision) : target.put(kv))
@@ -209,7 +203,7 @@ export class Mirror {
     }
   }
 
-  async #commit(target: MirrorTarget, revision: number, check: () => void): Promise<void> {
+  async #commit({ target, check }: Attempt, revision: number): Promise<void> {
     check()
     await target.commit(revision, this.#timeline)
     this.#revision = this.heldRevision = revision
