@@ -1,7 +1,8 @@
 import * as v from 'valibot'
 import { expect, test, vi } from 'vitest'
 import { SAME_THREAD, type Thread } from '../../../base/thread.ts'
-import { type EventCondition, EventFilter, filtersSchema } from './event-filter.ts'
+import type { FilterCondition } from '../contract.ts'
+import { EventFilter, filtersSchema } from './event-filter.ts'
 
 const eventOf = (type: string, data: string) => ({
   attributes: new Map([['type', type]]),
@@ -10,7 +11,7 @@ const eventOf = (type: string, data: string) => ({
 const paid = eventOf('order.paid', '{"total":9223372036854775807}')
 const FAILS = { cel: 'data.missing > 1' }
 
-test.each<[EventCondition[], boolean | undefined]>([
+test.each<[FilterCondition[], boolean | undefined]>([
   [[], true],
   [[{ exact: { type: 'order.paid' } }], true],
   [[{ exact: { type: 'order' } }], false],

@@ -11,14 +11,7 @@ import * as v from 'valibot'
 import type { Thread } from '../../../base/thread.ts'
 import { matchTask } from '../../../client/records/tasks.ts'
 import type { FilterCondition } from '../contract.ts'
-
-export type EventCondition = FilterCondition
-
-/** The parts of an event that a filter sees. */
-export interface Filterable {
-  readonly attributes: ReadonlyMap<string, string>
-  readonly data: Buffer | null
-}
+import type { CloudEvent } from './cloud-event.ts'
 
 /** Whether an event matches. Undefined if an expression has failed, which is no match either. */
 export type FilterResult = boolean | undefined
@@ -37,7 +30,7 @@ const texts = v.pipe(
   v.minEntries(1, 'name at least one attribute'),
 )
 const ONE_FIELD = 'a condition has exactly one of exact, prefix, suffix, all, any, not and cel'
-const nested: v.GenericSchema<EventCondition> = v.lazy(() => condition)
+const nested: v.GenericSchema<FilterCondition> = v.lazy(() => condition)
 const several = v.pipe(v.array(nested), v.minLength(1))
 const condition = v.pipe(
   v.strictObject(
@@ -58,7 +51,7 @@ const condition = v.pipe(
 const conditions = v.array(nested, 'use a list of conditions, such as [{"prefix":{"type":"order."}}]')
 
 /** The conditions that an event must all meet. `EventFilter.validate` checks the expressions in them. */
-export const filtersSchema: v.GenericSchema<EventCondition[]> = v.lazy(input => {
+export const filtersSchema: v.GenericSchema<FilterCondition[]> = v.lazy(input => {
   const fault = validateShape(input)
   return fault ? v.never(fault) : conditions
 })
@@ -80,12 +73,12 @@ function validateShape(input: unknown): string | undefined {
 }
 
 export class EventFilter {
-  readonly #root: EventCondition
+  readonly #root: FilterCondition
   readonly #expressions: readonly string[]
   readonly #thread: Thread
 
   /** `filters` is an output of `filtersSchema`. A filter without CEL never uses the thread. */
-  constructor(filters: readonly EventCondition[], thread: Thread) {
+  constructor(filters: readonly FilterCondition[], thread: Thread) {
     this.#root = { all: [...filters] }
     this.#expressions = [...new Set(expressionsOf(this.#root))]
     this.#thread = thread
@@ -99,7 +92,7 @@ export class EventFilter {
   }
 
   /** Returns the verdict for each event. Rejects if the thread is lost, which says nothing about them. */
-  async test(events: readonly Filterable[]): Promise<FilterResult[]> {
+  async test(events: readonly CloudEvent[]): Promise<FilterResult[]> {
     const verdicts = events.map(event => evaluate(this.#root, event, () => undefined))
     const open = [...verdicts.keys()].filter(index => verdicts[index] === undefined)
     for (let done = 0; done < open.length; ) {
@@ -114,15 +107,15 @@ export class EventFilter {
     return verdicts
   }
 
-  #run(events: readonly Filterable[]) {
+  #run(events: readonly CloudEvent[]) {
     return this.#thread.run(matchTask, { expressions: this.#expressions, events, topic: '', schemas: [] })
   }
 }
 
 /** Evaluates a condition in Kleene's logic of three values, as CEL does with its own errors. */
 function evaluate(
-  condition: EventCondition,
-  event: Filterable,
+  condition: FilterCondition,
+  event: CloudEvent,
   resultOf: (cel: string) => FilterResult,
 ): FilterResult {
   const { exact, prefix, suffix, all, any, not, cel } = condition
@@ -143,13 +136,13 @@ function evaluate(
   })
 }
 
-function expressionsOf({ all, any, not, cel }: EventCondition): string[] {
+function expressionsOf({ all, any, not, cel }: FilterCondition): string[] {
   return cel !== undefined ? [cel] : (all ?? any ?? (not ? [not] : [])).flatMap(expressionsOf)
 }
 
 /** Returns the first events, at least one, with only the fields that a task needs. */
-function withinTaskBytes(events: readonly Filterable[]): Filterable[] {
-  const taken: Filterable[] = []
+function withinTaskBytes(events: readonly CloudEvent[]): CloudEvent[] {
+  const taken: CloudEvent[] = []
   let bytes = 0
   for (const { attributes, data } of events) {
     taken.push({ attributes, data })

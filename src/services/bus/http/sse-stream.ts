@@ -19,10 +19,11 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { AclOperation } from '../../../security/acl.ts'
 import { apiFailureOf } from '../../api/failure.ts'
 import { onTopic, requireRights } from '../../api/rights.ts'
+import type { FilterCondition } from '../contract.ts'
 import { withPrincipalClient } from '../core/context.ts'
 import { ReaderMemory } from '../core/delivery-memory.ts'
 import type { BusCall } from '../core/route.ts'
-import { type EventCondition, EventFilter } from '../events/event-filter.ts'
+import { EventFilter } from '../events/event-filter.ts'
 import { resumePosition, type StreamPosition } from '../events/stream-position.ts'
 import { SseStreams } from './sse-streams.ts'
 import {
@@ -41,7 +42,7 @@ export type StreamStart = StreamPosition | number
 
 export interface SseStreamOptions {
   readonly topic: string
-  readonly conditions: readonly EventCondition[]
+  readonly conditions: readonly FilterCondition[]
   /** Rejects if the client's login no longer counts. */
   authenticate(): Promise<unknown>
 }

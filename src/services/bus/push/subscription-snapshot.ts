@@ -6,15 +6,16 @@
  */
 import * as v from 'valibot'
 import type { SavedSubscription } from '../../../tiering/format/cluster-snapshot.ts'
+import { nonNegativeInteger } from '../../api/input.ts'
 import { positionOf } from './cursor.ts'
 import { specSchema, subscriptionName } from './schemas.ts'
 import type { SubscriptionRunner } from './subscription-runner.ts'
 
-const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
-
 export const subscriptionSnapshotSchema = v.object({
   name: subscriptionName,
-  positions: v.array(v.object({ topic: v.string(), partition: count, offset: count })),
+  positions: v.array(
+    v.object({ topic: v.string(), partition: nonNegativeInteger, offset: nonNegativeInteger }),
+  ),
   fields: v.object({
     spec: specSchema,
     principal: v.object({

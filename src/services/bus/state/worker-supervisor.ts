@@ -10,6 +10,7 @@
  */
 
 import { nextTurn, pause, type Timer, waitAtMost } from '../../../base/clock.ts'
+import { ensureEntry } from '../../../base/collections/maps.ts'
 import type { HealthCheck } from '../../../base/health-check.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { NotAppliedError } from '../../../protocol/call-error.ts'
@@ -186,15 +187,12 @@ export class WorkerSupervisor implements StateMachine {
   }
 
   #entryOf({ entries, term }: Tenure, kind: WorkerKind, name: string): Entry {
-    const key = `${kind.name}/${name}`
-    if (!entries.has(key))
-      entries.set(key, {
-        kind,
-        store: new WorkerState(kind.name, name, this.#log, term),
-        changes: new Semaphore(1),
-        calls: 0,
-      })
-    return entries.get(key)!
+    return ensureEntry(entries, `${kind.name}/${name}`, () => ({
+      kind,
+      store: new WorkerState(kind.name, name, this.#log, term),
+      changes: new Semaphore(1),
+      calls: 0,
+    }))
   }
 
   #fail(tenure: Tenure, error: unknown): string | undefined {
