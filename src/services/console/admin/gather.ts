@@ -3,8 +3,7 @@
  * nothing runs while nobody asks.
  */
 import type { Clock } from '../../../base/clock.ts'
-import type { BrokerResult, Unavailable } from '../../../broker/introspection/introspection.ts'
-import type { ViewSlice } from '../../../broker/introspection/view-slice.ts'
+import type { Unavailable, ViewOutput } from '../../../broker/introspection/introspection.ts'
 import type { onTopic } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { ConsoleCall } from '../route.ts'
@@ -15,12 +14,17 @@ export interface GatheredRows<Row> {
   readonly silent: Unavailable[]
 }
 
+type SlicedView = 'groupList' | 'groupOffsets' | 'partitionRanges' | 'topicList' | 'topicLoads'
+
 /** Returns all rows of a view with slices. A broker that falls silent may have sent some of them. */
-export async function gather<Row extends object>(
-  nodeIds: Iterable<number>,
-  ask: (nodeId: number, skip: number) => Promise<BrokerResult<ViewSlice<Row>>>,
-): Promise<GatheredRows<Row>> {
-  const gathered: GatheredRows<Row> = { rows: [], silent: [] }
+export async function gather<Name extends SlicedView>(
+  host: ServiceHost,
+  view: Name,
+  { nodeIds = brokersOf(host), ...input }: { nodeIds?: Iterable<number>; topics?: string[] | undefined } = {},
+): Promise<GatheredRows<ViewOutput<Name>['rows'][number]>> {
+  const gathered: GatheredRows<ViewOutput<SlicedView>['rows'][number]> = { rows: [], silent: [] }
+  const ask = (nodeId: number, skip: number) =>
+    host.unchecked.introspection.ask<SlicedView>(nodeId, view, { ...input, skip })
   const askOne = async (nodeId: number) => {
     for (let skip: number | undefined = 0; skip !== undefined; ) {
       const answer = await ask(nodeId, skip)
@@ -35,7 +39,7 @@ export async function gather<Row extends object>(
 }
 
 /** Returns the ids of the nodes that can have partitions. */
-export function brokersOf({ membership }: ServiceHost): Set<number> {
+function brokersOf({ membership }: ServiceHost): Set<number> {
   const started = membership.members().filter(({ hasStarted }) => hasStarted)
   return new Set([membership.nodeId, ...started.map(({ nodeId }) => nodeId)])
 }

@@ -11,7 +11,7 @@ import type { ViewOutput } from '../../../broker/introspection/introspection.ts'
 import { type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { ServiceHost } from '../../service.ts'
-import { brokersOf, byName, CachedValue, forEachInTurns, gather } from './gather.ts'
+import { byName, CachedValue, forEachInTurns, gather } from './gather.ts'
 
 /** The partitions by `topicPartitionKey`. One is missing if it has no leader that answers. */
 type Ranges = ReadonlyMap<string, ViewOutput<'partitionRanges'>['rows'][number] & { nodeId: number }>
@@ -31,9 +31,8 @@ const TIMES_KEPT_MS = 30_000
 
 export async function offsetRangesOf(host: ServiceHost, names?: readonly string[]): Promise<Ranges> {
   const topics = names && names.length <= NAMED_TOPICS_MAX ? [...names] : undefined
-  const { rows } = await gather(topics?.length === 0 ? [] : brokersOf(host), (nodeId, skip) =>
-    host.unchecked.introspection.ask(nodeId, 'partitionRanges', { topics, skip }),
-  )
+  if (topics?.length === 0) return new Map()
+  const { rows } = await gather(host, 'partitionRanges', { topics })
   const ranges = new Map<string, (typeof rows)[number]>()
   await forEachInTurns(host, rows, row => ranges.set(topicPartitionKey(row), row))
   return ranges
@@ -90,14 +89,12 @@ export class GroupStats {
   readonly #times: CachedValue<Map<string, number | null>>
 
   constructor(host: ServiceHost) {
-    const { clock, unchecked } = host
+    const { clock } = host
     this.#host = host
     this.#times = new CachedValue(clock, async () => ({ value: new Map(), restMs: TIMES_KEPT_MS }))
     this.lags = new CachedValue(clock, () => this.#readLags())
     this.groups = new CachedValue(clock, async () => {
-      const { rows, silent } = await gather(brokersOf(host), (id, skip) =>
-        unchecked.introspection.ask(id, 'groupList', { skip }),
-      )
+      const { rows, silent } = await gather(host, 'groupList')
       // A group that moves to another coordinator may be listed by both.
       const unique = rows.sort(byName).filter((row, at) => row.name !== rows[at - 1]?.name)
       return { value: { rows: unique, silent }, restMs: rows.length * 0.2 }
@@ -133,9 +130,7 @@ export class GroupStats {
 
   async #readLags() {
     const host = this.#host
-    const { rows } = await gather(brokersOf(host), (id, skip) =>
-      host.unchecked.introspection.ask(id, 'groupOffsets', { skip }),
-    )
+    const { rows } = await gather(host, 'groupOffsets')
     const ranges = await offsetRangesOf(host, rows.length === 0 ? [] : undefined)
     const lags = new Map<string, { topic: string; lag: number }[]>()
     let positions = ranges.size

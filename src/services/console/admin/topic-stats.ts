@@ -6,7 +6,7 @@ import type { Unavailable, ViewOutput } from '../../../broker/introspection/intr
 import { onTopic } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { ConsoleCall } from '../route.ts'
-import { brokersOf, byName, CachedValue, describable, forEachInTurns, gather } from './gather.ts'
+import { byName, CachedValue, describable, forEachInTurns, gather } from './gather.ts'
 
 const COUNTERS = ['recordsIn', 'bytesIn', 'bytesOut'] as const
 
@@ -38,23 +38,19 @@ export class TopicStats {
   #last = { readings: new Map<string, Reading>(), expiresAt: -Infinity }
 
   constructor(host: ServiceHost) {
-    const { clock, unchecked, membership } = host
+    const { clock, membership } = host
     this.#host = host
     this.loads = new CachedValue(clock, () => this.#readLoads())
     this.topics = new CachedValue(clock, async () => {
-      const { rows } = await gather([membership.nodeId], (id, skip) =>
-        unchecked.introspection.ask(id, 'topicList', { skip }),
-      )
+      const { rows } = await gather(host, 'topicList', { nodeIds: [membership.nodeId] })
       return { value: rows.sort(byName), restMs: rows.length * REST_MS_PER_ROW }
     })
   }
 
   async #readLoads() {
-    const { clock, unchecked } = this.#host
+    const { clock } = this.#host
     const last = clock.mono() < this.#last.expiresAt ? this.#last.readings : undefined
-    const { rows, silent } = await gather(brokersOf(this.#host), (nodeId, skip) =>
-      unchecked.introspection.ask(nodeId, 'topicLoads', { skip }),
-    )
+    const { rows, silent } = await gather(this.#host, 'topicLoads')
     const readings = new Map<string, Reading>()
     const [byTopic, byBroker] = [new Map<string, Load>(), new Map<number, Load>()]
     await forEachInTurns(this.#host, rows, now => {
