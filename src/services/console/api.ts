@@ -86,11 +86,12 @@ export class ConsoleApi {
       // A stream that fails at once gets the status of its error.
       const guard = <Item>(items: AsyncIterable<Item> | Iterable<Item>) =>
         this.#guard(items, route, input, caller)
-      const parts = await started(
-        output instanceof Download ? guard(output.parts) : joined(lines(guard(output), call), this.#host),
-      )
+      const parts =
+        output instanceof Download ? guard(output.parts) : joined(lines(guard(output), call), this.#host)
+      const first = await parts.next()
       isStreamed = true
-      return { status: 200, headers: headersOf(output), body: write => send(parts, write, call).finally(end) }
+      const body = (write: WritePart) => send(first, parts, write, call).finally(end)
+      return { status: 200, headers: headersOf(output), body }
     } finally {
       if (!isStreamed) await end()
     }
@@ -222,13 +223,9 @@ async function* joined(lines: AsyncGenerator<string>, { clock }: ServiceHost): A
   }
 }
 
-/** Waits for the first part, and returns it with the others. */
-async function started(rest: AsyncGenerator<Part, void>) {
-  return { first: await rest.next(), rest }
-}
-
 async function send(
-  { first, rest }: { first: IteratorResult<Part>; rest: AsyncGenerator<Part, void> },
+  first: IteratorResult<Part>,
+  rest: AsyncGenerator<Part, void>,
   write: WritePart,
   { signal }: ConsoleCall,
 ): Promise<void> {

@@ -21,9 +21,10 @@ export function onLog(topic: string, operation?: number): RequiredRight {
 export async function requirePartition(host: ServiceHost, { topic, partition }: PartitionName) {
   const summary = await queryLocalBroker(host, 'partition', { topic, partition })
   if (summary) return summary
-  throw apiError(
-    404,
-    'UNKNOWN_TOPIC_OR_PARTITION',
-    `there is no topic ${topic} with a partition ${partition}`,
-  )
+  throw noSuchPartition({ topic, partition })
+}
+
+export function noSuchPartition({ topic, partition }: PartitionName): Error {
+  const message = `there is no topic ${topic} with a partition ${partition}`
+  return apiError(404, 'UNKNOWN_TOPIC_OR_PARTITION', message)
 }

@@ -11,6 +11,7 @@ import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { queryLocalBroker, splitBrokerResults } from '../operations/broker-results.ts'
+import { noSuchPartition } from '../replicas/partition.ts'
 import { route } from '../route.ts'
 
 const READERS_MAX = 50
@@ -25,12 +26,7 @@ export const recordTraceRoutes = {
     async serve(address, { host, principal }) {
       const { topic, partition } = address
       const nodeIds = await queryLocalBroker(host, 'replicaNodes', address)
-      if (nodeIds === null)
-        throw apiError(
-          404,
-          'UNKNOWN_TOPIC_OR_PARTITION',
-          `there is no topic ${topic} with a partition ${partition}`,
-        )
+      if (nodeIds === null) throw noSuchPartition(address)
       const answers = await Promise.all(
         nodeIds.map(nodeId => host.unchecked.introspection.ask(nodeId, 'recordCopy', address)),
       )
