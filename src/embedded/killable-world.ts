@@ -23,7 +23,7 @@ type Close = () => unknown
 
 /** A process: whether it still runs, and everything that it has open. */
 class Life {
-  isOver = false
+  isKilled = false
   readonly aborting = new AbortController()
   readonly #open = new Set<Close>()
   readonly #underWay = new Set<Promise<unknown>>()
@@ -33,7 +33,7 @@ class Life {
   #missed: (() => void)[] | undefined
 
   get isFrozen(): boolean {
-    return this.#missed !== undefined && !this.isOver
+    return this.#missed !== undefined && !this.isKilled
   }
 
   freeze(): void {
@@ -48,7 +48,7 @@ class Life {
 
   /** Lets the broker notice an event: now, when it resumes, or never if it was killed. */
   deliver(event: () => void): void {
-    if (this.isOver) return
+    if (this.isKilled) return
     if (this.#missed) this.#missed.push(event)
     else event()
   }
@@ -59,13 +59,22 @@ class Life {
     return () => void this.#open.delete(close)
   }
 
+  /** Like `hold`, but returns the operation with which the broker closes it itself. */
+  holdOpen(close: () => Promise<void>): () => Promise<void> {
+    const forget = this.hold(close)
+    return () => {
+      forget()
+      return this.wait(close)
+    }
+  }
+
   /**
    * Begins an operation of the outside world, unless the process was killed. The returned promise settles
    * only while the process runs.
    */
   wait<T>(begin: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.isOver) return
+      if (this.isKilled) return
       const operation = begin()
       this.#underWay.add(operation)
       const end = (settle: () => void) => {
@@ -83,19 +92,20 @@ class Life {
   outlive<T>(work: Promise<T>, error: () => Error): Promise<T> {
     return new Promise((resolve, reject) => {
       const fail = () => reject(error())
-      if (this.isOver) return fail()
+      if (this.isKilled) return fail()
       this.#watchers.add(fail)
       work.then(resolve, reject).finally(() => this.#watchers.delete(fail))
     })
   }
 
-  end(): Promise<void> {
+  /** Ends the process. Resolves when its files are closed, so that another process can open them. */
+  kill(): Promise<void> {
     this.#ending ??= this.#end()
     return this.#ending
   }
 
   async #end(): Promise<void> {
-    this.isOver = true
+    this.isKilled = true
     this.aborting.abort()
     const closeAll = async () => {
       const all = [...this.#open]
@@ -110,7 +120,7 @@ class Life {
   }
 }
 
-export class KillableWorld implements World {
+export class KillableWorld extends Life implements World {
   readonly clock: Clock
   readonly random: Random
   readonly disk: Disk
@@ -122,57 +132,28 @@ export class KillableWorld implements World {
   readonly openBucket: World['openBucket']
   readonly openDns: World['openDns']
   readonly readAsset: World['readAsset']
-  readonly #life = new Life()
 
   constructor(world: World) {
-    const { clock, random, disk, network, http, readDocument, readAsset, host, openThread, openBucket } =
-      world
-    this.clock = clockOf(this.#life, clock)
+    super()
+    const { clock, random, disk, network, http, readDocument, openThread, openBucket, openDns } = world
+    this.clock = clockOf(this, clock)
     this.random = random
-    this.disk = diskOf(this.#life, disk)
-    this.network = networkOf(this.#life, network)
+    this.disk = diskOf(this, disk)
+    this.network = networkOf(this, network)
     this.http = {
       serve: (address, options) =>
-        this.#life.wait(async () => {
+        this.wait(async () => {
           const handler: HttpHandler = request =>
-            new Promise(resolve => this.#life.deliver(() => resolve(options.handler(request))))
-          return listenerOf(this.#life, await http.serve(address, { ...options, handler }))
+            new Promise(resolve => this.deliver(() => resolve(options.handler(request))))
+          return listenerOf(this, await http.serve(address, { ...options, handler }))
         }),
     }
-    this.readDocument = (url, limits) => this.#life.wait(() => readDocument(url, limits))
-    this.host = host
-    this.readAsset = readAsset
-    this.openThread = openThread && (() => threadOf(this.#life, openThread()))
-    this.openBucket = openBucket && ((...args) => storeOf(this.#life, openBucket(...args)))
-    const { openDns } = world
-    this.openDns =
-      openDns && ((...args) => this.#life.wait(async () => dnsOf(this.#life, await openDns(...args))))
-  }
-
-  get isKilled(): boolean {
-    return this.#life.isOver
-  }
-
-  get isFrozen(): boolean {
-    return this.#life.isFrozen
-  }
-
-  freeze(): void {
-    this.#life.freeze()
-  }
-
-  resume(): void {
-    this.#life.resume()
-  }
-
-  /** Ends the process. Resolves when its files are closed, so that another process can open them. */
-  kill(): Promise<void> {
-    return this.#life.end()
-  }
-
-  /** Returns the result of the broker's work, or rejects with `error()` if the broker is killed first. */
-  outlive<T>(work: Promise<T>, error: () => Error): Promise<T> {
-    return this.#life.outlive(work, error)
+    this.readDocument = (url, limits) => this.wait(() => readDocument(url, limits))
+    this.host = world.host
+    this.readAsset = world.readAsset
+    this.openThread = openThread && (() => threadOf(this, openThread()))
+    this.openBucket = openBucket && ((...args) => storeOf(this, openBucket(...args)))
+    this.openDns = openDns && ((...args) => this.wait(async () => dnsOf(this, await openDns(...args))))
   }
 }
 
@@ -184,7 +165,7 @@ function clockOf(life: Life, clock: Clock): Clock {
       return clock.timers
     },
     after(delayMs, run, tag) {
-      if (life.isOver) return { cancel() {} }
+      if (life.isKilled) return { cancel() {} }
       let isCancelled = false
       const fire = () => {
         forget()
@@ -227,12 +208,12 @@ function eventsOf(
   begin: (connection: Connection) => ConnectionEvents,
 ): ConnectionEvents {
   const forget = life.hold(() => connection.destroy())
-  if (life.isOver) connection.destroy()
-  const events = life.isOver ? undefined : begin(connection)
+  if (life.isKilled) connection.destroy()
+  const events = life.isKilled ? undefined : begin(connection)
   return {
     secured: () => life.deliver(() => events?.secured?.()),
     data(bytes) {
-      if (life.isOver) return
+      if (life.isKilled) return
       if (!life.isFrozen) return events?.data(bytes)
       const copy = Buffer.from(bytes)
       connection.pause()
@@ -250,12 +231,7 @@ function eventsOf(
 }
 
 function listenerOf(life: Life, listener: Listener): Listener {
-  const forget = life.hold(() => listener.close())
-  const close = () => {
-    forget()
-    return life.wait(() => listener.close())
-  }
-  return { address: listener.address, close }
+  return { address: listener.address, close: life.holdOpen(() => listener.close()) }
 }
 
 function threadOf(life: Life, thread: Thread): Thread {
@@ -319,16 +295,10 @@ function diskOf(life: Life, disk: Disk): Disk {
 }
 
 function lockOf(life: Life, lock: DirectoryLock): DirectoryLock {
-  const forget = life.hold(() => lock.release())
-  const release = () => {
-    forget()
-    return life.wait(() => lock.release())
-  }
-  return { renew: () => life.wait(() => lock.renew()), release }
+  return { renew: () => life.wait(() => lock.renew()), release: life.holdOpen(() => lock.release()) }
 }
 
 function fileOf(life: Life, file: File): File {
-  const forget = life.hold(() => file.close())
   return {
     path: file.path,
     read: (position, into) => life.wait(() => file.read(position, into)),
@@ -337,14 +307,11 @@ function fileOf(life: Life, file: File): File {
     preload: (position, bytes) => life.wait(() => file.preload(position, bytes)),
     write: (position, parts) => life.wait(() => file.write(position, parts)),
     writeNow(position, bytes) {
-      if (!life.isOver) file.writeNow(position, bytes)
+      if (!life.isKilled) file.writeNow(position, bytes)
     },
     sync: () => life.wait(() => file.sync()),
     truncate: size => life.wait(() => file.truncate(size)),
     size: () => life.wait(() => file.size()),
-    close() {
-      forget()
-      return life.wait(() => file.close())
-    },
+    close: life.holdOpen(() => file.close()),
   }
 }
