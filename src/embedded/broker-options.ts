@@ -98,14 +98,13 @@ export interface BrokerOptions {
   control?: boolean
 }
 
-const OPTIONS: Record<keyof BrokerOptions, true> = {
+/** The options that `createCluster` has too. */
+export const COMMON_OPTIONS: Record<Exclude<keyof BrokerOptions, 'host' | 'httpPort'>, true> = {
   dataDir: true,
   port: true,
-  host: true,
   tls: true,
   users: true,
   dev: true,
-  httpPort: true,
   kv: true,
   schemaRegistry: true,
   events: true,
@@ -208,7 +207,7 @@ export function brokerConfigOf(
   issued?: IssuedCertificate,
   services?: Services,
 ): Config {
-  requireKnownOptions(options, OPTIONS, 'createBroker', services)
+  requireKnownOptions(options, { ...COMMON_OPTIONS, host: true, httpPort: true }, 'createBroker', services)
   const consolePort = optionalPortOf(options, 'console')
   const {
     dataDir,

@@ -6,6 +6,7 @@ import { NO_CHALLENGE_PORT } from '../settings/security/certificate-settings.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
 import {
   type BrokerOptions,
+  COMMON_OPTIONS,
   optionalPortOf,
   PORT_OPTIONS,
   requireKnownOptions,
@@ -64,28 +65,7 @@ interface NodeStart {
   readonly issued?: IssuedCertificate | undefined
 }
 
-const OPTIONS: Record<keyof ClusterOptions, true> = {
-  nodes: true,
-  dataDir: true,
-  port: true,
-  tls: true,
-  users: true,
-  kv: true,
-  schemaRegistry: true,
-  events: true,
-  s3: true,
-  buckets: true,
-  volumes: true,
-  files: true,
-  console: true,
-  dev: true,
-  topics: true,
-  config: true,
-  extraConfig: true,
-  logLevel: true,
-  thread: true,
-  control: true,
-}
+const OPTIONS: Record<keyof ClusterOptions, true> = { nodes: true, ...COMMON_OPTIONS }
 
 const NODES_MAX = 9
 /** Each broker has its own host in the `MemoryNetwork`. So all of them can use the same port there. */

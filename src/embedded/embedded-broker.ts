@@ -14,7 +14,7 @@ import { type ServedBroker, startServedBroker } from '../server/served-broker.ts
 import { allPorts, type Services } from '../services/catalogue.ts'
 import { consoleUrlOf, formatEndpoint, httpScheme, parseEndpoint } from '../services/endpoints.ts'
 import { type BrokerOptions, brokerConfigOf, newTopicsOf } from './broker-options.ts'
-import { bucketsOf, createBuckets, type S3Options, s3OptionsOf } from './buckets.ts'
+import { bucketsOf, type S3Options, s3OptionsOf } from './buckets.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
@@ -22,7 +22,6 @@ import { LiveNodes } from './live-nodes.ts'
 import { authorityOf, whenCertified } from './managed-certificates.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
-import { createTopics } from './topics.ts'
 
 /** A broker with its helpers for tests. `createBroker` and `connectBroker` return it. */
 export interface EmbeddedBroker extends Contents {
@@ -142,11 +141,7 @@ export async function startEmbeddedBroker(
   const embedded: LiveBroker = new LiveBroker(served, nodes, actions, { authority: issued?.authority, gaps })
   try {
     await whenCertified(context, world.clock)
-    await createTopics(
-      nodes,
-      topics.filter(({ name }) => !embedded.topic(name)),
-    )
-    await createBuckets({ nodes, buckets })
+    await resets.createInitialContents()
   } catch (error) {
     await served.close()
     throw error
@@ -233,11 +228,11 @@ export class LiveBroker extends LiveContents implements EmbeddedBroker {
     this.#actions = actions
   }
 
-  /** Node cannot bind an address synchronously, so this getter cannot open the port. */
   get authority(): string | undefined {
     return authorityOf(this.#broker.context, this.#authority)
   }
 
+  /** Node cannot bind an address synchronously, so this getter cannot open the port. */
   get httpUrl(): string {
     return this.http ?? notServed('the port for health and metrics', 'console', '--console')
   }

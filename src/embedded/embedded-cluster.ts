@@ -11,7 +11,7 @@ import { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
 import { Outages } from '../services/outages.ts'
 import { newTopicsOf } from './broker-options.ts'
-import { bucketsOf, createBuckets, type S3Options } from './buckets.ts'
+import { bucketsOf, type S3Options } from './buckets.ts'
 import {
   type ClusterOptions,
   firstPortsOf,
@@ -30,7 +30,6 @@ import { whenCertified } from './managed-certificates.ts'
 import { nodeLogger } from './node-logger.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
-import { createTopics, type NewTopic } from './topics.ts'
 
 /** A cluster inside this process. Create it with `createCluster`. Its brokers have the ids 1, 2, 3 … */
 export interface EmbeddedCluster extends Contents {
@@ -146,8 +145,6 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #clock: Clock
   readonly #peers: MemoryNetwork
   readonly #members: ReadonlyMap<number, EmbeddedNode>
-  readonly #topics: readonly NewTopic[]
-  readonly #buckets: readonly string[]
   readonly #resets: Resets
   readonly #outages: Outages
   readonly #keepsData: boolean
@@ -164,30 +161,17 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#clock = clock
     this.#peers = new MemoryNetwork({ clock })
     this.#members = members
-    this.#topics = newTopicsOf(options)
-    this.#buckets = bucketsOf(options)
     const gaps = new ResetGaps()
-    const contents = { topics: this.#topics, buckets: this.#buckets }
+    const contents = { topics: newTopicsOf(options), buckets: bucketsOf(options) }
     this.#resets = new Resets({ nodes: this.nodes, ...contents, gaps, repair: () => this.#repair() })
     this.#outages = new Outages(clock, () => Array.from(members.values(), node => node.controlled))
     this.#keepsData = options.dataDir !== undefined
+    const authority = issued?.authority
+    const shared = { world, kv: this.kv, gaps, authority, outages: this.#outages, peers: this.#peers }
     for (const id of nodeIds) {
       const configOf = (ports: NodePorts) => nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued })
       const ports = firstPortsOf(options, id)
-      const { kv } = this
-      const authority = issued?.authority
-      const own = {
-        id,
-        ports,
-        world,
-        logger: nodeLogger(logger, id),
-        kv,
-        gaps,
-        authority,
-        outages: this.#outages,
-        peers: this.#peers,
-        configOf,
-      }
+      const own = { ...shared, id, ports, logger: nodeLogger(logger, id), configOf }
       members.set(id, new EmbeddedNode(own, this.nodes, wanted => this.reset(wanted)))
     }
   }
@@ -202,9 +186,7 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     }
     for (const { running } of this.#members.values()) await whenCertified(running!.context, this.#clock)
     this.authority = this.node(1).authority
-    const missing = this.#topics.filter(({ name }) => !this.topic(name))
-    await createTopics(this.nodes, missing)
-    await createBuckets({ nodes: this.nodes, buckets: this.#buckets })
+    await this.#resets.createInitialContents()
   }
 
   get brokers(): string[] {

@@ -13,7 +13,6 @@
  */
 import type { Fault } from '../../broker/faults/fault.ts'
 import type { Faults } from '../../broker/faults/fault-injector.ts'
-import type { Contents } from '../contents.ts'
 import type { EmbeddedBroker } from '../embedded-broker.ts'
 import type { EmbeddedCluster } from '../embedded-cluster.ts'
 import type { KvInteractiveTransaction } from '../kv/interactive.ts'
@@ -48,7 +47,8 @@ export type RemoteMember = readonly [access: Access, returns?: RemoteObjectType]
 /** The waits are not in the list: they take functions, so they run in the caller's thread. */
 type Members<T> = Readonly<Record<Exclude<keyof T, symbol | keyof Waits>, RemoteMember>>
 
-const CONTENTS: Members<Contents> = {
+/** The members that brokers and clusters share. */
+const COMMON: Omit<Members<EmbeddedBroker | EmbeddedCluster>, 'env'> = {
   kv: ['property', 'kv'],
   topics: ['sync'],
   topic: ['sync'],
@@ -63,41 +63,33 @@ const CONTENTS: Members<Contents> = {
   subscribe: ['async'],
   subscription: ['async'],
   retryNow: ['async'],
+  authority: ['constant'],
+  kvUrl: ['property'],
+  schemaRegistryUrl: ['property'],
+  eventsUrl: ['property'],
+  s3: ['property'],
+  volumesUrl: ['property'],
+  filesUrl: ['property'],
+  consoleUrl: ['property'],
+  reset: ['async'],
+  close: ['async'],
 }
 
 export const REMOTE_MEMBERS: Readonly<Record<RemoteObjectType, Readonly<Record<string, RemoteMember>>>> = {
   broker: {
-    ...CONTENTS,
+    ...COMMON,
     address: ['constant'],
     port: ['constant'],
     listeners: ['constant'],
-    authority: ['constant'],
     clusterId: ['constant'],
     httpUrl: ['property'],
-    kvUrl: ['property'],
-    schemaRegistryUrl: ['property'],
-    eventsUrl: ['property'],
-    s3: ['property'],
-    volumesUrl: ['property'],
-    filesUrl: ['property'],
-    consoleUrl: ['property'],
     env: ['constant'],
     faults: ['property', 'faults'],
-    reset: ['async'],
     metrics: ['async'],
-    close: ['async'],
   } satisfies Members<EmbeddedBroker>,
   cluster: {
-    ...CONTENTS,
-    authority: ['constant'],
+    ...COMMON,
     brokers: ['property'],
-    kvUrl: ['property'],
-    schemaRegistryUrl: ['property'],
-    eventsUrl: ['property'],
-    s3: ['property'],
-    volumesUrl: ['property'],
-    filesUrl: ['property'],
-    consoleUrl: ['property'],
     env: ['property'],
     node: ['sync', 'broker'],
     leaderOf: ['sync'],
@@ -106,8 +98,6 @@ export const REMOTE_MEMBERS: Readonly<Record<RemoteObjectType, Readonly<Record<s
     start: ['async'],
     cut: ['sync'],
     heal: ['sync'],
-    reset: ['async'],
-    close: ['async'],
   } satisfies Members<EmbeddedCluster>,
   faults: {
     error: ['sync', 'fault'],

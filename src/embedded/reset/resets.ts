@@ -1,5 +1,7 @@
 /** Resets a running broker or cluster, by carrying out one column of the table in `kinds`. */
 import { rejectArgument, requireOptions } from '../../base/arguments.ts'
+import { createBuckets } from '../buckets.ts'
+import { createTopics } from '../topics.ts'
 import { KEPT, STATE_KINDS } from './kinds.ts'
 import type { ResetTarget } from './reset-target.ts'
 
@@ -19,6 +21,14 @@ export class Resets {
 
   constructor(target: ResetTarget) {
     this.#target = target
+  }
+
+  /** Creates the topics and buckets of the options, except those that a data folder already has. */
+  async createInitialContents(): Promise<void> {
+    const { nodes, topics } = this.#target
+    const missing = topics.filter(({ name }) => !nodes.newest.cluster.metadata.findTopic(name))
+    await createTopics(nodes, missing)
+    await createBuckets(this.#target)
   }
 
   async run(options: ResetOptions = {}): Promise<void> {
