@@ -12,6 +12,7 @@ import {
   asBuffers,
   asJson,
   asText,
+  type ReadDecoder,
   type ReadEncoding,
   type ReadOptions,
   type RecordMetadata,
@@ -191,24 +192,13 @@ export class LiveContents implements Contents {
     return deleteTopic(this.nodes, name)
   }
 
-  records(topic: string, options?: ReadOptions & { as?: 'text' }): Promise<TopicRecord[]>
-  records(
-    topic: string,
-    options: ReadOptions & { as: 'buffer' },
-  ): Promise<TopicRecord<Buffer | null, Buffer>[]>
-  records<Value>(topic: string, options: ReadOptions & { as: 'json' }): Promise<TopicRecord<Value>[]>
-  records<Value, Key>(
-    topic: string,
-    options: ReadOptions & { as: 'schema' },
-  ): Promise<TopicRecord<Value, string, Key>[]>
-  async records(topic: string, options: ReadOptions & { as?: ReadEncoding } = {}): Promise<unknown> {
-    if (options.as === 'schema') {
-      const { asSchema } = await import('./schema-records.ts')
-      return readTopicRecords(this.nodes, topic, options, asSchema(this.nodes, topic))
-    }
-    if (options.as === 'buffer') return readTopicRecords(this.nodes, topic, options, asBuffers)
-    if (options.as === 'json') return readTopicRecords(this.nodes, topic, options, asJson)
-    return readTopicRecords(this.nodes, topic, options, asText)
+  async records<Found>(topic: string, options: ReadOptions & { as?: ReadEncoding } = {}): Promise<Found[]> {
+    const read = (decoder: ReadDecoder) =>
+      readTopicRecords(this.nodes, topic, options, decoder) as Promise<Found[]>
+    if (options.as === 'schema')
+      return read((await import('./schema-records.ts')).asSchema(this.nodes, topic))
+    if (options.as === 'buffer') return read(asBuffers)
+    return read(options.as === 'json' ? asJson : asText)
   }
 
   produce(topic: string, record: NewRecord): Promise<RecordMetadata>

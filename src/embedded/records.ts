@@ -45,26 +45,28 @@ export interface ReadOptions {
 /** The values of the option `as`. */
 export type ReadEncoding = 'text' | 'buffer' | 'json' | 'schema'
 
-type Parts<Key, Value> = Pick<TopicRecord<Value, unknown, Key>, 'key' | 'value'>
+/** A record in any encoding. The overloads of `Contents.records` say which types each one gives. */
+export type AnyRecord = TopicRecord<unknown, unknown>
+type Parts = Pick<AnyRecord, 'key' | 'value'>
 
 /** How a record is read: `text` converts its headers, and `parts` its key and its value. */
-export interface ReadDecoder<Text, Value, Key = Text> {
-  text(bytes: Buffer): Text
-  parts(record: BatchRecord, partition: number): Parts<Key, Value> | Promise<Parts<Key, Value>>
+export interface ReadDecoder {
+  text(bytes: Buffer): unknown
+  parts(record: BatchRecord, partition: number): Parts | Promise<Parts>
 }
 
-export const asText: ReadDecoder<string, string | null> = {
+export const asText: ReadDecoder = {
   text: bytes => bytes.toString(),
   parts: ({ key, value }) => ({ key: key?.toString() ?? null, value: value?.toString() ?? null }),
 }
 
 /** Copies the bytes, so that a record does not keep its whole batch in memory. */
-export const asBuffers: ReadDecoder<Buffer, Buffer | null> = {
+export const asBuffers: ReadDecoder = {
   text: bytes => Buffer.from(bytes),
   parts: ({ key, value }) => ({ key: key && Buffer.from(key), value: value && Buffer.from(value) }),
 }
 
-export const asJson: ReadDecoder<string, unknown> = {
+export const asJson: ReadDecoder = {
   text: bytes => bytes.toString(),
   parts(record, partition) {
     const { key, value, offset } = record
@@ -82,12 +84,12 @@ export const asJson: ReadDecoder<string, unknown> = {
 }
 
 /** Returns all records that consumers can read now, sorted by partition and offset. */
-export async function readTopicRecords<Text, Value, Key>(
+export async function readTopicRecords(
   nodes: LiveNodes,
   topic: string,
   { partition, from = 0, isolation = 'read_committed' }: ReadOptions,
-  decode: ReadDecoder<Text, Value, Key>,
-): Promise<TopicRecord<Value, Text, Key>[]> {
+  decode: ReadDecoder,
+): Promise<AnyRecord[]> {
   if (!ISOLATIONS.includes(isolation)) rejectArgument('isolation', isolation, formatChoices(ISOLATIONS))
   const image = await nodes.requireTopic(topic)
   const wanted = partition === undefined ? image.partitions.keys() : [partition]
@@ -168,13 +170,13 @@ function batchOf(records: readonly EncodedRecord[], nowMs: number, producer: Bat
   )
 }
 
-async function readPartition<Text, Value, Key>(
+async function readPartition(
   partition: Partition,
   from: number,
   isolation: ReadIsolation,
-  decode: ReadDecoder<Text, Value, Key>,
-): Promise<TopicRecord<Value, Text, Key>[]> {
-  const found: TopicRecord<Value, Text, Key>[] = []
+  decode: ReadDecoder,
+): Promise<AnyRecord[]> {
+  const found: AnyRecord[] = []
   for await (const { records } of visibleRecords(partition, from, isolation)) {
     for (const record of records) {
       const { offset, timestamp } = record

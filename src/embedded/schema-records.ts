@@ -9,7 +9,7 @@ import type { LiveNodes } from './live-nodes.ts'
 import type { ReadDecoder } from './records.ts'
 
 /** Returns how one call reads a topic. It keeps no schema for later calls, because a reset removes them. */
-export function asSchema(nodes: LiveNodes, topic: string): ReadDecoder<string, unknown, unknown> {
+export function asSchema(nodes: LiveNodes, topic: string): ReadDecoder {
   const decoder = new SchemaRecordDecoder((id, subject) =>
     nodes.onRegistry(registry => registry.findSchema(id, subject)),
   )

@@ -9,7 +9,7 @@ import { rejectArgument, requireInteger, requireOptions } from '../base/argument
 import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import type { GroupView } from './groups.ts'
-import type { ReadEncoding, ReadOptions, TopicRecord } from './records.ts'
+import type { AnyRecord, ReadEncoding, ReadOptions, TopicRecord } from './records.ts'
 import type { TopicView } from './topics.ts'
 import { countText, describeMissing, describeRecords, namePartitions } from './wait-texts.ts'
 
@@ -117,8 +117,6 @@ export interface Waits {
    */
   waitForNoLag(id: string, options?: WaitOptions): Promise<GroupView>
 }
-
-type AnyRecord = TopicRecord<unknown, unknown>
 
 /** The methods of a broker that a wait uses. */
 export interface WaitTarget {

@@ -22,11 +22,7 @@ export interface ControlRoot {
   readonly overrides?: object
 }
 
-interface Held {
-  readonly type: RemoteObjectType
-  readonly object: object
-  readonly overrides?: object | undefined
-}
+type Held = Omit<ControlRoot, 'type'> & { readonly type: RemoteObjectType }
 
 export class CallServer {
   readonly #send: (message: string) => void

@@ -7,7 +7,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Connection, ConnectionEvents, Network } from '../../base/network.ts'
-import type { Random } from '../../base/random.ts'
+import type { World } from '../../base/world.ts'
 import { isSameSecret } from '../../security/hashes.ts'
 import { CallServer, type ControlRoot, failureResponseOf } from './call-server.ts'
 import { CONTROL_HOST, type ControlAddress, formatControlAddress } from './control-address.ts'
@@ -19,11 +19,7 @@ const LOGIN_MS = 10_000
 const LOGIN_BYTES_MAX = 1_024
 const NEWLINE = Buffer.from('\n')
 
-interface PortWorld {
-  readonly network: Network
-  readonly clock: Clock
-  readonly random: Random
-}
+type PortWorld = Pick<World, 'network' | 'clock' | 'random'>
 
 /**
  * Opens a port that stays open as long as its thread runs. Returns the root, whose `env` names the port too.

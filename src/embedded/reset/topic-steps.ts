@@ -68,20 +68,8 @@ async function emptyPartition(partition: Partition, gaps: ResetGaps): Promise<vo
  * present epoch, and the coordinator does not learn of it. So the producer can still write, commit or abort.
  */
 async function abortOpenTransactions(partition: Partition): Promise<void> {
-  for (const {
-    producerId,
-    producerEpoch,
-    coordinatorEpoch,
-    lastOffset,
-  } of partition.log.producers.inTransaction()) {
-    const end = {
-      producerId,
-      producerEpoch,
-      coordinatorEpoch,
-      lastOffset,
-      isCommit: false,
-      hasNewEpoch: false,
-    }
+  for (const producer of partition.log.producers.inTransaction()) {
+    const end = { ...producer, isCommit: false, hasNewEpoch: false }
     await partition.endTransaction(end).catch(error => {
       if (errorCodeOf(error) !== ErrorCode.INVALID_TXN_STATE) throw error // or its producer is at work
     })
