@@ -6,7 +6,6 @@ import type { Command } from 'commander'
 import type { Disk } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { describeFile } from '../dump/file-dump.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -42,6 +41,7 @@ async function* describeFiles(
   files: string[],
   options: { records: boolean },
 ): AsyncGenerator<string> {
+  const { describeFile } = await import('../dump/file-dump.ts')
   for (const file of files) {
     if (!(await disk.exists(file))) throw new InputError(`${file} does not exist`)
     if (files.length > 1) yield `${file}:`
