@@ -40,7 +40,7 @@ import { REMAINS_FOLDER } from '../storage/directory/settled-copy.ts'
 import { listJournalFiles } from '../storage/journal/journal-files.ts'
 import { readJournal } from '../storage/journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../storage/log/partition-metadata.ts'
-import { folderName, parseFolderName, parseSegmentName } from '../storage/log/segment-names.ts'
+import { folderName, parseFolderName, segmentBasesIn } from '../storage/log/segment-names.ts'
 import { type CopiedDirectory, copyCut } from './cut-backup.ts'
 import { NoCutError, requestSnapshot, SNAPSHOT_FILE } from './cut-files.ts'
 import { type CopyWork, copyFile, PartitionBackup } from './partition-backup.ts'
@@ -233,10 +233,7 @@ async function copyJournalAndStore(work: CopyWork, directory: CopiedDirectory): 
 /** Returns the base offset of a partition's first segment, or undefined if there is no such partition. */
 async function findFirstSegment(disk: Disk, folder: string): Promise<number | undefined> {
   if (!(await disk.exists(folder))) return undefined
-  const segments = (await disk.list(folder)).flatMap(name => parseSegmentName(name) ?? [])
-  return Math.min(
-    ...segments.flatMap(({ suffix, stage, baseOffset }) => (suffix === '.log' && !stage ? baseOffset : [])),
-  )
+  return Math.min(...segmentBasesIn(await disk.list(folder)))
 }
 
 /** Copies the journal, and then the checkpoint, which says which frames of the journal are needed. */

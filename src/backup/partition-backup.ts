@@ -14,7 +14,7 @@ import { type Disk, type File, hasCode, readIfExists } from '../base/disk.ts'
 import { baseOffsetOf } from '../protocol/record-batch.ts'
 import { BASE_FILE } from '../storage/log/base-file.ts'
 import { PARTITION_METADATA_FILE, readPartitionMetadata } from '../storage/log/partition-metadata.ts'
-import { parseSegmentName, segmentName } from '../storage/log/segment-names.ts'
+import { parseSegmentName, segmentBasesIn, segmentName } from '../storage/log/segment-names.ts'
 import { SegmentBytes, walkSegment } from '../storage/log/segment-walk.ts'
 
 export interface CopyWork {
@@ -182,11 +182,9 @@ export class PartitionBackup {
     }
     // The segments are listed after the guards were read. In the opposite order, a new guard could be taken
     // for the guard of an old segment.
-    const parsed = (await disk.list(this.#from)).flatMap(name => parseSegmentName(name) ?? [])
-    if (parsed.some(({ stage }) => stage === '.swap')) return undefined
-    const bases = parsed.flatMap(({ suffix, stage, baseOffset }) =>
-      suffix === '.log' && !stage ? [baseOffset] : [],
-    )
+    const names = await disk.list(this.#from)
+    if (names.some(name => parseSegmentName(name)?.stage === '.swap')) return undefined
+    const bases = segmentBasesIn(names)
     this.#lastBase ??= Math.max(...bases)
     const wanted = bases.filter(base => base <= this.#lastBase!)
     return new Map(wanted.map(base => [base, guards.get(segmentName(base, '.guard')) ?? '']))

@@ -10,8 +10,6 @@ import { CorruptionError, type Disk } from '../base/disk.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { temporaryFolder } from '../base/node/terminal/temporary-folder.ts'
 import { hasLetter, letterRange, parseJsonValue } from '../blob-log/records.ts'
-import { readRecords } from '../protocol/record.ts'
-import { isControl } from '../protocol/record-batch.ts'
 import { findBlobLog } from '../services/catalogue.ts'
 import { checkFileSystem } from '../services/files/check.ts'
 import { chunkKey, idKey, objectNameOf } from '../services/objects/state/keys.ts'
@@ -26,8 +24,8 @@ import { checkVolume } from '../services/volumes/check.ts'
 import { VOLUME_HEADER } from '../services/volumes/state/header.ts'
 import { openEngine } from '../storage/directory/engine-folder.ts'
 import type { EngineOperation, KeyValueEngine } from '../storage/engine.ts'
-import { parseFolderName, parseSegmentName } from '../storage/log/segment-names.ts'
-import { batchesInFile } from './dump/log-dump.ts'
+import { parseFolderName } from '../storage/log/segment-names.ts'
+import { recordsInLog } from './dump/log-dump.ts'
 
 const ENGINE_MEMORY_BYTES = 32 << 20
 
@@ -68,18 +66,8 @@ export async function* checkBlobLogs(disk: Disk, clock: Clock, root: string): As
 
 /** Writes the last value of each key into the index, and of a data record only its size. */
 async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promise<void> {
-  for (const name of (await disk.list(folder)).sort()) {
-    const { suffix, stage } = parseSegmentName(name) ?? {}
-    if (suffix !== '.log' || stage) continue
-    const file = await disk.open(`${folder}/${name}`, { mode: 'read' })
-    try {
-      for await (const { buffer, at } of batchesInFile(file))
-        if (!isControl(buffer, at))
-          await index.write(readRecords(buffer, at).map(({ key, value }) => operationOf(key!, value)))
-    } finally {
-      await file.close()
-    }
-  }
+  for await (const records of recordsInLog(disk, folder))
+    await index.write(records.map(({ key, value }) => operationOf(key!, value)))
 }
 
 function operationOf(key: Buffer, value: Buffer | null): EngineOperation {

@@ -3,30 +3,19 @@ import type { Disk } from '../base/disk.ts'
 import { ConfigResourceCode } from '../cluster/metadata/metadata-image.ts'
 import { decodeMetadataChange } from '../cluster/metadata/metadata-records.ts'
 import { isTiered } from '../cluster/metadata/tier-table.ts'
-import { readRecords } from '../protocol/record.ts'
-import { isControl } from '../protocol/record-batch.ts'
-import { batchesInFile } from './dump/log-dump.ts'
+import { recordsInLog } from './dump/log-dump.ts'
 
 /** Returns the names. They serve only for advice, so metadata that cannot be read ends the search. */
 export async function tieredTopicsIn(disk: Disk, roots: readonly string[]): Promise<string[]> {
   const names = new Set<string>()
-  const readSegment = async (path: string) => {
-    const file = await disk.open(path, { mode: 'read' })
-    try {
-      for await (const { buffer, at } of batchesInFile(file))
-        for (const { key, value } of isControl(buffer, at) ? [] : readRecords(buffer, at)) {
-          const change = decodeMetadataChange(key!, value)
-          if (change.type !== 'config' || change.resourceType !== ConfigResourceCode.TOPIC) continue
-          if (change.value && isTiered(change.value)) names.add(change.resourceName)
-          else names.delete(change.resourceName)
-        }
-    } finally {
-      await file.close()
-    }
-  }
   const readLog = async (folder: string) => {
-    for (const name of (await disk.list(folder)).sort())
-      if (name.endsWith('.log')) await readSegment(`${folder}/${name}`)
+    for await (const records of recordsInLog(disk, folder))
+      for (const { key, value } of records) {
+        const change = decodeMetadataChange(key!, value)
+        if (change.type !== 'config' || change.resourceType !== ConfigResourceCode.TOPIC) continue
+        if (change.value && isTiered(change.value)) names.add(change.resourceName)
+        else names.delete(change.resourceName)
+      }
   }
   for (const root of roots) await readLog(`${root}/__cluster_metadata-0`).catch(() => {})
   return [...names].sort()

@@ -31,7 +31,7 @@ import { baseOffsetOf, batchBytesOf, isControl, lastOffsetOf } from '../../proto
 import { findCorruption } from '../../protocol/record-batch-check.ts'
 import type { Acl } from '../../security/acl.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
-import { parseSegmentName } from '../../storage/log/segment-names.ts'
+import { segmentBasesIn, segmentName } from '../../storage/log/segment-names.ts'
 
 /** A topic in Kafka's metadata. */
 export interface KafkaTopic {
@@ -190,17 +190,14 @@ export async function readKafkaMetadata(disk: Disk, folder: string): Promise<Kaf
     await replayFile(disk, `${folder}/${snapshot}`, { metadata, from: 0, isLast: false })
     next = Number(SNAPSHOT_NAME.exec(snapshot)![1])
   }
-  const segments = names.flatMap(name => {
-    const parsed = parseSegmentName(name)
-    return parsed?.suffix === '.log' && !parsed.stage ? [{ name, baseOffset: parsed.baseOffset }] : []
-  })
-  for (const [index, { name, baseOffset }] of segments.entries()) {
-    const following = segments[index + 1]
-    if (following && following.baseOffset <= next) continue // the snapshot covers this segment
-    const path = `${folder}/${name}`
+  const bases = segmentBasesIn(names)
+  for (const [index, baseOffset] of bases.entries()) {
+    const isLast = index === bases.length - 1
+    if (!isLast && bases[index + 1]! <= next) continue // the snapshot covers this segment
+    const path = `${folder}/${segmentName(baseOffset, '.log')}`
     if (baseOffset > next)
       throw new CorruptionError(path, 0, `the records from offset ${next} on are missing`)
-    next = await replayFile(disk, path, { metadata, from: next, isLast: !following })
+    next = await replayFile(disk, path, { metadata, from: next, isLast })
   }
   return metadata
 }

@@ -20,7 +20,7 @@ import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { findCorruption } from '../../protocol/record-batch-check.ts'
 import { listPartitionFolders } from '../../storage/directory/data-folder.ts'
-import { parseFolderName, parseSegmentName } from '../../storage/log/segment-names.ts'
+import { parseFolderName, segmentBasesIn, segmentName } from '../../storage/log/segment-names.ts'
 import { isTornTail } from './kafka-metadata.ts'
 
 interface StateRecord {
@@ -70,17 +70,15 @@ async function forgetIn(disk: Disk, folder: string): Promise<void> {
 
 /** Fills `states`, and returns the end of the log. A damaged log has none: the next broker will report it. */
 async function readLog(disk: Disk, folder: string, states: States) {
-  const segments = (await disk.list(folder)).flatMap(name => {
-    const parsed = parseSegmentName(name)
-    return parsed?.suffix === '.log' && !parsed.stage ? { ...parsed, path: `${folder}/${name}` } : []
-  })
+  const bases = segmentBasesIn(await disk.list(folder))
   const end = { path: '', position: 0, offset: 0, leaderEpoch: 0 }
-  for (const { path, baseOffset } of segments) {
+  for (const baseOffset of bases) {
+    const path = `${folder}/${segmentName(baseOffset, '.log')}`
     const bytes = await readWhole(disk, path)
     Object.assign(end, { path, position: 0, offset: baseOffset })
     for (let at = 0; at < bytes.length; at = end.position) {
       if (findCorruption(bytes, at, bytes.length))
-        return path === segments.at(-1)!.path && isTornTail(bytes, at) ? end : undefined
+        return baseOffset === bases.at(-1) && isTornTail(bytes, at) ? end : undefined
       end.position += batchBytesOf(bytes, at)
       end.offset = lastOffsetOf(bytes, at) + 1
       end.leaderEpoch = leaderEpochOf(bytes, at)

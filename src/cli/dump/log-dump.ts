@@ -7,6 +7,7 @@
 import { basename } from 'node:path'
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
 import { compressionName, decompress, storedBatchLimits } from '../../protocol/compression.ts'
+import { type BatchRecord, readRecords } from '../../protocol/record.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import { findCorruption } from '../../protocol/record-batch-check.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -14,6 +15,7 @@ import {
   findUnsupportedFormat,
   unsupportedFormatError,
 } from '../../storage/log/recovery/unsupported-format.ts'
+import { segmentBasesIn, segmentName } from '../../storage/log/segment-names.ts'
 import { type DumpDecoder, dumpDecoderOf } from './coordinator-dump.ts'
 
 const WINDOW_BYTES = 1 << 20
@@ -36,12 +38,23 @@ export async function* describeLog(
   }
 }
 
+/** Yields the records of each batch in the folder of a partition, except those of control batches. */
+export async function* recordsInLog(disk: Disk, folder: string): AsyncGenerator<BatchRecord[]> {
+  for (const baseOffset of segmentBasesIn((await disk.list(folder)).sort())) {
+    const file = await disk.open(`${folder}/${segmentName(baseOffset, '.log')}`, { mode: 'read' })
+    try {
+      for await (const { buffer, at } of batchesInFile(file))
+        if (!batch.isControl(buffer, at)) yield readRecords(buffer, at)
+    } finally {
+      await file.close()
+    }
+  }
+}
+
 /**
  * Yields the batches of a file. Throws `CorruptionError` at the first bytes that are not a complete batch.
  */
-export async function* batchesInFile(
-  file: File,
-): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
+async function* batchesInFile(file: File): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
   const size = await file.size()
   let windowBytes = WINDOW_BYTES
   let nextOffset = Number.parseInt(basename(file.path), 10)

@@ -88,6 +88,13 @@ export function parseSegmentName(name: string): SegmentName | undefined {
   return stage === undefined ? { baseOffset, suffix } : { baseOffset, suffix, stage }
 }
 
+/** Returns the base offsets of the segments in use among the names of a folder, in the order of the names. */
+export function segmentBasesIn(names: readonly string[]): number[] {
+  return names
+    .map(parseSegmentName)
+    .flatMap(file => (file?.suffix === '.log' && !file.stage ? file.baseOffset : []))
+}
+
 /**
  * Parses the file name at the end of a path. Throws if it is not the name of a segment's file, because the
  * file cannot be read without the base offset in its name.
