@@ -1,6 +1,7 @@
 /** The parts that the commands for users and roles have in common. */
-import type { AuthChangeResponse } from './auth-procedures.ts'
-import type { EtcdClient } from './etcd-client.ts'
+import type { EncodableMessage, ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
+import type { AuthChangeFields } from './auth-procedures.ts'
+import type { EtcdProcedure } from './etcd-client.ts'
 import { changeView } from './header-view.ts'
 import { badArguments } from './kv-failure.ts'
 import type { KvSession } from './kv-session.ts'
@@ -16,11 +17,12 @@ export function requireArguments<Names extends readonly string[]>(
 }
 
 /** Makes a change, and prints that it was made. */
-export async function change(
+export async function change<Request extends ProtobufFields>(
   session: KvSession,
   done: string,
-  make: (client: EtcdClient) => Promise<AuthChangeResponse>,
+  procedure: EtcdProcedure<Request, AuthChangeFields>,
+  request: EncodableMessage<Request>,
 ): Promise<void> {
-  const answer = await make(await session.connect())
+  const answer = await session.call(procedure, request)
   await session.print(changeView(done, answer.header, session.isHex))
 }

@@ -19,7 +19,7 @@ const Changed = { header }
 const Status = { header, enabled: bool(2), authRevision: int64(3) }
 
 /** The answer to a change of users or roles. */
-export type AuthChangeResponse = DecodedMessage<typeof Changed>
+export type AuthChangeFields = typeof Changed
 export type AuthStatusResponse = DecodedMessage<typeof Status>
 export type PermissionView = DecodedMessage<typeof Permission>
 

@@ -21,7 +21,7 @@ import {
   type EtcdctlView,
   formats,
   printRawLines,
-  printView,
+  viewLines,
 } from './output.ts'
 
 export interface KvSessionOptions extends SecurityOptions {
@@ -52,6 +52,8 @@ export class KvSession {
   /** The login and the certificates. They are read once, because the user may have to type passwords. */
   #credentials: Promise<Credentials> | undefined
   readonly #clients: EtcdClient[] = []
+  /** The connection of `call`. */
+  #shared: Promise<EtcdClient> | undefined
   #isClosed = false
 
   constructor(terminal: Terminal, options: KvSessionOptions) {
@@ -89,6 +91,12 @@ export class KvSession {
     } finally {
       session?.close()
     }
+  }
+
+  /** Calls a procedure. The first call connects. */
+  readonly call: EtcdClient['call'] = async (procedure, request, options) => {
+    this.#shared ??= this.connect()
+    return (await this.#shared).call(procedure, request, options)
   }
 
   /** Connects to the endpoint that answers first. */
@@ -139,7 +147,7 @@ export class KvSession {
   }
 
   async print(view: EtcdctlView): Promise<void> {
-    await printView(this.terminal, this.format, view)
+    await printRawLines(this.terminal, viewLines(view, this.format))
   }
 
   async printLines(...lines: readonly EtcdctlLine[]): Promise<void> {

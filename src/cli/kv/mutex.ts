@@ -13,56 +13,38 @@ import { KvFailure } from './kv-failure.ts'
 import type { KvSession } from './kv-session.ts'
 import { ResumingWatch } from './resuming-watch.ts'
 
-export class EtcdMutex {
+export interface EtcdMutex {
   readonly key: Buffer
   /** Revision of the store when the turn began. */
   readonly revision: number
   /** Rejects when the lease has ended, and the turn with it. */
   readonly lost: Promise<never>
-  readonly #client: EtcdClient
-  readonly #lease: bigint
-
-  private constructor(
-    key: Buffer,
-    revision: number,
-    lost: Promise<never>,
-    client: EtcdClient,
-    lease: bigint,
-  ) {
-    this.key = key
-    this.revision = revision
-    this.lost = lost
-    this.#client = client
-    this.#lease = lease
-  }
-
-  /** Waits for a turn. `ttl` is how many seconds it lasts after its holder has vanished. */
-  static async take(
-    session: KvSession,
-    { name, value, ttl }: { name: string; value: string; ttl: number },
-    interrupted: Promise<never>,
-  ): Promise<EtcdMutex> {
-    const client = await session.connect()
-    const { id: lease } = await client.call(procedures.grantLease, { ttl })
-    const lost = endOf(session, client, lease)
-    lost.catch(() => {}) // the holder of the turn gets it
-    const prefix = Buffer.from(`${name}/`)
-    const key = Buffer.from(`${name}/${lease.toString(16)}`)
-    const { header } = await client.call(procedures.put, { key, value: Buffer.from(value), lease })
-    const created = header!.revision
-    try {
-      const waited = waitForOlder(session, client, prefix, created)
-      const revision = await Promise.race([waited, lost, interrupted])
-      return new EtcdMutex(key, revision, lost, client, lease)
-    } catch (error) {
-      await client.call(procedures.revokeLease, { id: lease }).catch(() => {}) // it ends by itself
-      throw error
-    }
-  }
-
   /** Ends the turn. */
-  async end(): Promise<void> {
-    await this.#client.call(procedures.revokeLease, { id: this.#lease })
+  end(): Promise<unknown>
+}
+
+/** Waits for a turn. `ttl` is how many seconds it lasts after its holder has vanished. */
+export async function takeMutex(
+  session: KvSession,
+  { name, value, ttl }: { name: string; value: string; ttl: number },
+  interrupted: Promise<never>,
+): Promise<EtcdMutex> {
+  const client = await session.connect()
+  const { id: lease } = await client.call(procedures.grantLease, { ttl })
+  const lost = endOf(session, client, lease)
+  lost.catch(() => {}) // the holder of the turn gets it
+  const prefix = Buffer.from(`${name}/`)
+  const key = Buffer.from(`${name}/${lease.toString(16)}`)
+  const { header } = await client.call(procedures.put, { key, value: Buffer.from(value), lease })
+  const created = header!.revision
+  const end = () => client.call(procedures.revokeLease, { id: lease })
+  try {
+    const waited = waitForOlder(session, client, prefix, created)
+    const revision = await Promise.race([waited, lost, interrupted])
+    return { key, revision, lost, end }
+  } catch (error) {
+    await end().catch(() => {}) // it ends by itself
+    throw error
   }
 }
 

@@ -25,17 +25,13 @@ export interface EtcdctlView {
   table?(): EtcdctlTable
 }
 
-export async function printView(terminal: Terminal, format: EtcdctlFormat, view: EtcdctlView): Promise<void> {
-  await printRawLines(terminal, linesOf(view, format))
-}
-
 export async function printRawLines(terminal: Terminal, lines: Iterable<EtcdctlLine>): Promise<void> {
   const newline = Buffer.from('\n')
   const bytes = [...lines].flatMap(line => [Buffer.from(line), newline])
   if (bytes.length > 0) await terminal.write(Buffer.concat(bytes))
 }
 
-function linesOf(view: EtcdctlView, format: EtcdctlFormat): Iterable<EtcdctlLine> {
+export function viewLines(view: EtcdctlView, format: EtcdctlFormat): Iterable<EtcdctlLine> {
   if (format === 'simple') return view.simple()
   if (format === 'fields' && view.fields) return view.fields()
   if (format === 'json' && view.json) return [jsonText(view.json())]

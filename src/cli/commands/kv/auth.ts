@@ -39,13 +39,11 @@ async function enable(session: KvSession, args: readonly string[]): Promise<void
 
 async function disable(session: KvSession, args: readonly string[]): Promise<void> {
   refuseArguments(args, 'disable')
-  const client = await session.connect()
-  await client.call(authProcedures.disable, {})
+  await session.call(authProcedures.disable, {})
   await session.printLines('Authentication Disabled')
 }
 
 async function showStatus(session: KvSession, args: readonly string[]): Promise<void> {
   refuseArguments(args, 'status')
-  const client = await session.connect()
-  await session.print(authStatusView(await client.call(authProcedures.status, {})))
+  await session.print(authStatusView(await session.call(authProcedures.status, {})))
 }

@@ -11,7 +11,7 @@ import {
   membersView,
   movedView,
 } from '../../kv/cluster-views.ts'
-import { procedures } from '../../kv/etcd-client.ts'
+import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { goDurationText, goQuote } from '../../kv/go-text.ts'
 import { badArguments, KvFailure, shortReasonOf } from '../../kv/kv-failure.ts'
@@ -61,15 +61,14 @@ async function listMembers(
   { consistency }: { consistency?: string },
 ): Promise<void> {
   const linearizable = !isSerializable(consistency)
-  const client = await session.connect()
-  await session.print(membersView(await client.call(procedures.listMembers, { linearizable }), session.isHex))
+  const answer = await session.call(procedures.listMembers, { linearizable })
+  await session.print(membersView(answer, session.isHex))
 }
 
 /** Returns the given endpoints, or those of all members. */
 async function endpointsOf(session: KvSession, { cluster }: EndpointOptions): Promise<readonly string[]> {
   if (!cluster) return session.endpoints
-  const client = await session.connect()
-  const { members } = await client.call(procedures.listMembers, { linearizable: true })
+  const { members } = await session.call(procedures.listMembers, { linearizable: true })
   return members.flatMap(({ clientUrls }) => clientUrls)
 }
 
@@ -112,13 +111,13 @@ async function healthOf(session: KvSession, endpoint: string): Promise<EndpointH
 async function askEach<T>(
   session: KvSession,
   options: EndpointOptions,
-  ask: (endpoint: string) => Promise<T>,
+  ask: (client: EtcdClient, endpoint: string) => Promise<T>,
   complaint: (endpoint: string, reason: string) => string,
 ): Promise<T[]> {
   const results: T[] = []
   for (const endpoint of await endpointsOf(session, options)) {
     try {
-      results.push(await ask(endpoint))
+      results.push(await ask(await session.connect([endpoint]), endpoint))
     } catch (error) {
       session.terminal.writeError(complaint(endpoint, shortReasonOf(error)))
       session.terminal.exit(1)
@@ -128,8 +127,7 @@ async function askEach<T>(
 }
 
 async function showStatus(session: KvSession, _: readonly string[], options: EndpointOptions): Promise<void> {
-  const ask = async (endpoint: string): Promise<EndpointStatus> => {
-    const client = await session.connect([endpoint])
+  const ask = async (client: EtcdClient, endpoint: string): Promise<EndpointStatus> => {
     return { endpoint, status: await client.call(procedures.status, {}) }
   }
   const complaint = (endpoint: string, reason: string) =>
@@ -143,8 +141,7 @@ async function showHashes(
   options: EndpointOptions & { rev?: string },
 ): Promise<void> {
   const revision = integerOption('rev', options.rev)
-  const ask = async (endpoint: string): Promise<EndpointHash> => {
-    const client = await session.connect([endpoint])
+  const ask = async (client: EtcdClient, endpoint: string): Promise<EndpointHash> => {
     return { endpoint, answer: await client.call(procedures.hash, { revision }) }
   }
   const complaint = (endpoint: string, reason: string) =>
@@ -155,8 +152,7 @@ async function showHashes(
 async function defragment(session: KvSession, _: readonly string[], options: EndpointOptions): Promise<void> {
   const start = session.clock.mono()
   const took = () => goDurationText(session.clock.mono() - start)
-  const ask = async (endpoint: string) => {
-    const client = await session.connect([endpoint])
+  const ask = async (client: EtcdClient, endpoint: string) => {
     await client.call(procedures.defragment, {})
     await session.printLines(`Finished defragmenting etcd member[${endpoint}]. took ${took()}`)
   }
@@ -183,19 +179,17 @@ async function moveLeader(session: KvSession, args: readonly string[]): Promise<
 
 async function listAlarms(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length > 0) throw badArguments('alarm list command accepts no arguments')
-  const client = await session.connect()
-  const answer = await client.call(procedures.alarm, { action: AlarmAction.LIST })
+  const answer = await session.call(procedures.alarm, { action: AlarmAction.LIST })
   await session.print(alarmView(answer, session.isHex))
 }
 
 /** Ends each alarm by its member and kind, because a server ends no others. */
 async function disarm(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length > 0) throw badArguments('alarm disarm command accepts no arguments')
-  const client = await session.connect()
-  const { alarms } = await client.call(procedures.alarm, { action: AlarmAction.LIST })
+  const { alarms } = await session.call(procedures.alarm, { action: AlarmAction.LIST })
   const ended = []
   for (const { memberId, alarm } of alarms) {
-    const answer = await client.call(procedures.alarm, { action: AlarmAction.DISARM, memberId, alarm })
+    const answer = await session.call(procedures.alarm, { action: AlarmAction.DISARM, memberId, alarm })
     ended.push(...answer.alarms)
   }
   await session.print(alarmView({ header: undefined, alarms: ended }, session.isHex))

@@ -19,7 +19,6 @@ async function compact(
 ): Promise<void> {
   if (args.length !== 1) throw badArguments('compaction command needs 1 argument')
   const revision = Number(parseInteger(args[0]!))
-  const client = await session.connect()
-  await client.call(procedures.compact, { revision, physical })
+  await session.call(procedures.compact, { revision, physical })
   await session.printLines(`compacted revision ${revision}`)
 }

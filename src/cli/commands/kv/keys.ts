@@ -40,8 +40,7 @@ async function get(session: KvSession, args: readonly string[], options: GetOpti
     throw badArguments('--count-only is only for `--write-out=fields`')
   if (options.printValueOnly && session.format !== 'simple')
     throw badArguments('print-value-only is only for `--write-out=simple`')
-  const client = await session.connect()
-  const response = await client.call(procedures.range, request)
+  const response = await session.call(procedures.range, request)
   await session.print(
     rangeView(response, { isHex: session.isHex, isValueOnly: options.printValueOnly ?? false }),
   )
@@ -49,8 +48,7 @@ async function get(session: KvSession, args: readonly string[], options: GetOpti
 
 async function put(session: KvSession, args: readonly string[], options: PutOptions): Promise<void> {
   const request = await putRequestOf(bytesOf(args), options, () => readAll(session.terminal.input))
-  const client = await session.connect()
-  await session.print(putView(await client.call(procedures.put, request), session))
+  await session.print(putView(await session.call(procedures.put, request), session))
 }
 
 async function readAll(input: AsyncIterable<Buffer>): Promise<Buffer> {
@@ -69,6 +67,5 @@ async function deleteKeys(session: KvSession, args: readonly string[], options: 
     )
     await pause(new NodeClock({ keepsAlive: true }), WARNING_MS)
   }
-  const client = await session.connect()
-  await session.print(deleteView(await client.call(procedures.deleteRange, request), session))
+  await session.print(deleteView(await session.call(procedures.deleteRange, request), session))
 }

@@ -65,14 +65,12 @@ async function showTimeToLive(
   { keys = false }: { keys?: boolean },
 ): Promise<void> {
   const id = requireId(args, 'lease timetolive command needs lease ID as argument')
-  const client = await session.connect()
-  const answer = await client.call(procedures.askForLease, { id, keys })
+  const answer = await session.call(procedures.askForLease, { id, keys })
   await session.print(timeToLiveView(answer, { isHex: session.isHex, hasKeys: keys }))
 }
 
 async function list(session: KvSession): Promise<void> {
-  const client = await session.connect()
-  await session.print(leasesView(await client.call(procedures.listLeases, {}), session.isHex))
+  await session.print(leasesView(await session.call(procedures.listLeases, {}), session.isHex))
 }
 
 async function keepAlive(

@@ -5,7 +5,7 @@ import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { rangeView } from '../../kv/key-value-views.ts'
 import { badArguments, ExitCode, KvFailure } from '../../kv/kv-failure.ts'
 import type { KvSession } from '../../kv/kv-session.ts'
-import { EtcdMutex, observeElection } from '../../kv/mutex.ts'
+import { type EtcdMutex, observeElection, takeMutex } from '../../kv/mutex.ts'
 import { integerOption } from '../../kv/operations.ts'
 import type { Terminal } from '../../terminal.ts'
 
@@ -76,7 +76,7 @@ async function holdMutex(
   stop.promise.catch(() => {})
   const stopListening = session.terminal.onInterrupt(() => stop.reject(new Interruption('context canceled')))
   try {
-    const mutex = await EtcdMutex.take(session, wanted, stop.promise)
+    const mutex = await takeMutex(session, wanted, stop.promise)
     try {
       if (work) await work(mutex)
       else await showAndWait(session, mutex, stop.promise)
@@ -92,8 +92,7 @@ class Interruption extends KvFailure {}
 
 /** Prints the key of a mutex. Resolves after Ctrl-C, and rejects if the mutex is lost. */
 async function showAndWait(session: KvSession, mutex: EtcdMutex, stopped: Promise<never>): Promise<void> {
-  const client = await session.connect()
-  await session.print(rangeView(await client.call(procedures.range, { key: mutex.key }), session))
+  await session.print(rangeView(await session.call(procedures.range, { key: mutex.key }), session))
   try {
     await Promise.race([stopped, mutex.lost])
   } catch (error) {

@@ -41,24 +41,22 @@ function roleFrom(args: readonly string[], verb: string): string {
 
 async function addRole(session: KvSession, args: readonly string[]): Promise<void> {
   const name = roleFrom(args, 'add')
-  await change(session, `Role ${name} created`, client => client.call(authProcedures.addRole, { name }))
+  await change(session, `Role ${name} created`, authProcedures.addRole, { name })
 }
 
 async function deleteRole(session: KvSession, args: readonly string[]): Promise<void> {
   const role = roleFrom(args, 'delete')
-  await change(session, `Role ${role} deleted`, client => client.call(authProcedures.deleteRole, { role }))
+  await change(session, `Role ${role} deleted`, authProcedures.deleteRole, { role })
 }
 
 async function showRole(session: KvSession, args: readonly string[]): Promise<void> {
   const role = roleFrom(args, 'get')
-  const client = await session.connect()
-  await session.print(roleView(role, await client.call(authProcedures.getRole, { role }), session.isHex))
+  await session.print(roleView(role, await session.call(authProcedures.getRole, { role }), session.isHex))
 }
 
 async function listRoles(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length > 0) throw badArguments('role list command requires no arguments')
-  const client = await session.connect()
-  const { header, roles } = await client.call(authProcedures.listRoles, {})
+  const { header, roles } = await session.call(authProcedures.listRoles, {})
   await session.print(namesView('roles', header, roles))
 }
 
@@ -81,9 +79,7 @@ async function grantPermission(
   const permType = kinds.get(kind.toUpperCase())
   if (permType === undefined) throw badArguments(`invalid permission type: ${kind}`)
   const perm = { permType, ...rangeOf(keys, options) }
-  await change(session, `Role ${name} updated`, client =>
-    client.call(authProcedures.grantPermission, { name, perm }),
-  )
+  await change(session, `Role ${name} updated`, authProcedures.grantPermission, { name, perm })
 }
 
 async function revokePermission(
@@ -94,7 +90,6 @@ async function revokePermission(
   if (role === undefined || keys.length < 1 || keys.length > 2)
     throw badArguments('role revoke-permission command requires role name and key [endkey] as its argument')
   const range = rangeOf(keys, options)
-  await change(session, `Permission of ${revokedText(range)} is revoked from role ${role}`, client =>
-    client.call(authProcedures.revokePermission, { role, ...range }),
-  )
+  const done = `Permission of ${revokedText(range)} is revoked from role ${role}`
+  await change(session, done, authProcedures.revokePermission, { role, ...range })
 }

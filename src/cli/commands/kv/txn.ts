@@ -44,8 +44,7 @@ async function transact(
     const success = await readTransactionPart(lines, parseOperation)
     await prompt('failure requests (get, put, del):')
     const failure = await readTransactionPart(lines, parseOperation)
-    const client = await session.connect()
-    const response = await client.call(procedures.transact, { compare, success, failure })
+    const response = await session.call(procedures.transact, { compare, success, failure })
     await session.print(transactionView(response, session))
   } finally {
     session.terminal.closeInput()

@@ -59,22 +59,19 @@ async function addUser(
   const [name = '', ...rest] = nameFrom(args, 'add').split(':')
   const given = newUserPassword ?? (rest.length > 0 ? rest.join(':') : undefined)
   const password = noPassword ? '' : (given ?? (await readPassword(session, name)))
-  await change(session, `User ${name} created`, client =>
-    client.call(authProcedures.addUser, { name, password, options: { noPassword } }),
-  )
+  const done = `User ${name} created`
+  await change(session, done, authProcedures.addUser, { name, password, options: { noPassword } })
 }
 
 async function changePassword(session: KvSession, args: readonly string[]): Promise<void> {
   const name = nameFrom(args, 'passwd')
   const password = await readPassword(session, name)
-  await change(session, 'Password updated', client =>
-    client.call(authProcedures.changePassword, { name, password }),
-  )
+  await change(session, 'Password updated', authProcedures.changePassword, { name, password })
 }
 
 async function deleteUser(session: KvSession, args: readonly string[]): Promise<void> {
   const name = nameFrom(args, 'delete')
-  await change(session, `User ${name} deleted`, client => client.call(authProcedures.deleteUser, { name }))
+  await change(session, `User ${name} deleted`, authProcedures.deleteUser, { name })
 }
 
 async function showUser(
@@ -83,8 +80,7 @@ async function showUser(
   { detail }: { detail?: boolean },
 ): Promise<void> {
   const name = nameFrom(args, 'get')
-  const client = await session.connect()
-  const { header, roles } = await client.call(authProcedures.getUser, { name })
+  const { header, roles } = await session.call(authProcedures.getUser, { name })
   if (!detail) {
     const simple = () => [`User: ${name}`, ['Roles:', ...roles].join(' ')]
     return session.print({ ...namesView('roles', header, roles), simple })
@@ -92,14 +88,13 @@ async function showUser(
   await session.printLines(`User: ${name}`)
   for (const role of roles) {
     await session.printLines('')
-    await session.print(roleView(role, await client.call(authProcedures.getRole, { role }), session.isHex))
+    await session.print(roleView(role, await session.call(authProcedures.getRole, { role }), session.isHex))
   }
 }
 
 async function listUsers(session: KvSession, args: readonly string[]): Promise<void> {
   if (args.length > 0) throw badArguments('user list command requires no arguments')
-  const client = await session.connect()
-  const { header, users } = await client.call(authProcedures.listUsers, {})
+  const { header, users } = await session.call(authProcedures.listUsers, {})
   await session.print(namesView('users', header, users))
 }
 
@@ -108,11 +103,11 @@ const GRANT = 'requires user name and role name as its argument'
 async function grantRole(session: KvSession, args: readonly string[]): Promise<void> {
   const [user, role] = requireArguments<Grant>(args, 2, `user grant command ${GRANT}`)
   const done = `Role ${role} is granted to user ${user}`
-  await change(session, done, client => client.call(authProcedures.grantRole, { user, role }))
+  await change(session, done, authProcedures.grantRole, { user, role })
 }
 
 async function revokeRole(session: KvSession, args: readonly string[]): Promise<void> {
   const [name, role] = requireArguments<Grant>(args, 2, `user revoke-role ${GRANT}`)
   const done = `Role ${role} is revoked from user ${name}`
-  await change(session, done, client => client.call(authProcedures.revokeRole, { name, role }))
+  await change(session, done, authProcedures.revokeRole, { name, role })
 }

@@ -33,9 +33,7 @@ ETCD_WATCH_KEY and ETCD_WATCH_VALUE. The key may also be in ETCDCTL_WATCH_KEY an
   loggerhead kv watch --prefix config/ -- ./reload.sh`
 
 export function addWatchCommand(kv: EtcdctlCommand, terminal: Terminal): void {
-  withWatchOptions(kv)
-    .addHelpText('after', example)
-    .action(withSession(terminal, (session, args, options) => watch(session, args, options)))
+  withWatchOptions(kv).addHelpText('after', example).action(withSession(terminal, watch))
 }
 
 function withWatchOptions(parent: EtcdctlCommand): EtcdctlCommand {
