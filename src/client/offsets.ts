@@ -10,11 +10,6 @@ import { byTopic, type TopicPartition, topicPartitionKey } from './topic-partiti
 /** Special timestamps for the start and the end of a partition. */
 export const OffsetSpec = { START: -2, END: -1 } as const
 
-export interface OffsetQuery extends TopicPartition {
-  /** The timestamp in milliseconds since 1970, or `OffsetSpec.START` or `OffsetSpec.END`. */
-  readonly timestamp: number
-}
-
 interface Listed {
   readonly offset: number
   readonly gaps: readonly OffsetGap[]
@@ -28,15 +23,16 @@ export function isolationLevel(isolation: Isolation): number {
 }
 
 /**
- * Returns the offset of the first record at or after each timestamp, or −1 if there is none. For
+ * Returns each partition's first offset at or after a timestamp, or −1 if there is none. For
  * `OffsetSpec.START` and `OffsetSpec.END`, returns the start offset or the end offset of the partition.
  */
 export async function findOffsets(
   client: KafkaClient,
-  questions: readonly OffsetQuery[],
+  partitions: readonly TopicPartition[],
+  timestamp: number,
   isolation: Isolation = 'read-uncommitted',
 ): Promise<LeaderOutcome<number>[]> {
-  const outcomes = await listOffsets(client, questions, isolation, false)
+  const outcomes = await listOffsets(client, partitions, timestamp, isolation, false)
   return outcomes.map(outcome => (outcome instanceof KafkaError ? outcome : outcome.offset))
 }
 
@@ -46,27 +42,23 @@ export function findEndOffsets(
   partitions: readonly TopicPartition[],
   isolation: Isolation = 'read-uncommitted',
 ): Promise<LeaderOutcome<Listed>[]> {
-  const questions = partitions.map(({ topic, partition }) => ({
-    topic,
-    partition,
-    timestamp: OffsetSpec.END,
-  }))
-  return listOffsets(client, questions, isolation, true)
+  return listOffsets(client, partitions, OffsetSpec.END, isolation, true)
 }
 
 function listOffsets(
   client: KafkaClient,
-  questions: readonly OffsetQuery[],
+  partitions: readonly TopicPartition[],
+  timestamp: number,
   isolation: Isolation,
   includeGaps: boolean,
 ) {
-  return sendToLeaders<OffsetQuery, Listed>(client, questions, async (connection, part) => {
+  return sendToLeaders<TopicPartition, Listed>(client, partitions, async (connection, part) => {
     const answer = await connection.request(ListOffsets, {
       replicaId: -1,
       isolationLevel: isolationLevel(isolation),
       topics: [...byTopic(part)].map(([name, partitions]) => ({
         name,
-        partitions: partitions.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp })),
+        partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
       })),
       timeoutMs: client.timeoutMs,
       includeGaps,
@@ -82,18 +74,14 @@ function listOffsets(
   })
 }
 
-/**
- * Looks up the same timestamp in each partition, and returns the offsets. Throws the first error, whereas
- * `findOffsets` returns errors among its results.
- */
+/** Like `findOffsets`, but throws the first error. */
 export async function requireOffsets(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
   timestamp: number,
   isolation?: Isolation,
 ): Promise<number[]> {
-  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-  const outcomes = await findOffsets(client, questions, isolation)
+  const outcomes = await findOffsets(client, partitions, timestamp, isolation)
   return outcomes.map(outcome => {
     if (outcome instanceof KafkaError) throw outcome
     return outcome
@@ -129,12 +117,7 @@ export async function readBounds(
   isolation?: Isolation,
   onUnreadable: (partition: TopicPartition, error: KafkaError) => void = refuse,
 ): Promise<OffsetBounds[]> {
-  const questions = partitions.map(({ topic, partition }) => ({
-    topic,
-    partition,
-    timestamp: OffsetSpec.START,
-  }))
-  const starts = (await findOffsets(client, questions)).flatMap((start, at) => {
+  const starts = (await findOffsets(client, partitions, OffsetSpec.START)).flatMap((start, at) => {
     const { topic, partition } = partitions[at]!
     if (!(start instanceof KafkaError)) return [{ topic, partition, start }]
     onUnreadable({ topic, partition }, start)
@@ -169,8 +152,7 @@ export async function offsetsAt(
     case 'offset':
       return bounds.map(() => place.offset)
     case 'time': {
-      const questions = bounds.map(({ topic, partition }) => ({ topic, partition, timestamp: place.timeMs }))
-      const outcomes = await findOffsets(client, questions)
+      const outcomes = await findOffsets(client, bounds, place.timeMs)
       return outcomes.map((outcome, at) => {
         if (outcome instanceof KafkaError) throw outcome
         return outcome < 0 ? bounds[at]!.end : outcome

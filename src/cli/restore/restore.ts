@@ -263,10 +263,8 @@ async function hasReached(
   topic: string,
   ends: readonly { partition: number; endOffset: number }[],
 ): Promise<boolean> {
-  const found = await findOffsets(
-    client,
-    ends.map(({ partition }) => ({ topic, partition, timestamp: OffsetSpec.END })),
-  )
+  const partitions = ends.map(({ partition }) => ({ topic, partition }))
+  const found = await findOffsets(client, partitions, OffsetSpec.END)
   return found.every((end, at) => typeof end === 'number' && end >= ends[at]!.endOffset)
 }
 

@@ -61,7 +61,9 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
   )
   const assigned = group.members.flatMap(member => member.assigned)
   const all = await wholeTopics(client, [...committed, ...assigned])
-  const starts = await startsOf(client, all)
+  const starts = (await findOffsets(client, all, OffsetSpec.START)).map(start =>
+    start instanceof KafkaError ? null : start,
+  )
   const ends = (await findEndOffsets(client, all)).map(end => (end instanceof KafkaError ? undefined : end))
   const partitions = all.map(({ topic, partition }, at) => {
     const key = topicPartitionKey({ topic, partition })
@@ -100,16 +102,6 @@ function lagOf(
 ): number | null {
   if (end === null) return null
   return offsetsBetween(Math.max(offset ?? 0, start ?? 0), end, gaps)
-}
-
-async function startsOf(client: KafkaClient, partitions: readonly TopicPartition[]) {
-  const questions = partitions.map(({ topic, partition }) => ({
-    topic,
-    partition,
-    timestamp: OffsetSpec.START,
-  }))
-  const outcomes = await findOffsets(client, questions)
-  return outcomes.map(outcome => (outcome instanceof KafkaError ? null : outcome))
 }
 
 function descriptionJson({ group, partitions, totalLag, unknown }: Description) {

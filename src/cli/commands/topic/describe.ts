@@ -1,7 +1,7 @@
 /** `loggerhead topic describe`: shows a summary, the settings and the partitions of topics. */
 import { type ConfigValue, describeConfigs } from '../../../client/admin/configs.ts'
 import { type KeyEstimate, type TopicContents, topicContents } from '../../../client/admin/log-dirs.ts'
-import type { KnownPartition, KnownTopic } from '../../../client/cluster-view.ts'
+import { type KnownPartition, type KnownTopic, partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { findOffsets, OffsetSpec } from '../../../client/offsets.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
@@ -96,14 +96,13 @@ async function describe(
  */
 async function offsetsOf(
   client: KafkaClient,
-  { name, partitions }: KnownTopic,
+  topic: KnownTopic,
   timestamp: number,
 ): Promise<(number | null)[]> {
-  const led = partitions.filter(({ leader }) => leader >= 0)
-  const questions = led.map(({ partition }) => ({ topic: name, partition, timestamp }))
-  const outcomes = await findOffsets(client, questions)
+  const led = partitionsOf([topic]).filter(({ leader }) => leader >= 0)
+  const outcomes = await findOffsets(client, led, timestamp)
   const found = new Map(led.map(({ partition }, at) => [partition, outcomes[at]]))
-  return partitions.map(({ partition }) => {
+  return topic.partitions.map(({ partition }) => {
     const outcome = found.get(partition)
     return outcome === undefined || outcome instanceof KafkaError ? null : outcome
   })

@@ -119,9 +119,9 @@ export class TopicScanner {
   }
 
   offsets(partitions: readonly number[], timestamp: number, isolation?: Isolation) {
-    const questions = partitions.map(partition => ({ topic: this.topic, partition, timestamp }))
+    const questions = partitions.map(partition => ({ topic: this.topic, partition }))
     return this.#askEachLeader(questions, OFFSETS_TIMEOUT_MS, some =>
-      findOffsets(this.#client, some, isolation),
+      findOffsets(this.#client, some, timestamp, isolation),
     )
   }
 
