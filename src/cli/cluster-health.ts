@@ -25,15 +25,16 @@ import {
   type QuorumView,
   readQuorum,
 } from '../client/cluster-nodes.ts'
-import type { KnownPartition, KnownTopic } from '../client/cluster-view.ts'
+import { type KnownPartition, type KnownTopic, partitionsOf } from '../client/cluster-view.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
-import { type TopicPartition, topicPartitionKey } from '../client/topic-partition.ts'
+import { topicPartitionKey } from '../client/topic-partition.ts'
 import type { ConflictingNode } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { NodeProblems } from '../protocol/messages/describe-health.ts'
 import { locateBrokers } from './balance/brokers.ts'
 import { type FailureTolerance, failureToleranceOf } from './failure-tolerance.ts'
+import { partitionName } from './output/table.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
@@ -96,9 +97,7 @@ const SECOND_LOOK_MS = 500
 export async function readHealth(client: KafkaClient): Promise<ClusterHealthReport> {
   const topics = await client.refresh(null)
   const [nodes, quorum] = await Promise.all([probeNodes(client, topics), readQuorum(client)])
-  const partitions = topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map(view => ({ ...view, topic, name: `${topic}-${view.partition}` })),
-  )
+  const partitions = partitionsOf(topics).map(view => ({ ...view, name: partitionName(view) }))
   const unreachable = [
     ...nodes.filter(({ isReached }) => !isReached).map(({ nodeId }) => nodeId),
     ...(await readControllers(client, nodes)).flatMap(({ id, link }) => (link === 'down' ? id : [])),
@@ -243,11 +242,11 @@ async function findLagging(
     const missing = missingOf(one)
     for (const id of missing.length > 0 ? [one.leader, ...missing] : []) addToList(asked, id, one)
   }
-  const sizes = new Map(
-    await Promise.all(
-      Array.from(asked, async ([id, some]) => [id, await readSizes(client, id, some)] as const),
-    ),
+  const readings = Array.from(
+    asked,
+    async ([id, some]) => [id, await sizesOn(client, id, some).catch(orElse(undefined))] as const,
   )
+  const sizes = new Map(await Promise.all(readings))
   return led.flatMap(one =>
     missingOf(one).map(broker => {
       const [whole, part] = [one.leader, broker].map(id => sizes.get(id)?.get(topicPartitionKey(one)))
@@ -256,20 +255,6 @@ async function findLagging(
       return { broker, partition: one.name, missingBytes, lateMs: null }
     }),
   )
-}
-
-/** Returns the sizes of partitions on a broker, as far as it tells them to this client. */
-async function readSizes(
-  client: KafkaClient,
-  nodeId: number,
-  partitions: readonly TopicPartition[],
-): Promise<ReadonlyMap<string, number>> {
-  try {
-    return await sizesOn(client, nodeId, partitions)
-  } catch (error) {
-    if (error instanceof KafkaError || error instanceof ConnectionError) return new Map()
-    throw error
-  }
 }
 
 /** Returns all nodes, after connecting to those that the cluster can reach. */

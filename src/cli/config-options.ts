@@ -7,6 +7,7 @@ import { allSettings } from '../services/catalogue.ts'
 import type { Config, ConfigFile, ConfigSources, SettingFlag } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 import { UsageError } from './failure.ts'
+import { collectRepeated } from './repeated.ts'
 
 /** The values of the options for settings. `config` has the paths of settings files. */
 export interface ConfigOptions {
@@ -49,7 +50,7 @@ export function withSettingsOptions(command: Command): Command {
     .option(
       '-c, --config <file>',
       'read settings from a file such as server.properties; may be repeated, the last file wins',
-      collectFile,
+      collectRepeated,
       [],
     )
     .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
@@ -99,10 +100,6 @@ function flagsOf({ set, host, port, httpPort, data, dev, logLevel }: ConfigOptio
   if (logLevel !== undefined)
     flags.push({ name: 'loggerhead.log.level', text: logLevel, flag: '--log-level' })
   return [...flags, ...set]
-}
-
-export function collectFile(path: string, earlier: string[]): string[] {
-  return [...earlier, path]
 }
 
 export function collectSetting(pair: string, earlier: SettingFlag[]): SettingFlag[] {

@@ -11,7 +11,7 @@ import {
   ConsumerProtocolSubscription,
 } from '../protocol/internal/consumer-protocol.ts'
 import { Reader } from '../protocol/reader.ts'
-import { byTopic, type TopicPartition } from './topic-partition.ts'
+import { numbersByTopic, type TopicPartition } from './topic-partition.ts'
 
 export const CONSUMER_PROTOCOL = 'consumer'
 const VERSION = 1
@@ -27,10 +27,7 @@ export function decodeSubscription(bytes: Buffer): readonly string[] {
 }
 
 export function encodeAssignment(partitions: readonly TopicPartition[]): Buffer {
-  const assignedPartitions = [...byTopic(partitions)].map(([topic, part]) => ({
-    topic,
-    partitions: part.map(({ partition }) => partition),
-  }))
+  const assignedPartitions = numbersByTopic(partitions).map(([topic, partitions]) => ({ topic, partitions }))
   return withVersion(encode(ConsumerProtocolAssignment, VERSION, { assignedPartitions }))
 }
 

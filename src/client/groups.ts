@@ -120,10 +120,7 @@ async function describeClassic(client: KafkaClient, group: string) {
     type: 'classic',
     assignor: protocolData,
     members: members.map(member => ({
-      memberId: member.memberId,
-      instanceId: member.groupInstanceId,
-      clientId: member.clientId,
-      host: plainHost(member.clientHost),
+      ...identityOf(member, member.groupInstanceId),
       assigned: protocolType === CONSUMER_PROTOCOL ? decodeAssignment(member.memberAssignment) : [],
     })),
   }
@@ -140,10 +137,7 @@ async function describeConsumer(client: KafkaClient, group: string) {
     assignor: assignorName,
     targetEpoch: assignmentEpoch,
     members: members.map(member => ({
-      memberId: member.memberId,
-      instanceId: member.instanceId,
-      clientId: member.clientId,
-      host: plainHost(member.clientHost),
+      ...identityOf(member, member.instanceId),
       assigned: assignedIn(member.assignment),
       epoch: member.memberEpoch,
       target: assignedIn(member.targetAssignment),
@@ -163,10 +157,7 @@ async function describeShare(client: KafkaClient, group: string) {
     type: 'share',
     assignor: assignorName,
     members: members.map(member => ({
-      memberId: member.memberId,
-      instanceId: null,
-      clientId: member.clientId,
-      host: plainHost(member.clientHost),
+      ...identityOf(member, null),
       assigned: assignedIn(member.assignment),
       epoch: member.memberEpoch,
       subscription: { topics: member.subscribedTopicNames, regex: null },
@@ -198,10 +189,7 @@ async function describeStreams(client: KafkaClient, group: string) {
     assignor: described.assignorName ?? '',
     targetEpoch: described.assignmentEpoch,
     members: described.members.map(member => ({
-      memberId: member.memberId,
-      instanceId: member.instanceId,
-      clientId: member.clientId,
-      host: plainHost(member.clientHost),
+      ...identityOf(member, member.instanceId),
       assigned: sortPartitions(partitionsRead(member.assignment, inputs, countOf)),
       epoch: member.memberEpoch,
       target: sortPartitions(partitionsRead(member.targetAssignment, inputs, countOf)),
@@ -211,9 +199,13 @@ async function describeStreams(client: KafkaClient, group: string) {
   }
 }
 
-/** Removes the slash that Kafka's brokers write before the host. */
-function plainHost(host: string): string {
-  return host.replace(/^\//, '')
+function identityOf(
+  member: Record<'memberId' | 'clientId' | 'clientHost', string>,
+  instanceId: string | null,
+) {
+  const { memberId, clientId, clientHost } = member
+  // Kafka's brokers write a slash before the host.
+  return { memberId, instanceId, clientId, host: clientHost.replace(/^\//, '') }
 }
 
 /** Deletes an empty group and its offsets. Returns the error, if any. */

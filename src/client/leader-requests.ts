@@ -14,21 +14,20 @@ import { type TopicPartition, topicPartitionKey } from './topic-partition.ts'
 /** The result for a partition, or the error. */
 export type LeaderOutcome<Response> = Response | KafkaError
 
+/** Sends the items of one leader in one request. Returns their outcomes by `topicPartitionKey`. */
+type AskLeader<Item, Response> = (
+  connection: BrokerConnection,
+  items: readonly Item[],
+) => Promise<ReadonlyMap<string, LeaderOutcome<Response>>>
+
 /**
  * Sends each item to the leader of its partition. Returns an outcome for each item, in the order of the
- * items.
- *
- * `ask` sends the items of one leader in one request. It returns a map with an outcome for each partition.
- * The keys of the map are the results of `topicPartitionKey`. With `trustsView`, the first attempt uses the
- * leaders that the client already knows.
+ * items. With `trustsView`, the first attempt uses the leaders that the client already knows.
  */
 export async function sendToLeaders<Item extends TopicPartition, Response>(
   client: KafkaClient,
   items: readonly Item[],
-  ask: (
-    connection: BrokerConnection,
-    items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, LeaderOutcome<Response>>>,
+  ask: AskLeader<Item, Response>,
   { trustsView = false } = {},
 ): Promise<LeaderOutcome<Response>[]> {
   const outcomes = new Map<Item, LeaderOutcome<Response> | ConnectionError>()
@@ -96,10 +95,7 @@ async function askOne<Item extends TopicPartition, Response>(
   client: KafkaClient,
   leader: number,
   items: readonly Item[],
-  ask: (
-    connection: BrokerConnection,
-    items: readonly Item[],
-  ) => Promise<ReadonlyMap<string, LeaderOutcome<Response>>>,
+  ask: AskLeader<Item, Response>,
   outcomes: Map<Item, LeaderOutcome<Response> | ConnectionError>,
 ): Promise<void> {
   try {

@@ -9,6 +9,7 @@
  */
 
 import { isError } from '../base/built-ins.ts'
+import { addToList } from '../base/collections/maps.ts'
 import type { DecompressionBudget } from '../protocol/decompressor.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
@@ -187,12 +188,7 @@ export class PartitionFetcher {
   /** Sends a Fetch request to each broker that has no pending request from this reader. */
   #fetchIdle(): void {
     const bySource = new Map<number, Progress[]>()
-    for (const one of this.#progress.values()) {
-      const source = this.#sourceOf(one)
-      const part = bySource.get(source)
-      if (part) part.push(one)
-      else bySource.set(source, [one])
-    }
+    for (const one of this.#progress.values()) addToList(bySource, this.#sourceOf(one), one)
     for (const [source, asked] of bySource) {
       if (this.#busy.has(source)) continue
       const pending: Pending = {}

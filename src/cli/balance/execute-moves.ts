@@ -77,11 +77,7 @@ function take(
   count: number,
   canBegin: (move: PartitionMove) => boolean,
 ): PartitionMove[] {
-  const taken: PartitionMove[] = []
-  for (const move of moves) {
-    if (taken.length === count) break
-    if (canBegin(move)) taken.push(move)
-  }
+  const taken = moves.values().filter(canBegin).take(count).toArray()
   for (const move of taken) moves.delete(move)
   return taken
 }

@@ -2,6 +2,7 @@
  * Watches which partitions have no leader. Such a partition cannot move, because its leader sends the copies.
  * An election may be in progress, so it counts as blocked only after the client's timeout.
  */
+import { partitionsOf } from '../../client/cluster-view.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type TopicPartition, topicPartitionKey } from '../../client/topic-partition.ts'
 
@@ -24,11 +25,7 @@ export class LeaderlessMonitor {
     if (clock.mono() < this.#lookedAt + LOOK_EVERY_MS) return
     const topics = await this.#client.refresh(null)
     this.#lookedAt = clock.mono()
-    const keys = topics.flatMap(({ name: topic, partitions }) =>
-      partitions
-        .filter(({ leader }) => leader < 0)
-        .map(({ partition }) => topicPartitionKey({ topic, partition })),
-    )
+    const keys = partitionsOf(topics).flatMap(view => (view.leader < 0 ? topicPartitionKey(view) : []))
     this.#since = new Map(keys.map(key => [key, this.#since.get(key) ?? this.#lookedAt]))
   }
 

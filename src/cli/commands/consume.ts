@@ -4,13 +4,14 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { type AssignorName, assignors } from '../../client/assignors.ts'
 import type { PartitionFetcherOptions } from '../../client/partition-fetcher.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { parseCount, parseList, parseNonNegative } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
 import { DEFAULT_FORMAT, styleFrom } from '../records/record-printer.ts'
-import { askingOnce, withRegistryOption } from '../schemas/registry-options.ts'
+import { askingOnce } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ConsumeOptions extends ClusterFlags {
@@ -83,7 +84,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--fetch-max-partition-bytes <bytes>', 'maximum size of a response for each partition')
     .option('--fetch-max-wait <ms>', 'how long the broker may wait for new records')
     .addHelpText('after', examples)
-  withClusterFlags(withRegistryOption(command)).action((topics: string[], given: ConsumeOptions) => {
+  withClusterFlags(withUrlOption(command, REGISTRY)).action((topics: string[], given: ConsumeOptions) => {
     const options = withBalancer(given)
     const asking = askingOnce(terminal)
     const consumption = {

@@ -10,12 +10,13 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { collectFile, configFrom } from '../config-options.ts'
+import { configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ProgressLine } from '../output/progress.ts'
 import { ReadProgress } from '../output/read-progress.ts'
-import { partitionsText } from '../output/table.ts'
+import { namesText, partitionsText } from '../output/table.ts'
+import { collectRepeated } from '../repeated.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ImportCommandOptions {
@@ -41,7 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option(
       '-c, --config <file>',
       "Kafka's server.properties, which Loggerhead will use as well",
-      collectFile,
+      collectRepeated,
       [],
     )
     .option('--undo', 'return the folders to Kafka, with all records written since')
@@ -128,7 +129,7 @@ function* importedLines(imported: KafkaImportResult, authorizer: string): Iterab
     [imported.elsewhere, 'topics skipped because none of their partitions are in the folders'],
     [imported.strays, 'folders of deleted topics, kept but not served'],
   ]
-  for (const [names, text] of notes) if (names.length > 0) yield `${text}: ${few(names)}`
+  for (const [names, text] of notes) if (names.length > 0) yield `${text}: ${namesText(names)}`
   if (users > 0) yield `users with passwords: ${users}`
   if (accessRules > 0) {
     const isChecked = authorizer !== ''
@@ -140,14 +141,7 @@ function* importedLines(imported: KafkaImportResult, authorizer: string): Iterab
 function* returnedLines(roots: readonly string[], unknown: readonly string[]): Iterable<string> {
   yield `${roots.join(' and ')} ${roots.length > 1 ? 'belong' : 'belongs'} to Apache Kafka again`
   if (unknown.length > 0)
-    yield `topics that Kafka does not know because they were created after the import: ${few(unknown)}`
+    yield `topics that Kafka does not know because they were created after the import: ${namesText(unknown)}`
   if (unknown.includes(SHARE_STATE_TOPIC))
     yield 'share groups deliver nothing until you set their offsets with `loggerhead group seek`'
-}
-
-const NAMES_SHOWN = 10
-
-function few(names: readonly string[]): string {
-  const shown = names.slice(0, NAMES_SHOWN).join(', ')
-  return names.length > NAMES_SHOWN ? `${shown} and ${names.length - NAMES_SHOWN} more` : shown
 }

@@ -8,6 +8,7 @@ import { type OutgoingRecord, Producer } from '../../client/producer.ts'
 import { Compression, type CompressionName } from '../../protocol/compression.ts'
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
 import { fileChunks } from '../input.ts'
 import { parseCount, parseNonNegative } from '../numbers.ts'
@@ -18,7 +19,7 @@ import { compileFormat } from '../records/record-format.ts'
 import { type InputRecord, RecordParser } from '../records/record-parser.ts'
 import { SentRecords } from '../records/sent-records.ts'
 import { parseTime, TIME_EXAMPLES } from '../records/time-text.ts'
-import { askingOnce, SchemaMismatchError, withRegistryOption } from '../schemas/registry-options.ts'
+import { askingOnce, SchemaMismatchError } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 
@@ -79,7 +80,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--acks <acks>', 'all, 1 or 0', 'all')
     .option('--allow-auto-topic-creation', 'let the broker create the topic')
     .addHelpText('after', examples)
-  withClusterFlags(withRegistryOption(command)).action(
+  withClusterFlags(withUrlOption(command, REGISTRY)).action(
     (topic: string, files: string[], options: ProduceOptions) => {
       const stray = files.find(file => !file.startsWith('@'))
       if (stray === undefined) return produce(topic, files, options, askingOnce(terminal))

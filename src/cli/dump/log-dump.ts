@@ -16,6 +16,7 @@ import {
   unsupportedFormatError,
 } from '../../storage/log/recovery/unsupported-format.ts'
 import { segmentBasesIn, segmentName } from '../../storage/log/segment-names.ts'
+import { isoTimeText } from '../records/record-format.ts'
 import { type DumpDecoder, dumpDecoderOf } from './coordinator-dump.ts'
 
 const WINDOW_BYTES = 1 << 20
@@ -102,7 +103,7 @@ function batchLine(buffer: Buffer, at: number, position: number): string {
   return (
     `offset ${batch.baseOffsetOf(buffer, at)}–${batch.lastOffsetOf(buffer, at)} position ${position}` +
     ` bytes ${batch.batchBytesOf(buffer, at)} records ${batch.recordCountOf(buffer, at)}` +
-    ` leader epoch ${batch.leaderEpochOf(buffer, at)} ${batch.timestampTypeOf(buffer, at)} ${timeText(batch.maxTimestampOf(buffer, at))}` +
+    ` leader epoch ${batch.leaderEpochOf(buffer, at)} ${batch.timestampTypeOf(buffer, at)} ${isoTimeText(batch.maxTimestampOf(buffer, at))}` +
     ` ${compressionName(batch.codecOf(buffer, at))}${producer}` +
     `${batch.isTransactional(buffer, at) ? ' transactional' : ''}${batch.isControl(buffer, at) ? ' control' : ''}`
   )
@@ -117,7 +118,7 @@ function* recordLines(buffer: Buffer, at: number, decode: DumpDecoder | undefine
   for (let i = 0; i < batch.recordCountOf(buffer, at); i++) {
     cursor.next()
     const offset = batch.baseOffsetOf(buffer, at) + cursor.offsetDelta
-    const time = timeText(batch.baseTimestampOf(buffer, at) + cursor.timestampDelta)
+    const time = isoTimeText(batch.baseTimestampOf(buffer, at) + cursor.timestampDelta)
     const headers = cursor.headers
       .map(({ key, value }) => `${printableBytes(key)}: ${printableBytes(value)}`)
       .join(', ')
@@ -134,9 +135,4 @@ export function printableBytes(bytes: Buffer | null): string {
   return Buffer.from(text, 'utf8').equals(bytes) && !/[\0-\x08\x0e-\x1f]/.test(text)
     ? JSON.stringify(text)
     : `0x${bytes.toString('hex')}`
-}
-
-function timeText(timestampMs: number): string {
-  const isTime = timestampMs >= 0 && timestampMs <= 8.64e15
-  return isTime ? new Date(timestampMs).toISOString() : String(timestampMs)
 }

@@ -26,7 +26,10 @@ export async function freePorts(network: Network, count: number): Promise<number
  * time, one of them hears that they are free.
  */
 export async function areFree(network: Network, ports: readonly number[]): Promise<boolean> {
-  return (await findTaken(network, bindHosts('localhost'), ports)) === undefined
+  return requireFree(network, bindHosts('localhost'), ports).then(
+    () => true,
+    () => false,
+  )
 }
 
 /** Throws the error of the operating system if a program uses one of these ports. */
@@ -35,16 +38,6 @@ export async function requireFree(
   hosts: readonly string[],
   ports: readonly number[],
 ): Promise<void> {
-  const error = await findTaken(network, hosts, ports)
-  if (error) throw error
-}
-
-/** Returns the error for the first port that is in use. */
-async function findTaken(
-  network: Network,
-  hosts: readonly string[],
-  ports: readonly number[],
-): Promise<unknown> {
   const listeners: Listener[] = []
   try {
     for (const place of ports.flatMap(port => hosts.map(host => ({ host, port })))) {
@@ -52,10 +45,9 @@ async function findTaken(
         listeners.push(await network.listen(place, refuse))
       } catch (error) {
         // A machine without IPv6 has only one of the addresses.
-        if (hasCode(error, 'EADDRINUSE')) return error
+        if (hasCode(error, 'EADDRINUSE')) throw error
       }
     }
-    return undefined
   } finally {
     await Promise.all(listeners.map(listener => listener.close()))
   }

@@ -166,10 +166,9 @@ class GroupSession {
 
   async #positionsOf(assigned: readonly TopicPartition[]): Promise<ReadPosition[]> {
     if (assigned.length === 0) return []
-    const { group, range, follow, reading } = this.#consumption
-    const committed = await fetchCommitted(this.#client, group, assigned)
+    const committed = await fetchCommitted(this.#client, this.#consumption.group, assigned)
     const offsets = new Map(committed.map(one => [topicPartitionKey(one), one.offset]))
-    const positions = await readPositions(this.#client, assigned, range, { follow, reading })
+    const positions = await readPositions(this.#client, assigned, this.#consumption)
     return positions.map(position => ({
       ...position,
       offset: offsets.get(topicPartitionKey(position)) ?? position.offset,

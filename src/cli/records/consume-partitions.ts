@@ -29,12 +29,9 @@ export async function consumePartitions(
   terminal: Terminal,
   consumption: Consumption,
 ): Promise<void> {
-  const { topics, regex, partitions, range, follow, reading } = consumption
+  const { topics, regex, partitions, reading } = consumption
   const views = await requireTopics(client, topics, { regex })
-  const positions = await readPositions(client, chosenPartitions(views, partitions), range, {
-    follow,
-    reading,
-  })
+  const positions = await readPositions(client, chosenPartitions(views, partitions), consumption)
   const printer = new RecordPrinter(terminal, client.clock, consumption)
   printer.expect(positions)
   const reader = new PartitionFetcher(client, positions, reading)

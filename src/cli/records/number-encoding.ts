@@ -43,12 +43,7 @@ const decimal: NumberEncoding = {
 function inHex(digits: number): NumberEncoding {
   return {
     bytes: digits,
-    write: value =>
-      Buffer.from(
-        BigInt.asUintN(digits * 4, BigInt(value))
-          .toString(16)
-          .padStart(digits, '0'),
-      ),
+    write: value => Buffer.from(lowestHexDigits(value, digits)),
     read: bytes => {
       const text = bytes.toString('latin1')
       return /^[0-9a-f]+$/i.test(text) ? Number.parseInt(text, 16) : undefined
@@ -60,12 +55,7 @@ function inBytes(count: number, isLittle: boolean): NumberEncoding {
   return {
     bytes: count,
     write: value => {
-      const bytes = Buffer.from(
-        BigInt.asUintN(count * 8, BigInt(value))
-          .toString(16)
-          .padStart(count * 2, '0'),
-        'hex',
-      )
+      const bytes = Buffer.from(lowestHexDigits(value, count * 2), 'hex')
       return isLittle ? bytes.reverse() : bytes
     },
     read: bytes => {
@@ -74,4 +64,10 @@ function inBytes(count: number, isLittle: boolean): NumberEncoding {
       return Number.isSafeInteger(value) ? value : undefined
     },
   }
+}
+
+function lowestHexDigits(value: number, digits: number): string {
+  return BigInt.asUintN(digits * 4, BigInt(value))
+    .toString(16)
+    .padStart(digits, '0')
 }

@@ -39,8 +39,6 @@ export interface PrintableRecord {
 /** Formats one record. `count` is the number of the record, starting at 1. */
 export type RecordFormatter = (record: PrintableRecord, count: number) => Buffer
 
-type Writer = (record: PrintableRecord, count: number) => Buffer
-
 const NOTHING = Buffer.alloc(0)
 
 const texts: Readonly<Record<string, (record: PrintableRecord) => Buffer | string | null>> = {
@@ -76,7 +74,7 @@ export function compileFormat(format: string): RecordFormatter {
   return (record, count) => Buffer.concat(writers.map(write => write(record, count)))
 }
 
-function writerOf(part: FormatPart): Writer {
+function writerOf(part: FormatPart): RecordFormatter {
   if ('text' in part) return () => part.text
   const { verb, modifier } = part
   if (verb === 'h') return headersWriter(modifier)
@@ -87,7 +85,7 @@ function writerOf(part: FormatPart): Writer {
   }
   const number = numbers[verb]
   if (!number) throw unknownVerb(verb, VERBS)
-  if (verb === 'd' && modifier === 'iso') return record => Buffer.from(isoText(record.timestamp))
+  if (verb === 'd' && modifier === 'iso') return record => Buffer.from(isoTimeText(record.timestamp))
   const encoding = findNumberEncoding(modifier ?? 'ascii')
   if (!encoding) {
     const also = verb === 'd' ? ', iso' : ''
@@ -112,7 +110,7 @@ function textEncoder(verb: string, modifier: string | undefined): (text: Buffer 
  * Returns a function that prints every header of a record. `modifier` is the text in the braces of `%h{…}`,
  * and is itself a format. In this format, `%k` and `%v` are the key and value of the header.
  */
-function headersWriter(modifier: string | undefined): Writer {
+function headersWriter(modifier: string | undefined): RecordFormatter {
   if (modifier === undefined) throw new UsageError('format: %h needs a format of its own, such as %h{%k=%v }')
   const writers = parseFormat(modifier).map(part => {
     if ('verb' in part && !'kvKV'.includes(part.verb)) throw unknownVerb(part.verb, '%k %v %K %V in %h{…}')
@@ -132,7 +130,8 @@ export function textAsBuffer(text: Buffer | string): Buffer {
   return typeof text === 'string' ? Buffer.from(text) : text
 }
 
-function isoText(timestamp: number): string {
+/** Formats the timestamp of a record. One that is no date stays a number. */
+export function isoTimeText(timestamp: number): string {
   const date = new Date(timestamp)
   return Number.isNaN(date.getTime()) || timestamp < 0 ? String(timestamp) : date.toISOString()
 }

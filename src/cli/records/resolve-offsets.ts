@@ -12,8 +12,7 @@ import { type ConsumeRange, END } from './offset-range.ts'
 export async function readPositions(
   client: KafkaClient,
   partitions: readonly TopicPartition[],
-  range: ConsumeRange,
-  { follow, reading }: { follow: boolean; reading: PartitionFetcherOptions },
+  { range, follow, reading }: { range: ConsumeRange; follow: boolean; reading: PartitionFetcherOptions },
 ): Promise<ReadPosition[]> {
   const bounds = await readBounds(client, partitions, reading.isolation, reading.onUnreadable)
   const from = await offsetsAt(client, bounds, range.from)

@@ -3,11 +3,11 @@
  * between directories.
  */
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
-import { addToList, ensureEntry } from '../../base/collections/maps.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
+import { partitionsOf } from '../cluster-view.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import {
@@ -48,11 +48,14 @@ export async function topicContents(
   topics: readonly string[],
   { countsKeys }: { countsKeys: boolean },
 ): Promise<TopicContents> {
-  const answers = Array.from(leadersOf(client, topics), async ([leader, led]) => {
+  const all = partitionsOf(topics.flatMap(name => client.view.topics.get(name) ?? []))
+  const byLeader = Map.groupBy(all, ({ leader }) => leader)
+  const answers = Array.from(byLeader, async ([leader, led]) => {
+    if (leader < 0) return []
     const connection = await client.toLeader(leader)
     if (!connection.supports(DescribeLogDirs)) return []
     const answer = await connection.request(DescribeLogDirs, {
-      topics: [...led].map(([topic, partitions]) => ({ topic, partitions })),
+      topics: numbersByTopic(led).map(([topic, partitions]) => ({ topic, partitions })),
       keysTimeoutMs: countsKeys ? Math.ceil(client.timeoutMs * COUNTING_SHARE) : 0,
     })
     requireSuccess(answer.errorCode)
@@ -170,15 +173,4 @@ function keysOf(client: KafkaClient, described: readonly DescribedTopic[]): Map<
     })
   }
   return estimates
-}
-
-function leadersOf(client: KafkaClient, topics: readonly string[]): Map<number, Map<string, number[]>> {
-  const leaders = new Map<number, Map<string, number[]>>()
-  for (const topic of topics)
-    for (const { partition, leader } of client.view.topics.get(topic)?.partitions ?? []) {
-      if (leader < 0) continue
-      const led = ensureEntry(leaders, leader, () => new Map())
-      addToList(led, topic, partition)
-    }
-  return leaders
 }

@@ -3,7 +3,7 @@ import { AlterPartitionReassignments } from '../../protocol/messages/alter-parti
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { type KnownTopic, partitionsOf } from '../cluster-view.ts'
-import { errorOf } from '../error-response.ts'
+import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { type PartitionOutcome, type TopicPartition, topicPartitionKey } from '../topic-partition.ts'
 
@@ -34,8 +34,7 @@ export async function reassignPartitions(
   }))
   const request = { topics, timeoutMs: client.timeoutMs }
   const answer = await client.askController(AlterPartitionReassignments, request)
-  const refusal = errorOf(answer.errorCode, answer.errorMessage)
-  if (refusal) throw refusal
+  requireSuccess(answer.errorCode, answer.errorMessage)
   return answer.responses.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, errorCode, errorMessage }) => ({
       topic: name,
@@ -49,8 +48,7 @@ export async function reassignPartitions(
 export async function listReassignments(client: KafkaClient): Promise<MovingPartition[]> {
   const request = { topics: null, timeoutMs: client.timeoutMs }
   const answer = await client.askController(ListPartitionReassignments, request)
-  const refusal = errorOf(answer.errorCode, answer.errorMessage)
-  if (refusal) throw refusal
+  requireSuccess(answer.errorCode, answer.errorMessage)
   return answer.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, replicas, addingReplicas: adding, removingReplicas: removing }) => {
       return { topic: name, partition: partitionIndex, replicas, adding, removing }

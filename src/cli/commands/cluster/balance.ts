@@ -218,6 +218,13 @@ async function findBrokers(
   )
 }
 
+/** Returns a partition that needs more replicas than this number of brokers can hold. */
+export function findTooLarge(partitions: readonly PlacedPartition[], brokers: number) {
+  return partitions.find(
+    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > brokers,
+  )
+}
+
 function requireEnough(
   partitions: readonly PlacedPartition[],
   brokers: readonly LayoutBroker[],
@@ -227,9 +234,7 @@ function requireEnough(
   const all = count === 1 ? 'there is only 1 broker' : `there are only ${count} brokers`
   if (factor !== undefined && factor > count)
     throw new UsageError(`--replicas ${factor}: ${all} that can have partitions`)
-  const large = partitions.find(
-    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > count,
-  )
+  const large = findTooLarge(partitions, count)
   if (factor === undefined && large)
     throw new UsageError(
       `topic ${large.topic} has ${large.replicas.length} replicas, but only ${count} brokers are left: add --replicas ${count}`,

@@ -8,6 +8,7 @@
 import type { Command } from 'commander'
 import { electLeaders } from '../../../client/admin/elections.ts'
 import { listReassignments, targetOf } from '../../../client/admin/reassignments.ts'
+import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
@@ -146,19 +147,17 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
   const moving = new Map(
     (await listReassignments(client)).map(one => [topicPartitionKey(one), targetOf(one)]),
   )
-  const stuck = topics.flatMap(({ name: topic, partitions }) =>
-    partitions.flatMap((view): StuckPartition[] => {
-      const { partition, leader, replicas } = view
-      const left = votersLeft(view, isReached)
-      const lost = replicas.filter(id => !left.includes(id))
-      const target = moving.get(topicPartitionKey({ topic, partition }))
-      // Only the controller knows which replicas of a moving partition vote. It leaves a majority alone.
-      const mayLackMajority = target ? leader < 0 && lost.length > 0 : lacksMajority(view, isReached)
-      if (!mayLackMajority) return []
-      const factor = (target ?? replicas).length
-      return [{ topic, partition, left, lost, isReached: replicas.some(isReached), factor }]
-    }),
-  )
+  const stuck = partitionsOf(topics).flatMap((view): StuckPartition[] => {
+    const { topic, partition, leader, replicas } = view
+    const left = votersLeft(view, isReached)
+    const lost = replicas.filter(id => !left.includes(id))
+    const target = moving.get(topicPartitionKey({ topic, partition }))
+    // Only the controller knows which replicas of a moving partition vote. It leaves a majority alone.
+    const mayLackMajority = target ? leader < 0 && lost.length > 0 : lacksMajority(view, isReached)
+    if (!mayLackMajority) return []
+    const factor = (target ?? replicas).length
+    return [{ topic, partition, left, lost, isReached: replicas.some(isReached), factor }]
+  })
   return sortPartitions(stuck)
 }
 

@@ -13,10 +13,9 @@ import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
-import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { BROKER_LISTS } from '../../../cluster/metadata/metadata-image.ts'
-import { isOnEveryBroker, mayGrowWithVoters } from '../../../services/catalogue.ts'
+import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers.ts'
 import { LeaderlessMonitor } from '../../balance/leaderless-monitor.ts'
 import { probeNodes, readControllers } from '../../cluster-health.ts'
@@ -33,7 +32,7 @@ import { printOutcomes } from '../../output/outcomes.ts'
 import { ProgressLine } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { type BalancePlanOptions, findTopics, followPlan, warnBlocked } from './balance.ts'
+import { type BalancePlanOptions, findTooLarge, findTopics, followPlan, warnBlocked } from './balance.ts'
 
 interface DrainOptions extends BalancePlanOptions {
   fewerReplicas?: boolean
@@ -132,9 +131,7 @@ export async function removeBrokers(
 /** Returns the number of partitions that some brokers have. Throws unless the others can take them all. */
 async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise<number> {
   const { partitions, brokers } = await readRest(client, ids, 'remove')
-  const large = partitions.find(
-    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > brokers.length,
-  )
+  const large = findTooLarge(partitions, brokers.length)
   if (large)
     throw new InputError(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
@@ -222,9 +219,7 @@ async function drain(
   options: DrainOptions,
 ): Promise<void> {
   const { partitions, brokers } = await readRest(client, ids, 'drain')
-  const large = partitions.find(
-    ({ topic, replicas }) => replicasToKeep(replicas.length, mayGrowWithVoters(topic)) > brokers.length,
-  )
+  const large = findTooLarge(partitions, brokers.length)
   if (large && !options.fewerReplicas)
     throw new InputError(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
