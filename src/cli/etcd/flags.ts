@@ -3,6 +3,7 @@
  *
  * A flag can also be given as a variable: `--data-dir` is `ETCD_DATA_DIR`. The command line takes precedence.
  */
+import type { SettingFlag } from '../../settings/load.ts'
 import { UsageError } from '../failure.ts'
 
 /** The flags that Loggerhead follows, with etcd's defaults. */
@@ -148,6 +149,8 @@ export interface GivenFlags {
   readonly ignored: readonly string[]
   /** Returns a flag as it was given, for messages: `--name` or `ETCD_NAME`. */
   originOf(name: SupportedFlag): string
+  /** Returns a setting of the broker that follows from a flag. By default, it has the text of the flag. */
+  setting(name: string, flag: SupportedFlag, text?: string): SettingFlag
 }
 
 /**
@@ -169,11 +172,14 @@ export function readFlags(
     const remedy = text === 'false' ? undefined : remedies.get(name)
     if (remedy) throw new UsageError(`${origin}: ${remedy}`)
   }
-  const texts = Object.entries(SUPPORTED_FLAGS).map(([name, [text]]) => [name, found.get(name)?.text ?? text])
+  const pairs = Object.entries(SUPPORTED_FLAGS).map(([name, [text]]) => [name, found.get(name)?.text ?? text])
+  const texts: GivenFlags['texts'] = Object.fromEntries(pairs)
+  const originOf = (name: SupportedFlag) => found.get(name)?.origin ?? `--${name}`
   return {
-    texts: Object.fromEntries(texts),
+    texts,
     ignored: [...IGNORED, ...IGNORED_SWITCHES].flatMap(name => found.get(name)?.origin ?? []),
-    originOf: name => found.get(name)?.origin ?? `--${name}`,
+    originOf,
+    setting: (name, flag, text = texts[flag]) => ({ name, text, flag: originOf(flag) }),
   }
 }
 

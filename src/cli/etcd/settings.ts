@@ -2,13 +2,11 @@
 import { addressOfUrl, formatAddress } from '../../base/network.ts'
 import { parseDurationMs } from '../../kv/go-duration.ts'
 import { addedNodeIdOf } from '../../kv/member-id.ts'
-import type { ConfigSources } from '../../settings/load.ts'
+import type { SettingFlag } from '../../settings/load.ts'
 import { isWildcard } from '../../settings/quorum.ts'
 import { splitCommaList } from '../../settings/setting.ts'
 import { UsageError } from '../failure.ts'
 import type { GivenFlags, SupportedFlag } from './flags.ts'
-
-export type TranslatedSetting = NonNullable<ConfigSources['flags']>[number]
 
 /** The flags whose texts are those of a setting. */
 const SAME: readonly (readonly [flag: SupportedFlag, setting: string])[] = [
@@ -29,16 +27,15 @@ export function folderOf({ texts }: GivenFlags): string {
  * Returns the settings of this member. `storedId` is the id in its folder, if it has one. Throws if a flag
  * cannot be followed.
  */
-export function translateEtcdFlags(given: GivenFlags, storedId?: number): TranslatedSetting[] {
-  const { texts, originOf } = given
-  const setting = (name: string, text: string, flag: SupportedFlag) => ({ name, text, flag: originOf(flag) })
+export function translateEtcdFlags(given: GivenFlags, storedId?: number): SettingFlag[] {
+  const { texts, setting } = given
   const urls = (flag: SupportedFlag) => urlsOf(given, flag)
   const settings = [
-    { ...setting('log.dirs', folderOf(given), 'data-dir'), isOneItem: true },
-    setting('loggerhead.log.level', LEVELS[texts['log-level']] ?? texts['log-level'], 'log-level'),
-    setting('loggerhead.kv.listeners', urls('listen-client-urls').join(','), 'listen-client-urls'),
+    { ...setting('log.dirs', 'data-dir', folderOf(given)), isOneItem: true },
+    setting('loggerhead.log.level', 'log-level', LEVELS[texts['log-level']] ?? texts['log-level']),
+    setting('loggerhead.kv.listeners', 'listen-client-urls', urls('listen-client-urls').join(',')),
     // No client of Kafka can connect, so only etcd's own rules apply.
-    setting('loggerhead.kv.public', 'true', 'listen-client-urls'),
+    setting('loggerhead.kv.public', 'listen-client-urls', 'true'),
     ...progressOf(given),
     ...loginsOf(given),
     ...metricsOf(given),
@@ -47,26 +44,22 @@ export function translateEtcdFlags(given: GivenFlags, storedId?: number): Transl
   const advertised = urls('advertise-client-urls')
   if (advertised.length > 0)
     settings.push(
-      setting('loggerhead.kv.advertised.listeners', advertised.join(','), 'advertise-client-urls'),
+      setting('loggerhead.kv.advertised.listeners', 'advertise-client-urls', advertised.join(',')),
     )
-  for (const [flag, name] of SAME) if (texts[flag] !== '') settings.push(setting(name, texts[flag], flag))
+  for (const [flag, name] of SAME) if (texts[flag] !== '') settings.push(setting(name, flag))
   if (texts['quota-backend-bytes'] !== '0')
-    settings.push(setting('loggerhead.kv.quota.bytes', texts['quota-backend-bytes'], 'quota-backend-bytes'))
+    settings.push(setting('loggerhead.kv.quota.bytes', 'quota-backend-bytes'))
   if (texts['auto-compaction-retention'] !== '0') {
     settings.push(
-      setting('loggerhead.kv.compaction.mode', texts['auto-compaction-mode'], 'auto-compaction-mode'),
-      setting(
-        'loggerhead.kv.compaction.retention',
-        texts['auto-compaction-retention'],
-        'auto-compaction-retention',
-      ),
+      setting('loggerhead.kv.compaction.mode', 'auto-compaction-mode'),
+      setting('loggerhead.kv.compaction.retention', 'auto-compaction-retention'),
     )
   }
   return settings
 }
 
 /** Returns how often quiet watches report their progress. In etcd, 0 means the default. */
-function progressOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
+function progressOf({ texts, originOf }: GivenFlags): SettingFlag[] {
   const text = texts['watch-progress-notify-interval']
   const flag = originOf('watch-progress-notify-interval')
   const ms = parseDurationMs(text || '0')
@@ -79,7 +72,7 @@ function progressOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
  * Returns how long a client stays logged in. Clients do not look into tokens, and ours are valid on all
  * members, which is what `jwt` is chosen for. So only its time counts, and not its keys.
  */
-function loginsOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
+function loginsOf({ texts, originOf }: GivenFlags): SettingFlag[] {
   const name = 'loggerhead.kv.token.lifetime.ms'
   const [kind, ...options] = texts['auth-token'].split(',')
   if (kind === 'jwt') {
@@ -98,7 +91,7 @@ function loginsOf({ texts, originOf }: GivenFlags): TranslatedSetting[] {
 }
 
 /** Returns where health and metrics are served, which is nowhere by default. */
-function metricsOf(given: GivenFlags): TranslatedSetting[] {
+function metricsOf(given: GivenFlags): SettingFlag[] {
   const flag = given.originOf('listen-metrics-urls')
   const [url] = urlsOf(given, 'listen-metrics-urls')
   if (!url) return [{ name: 'loggerhead.http.port', text: '-1', flag }]
@@ -114,8 +107,8 @@ function metricsOf(given: GivenFlags): TranslatedSetting[] {
  * Returns the settings that name the members of the cluster. Without `--initial-cluster`, this one runs
  * alone.
  */
-function membersOf(given: GivenFlags, storedId: number | undefined): TranslatedSetting[] {
-  const { texts, originOf } = given
+function membersOf(given: GivenFlags, storedId: number | undefined): SettingFlag[] {
+  const { texts, originOf, setting } = given
   const flag = originOf('initial-cluster')
   const state = texts['initial-cluster-state']
   if (state !== 'new' && state !== 'existing')
@@ -132,7 +125,7 @@ function membersOf(given: GivenFlags, storedId: number | undefined): TranslatedS
     return [
       { name: 'listeners', text: clients, flag },
       ...(storedId === undefined ? [] : [{ name: 'node.id', text: String(storedId), flag }]),
-      { name: 'loggerhead.kv.member.names', text: texts.name, flag: originOf('name'), isOneItem: true },
+      { ...setting('loggerhead.kv.member.names', 'name'), isOneItem: true },
       ...ownPeerUrlsOf(given),
     ]
   const [peer] = urlsOf(given, 'listen-peer-urls')
@@ -140,27 +133,19 @@ function membersOf(given: GivenFlags, storedId: number | undefined): TranslatedS
   if (other) throw new UsageError(`${flag} has ${other}, but ${originOf('listen-peer-urls')} has ${peer}`)
   return [
     ...idsOf(given, members, storedId),
-    { name: 'loggerhead.node.name', text: texts.name, flag: originOf('name') },
+    setting('loggerhead.node.name', 'name'),
     { name: 'loggerhead.kv.member.changes', text: 'true', flag },
     // As in etcd, each member votes unless it was added as a learner.
     { name: 'loggerhead.metadata.voters', text: 'all', flag },
     { name: 'loggerhead.kv.member.names', text: names.join(','), flag },
     { name: 'controller.listener.names', text: 'CONTROLLER', flag },
-    {
-      name: 'listener.security.protocol.map',
-      text: `PLAINTEXT:PLAINTEXT,CONTROLLER:${isSecure(peer!) ? 'SSL' : 'PLAINTEXT'}`,
-      flag: originOf('listen-peer-urls'),
-    },
-    {
-      name: 'listeners',
-      text: `${clients},CONTROLLER://${formatAddress(addressOfUrl(peer!))}`,
-      flag: originOf('listen-peer-urls'),
-    },
-    {
-      name: 'loggerhead.cluster.secret',
-      text: texts['initial-cluster-token'],
-      flag: originOf('initial-cluster-token'),
-    },
+    setting(
+      'listener.security.protocol.map',
+      'listen-peer-urls',
+      `PLAINTEXT:PLAINTEXT,CONTROLLER:${isSecure(peer!) ? 'SSL' : 'PLAINTEXT'}`,
+    ),
+    setting('listeners', 'listen-peer-urls', `${clients},CONTROLLER://${formatAddress(addressOfUrl(peer!))}`),
+    setting('loggerhead.cluster.secret', 'initial-cluster-token'),
   ]
 }
 
@@ -173,8 +158,8 @@ function idsOf(
   given: GivenFlags,
   members: ReadonlyMap<string, string>,
   storedId: number | undefined,
-): TranslatedSetting[] {
-  const { texts, originOf } = given
+): SettingFlag[] {
+  const { texts, originOf, setting } = given
   const flag = originOf('initial-cluster')
   const names = [...members.keys()].sort()
   const places = names.map(name => formatAddress(addressOfUrl(members.get(name)!)))
@@ -194,19 +179,14 @@ function idsOf(
           flag,
         }
       : { name: 'controller.quorum.bootstrap.servers', text: places.join(','), flag },
-    {
-      name: 'advertised.listeners',
-      text: `CONTROLLER://${formatAddress(own)}`,
-      flag: originOf('initial-advertise-peer-urls'),
-    },
+    setting('advertised.listeners', 'initial-advertise-peer-urls', `CONTROLLER://${formatAddress(own)}`),
   ]
 }
 
 /** Returns the URLs that a member without others shows. Tools such as kubeadm recognize it by them. */
-function ownPeerUrlsOf(given: GivenFlags): TranslatedSetting[] {
-  const text = given.texts['initial-advertise-peer-urls']
-  const flag = given.originOf('initial-advertise-peer-urls')
-  return text === '' ? [] : [{ name: 'loggerhead.kv.member.peer.urls', text, flag }]
+function ownPeerUrlsOf({ texts, setting }: GivenFlags): SettingFlag[] {
+  const flag = 'initial-advertise-peer-urls'
+  return texts[flag] === '' ? [] : [setting('loggerhead.kv.member.peer.urls', flag)]
 }
 
 /** Parses `a=http://host:2380,b=…`. A member may have several URLs, of which the first one is used. */

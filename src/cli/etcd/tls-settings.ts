@@ -5,9 +5,10 @@
 import { type Disk, readWhole } from '../../base/disk.ts'
 import { parseIdentity, readAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
+import type { SettingFlag } from '../../settings/load.ts'
 import { UsageError } from '../failure.ts'
 import type { GivenFlags, SupportedFlag } from './flags.ts'
-import { isSecure, type TranslatedSetting, urlsOf } from './settings.ts'
+import { isSecure, urlsOf } from './settings.ts'
 
 /** The flags with the files of a port. */
 interface Files {
@@ -47,17 +48,12 @@ export function unusedFilesOf(given: GivenFlags): string[] {
 }
 
 /** Returns the settings for all ports whose URLs have `https://`. Throws if a file cannot be used. */
-export async function tlsSettingsOf(given: GivenFlags, disk: Disk): Promise<TranslatedSetting[]> {
-  const { texts, originOf } = given
+export async function tlsSettingsOf(given: GivenFlags, disk: Disk): Promise<SettingFlag[]> {
+  const { texts, setting } = given
   const secure = securePortsOf(given)
   if (secure.length === 0) return []
-  const settings: TranslatedSetting[] = [versionsOf(given)]
-  if (texts['cipher-suites'] !== '')
-    settings.push({
-      name: 'ssl.cipher.suites',
-      text: texts['cipher-suites'],
-      flag: originOf('cipher-suites'),
-    })
+  const settings: SettingFlag[] = [versionsOf(given)]
+  if (texts['cipher-suites'] !== '') settings.push(setting('ssl.cipher.suites', 'cipher-suites'))
   for (const [listener, files] of secure)
     settings.push(...(await settingsOfPort(listener, files, given, disk)))
   return settings
@@ -68,13 +64,10 @@ async function settingsOfPort(
   files: Files,
   given: GivenFlags,
   disk: Disk,
-): Promise<TranslatedSetting[]> {
+): Promise<SettingFlag[]> {
   const { texts, originOf } = given
-  const setting = (name: string, text: string, flag: SupportedFlag): TranslatedSetting => ({
-    name: `listener.name.${listener}.ssl.${name}`,
-    text,
-    flag: originOf(flag),
-  })
+  const setting = (name: string, flag: SupportedFlag, text: string) =>
+    given.setting(`listener.name.${listener}.ssl.${name}`, flag, text)
   /** Returns the text of a file, which the URLs of the port need. */
   const read = async (flag: SupportedFlag): Promise<string> => {
     const path = texts[flag]
@@ -90,8 +83,8 @@ async function settingsOfPort(
     parseIdentity(key, certificate, null),
   )
   const settings = [
-    setting('keystore.key', key, files.key),
-    setting('keystore.certificate.chain', certificate, files.certificate),
+    setting('keystore.key', files.key, key),
+    setting('keystore.certificate.chain', files.certificate, certificate),
   ]
   // Members always show each other their certificates.
   const isNeeded = listener === 'controller' || texts['client-cert-auth'] === 'true'
@@ -102,8 +95,8 @@ async function settingsOfPort(
   )
   return [
     ...settings,
-    setting('truststore.certificates', authority, files.authority),
-    setting('client.auth', 'required', files.authority),
+    setting('truststore.certificates', files.authority, authority),
+    setting('client.auth', files.authority, 'required'),
   ]
 }
 
@@ -117,7 +110,7 @@ function check(origin: string, run: () => unknown): void {
   }
 }
 
-function versionsOf({ texts, originOf }: GivenFlags): TranslatedSetting {
+function versionsOf({ texts, originOf }: GivenFlags): SettingFlag {
   const placeOf = (flag: 'tls-min-version' | 'tls-max-version') => {
     const place = VERSIONS.indexOf(texts[flag])
     if (place < 0) throw new UsageError(`${originOf(flag)} ${texts[flag]}: must be ${VERSIONS.join(' or ')}`)
