@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { printOutcomes } from './output/outcomes.ts'
 import { tableLines } from './output/table.ts'
-import { linesOf, type Terminal } from './terminal.ts'
+import { type CommandRun, linesOf } from './terminal.ts'
 
 /**
  * Shows `notes` and a question, and returns whether the answer is yes. Any other answer means that nothing
@@ -10,12 +10,11 @@ import { linesOf, type Terminal } from './terminal.ts'
  * shown.
  */
 export async function isConfirmed(
-  terminal: Terminal,
-  { yes }: { readonly yes?: boolean },
+  { terminal, options }: CommandRun<{ readonly yes?: boolean }>,
   notes: readonly string[],
   question: string,
 ): Promise<boolean> {
-  if (yes) return true
+  if (options.yes) return true
   for (const line of notes) terminal.note(line)
   terminal.progress(`${question} [y/N] `)
   for await (const line of linesOf(terminal.input)) {
@@ -32,8 +31,8 @@ export async function isConfirmed(
  * Returns whether the user is to be asked before the matches of a pattern are deleted. A script is not asked,
  * because its input is not a terminal.
  */
-export function asksAboutMatches(terminal: Terminal, { yes }: { readonly yes?: boolean }): boolean {
-  return terminal.isTyped && !yes
+export function asksAboutMatches({ terminal, options }: CommandRun<{ readonly yes?: boolean }>): boolean {
+  return terminal.isTyped && !options.yes
 }
 
 /** The options of a command that deletes things by their names. */
@@ -55,21 +54,20 @@ export function withDeleteOptions(command: Command): Command {
  * found them, the user sees all of them first, and is asked. `kind` is a noun such as `topic`.
  */
 export async function mayDeleteNames(
-  terminal: Terminal,
-  options: DeleteOptions & { json?: boolean },
+  run: CommandRun<DeleteOptions & { json?: boolean }>,
   kind: string,
   names: readonly string[],
 ): Promise<boolean> {
-  if (options.dry) {
+  if (run.options.dry) {
     const outcomes = names.map(name => ({ name, error: undefined }))
-    await printOutcomes(terminal, options, outcomes, { kind, done: 'would be deleted' })
+    await printOutcomes(run, outcomes, { kind, done: 'would be deleted' })
     return false
   }
-  if (!options.regex || !asksAboutMatches(terminal, options)) return true
+  if (!run.options.regex || !asksAboutMatches(run)) return true
   const matches = tableLines(
     [kind.toUpperCase()],
     names.map(name => [name]),
   )
   const question = names.length === 1 ? `Delete this ${kind}?` : `Delete these ${names.length} ${kind}s?`
-  return isConfirmed(terminal, options, matches, question)
+  return isConfirmed(run, matches, question)
 }

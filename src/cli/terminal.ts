@@ -56,6 +56,12 @@ export interface Terminal {
   exit(code: number): void
 }
 
+/** One run of a command. */
+export interface CommandRun<Options = { readonly json?: boolean }> {
+  readonly terminal: Terminal
+  readonly options: Options
+}
+
 /** The control characters that clear the current line. */
 const WIPE = '\r\x1b[K'
 const INTERRUPTED = 130

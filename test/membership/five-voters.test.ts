@@ -66,7 +66,9 @@ test('three nodes that grow to five listed voters serve producers and groups aft
 test('the five replicas of the coordinators do not keep the cluster from shrinking again', () =>
   SimulatedCluster.play(async cluster => {
     await grow(cluster)
-    const removal = runOnTerminal(terminal => removeBrokers(cluster.client, terminal, '4,5', { yes: true }))
+    const removal = runOnTerminal(terminal =>
+      removeBrokers({ client: cluster.client, terminal, options: { yes: true } }, '4,5'),
+    )
     expect(await removal).toMatchObject({ code: 0 })
     expect(await survivalOf(cluster)).toEqual({ failures: 1, ofMetadata: 1, limitedBy: [] })
   }, SETTINGS))
@@ -117,10 +119,14 @@ test('only the logs for which an operator has asked keep three replicas, and all
       const bootstrap = [{ host: 'broker-1', port: 9092 }]
       const planner = new KafkaClient({ bootstrap, world, clientId: PLANNER_CLIENT_ID })
       for (const topic of [[], ['_schemas']])
-        await runOnTerminal(terminal => balance(planner, terminal, { replicas: '3', topic, yes: true }))
+        await runOnTerminal(terminal =>
+          balance({ client: planner, terminal, options: { replicas: '3', topic, yes: true } }),
+        )
       await cluster.pause(5_000)
       expect((await survivalOf(cluster))?.limitedBy).toEqual(['__bucket.photos', '__kv_regions', '_schemas'])
-      const removal = runOnTerminal(terminal => removeBrokers(cluster.client, terminal, '4,5', { yes: true }))
+      const removal = runOnTerminal(terminal =>
+        removeBrokers({ client: cluster.client, terminal, options: { yes: true } }, '4,5'),
+      )
       expect(await removal).toMatchObject({ code: 0 })
     },
     { brokers: 5, settings: { 'default.replication.factor': 3 } },

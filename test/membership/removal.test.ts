@@ -15,7 +15,9 @@ const hasReplicas = (cluster: SimulatedCluster) => Boolean(metadataOf(cluster).c
 
 /** Runs `cluster remove 1`. That node has founded the cluster, and is its first controller. */
 async function remove({ client }: SimulatedCluster, cancel = false): Promise<void> {
-  const ran = await runOnTerminal(terminal => removeBrokers(client, terminal, '1', { yes: true, cancel }))
+  const ran = await runOnTerminal(terminal =>
+    removeBrokers({ client, terminal, options: { yes: true, cancel } }, '1'),
+  )
   expect(ran).toMatchObject({ code: 0 })
 }
 

@@ -47,7 +47,9 @@ test.each([[[4, 5, 6]], [[4]]])(
       async cluster => {
         await startAll(cluster, real)
         await write(cluster, 4, 'real')
-        await runOnTerminal(terminal => removeBrokers(clientOf(cluster, 4), terminal, '1,2,3', { yes: true }))
+        await runOnTerminal(terminal =>
+          removeBrokers({ client: clientOf(cluster, 4), terminal, options: { yes: true } }, '1,2,3'),
+        )
         await cluster.pause(500)
         for (const id of real) cluster.hosts.get(id)!.cutPower()
         for (const id of FOUNDERS) cluster.hosts.get(id)!.loseDisk()

@@ -187,7 +187,7 @@ export class MemberChanges {
     const list = nodes.map(({ id }) => id).join()
     const client = await this.#clients.connect('operator')
     const problem = await runOnTerminal(terminal =>
-      removeBrokers(client, terminal, list, { yes: true, cancel }),
+      removeBrokers({ client, terminal, options: { yes: true, cancel } }, list),
     ).then(({ code, lines, notes }) => (code === 0 ? undefined : [...lines, ...notes].join(' ')), String)
     this.#clients.end(client)
     this.#simulation.note(`cluster remove ${cancel ? '--cancel ' : ''}${list}: ${problem ?? 'OK'}`)

@@ -8,7 +8,7 @@ import { kafkaText, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import { collectRepeated } from '../repeated.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import { type AclOptions, filtersFrom, newRulesFrom, selectsAll, wordFor } from './acl/selection.ts'
 
 interface DeleteOptions extends AclOptions {
@@ -37,16 +37,16 @@ export function register(program: Command, terminal: Terminal): void {
   const create = acl
     .command('create')
     .description('create a rule for each combination of a resource, a user and an operation')
-  withSelection(create).action((options: AclOptions) => addRules(terminal, options))
+  withSelection(create).action((options: AclOptions) => addRules({ terminal, options }))
   const list = acl.command('list').description('list rules: all of them, or those that match the options')
-  withSelection(list).action((options: AclOptions) => listRules(terminal, options))
+  withSelection(list).action((options: AclOptions) => listRules({ terminal, options }))
   const remove = acl
     .command('delete')
     .description('delete the rules that match the options; on a terminal, show them and ask')
     .option('--all', 'delete all rules')
     .option('-d, --dry', 'only show the rules')
     .option('--yes', 'do not ask')
-  withSelection(remove).action((options: DeleteOptions) => removeRules(terminal, options))
+  withSelection(remove).action((options: DeleteOptions) => removeRules({ terminal, options }))
 }
 
 function withSelection(command: Command): Command {
@@ -73,14 +73,15 @@ function withSelection(command: Command): Command {
   )
 }
 
-async function addRules(terminal: Terminal, options: AclOptions): Promise<void> {
+async function addRules(run: CommandRun<AclOptions>): Promise<void> {
+  const { terminal, options } = run
   const acls = newRulesFrom(options)
-  const errors = await withClient(options, terminal, client => createAcls(client, acls))
+  const errors = await withClient(run, client => createAcls(client, acls))
   const values = acls.map((acl, index) => {
     const error = errors[index]
     return { ...jsonOf(acl), error: error?.error ?? null, ...(error && { message: error.message }) }
   })
-  await printResult(terminal, options, values, () =>
+  await printResult(run, values, () =>
     tableLines(
       [...headings, 'STATUS'],
       acls.map((acl, index) => [...cellsOf(acl), errors[index] ? kafkaText(errors[index]) : 'OK']),
@@ -89,35 +90,30 @@ async function addRules(terminal: Terminal, options: AclOptions): Promise<void> 
   if (errors.some(error => error !== undefined)) terminal.exit(1)
 }
 
-async function listRules(terminal: Terminal, options: AclOptions): Promise<void> {
-  await printRules(
-    terminal,
-    options,
-    await withClient(options, terminal, client => findAcls(client, filtersFrom(options))),
-  )
+async function listRules(run: CommandRun<AclOptions>): Promise<void> {
+  await printRules(run, await withClient(run, client => findAcls(client, filtersFrom(run.options))))
 }
 
-async function removeRules(terminal: Terminal, options: DeleteOptions): Promise<void> {
+async function removeRules(run: CommandRun<DeleteOptions>): Promise<void> {
+  const { options } = run
   const filters = filtersFrom(options)
   if (selectsAll(filters) && !options.all)
     throw new UsageError('acl delete needs an option that selects rules, or --all')
-  await withClient(options, terminal, async client => {
-    if (options.dry) return printRules(terminal, options, await findAcls(client, filters))
-    if (!asksAboutMatches(terminal, options))
-      return printRules(terminal, options, await deleteAcls(client, filters))
+  await withClient(run, async client => {
+    if (options.dry) return printRules(run, await findAcls(client, filters))
+    if (!asksAboutMatches(run)) return printRules(run, await deleteAcls(client, filters))
     const shown = await findAcls(client, filters)
-    if (shown.length === 0) return printRules(terminal, options, [])
+    if (shown.length === 0) return printRules(run, [])
     const question = shown.length === 1 ? 'Delete this rule?' : `Delete these ${shown.length} rules?`
-    if (!(await isConfirmed(terminal, options, tableLines(headings, inOrder(shown).map(cellsOf)), question)))
-      return
+    if (!(await isConfirmed(run, tableLines(headings, inOrder(shown).map(cellsOf)), question))) return
     // Each rule is a filter for itself alone. So a rule stays that somebody has created in the meantime.
-    await printRules(terminal, options, await deleteAcls(client, shown))
+    await printRules(run, await deleteAcls(client, shown))
   })
 }
 
-async function printRules(terminal: Terminal, options: AclOptions, acls: readonly Acl[]): Promise<void> {
+async function printRules(run: CommandRun<AclOptions>, acls: readonly Acl[]): Promise<void> {
   const sorted = inOrder(acls)
-  await printList(terminal, options, sorted.map(jsonOf), 'there are no such rules', () =>
+  await printList(run, sorted.map(jsonOf), 'there are no such rules', () =>
     tableLines(headings, sorted.map(cellsOf)),
   )
 }

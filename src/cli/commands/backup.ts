@@ -11,7 +11,7 @@ import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
 import { bytesText, namesText, partitionsText } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 
 const examples = `
 Run this command on the broker's machine, as the broker's user.
@@ -38,14 +38,11 @@ export function register(program: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withFolderOptions(command)
     .option('--json', 'print JSON')
-    .action((dir: string, options: ConfigOptions & { json?: boolean }) => backup(dir, options, terminal))
+    .action((dir: string, options: ConfigOptions & { json?: boolean }) => backup({ terminal, options }, dir))
 }
 
-async function backup(
-  dir: string,
-  options: ConfigOptions & { json?: boolean },
-  terminal: Terminal,
-): Promise<void> {
+async function backup(run: CommandRun<ConfigOptions & { json?: boolean }>, dir: string): Promise<void> {
+  const { terminal, options } = run
   const { backUp } = await import('../../backup/backup.ts')
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const { logDirs } = await configFrom(options)
@@ -76,7 +73,7 @@ async function backup(
       },
     })
     progress.end()
-    await report(done, since, options, terminal)
+    await report(run, done, since)
   } finally {
     progress.end()
     stopListening()
@@ -84,11 +81,11 @@ async function backup(
 }
 
 async function report(
+  run: CommandRun,
   { partitions, damaged, bytes, directories, brokers, wasRunning, flaws, snapshot, elsewhere }: BackupResult,
   since: string,
-  options: { json?: boolean },
-  terminal: Terminal,
 ): Promise<void> {
+  const { terminal } = run
   const { describeRanges } = await import('../../storage/directory/copied-log.ts')
   const { tieredTopicsIn } = await import('../tiered-topics.ts')
   const tiered = await tieredTopicsIn(new NodeDisk(), directories)
@@ -108,7 +105,7 @@ async function report(
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
   const copies = directories.length === 1 ? 'COPY' : directories.map((_, i) => `COPY/${i + 1}`).join(',')
-  await printResult(terminal, options, result, () =>
+  await printResult(run, result, () =>
     brokers > 1
       ? [
           result.consistent

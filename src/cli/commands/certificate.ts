@@ -11,11 +11,11 @@ import { InputError } from '../failure.ts'
 import { parseNonNegative } from '../numbers.ts'
 import { printList, printResult } from '../output/results.ts'
 import { namesText, pairLines, tableLines, timeText } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 
 type Report = ViewOutput<'certificates'>
 type Options = ClusterFlags & { wait: string; switch?: boolean; yes?: boolean }
-type Action = (api: ApiClient, terminal: Terminal, options: Options) => Promise<void>
+type Run = CommandRun<Options> & { readonly api: ApiClient }
 
 const PATH = '/certificates'
 const POLL_MS = 250
@@ -35,13 +35,14 @@ export function register(program: Command, terminal: Terminal): void {
     .command('certificate')
     .description("show and renew certificates, and rotate the cluster's authority")
     .addHelpText('after', examples)
-  const add = (name: string, description: string, act: Action) =>
+  const add = (name: string, description: string, act: (run: Run) => Promise<void>) =>
     withApiOptions(parent.command(name).description(description), HTTP_PORT).action(
-      async (options: Options) => act(await connectApi(HTTP_PORT, options, terminal), terminal, options),
+      async (options: Options) =>
+        act({ api: await connectApi(HTTP_PORT, options, terminal), terminal, options }),
     )
-  add('list', 'list the certificates of a broker', async (api, terminal, options) => {
-    const report = await api.send<Report>('GET', PATH)
-    await printList(terminal, options, report.certificates, NO_TLS, () => listLines(report))
+  add('list', 'list the certificates of a broker', async run => {
+    const report = await run.api.send<Report>('GET', PATH)
+    await printList(run, report.certificates, NO_TLS, () => listLines(report))
   })
   add('renew', "replace the certificate from ACME, and this broker's one from the cluster", renew).option(
     '--wait <seconds>',
@@ -74,7 +75,8 @@ function listLines({ certificates }: Report): string[] {
   return problems.length > 0 ? [...table, '', ...pairLines(problems)] : table
 }
 
-async function renew(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
+async function renew(run: Run): Promise<void> {
+  const { api, terminal, options } = run
   const waitMs = parseNonNegative(options.wait, '--wait') * 1_000
   const clock = new NodeClock({ keepsAlive: true })
   const { certificates } = await api.send<Report>('GET', PATH)
@@ -93,7 +95,7 @@ async function renew(api: ApiClient, terminal: Terminal, options: Options): Prom
       await pause(clock, POLL_MS)
       continue
     }
-    await printResult(terminal, options, report.certificates, () => listLines(report))
+    await printResult(run, report.certificates, () => listLines(report))
     if (old.length === 0) return
     if (hasFailed)
       throw new InputError(`the order has failed: ${old[0]!.problem ?? "see the controller's log"}`)
@@ -102,19 +104,20 @@ async function renew(api: ApiClient, terminal: Terminal, options: Options): Prom
   }
 }
 
-async function printAuthorities(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
-  const { authorities, certificates } = await api.send<Report>('GET', PATH)
+async function printAuthorities(run: Run): Promise<void> {
+  const { authorities, certificates } = await run.api.send<Report>('GET', PATH)
   if (authorities.length === 0) {
     const { problem } = certificates.find(({ source }) => source === 'cluster') ?? {}
     const reason = problem ?? 'that needs loggerhead.certificates.source=cluster'
     throw new InputError(`the cluster has no authority of its own: ${reason}`)
   }
-  await printResult(terminal, options, authorities, () => authorities.map(({ chain }) => chain.trimEnd()))
+  await printResult(run, authorities, () => authorities.map(({ chain }) => chain.trimEnd()))
 }
 
-async function rotate(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
+async function rotate(run: Run): Promise<void> {
+  const { api, terminal, options } = run
   const loss = 'clients that trust only the present authority will be unable to connect'
-  if (options.switch && terminal.isTyped && !(await isConfirmed(terminal, options, [loss], 'Switch?'))) return
+  if (options.switch && terminal.isTyped && !(await isConfirmed(run, [loss], 'Switch?'))) return
   const path = `${PATH}/${options.switch ? 'switch' : 'rotate'}`
   const { authorities, waitsForSwitch } = await api.send<Report>('POST', path)
   const steps = [
@@ -126,7 +129,5 @@ async function rotate(api: ApiClient, terminal: Terminal, options: Options): Pro
     ? `After 25 hours, let all clients trust only the output of: ${terminal.command} certificate authority`
     : 'Nothing else is needed'
   const done = `the brokers take certificates from the new authority. ${rest}`
-  await printResult(terminal, options, { authorities, waitsForSwitch }, () =>
-    waitsForSwitch ? steps : [done],
-  )
+  await printResult(run, { authorities, waitsForSwitch }, () => (waitsForSwitch ? steps : [done]))
 }

@@ -8,18 +8,24 @@ import { formatAddress } from '../../base/network.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
-import type { KafkaClient } from '../../client/kafka-client.ts'
 import { ID_CONFLICT_REMEDY, idConflictText } from '../../cluster/membership/cluster-id-conflicts.ts'
 import { REMOVED_BROKERS } from '../../cluster/metadata/metadata-image.ts'
 import { readBrokerList } from '../balance/brokers.ts'
 import { type ClusterHealthReport, type LaggingReplica, probeNodes, readHealth } from '../cluster-health.ts'
-import { type ClusterFlags, clientProvider, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import {
+  type ClusterFlags,
+  type ClusterRun,
+  clientProvider,
+  clusterAction,
+  withClient,
+  withClusterFlags,
+} from '../connect/cluster-flags.ts'
 import type { FailureTolerance } from '../failure-tolerance.ts'
 import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
 import { bytesText, namesText, pairLines, type TableCell, tableLines } from '../output/table.ts'
 import { printWarnings } from '../replica-warnings.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import { registerBalance } from './cluster/balance.ts'
 import { registerElect } from './cluster/elect.ts'
 import { registerLogDirs } from './cluster/log-dirs.ts'
@@ -47,13 +53,13 @@ export function register(program: Command, terminal: Terminal): void {
     .command('cluster')
     .description('show brokers, check their health, move partitions, remove brokers')
     .addHelpText('after', examples)
-  withClusterFlags(
+  clusterAction(
+    terminal,
     cluster
       .command('info')
       .alias('metadata')
       .description('show brokers with what they lead, the controller, and the number of topics'),
-  ).action((options: ClusterFlags) =>
-    withClient(options, terminal, client => showCluster(client, terminal, options)),
+    showCluster,
   )
   withClusterFlags(
     cluster
@@ -62,7 +68,7 @@ export function register(program: Command, terminal: Terminal): void {
         'find unreachable brokers, broken links, and partitions that lack a leader or replicas in sync',
       )
       .option('-e, --exit-when-healthy', 'wait until the cluster is healthy'),
-  ).action((options: HealthOptions) => showHealth(terminal, options))
+  ).action((options: HealthOptions) => showHealth({ terminal, options }))
   registerMembers(cluster, terminal)
   registerQuorum(cluster, terminal)
   registerBalance(cluster, terminal)
@@ -74,7 +80,8 @@ export function register(program: Command, terminal: Terminal): void {
   registerUpgrade(cluster, terminal)
 }
 
-async function showCluster(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
+async function showCluster(run: ClusterRun): Promise<void> {
+  const { client } = run
   const topics = await client.refresh(null)
   const [nodes, quorum] = await Promise.all([probeNodes(client, topics), readQuorum(client)])
   const { clusterId, controllerId } = client.view
@@ -97,7 +104,7 @@ async function showCluster(client: KafkaClient, terminal: Terminal, options: Clu
     topics: topics.length,
     partitions: partitions.length,
   }
-  await printResult(terminal, options, value, () => [
+  await printResult(run, value, () => [
     ...pairLines([
       ['CLUSTER', clusterId],
       ['CONTROLLER', controller < 0 ? { alert: 'none' } : controller],
@@ -129,12 +136,11 @@ function stateOf(isReached: boolean, misses: readonly number[]): TableCell {
 const FULL_DISK =
   'A broker with a full disk hands its partitions over if most of their replicas have room, and refuses writes otherwise. Enlarge the disk, or delete records or topics. Never delete files in a data folder.'
 
-async function showHealth(terminal: Terminal, options: HealthOptions): Promise<void> {
-  const health = options.exitWhenHealthy
-    ? await waitForHealth(terminal, options)
-    : await withClient(options, terminal, readHealth)
+async function showHealth(run: CommandRun<HealthOptions>): Promise<void> {
+  const { terminal, options } = run
+  const health = options.exitWhenHealthy ? await waitForHealth(run) : await withClient(run, readHealth)
   const { healthy, controller } = health
-  await printResult(terminal, options, health, () =>
+  await printResult(run, health, () =>
     pairLines([
       ['HEALTHY', healthy || { alert: 'false' }],
       ['CONTROLLER', controller < 0 ? { alert: 'none' } : controller],
@@ -203,7 +209,7 @@ function problems(names: readonly (string | number)[]): TableCell {
 }
 
 /** Repeats the check until the cluster is healthy or the timeout is over, and returns the last result. */
-async function waitForHealth(terminal: Terminal, options: HealthOptions): Promise<ClusterHealthReport> {
+async function waitForHealth({ terminal, options }: CommandRun<HealthOptions>): Promise<ClusterHealthReport> {
   const lendClient = await clientProvider(options, terminal)
   const clock = new NodeClock({ keepsAlive: true })
   const deadline = clock.mono() + parseCount(options.timeout ?? '10', '--timeout') * 1000

@@ -92,7 +92,7 @@ export function register(program: Command, terminal: Terminal): void {
       openDecoder: decoderFrom(options, asking),
     }
     const shareGroups = sharingFrom(options, command)
-    return withClient(options, asking, async client => {
+    return withClient({ terminal: asking, options }, async client => {
       if (shareGroups) {
         const { consumeShared } = await import('../records/consume-share.ts')
         return consumeShared(client, terminal, { ...consumption, ...shareGroups })

@@ -67,7 +67,7 @@ export function commandsFor(parent: Command, kind: ExportCommandKind, terminal: 
     withApiOptions(parent.command('list').description(`list the ${noun}s`), HTTP_PORT).action(
       async (options: ClusterFlags) => {
         const { rows } = await listExports(await connectApi(HTTP_PORT, options, terminal), service)
-        await printList(terminal, options, rows, `there are no ${noun}s`, () => listLines(kind, rows))
+        await printList({ terminal, options }, rows, `there are no ${noun}s`, () => listLines(kind, rows))
       },
     )
     add(
@@ -102,12 +102,13 @@ async function runOf(
   const send: ExportCommandRun['send'] = (method, change = '', body) =>
     api.send(method, urlPath`/${service}/${name}/${change}?force=${String(options.force ?? false)}`, body)
   const print: ExportCommandRun['print'] = (result, ...lines) =>
-    printResult(terminal, options, result, () => lines)
+    printResult({ terminal, options }, result, () => lines)
   return {
     ...{ name, argument, options, api, send, print },
     change: async (change, input, done) =>
       print(await send('POST', change, input), `${noun} ${name} ${done}`),
-    accepts: async (loss, question) => !terminal.isTyped || isConfirmed(terminal, options, [loss], question),
+    accepts: async (loss, question) =>
+      !terminal.isTyped || isConfirmed({ terminal, options }, [loss], question),
   }
 }
 

@@ -1,7 +1,7 @@
 /** `loggerhead group …`: shows groups, moves their offsets, sends dead letters back, and deletes groups. */
 import type { Command } from 'commander'
 import { withDeleteOptions } from '../confirm.ts'
-import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { clusterAction } from '../connect/cluster-flags.ts'
 import type { Terminal } from '../terminal.ts'
 import { withPartitionsOption } from '../topic-names.ts'
 import { removeGroups, removeOffsets } from './group/delete.ts'
@@ -27,9 +27,7 @@ export function register(program: Command, terminal: Terminal): void {
     .description('show groups, move their offsets, delete groups')
     .addHelpText('after', examples)
   const list = group.command('list').description('list the groups of all brokers')
-  withClusterFlags(list).action((options: ClusterFlags) =>
-    withClient(options, terminal, client => printGroupList(client, terminal, options)),
-  )
+  clusterAction(terminal, list, printGroupList)
   clusterAction(
     terminal,
     group.command('describe').description('show members, offsets and lag').argument('<groups...>', 'groups'),

@@ -57,7 +57,7 @@ async function check(dir: string, options: CheckOptions, terminal: Terminal): Pr
     const problems = [...damage]
     const summary = damage.length === 0 ? await readStore(world, dir, problems) : undefined
     const hidden = problems.length - PROBLEMS_MAX
-    await printResult(terminal, options, { problems, ...summary }, () => [
+    await printResult({ terminal, options }, { problems, ...summary }, () => [
       ...problems.slice(0, PROBLEMS_MAX),
       ...(hidden > 0 ? [`and ${hidden} more`] : []),
       ...(summary ? linesOf(summary) : []),

@@ -20,7 +20,7 @@ import { KvSession } from '../kv/kv-session.ts'
 import { ProgressLine } from '../output/progress.ts'
 import { printResult } from '../output/results.ts'
 import { keysText } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 
 interface RestoreOptions extends ConfigOptions {
   endpoints?: string
@@ -59,11 +59,12 @@ export function addRestoreCommand(kv: Command, terminal: Terminal): void {
     .option('--keep-revision', 'continue at the revision of the snapshot, with its history')
     .option('--skip-hash-check', "accept a file without a checksum, such as etcd's own member/snap/db")
     .option('--json', 'print JSON')
-    .action((file: string, options: RestoreOptions) => restore(file, options, terminal))
+    .action((file: string, options: RestoreOptions) => restore({ terminal, options }, file))
   kv.addCommand(command)
 }
 
-async function restore(path: string, options: RestoreOptions, terminal: Terminal): Promise<void> {
+async function restore(run: CommandRun<RestoreOptions>, path: string): Promise<void> {
+  const { options } = run
   const isForFolder = options.data !== undefined || options.config.length + options.set.length > 0
   if (isForFolder && options.endpoints !== undefined)
     throw new UsageError(
@@ -75,7 +76,7 @@ async function restore(path: string, options: RestoreOptions, terminal: Terminal
   try {
     const snapshot = await openSnapshot(file, options)
     const fillFrom = isForFolder ? fillFolder : fillRunning
-    await fillFrom(world, snapshot, options, terminal)
+    await fillFrom(run, world, snapshot)
   } finally {
     await file.close()
   }
@@ -83,22 +84,21 @@ async function restore(path: string, options: RestoreOptions, terminal: Terminal
 
 /** Sends the snapshot to a broker, which may be one of a cluster. */
 async function fillRunning(
+  run: CommandRun<RestoreOptions>,
   { clock }: World,
   snapshot: SnapshotReader,
-  options: RestoreOptions,
-  terminal: Terminal,
 ): Promise<void> {
-  const { endpoints } = options
-  const session = new KvSession(terminal, endpoints === undefined ? {} : { endpoints })
+  const { endpoints } = run.options
+  const session = new KvSession(run.terminal, endpoints === undefined ? {} : { endpoints })
   try {
     const client = await session.connect()
     const propose = async ({ restore, grant }: NewKvCommand) => {
       if (restore) await client.call(procedures.restore, restore, { timeoutMs: COMMAND_MS })
       else if (grant) await client.call(procedures.grantLease, { id: grant.lease!, ttl: grant.ttl! })
     }
-    const revision = await fill(propose, snapshot, options, terminal, clock)
+    const revision = await fill(run, propose, snapshot, clock)
     const { count } = await client.call(procedures.range, EVERY_KEY, { timeoutMs: COMMAND_MS })
-    await report(count, { revision, leases: snapshot.leases }, options, terminal)
+    await report(run, count, { revision, leases: snapshot.leases })
   } catch (error) {
     if (isUnimplemented(error))
       throw new InputError(
@@ -112,11 +112,11 @@ async function fillRunning(
 
 /** Runs the broker of a folder, without clients, and fills its store. */
 async function fillFolder(
+  run: CommandRun<RestoreOptions>,
   world: World,
   snapshot: SnapshotReader,
-  options: RestoreOptions,
-  terminal: Terminal,
 ): Promise<void> {
+  const { terminal, options } = run
   if ((await configFrom(options)).quorum) throw new InputError(`kv restore: the settings ${OF_CLUSTER}`)
   const config = await configFrom(withoutClients(options))
   const { findLocalCluster } = await import('../local-cluster/cluster-folder.ts')
@@ -129,14 +129,13 @@ async function fillFolder(
   try {
     const store = await served.broker.context.store.open()
     const propose = (command: NewKvCommand) => store.region.propose(command)
-    const revision = await fill(propose, snapshot, options, terminal, world.clock)
+    const revision = await fill(run, propose, snapshot, world.clock)
     const { count = 0 } = await store.range(EVERY_KEY)
     const start = `start --data ${config.logDirs.join(',')}`
     await report(
+      run,
       count,
       { revision, leases: snapshot.leases },
-      options,
-      terminal,
       `serve them: ${terminal.command} ${start}`,
     )
   } finally {
@@ -173,13 +172,13 @@ function withoutClients(options: ConfigOptions): ConfigOptions {
 }
 
 async function fill(
+  run: CommandRun<RestoreOptions>,
   propose: (command: NewKvCommand) => Promise<unknown>,
   snapshot: SnapshotReader,
-  { replace = false, keepRevision }: RestoreOptions,
-  terminal: Terminal,
   clock: World['clock'],
 ): Promise<number> {
-  const progress = new ProgressLine(terminal, clock)
+  const { replace = false, keepRevision } = run.options
+  const progress = new ProgressLine(run.terminal, clock)
   const { restoreSnapshot } = await import('../../kv/backup/restore-snapshot.ts')
   let restored = 0
   try {
@@ -210,13 +209,12 @@ async function fill(
 }
 
 async function report(
+  run: CommandRun<RestoreOptions>,
   keys: number,
   { revision, leases }: Pick<SnapshotReader, 'revision' | 'leases'>,
-  options: RestoreOptions,
-  terminal: Terminal,
   ...advice: readonly string[]
 ): Promise<void> {
-  await printResult(terminal, options, { revision, keys, leases: leases.length }, () => [
+  await printResult(run, { revision, keys, leases: leases.length }, () => [
     `${keysText(keys)} and ${leases.length === 1 ? '1 lease' : `${leases.length} leases`} at revision ${revision}`,
     ...advice,
   ])

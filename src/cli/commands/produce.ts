@@ -101,7 +101,7 @@ async function produce(
   const count = parseCount(options.num, '--num')
   const settings = producerSettings(options)
   const encode = await encoderFrom(topic, options, terminal)
-  await withClient(options, terminal, async client => {
+  await withClient({ terminal, options }, async client => {
     await openTopic(client, topic, options)
     const shown = new SentRecords(terminal, {
       json: options.json ?? false,

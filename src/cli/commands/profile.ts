@@ -141,7 +141,7 @@ async function listProfiles(terminal: Terminal, options: OutputOptions): Promise
       }
     }),
   )
-  await printList(terminal, options, rows, 'there are no profiles', () =>
+  await printList({ terminal, options }, rows, 'there are no profiles', () =>
     tableLines(
       ['NAME', 'BROKERS', 'PROTOCOL', 'USER', 'STATE'],
       rows.map(row => {
@@ -161,7 +161,7 @@ async function showProfile(terminal: Terminal, given: string | undefined, option
     ([setting, { text }]) => [setting, HARMLESS.test(setting) ? text : '[hidden]'] as const,
   )
   const file = folder.fileOf(name)
-  await printResult(terminal, options, { name, file, settings: Object.fromEntries(settings) }, () =>
+  await printResult({ terminal, options }, { name, file, settings: Object.fromEntries(settings) }, () =>
     pairLines([['PROFILE', name], ['FILE', file], ...settings]),
   )
 }

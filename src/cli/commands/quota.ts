@@ -13,7 +13,7 @@ import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
 import { collectRepeated, parsePair } from '../repeated.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 
 interface GetOptions extends ClusterFlags {
   name: string[]
@@ -57,7 +57,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--default <type>', 'default quotas of this type; may be repeated', collectRepeated, [])
     .option('--any <type>', 'all quotas of this type; may be repeated', collectRepeated, [])
     .option('--strict', 'only quotas that have exactly these types')
-  withClusterFlags(get).action((options: GetOptions) => showQuotas(terminal, options))
+  withClusterFlags(get).action((options: GetOptions) => showQuotas({ terminal, options }))
   const set = quota
     .command('set')
     .description('set the quotas of one entity')
@@ -72,22 +72,23 @@ export function register(program: Command, terminal: Terminal): void {
     .option('-d, --delete <quota>', 'remove a quota; may be repeated', collectRepeated, [])
     .option('--dry', 'check the change without making it')
   withClusterFlags(set).action((quotas: string[], options: SetOptions) =>
-    changeQuotas(terminal, quotas, options),
+    changeQuotas({ terminal, options }, quotas),
   )
 }
 
-async function showQuotas(terminal: Terminal, options: GetOptions): Promise<void> {
+async function showQuotas(run: CommandRun<GetOptions>): Promise<void> {
+  const { options } = run
   const filters: EntityFilter[] = [
     ...entityFrom(options).map(
       ({ type, name }): EntityFilter => ({ type, name, match: name === null ? 'default' : 'name' }),
     ),
     ...options.any.map((type): EntityFilter => ({ type: requireType(type), name: null, match: 'any' })),
   ]
-  const quotas = await withClient(options, terminal, client =>
+  const quotas = await withClient(run, client =>
     findQuotas(client, filters, { strict: options.strict ?? false }),
   )
   const rows = quotas.toSorted((a, b) => (entityText(a.entity) < entityText(b.entity) ? -1 : 1))
-  await printResult(terminal, options, rows.map(quotaJson), () =>
+  await printResult(run, rows.map(quotaJson), () =>
     tableLines(
       ['ENTITY', 'QUOTA', 'VALUE'],
       rows.flatMap(({ entity, values }) =>
@@ -97,11 +98,8 @@ async function showQuotas(terminal: Terminal, options: GetOptions): Promise<void
   )
 }
 
-async function changeQuotas(
-  terminal: Terminal,
-  quotas: readonly string[],
-  options: SetOptions,
-): Promise<void> {
+async function changeQuotas(run: CommandRun<SetOptions>, quotas: readonly string[]): Promise<void> {
+  const { options } = run
   const entity = entityFrom(options)
   if (entity.length === 0)
     throw new UsageError('quota set needs --name or --default, such as --name client-id=importer')
@@ -109,10 +107,10 @@ async function changeQuotas(
   for (const key of options.delete) values.set(key, undefined)
   if (values.size === 0) throw new UsageError('nothing to change: give quota=number, or --delete quota')
   const { dry = false } = options
-  await withClient(options, terminal, async client => {
+  await withClient(run, async client => {
     const error = await alterQuotas(client, entity, values, { validateOnly: dry })
     const outcome = { name: entityText(entity), error }
-    await printOutcomes(terminal, options, [outcome], { kind: 'entity', done: dry ? 'could be set' : 'OK' })
+    await printOutcomes(run, [outcome], { kind: 'entity', done: dry ? 'could be set' : 'OK' })
   })
 }
 

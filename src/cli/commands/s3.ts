@@ -1,7 +1,7 @@
 /** `loggerhead s3 key …`: creates, lists and deletes the access keys with which clients of S3 sign. */
 import type { Command } from 'commander'
 import { createAccessKey, deleteAccessKey, listAccessKeys } from '../../client/admin/access-keys.ts'
-import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { type ClusterRun, clusterAction } from '../connect/cluster-flags.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printList, printResult } from '../output/results.ts'
 import { tableLines, timeText } from '../output/table.ts'
@@ -18,26 +18,28 @@ export function register(program: Command, terminal: Terminal): void {
   const s3 = program.command('s3').description('manage the access keys of the S3 API')
   const key = s3.command('key').description('create, list and delete access keys')
   for (const command of [s3, key]) command.addHelpText('after', examples)
-  withClusterFlags(
+  clusterAction(
+    terminal,
     key
       .command('create')
       .description('create an access key, and print its id and its secret')
       .option('--owner <user>', 'the user whose rights the key has (default: the one who logs in)'),
-  ).action((options: ClusterFlags & { owner?: string }) =>
-    withClient(options, terminal, async client => {
-      const created = await createAccessKey(client, options.owner?.replace(/^User:/, ''))
+    async (run: ClusterRun<{ owner?: string }>) => {
+      const created = await createAccessKey(run.client, run.options.owner?.replace(/^User:/, ''))
       terminal.note(`this key has the rights of ${created.user}. Its secret is shown only once:`)
-      await printResult(terminal, options, created, () => [
+      await printResult(run, created, () => [
         `AWS_ACCESS_KEY_ID=${created.accessKeyId}`,
         `AWS_SECRET_ACCESS_KEY=${created.secretAccessKey}`,
       ])
-    }),
+    },
   )
-  withClusterFlags(key.command('list').description('list access keys, without their secrets')).action(
-    async (options: ClusterFlags) => {
-      const keys = await withClient(options, terminal, listAccessKeys)
+  clusterAction(
+    terminal,
+    key.command('list').description('list access keys, without their secrets'),
+    async run => {
+      const keys = await listAccessKeys(run.client)
       const rows = keys.map(one => [one.accessKeyId, one.user, timeText(one.createdAt)])
-      await printList(terminal, options, keys, 'there are no access keys', () =>
+      await printList(run, keys, 'there are no access keys', () =>
         tableLines(['ACCESS KEY', 'USER', 'CREATED'], rows),
       )
     },
@@ -45,9 +47,9 @@ export function register(program: Command, terminal: Terminal): void {
   clusterAction(
     terminal,
     key.command('delete').description('end an access key at once').argument('<id>', 'the id of the key'),
-    async (client, _, name: string, options) => {
-      await deleteAccessKey(client, name)
-      await printOutcomes(terminal, options, [{ name, error: undefined }], { kind: 'key', done: 'OK' })
+    async (run, name: string) => {
+      await deleteAccessKey(run.client, name)
+      await printOutcomes(run, [{ name, error: undefined }], { kind: 'key', done: 'OK' })
     },
   )
 }

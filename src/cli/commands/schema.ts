@@ -11,7 +11,7 @@ import { UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
 import { collectRepeated, parsePair } from '../repeated.ts'
-import { connectRegistry, type RegistryClient, type RegistryVersion } from '../schemas/registry-client.ts'
+import { connectRegistry, type RegistryRun, type RegistryVersion } from '../schemas/registry-client.ts'
 import { checkSchema, createSchema, warnIfEmpty } from '../schemas/schema-files.ts'
 import { exportSchemas, importSchemas } from '../schemas/transfer.ts'
 import type { Terminal } from '../terminal.ts'
@@ -31,16 +31,17 @@ export function register(program: Command, terminal: Terminal): void {
     .command('schema')
     .description('manage the schemas in a registry: Avro, JSON Schema and Protobuf')
     .addHelpText('after', examples)
-  const add = <Args, Options extends ClusterFlags>(
+  const add = <Args, Options>(
     name: string,
     description: string,
-    act: (registry: RegistryClient, terminal: Terminal, args: Args, options: Options) => Promise<void>,
+    act: (run: RegistryRun<Options>, args: Args) => Promise<void>,
     describe: (command: Command) => Command = command => command,
   ) => {
     const command = withApiOptions(describe(schema.command(name).description(description)), REGISTRY)
     command.action(async () => {
-      const options = command.opts<Options>()
-      await act(await connectRegistry(options, terminal), terminal, command.processedArgs as Args, options)
+      const options = command.opts<Options & ClusterFlags>()
+      const registry = await connectRegistry(options, terminal)
+      await act({ registry, terminal, options }, command.processedArgs as Args)
     })
   }
   add('list', 'list the latest version of each subject, or all versions of one', list, command =>
@@ -115,12 +116,8 @@ function withFile(command: Command): Command {
     .option('--normalize', 'let the registry sort what has no order')
 }
 
-async function list(
-  registry: RegistryClient,
-  terminal: Terminal,
-  [subject]: [string?],
-  options: ClusterFlags & { deleted?: boolean },
-): Promise<void> {
+async function list(run: RegistryRun<{ deleted?: boolean }>, [subject]: [string?]): Promise<void> {
+  const { registry, options } = run
   const query = { subjectPrefix: subject ?? ':*:', latestOnly: `${!subject && !options.deleted}` }
   const found = await (options.deleted ? registry.listWithDeleted(query) : registry.list(query))
   const rows = found
@@ -135,7 +132,7 @@ async function list(
   // The registry says what is wrong with the subject.
   if (subject !== undefined && rows.length === 0)
     await registry.send('GET', urlPath`/subjects/${subject}/versions`)
-  await printList(terminal, options, rows, 'there are no schemas', () =>
+  await printList(run, rows, 'there are no schemas', () =>
     tableLines(
       ['SUBJECT', 'VERSION', 'ID', 'TYPE', ...(options.deleted ? ['DELETED'] : [])],
       rows.map(({ deleted, ...row }) => [...Object.values(row), ...(options.deleted ? [deleted] : [])]),
@@ -144,28 +141,25 @@ async function list(
 }
 
 async function get(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<{ id?: string; deleted?: boolean }>,
   [subject, version]: [string | undefined, string],
-  options: ClusterFlags & { id?: string; deleted?: boolean },
 ): Promise<void> {
-  const { id, deleted = false } = options
+  const { id, deleted = false } = run.options
   if (subject === undefined && id === undefined) throw new UsageError('name a subject, or an id with --id')
   const place =
     id === undefined
       ? urlPath`/subjects/${subject!}/versions/${version}?deleted=${deleted}`
       : urlPath`/schemas/${id.includes('-') ? 'guids' : 'ids'}/${id}` +
         (subject ? urlPath`?subject=${subject}` : '')
-  const found = await registry.send<RegistryVersion>('GET', place)
-  await printResult(terminal, options, found, () => [found.schema.trimEnd()])
+  const found = await run.registry.send<RegistryVersion>('GET', place)
+  await printResult(run, found, () => [found.schema.trimEnd()])
 }
 
 async function remove(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<{ permanent?: boolean; yes?: boolean }>,
   [subject, given]: [string, string?],
-  options: ClusterFlags & { permanent?: boolean; yes?: boolean },
 ): Promise<void> {
+  const { registry, terminal, options } = run
   // After the soft deletion, another version would be the latest.
   const version =
     given === undefined
@@ -182,7 +176,7 @@ async function remove(
     const question = `Delete ${version === undefined ? '' : `version ${version} of `}${subject} for good?`
     if (
       terminal.isTyped &&
-      !(await isConfirmed(terminal, options, ['records with its ids can then no longer be read'], question))
+      !(await isConfirmed(run, ['records with its ids can then no longer be read'], question))
     )
       return
     await registry.find('DELETE', place)
@@ -194,7 +188,7 @@ async function remove(
     ),
   ].flat()
   const result = { subject, versions, permanent: options.permanent ?? false }
-  await printResult(terminal, options, result, () =>
+  await printResult(run, result, () =>
     tableLines(
       ['SUBJECT', 'VERSION', 'STATUS'],
       versions.map(one => [subject, one, result.permanent ? 'deleted' : 'soft-deleted']),
@@ -216,18 +210,17 @@ function scopeAndValue(
 }
 
 async function configure(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<{ set: string[]; reset?: boolean }>,
   args: ScopeArguments,
-  options: ClusterFlags & { set: string[]; reset?: boolean },
 ): Promise<void> {
+  const { registry, options } = run
   const [scope, compatibility] = scopeAndValue(args, COMPATIBILITY_LEVELS)
   const place = urlPath`/config/${scope}`
   const changes = options.set.map(parseSetting)
   if (compatibility !== undefined) changes.push(['compatibility', compatibility])
   if (options.reset) await registry.find('DELETE', place)
   if (changes.length > 0) await registry.send('PUT', place, Object.fromEntries(changes))
-  await showSettings(registry, terminal, scope, place, options)
+  await showSettings(run, scope, place)
 }
 
 /** Returns a field of a request. Its value is a flag, null or an object if the text is one. */
@@ -245,30 +238,23 @@ function parseSetting(pair: string): [string, unknown] {
 }
 
 async function changeMode(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<{ force?: boolean; reset?: boolean }>,
   args: ScopeArguments,
-  options: ClusterFlags & { force?: boolean; reset?: boolean },
 ): Promise<void> {
+  const { registry, options } = run
   const [scope, mode] = scopeAndValue(args, REGISTRY_MODES)
   const place = urlPath`/mode/${scope}`
   if (options.reset) await registry.find('DELETE', place)
   if (mode !== undefined)
     await registry.send('PUT', place + urlPath`?force=${options.force ?? false}`, { mode })
-  await showSettings(registry, terminal, scope, place, options)
+  await showSettings(run, scope, place)
 }
 
 /** Prints the config or the mode that applies, whether it is inherited or not. */
-async function showSettings(
-  registry: RegistryClient,
-  terminal: Terminal,
-  scope: string,
-  place: string,
-  options: ClusterFlags,
-) {
-  if (!isContext(scope)) await warnIfEmpty(registry, terminal, scope)
-  const settings = await registry.send<object>('GET', `${place}?defaultToGlobal=true`)
-  await printResult(terminal, options, settings, () =>
+async function showSettings(run: RegistryRun, scope: string, place: string) {
+  if (!isContext(scope)) await warnIfEmpty(run, scope)
+  const settings = await run.registry.send<object>('GET', `${place}?defaultToGlobal=true`)
+  await printResult(run, settings, () =>
     pairLines(
       Object.entries(settings).map(([name, value]) => [
         name,

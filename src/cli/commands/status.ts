@@ -46,7 +46,7 @@ export function register(program: Command, terminal: Terminal): void {
       const report = await reportOf(disk, folder)
       // The ids of workers count up from `node.id`, but their folders from 1.
       const first = await requireIdentity(disk, `${folder}/1`).catch(() => undefined)
-      await printResult(terminal, options, report, () => linesOf(report, first?.nodeId ?? 1))
+      await printResult({ terminal, options }, report, () => linesOf(report, first?.nodeId ?? 1))
       if (report.state !== 'ready') terminal.exit(report.state === 'stopped' ? NOT_RUNNING : 1)
     })
 }

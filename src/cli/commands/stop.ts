@@ -58,7 +58,7 @@ async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
     await stopUser({ disk, clock }, folder, user, seconds).finally(() => withdrawStop(disk, folder))
   const wasRunning = running.length > 0
   const result = { data: folder, wasRunning, pid: user?.holder?.pid ?? null }
-  await printResult(terminal, options, result, () => [
+  await printResult({ terminal, options }, result, () => [
     wasRunning
       ? `stopped ${!user || user.record?.nodes ? 'the cluster' : 'the broker'} of ${folder}`
       : `no broker runs on ${folder}`,

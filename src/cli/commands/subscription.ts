@@ -9,7 +9,7 @@ import { EVENT_BUS } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { recordsText } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import {
   type RangeOptions,
   type SpecOptions,
@@ -21,10 +21,8 @@ import {
 import { attemptLines, isDelivered, subscriptionLines, subscriptionTable } from './subscription/views.ts'
 
 /** One run of a command on a subscription. */
-interface Run<Options = unknown> {
+interface Run<Options = unknown> extends CommandRun<ClusterFlags & Options> {
   readonly name: string
-  readonly options: ClusterFlags & Options
-  readonly terminal: Terminal
   /** Sends a request to the subscription, or to a path below it. */
   send<Result = SubscriptionView>(method: string, below?: string, body?: object): Promise<Result>
   print(result: unknown, ...lines: string[]): Promise<void>
@@ -58,7 +56,8 @@ export function register(program: Command, terminal: Terminal): void {
         const bus = await connectApi(EVENT_BUS, options, terminal)
         const send: Run['send'] = (method, below = '', body) =>
           bus.send(method, urlPath`/subscriptions/${name}/${below}`, body)
-        const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
+        const print: Run['print'] = (result, ...lines) =>
+          printResult({ terminal, options }, result, () => lines)
         await act({ name, options, terminal, send, print })
       },
     )
@@ -110,7 +109,7 @@ function unlessMissing(error: unknown): undefined {
 
 async function list(bus: ApiClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
   const { subscriptions } = await bus.send<{ subscriptions: SubscriptionView[] }>('GET', '/subscriptions')
-  await printList(terminal, options, subscriptions, 'there are no subscriptions', () =>
+  await printList({ terminal, options }, subscriptions, 'there are no subscriptions', () =>
     subscriptionTable(subscriptions),
   )
 }
@@ -159,7 +158,7 @@ async function remove({ name, options, terminal, send, print }: Run<{ yes?: bool
   if (terminal.isTyped && !options.yes) {
     const { backlog, retries } = (await send('GET')).status
     const loss = `${name} has yet to deliver ${recordsText(backlog + retries)}, and its secret cannot be restored`
-    if (!(await isConfirmed(terminal, options, [loss], 'Delete the subscription?'))) return
+    if (!(await isConfirmed({ terminal, options }, [loss], 'Delete the subscription?'))) return
   }
   await send('DELETE')
   await print({ name }, `subscription ${name} is deleted`)

@@ -1,9 +1,9 @@
 /** `loggerhead transaction …`: shows transactions and producers, and ends transactions by force. */
 import type { Command } from 'commander'
-import { clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { clusterAction } from '../connect/cluster-flags.ts'
 import type { Terminal } from '../terminal.ts'
 import { withPartitionsOption } from '../topic-names.ts'
-import { describeAll, type ListOptions, listAll, terminate } from './transaction/coordinators.ts'
+import { describeAll, listAll, terminate } from './transaction/coordinators.ts'
 import { abort, showHanging, showProducers } from './transaction/partitions.ts'
 
 const examples = `
@@ -20,13 +20,13 @@ export function register(program: Command, terminal: Terminal): void {
     .command('transaction')
     .description('show transactions and producers, and end transactions by force')
     .addHelpText('after', examples)
-  withClusterFlags(
+  clusterAction(
+    terminal,
     transaction
       .command('list')
       .description('list the transactional ids of all brokers')
       .option('--state <states>', 'only these states, separated by commas, such as ongoing'),
-  ).action((options: ListOptions) =>
-    withClient(options, terminal, client => listAll(client, terminal, options)),
+    listAll,
   )
   clusterAction(
     terminal,

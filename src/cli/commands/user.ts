@@ -2,9 +2,8 @@
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { deleteUsers, listUsers, mechanismName, revokeUsers, setPassword } from '../../client/admin/users.ts'
-import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { type ClusterFlags, clusterAction, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../connect/cluster-flags.ts'
 import { readNewPassword } from '../connect/passwords.ts'
 import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'
@@ -39,9 +38,7 @@ export function register(program: Command, terminal: Terminal): void {
       .option('--replace', 'set a new password if the user exists'),
     createUser,
   )
-  withClusterFlags(user.command('list').description('list users')).action((options: ClusterFlags) =>
-    withClient(options, terminal, client => showUsers(client, terminal, options)),
-  )
+  clusterAction(terminal, user.command('list').description('list users'), showUsers)
   clusterAction(
     terminal,
     user
@@ -61,12 +58,8 @@ export function register(program: Command, terminal: Terminal): void {
   registerToken(user, terminal)
 }
 
-async function createUser(
-  client: KafkaClient,
-  terminal: Terminal,
-  name: string,
-  options: CreateOptions,
-): Promise<void> {
+async function createUser(run: ClusterRun<CreateOptions>, name: string): Promise<void> {
+  const { client, terminal, options } = run
   const isKnown = (await listUsers(client)).some(user => user.name === name)
   if (isKnown && !options.replace)
     throw new UsageError(`the user ${name} exists already: --replace sets a new password`)
@@ -74,16 +67,16 @@ async function createUser(
   if (password === '')
     throw new UsageError('the password must not be empty: type it, or write it to standard input')
   const error = await setPassword(client, name, password, new NodeRandom())
-  await printOutcomes(terminal, options, [{ name, error }], { kind: 'user', done: 'OK' })
+  await printOutcomes(run, [{ name, error }], { kind: 'user', done: 'OK' })
 }
 
-async function showUsers(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
-  const users = (await listUsers(client)).toSorted((a, b) => (a.name < b.name ? -1 : 1))
+async function showUsers(run: ClusterRun): Promise<void> {
+  const users = (await listUsers(run.client)).toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const rows = users.map(({ name, mechanisms }) => ({
     user: name,
     mechanisms: mechanisms.map(mechanismName),
   }))
-  await printList(terminal, options, rows, 'there are no users', () =>
+  await printList(run, rows, 'there are no users', () =>
     tableLines(
       ['USER', 'MECHANISMS'],
       rows.map(({ user, mechanisms }) => [user, mechanisms.join(', ')]),
@@ -91,16 +84,11 @@ async function showUsers(client: KafkaClient, terminal: Terminal, options: Clust
   )
 }
 
-async function deleteNamedUsers(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterFlags,
-): Promise<void> {
-  const users = new Map((await listUsers(client)).map(user => [user.name, user]))
+async function deleteNamedUsers(run: ClusterRun, names: readonly string[]): Promise<void> {
+  const users = new Map((await listUsers(run.client)).map(user => [user.name, user]))
   const distinct = [...new Set(names)]
   const errors = await deleteUsers(
-    client,
+    run.client,
     distinct.flatMap(name => users.get(name) ?? []),
   )
   const unknown = new KafkaError(
@@ -108,17 +96,12 @@ async function deleteNamedUsers(
     'there is no such user: for one of JAAS, OAuth or a certificate, use `user revoke`',
   )
   const outcomes = distinct.map(name => ({ name, error: users.has(name) ? errors.get(name) : unknown }))
-  await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'user', done: 'OK' })
 }
 
-async function revokeNamedUsers(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterFlags,
-): Promise<void> {
+async function revokeNamedUsers(run: ClusterRun, names: readonly string[]): Promise<void> {
   const distinct = [...new Set(names.map(principal => principal.replace(/^User:/, '')))]
-  const errors = await revokeUsers(client, distinct)
+  const errors = await revokeUsers(run.client, distinct)
   const outcomes = distinct.map(name => ({ name, error: errors.get(name) }))
-  await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'user', done: 'OK' })
 }

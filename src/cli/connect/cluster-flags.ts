@@ -15,7 +15,7 @@ import { UsageError } from '../failure.ts'
 import { parseCount } from '../numbers.ts'
 import { settingsFor } from '../profiles/chosen-profile.ts'
 import { collectRepeated } from '../repeated.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import { loginFrom } from './client-login.ts'
 import type { ClientSetting, ConnectFlags } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
@@ -64,8 +64,7 @@ export function withSecurityOptions(command: Command): Command {
 
 /** Creates a client and calls `use` with it. Closes the client after `use` has finished or failed. */
 export async function withClient<T>(
-  options: ClusterFlags,
-  terminal: Terminal,
+  { terminal, options }: CommandRun<ClusterFlags>,
   use: (client: KafkaClient) => Promise<T>,
 ): Promise<T> {
   return (await clientProvider(options, terminal))(use)
@@ -101,18 +100,25 @@ export function timeoutOptionsOf({ timeout }: ClusterFlags): { timeoutMs: number
   return { timeoutMs: parseCount(timeout ?? '10', '--timeout') * 1000, waitsForStart: timeout !== undefined }
 }
 
-/**
- * Adds the cluster options to a command that takes one argument or one list of arguments. When the user runs
- * the command, `act` is called with a client and the arguments.
- */
-export function clusterAction<Argument, Options extends ClusterFlags>(
+/** One run of a command, with the client for its cluster. */
+export type ClusterRun<Options = unknown> = CommandRun<ClusterFlags & Options> & {
+  readonly client: KafkaClient
+}
+
+/** Adds the cluster options to a command. When it runs, `act` gets a client, and the command's arguments. */
+export function clusterAction<Args extends unknown[], Options>(
   terminal: Terminal,
   command: Command,
-  act: (client: KafkaClient, terminal: Terminal, argument: Argument, options: Options) => Promise<void>,
+  act: (run: ClusterRun<Options>, ...args: Args) => Promise<void>,
+  clientId?: string,
 ): void {
-  withClusterFlags(command).action((argument: Argument, options: Options) =>
-    withClient(options, terminal, client => act(client, terminal, argument, options)),
-  )
+  withClusterFlags(command).action(() => {
+    const run = {
+      terminal,
+      options: { ...command.opts<ClusterFlags & Options>(), ...(clientId && { clientId }) },
+    }
+    return withClient(run, client => act({ ...run, client }, ...(command.processedArgs as Args)))
+  })
 }
 
 /** Parses the setting `bootstrap.servers`. */

@@ -62,7 +62,7 @@ export async function startDetached(options: DetachOptions, terminal: Terminal):
     throw new InputError(
       `the broker is not ready yet, and goes on starting: see loggerhead status${data}, and ${log}`,
     )
-  await printResult(terminal, options, await reportOf(disk, folder), () => [
+  await printResult({ terminal, options }, await reportOf(disk, folder), () => [
     (outcome.message as ReadyMessage).text,
     `process ${program.pid} logs to ${log}; to stop it: ${terminal.command} stop${data}`,
   ])

@@ -6,7 +6,7 @@ import type { PartitionOutcome } from '../../client/topic-partition.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { kafkaText } from '../failure.ts'
 import { withOwnCommand } from '../own-command.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun } from '../terminal.ts'
 import { printResult } from './results.ts'
 import { tableLines } from './table.ts'
 
@@ -24,29 +24,26 @@ export interface NamedOutcome {
  * error. The JSON form is `[{KIND: name, "error": null | name of the error, "message": …}]`.
  */
 export async function printOutcomes(
-  terminal: Terminal,
-  options: { json?: boolean },
+  run: CommandRun,
   outcomes: readonly NamedOutcome[],
   { kind, heading = kind.toUpperCase(), done }: { kind: string; heading?: string; done: string },
 ): Promise<void> {
   const rows = outcomes.map(({ name, error }) => ({ subject: { [kind]: name }, error }))
-  await printRows(terminal, options, [heading], rows, done)
+  await printRows(run, [heading], rows, done)
 }
 
 /** Like `printOutcomes`, for partitions. The JSON form is `[{"topic", "partition", "error", "message"}]`. */
 export async function printPartitionOutcomes(
-  terminal: Terminal,
-  options: { json?: boolean },
+  run: CommandRun,
   outcomes: readonly PartitionOutcome[],
   done = 'OK',
 ): Promise<void> {
   const rows = outcomes.map(({ topic, partition, error }) => ({ subject: { topic, partition }, error }))
-  await printRows(terminal, options, ['TOPIC', 'PARTITION'], rows, done)
+  await printRows(run, ['TOPIC', 'PARTITION'], rows, done)
 }
 
 async function printRows(
-  terminal: Terminal,
-  options: { json?: boolean },
+  run: CommandRun,
   headings: readonly string[],
   rows: readonly { subject: Record<string, string | number>; error: KafkaError | undefined }[],
   done: string,
@@ -56,14 +53,14 @@ async function printRows(
     error: error?.error ?? null,
     ...(error && { message: error.message }),
   }))
-  await printResult(terminal, options, values, () =>
+  await printResult(run, values, () =>
     tableLines(
       [...headings, 'STATUS'],
       rows.map(({ subject, error }) => [
         ...Object.values(subject),
-        error ? withOwnCommand(kafkaText(error), terminal.command) : done,
+        error ? withOwnCommand(kafkaText(error), run.terminal.command) : done,
       ]),
     ),
   )
-  if (rows.some(({ error }) => error)) terminal.exit(1)
+  if (rows.some(({ error }) => error)) run.terminal.exit(1)
 }

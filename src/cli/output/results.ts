@@ -1,5 +1,5 @@
 /** Prints the results of commands: lines for people, JSON for programs. */
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import { withoutColours } from './table.ts'
 
 async function printTo(terminal: Terminal, lines: Iterable<string>): Promise<void> {
@@ -13,12 +13,11 @@ async function printJson(terminal: Terminal, value: unknown): Promise<void> {
 
 /** Prints `value` as one line of JSON if the option `--json` is set. Otherwise prints `lines`. */
 export async function printResult(
-  terminal: Terminal,
-  { json }: { json?: boolean },
+  { terminal, options }: CommandRun,
   value: unknown,
   lines: () => Iterable<string>,
 ): Promise<void> {
-  await (json ? printJson(terminal, value) : printTo(terminal, lines()))
+  await (options.json ? printJson(terminal, value) : printTo(terminal, lines()))
 }
 
 /**
@@ -26,12 +25,12 @@ export async function printResult(
  * because headings alone look like a failure.
  */
 export async function printList(
-  terminal: Terminal,
-  options: { json?: boolean },
+  run: CommandRun,
   rows: readonly unknown[],
   ifEmpty: string,
   lines: () => Iterable<string>,
 ): Promise<void> {
-  await printResult(terminal, options, rows, lines)
+  const { terminal, options } = run
+  await printResult(run, rows, lines)
   if (rows.length === 0 && terminal.showsResults && !options.json) terminal.note(ifEmpty)
 }

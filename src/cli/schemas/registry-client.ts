@@ -7,6 +7,7 @@ import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from '../connect/rest-client.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError } from '../failure.ts'
+import type { CommandRun } from '../terminal.ts'
 
 export interface RegistryReference {
   readonly name: string
@@ -51,6 +52,10 @@ const ADVICE: Readonly<Record<string, string>> = {
 const MEDIA_TYPE = 'application/vnd.schemaregistry.v1+json'
 /** The most entries that a registry returns for `/schemas`. */
 const PAGE_ENTRIES = 1_000
+
+export type RegistryRun<Options = unknown> = CommandRun<Options & ClusterFlags> & {
+  readonly registry: RegistryClient
+}
 
 /** Returns a client. It connects with its first request. */
 export async function connectRegistry(

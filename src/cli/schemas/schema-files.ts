@@ -21,6 +21,7 @@ import {
   type RegistryClient,
   type RegistryReference,
   RegistryResponseError,
+  type RegistryRun,
   type RegistrySchema,
   type RegistryVersion,
 } from './registry-client.ts'
@@ -55,12 +56,11 @@ interface Verdict {
 const TYPES: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.json': 'JSON', '.proto': 'PROTOBUF' }
 
 export async function createSchema(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<FileOptions>,
   [subject, file]: [string, string],
-  options: FileOptions,
 ): Promise<void> {
-  const files = await readFiles(terminal, subject, file, options)
+  const { registry, options } = run
+  const files = await readFiles(run, subject, file)
   // A file that is refused must not add versions of its imports.
   const refused = files.length > 1 && (await judge(registry, files, options)).find(isRefusal)
   if (refused)
@@ -81,32 +81,25 @@ export async function createSchema(
     )
   }
   const rows = [...created].map(([{ subject }, { version, id }]) => ({ subject, version, id }))
-  await printResult(terminal, options, rows, () =>
-    tableLines(['SUBJECT', 'VERSION', 'ID'], rows.map(Object.values)),
-  )
+  await printResult(run, rows, () => tableLines(['SUBJECT', 'VERSION', 'ID'], rows.map(Object.values)))
 }
 
 /** Says what `createSchema` would do, and changes nothing. */
 export async function checkSchema(
-  registry: RegistryClient,
-  terminal: Terminal,
+  run: RegistryRun<FileOptions>,
   [subject, file]: [string, string],
-  options: FileOptions,
 ): Promise<void> {
-  const verdicts = await judge(registry, await readFiles(terminal, subject, file, options), options)
-  await warnIfEmpty(registry, terminal, subject)
-  await printResult(terminal, options, verdicts, () =>
+  const { registry, terminal, options } = run
+  const verdicts = await judge(registry, await readFiles(run, subject, file), options)
+  await warnIfEmpty(run, subject)
+  await printResult(run, verdicts, () =>
     verdicts.flatMap(one => [summaryOf(one), ...one.messages.map(message => `  ${message}`)]),
   )
   if (verdicts.some(isRefusal)) terminal.exit(1)
 }
 
 /** A registry takes any name for a subject, so a misspelled one would go unnoticed. */
-export async function warnIfEmpty(
-  registry: RegistryClient,
-  terminal: Terminal,
-  subject: string,
-): Promise<void> {
+export async function warnIfEmpty({ registry, terminal }: RegistryRun, subject: string): Promise<void> {
   if ((await registry.versionsOf(subject)).length === 0)
     terminal.note(`the subject ${subject} has no versions: is its name right?`)
 }
@@ -259,10 +252,9 @@ export async function readText(terminal: Terminal, file: string): Promise<string
 
 /** Returns a file, and before it all that it imports. Each comes after those that it needs. */
 async function readFiles(
-  terminal: Terminal,
+  { terminal, options }: RegistryRun<FileOptions>,
   subject: string,
   file: string,
-  options: FileOptions,
 ): Promise<SchemaFile[]> {
   const schemaType = (options.type?.toUpperCase() as SchemaType | undefined) ?? TYPES[extname(file)]
   if (!schemaType && TYPES[extname(subject)])

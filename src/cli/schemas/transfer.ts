@@ -16,15 +16,14 @@ import {
   joinSubject,
   qualifySubject,
 } from '../../services/registry/state/subjects.ts'
-import type { ClusterFlags } from '../connect/cluster-flags.ts'
 import { InputError } from '../failure.ts'
 import { ProgressLine } from '../output/progress.ts'
 import { printResult } from '../output/results.ts'
 import { pairLines } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
 import {
   type RegistryClient,
   RegistryResponseError,
+  type RegistryRun,
   type RegistrySchema,
   type RegistryVersion,
   subjectVersionKey,
@@ -49,7 +48,7 @@ const FORMAT = 'loggerhead-schemas-1'
 const REQUESTS_AT_ONCE = 8
 const DEFAULT_CONFIG = '{"compatibilityLevel":"BACKWARD"}'
 
-export async function exportSchemas(registry: RegistryClient, terminal: Terminal): Promise<void> {
+export async function exportSchemas({ registry, terminal }: RegistryRun): Promise<void> {
   const all = await registry.listWithDeleted({ aliases: 'true' })
   const contexts = await registry.send<string[]>('GET', '/contexts')
   const subjects = all.flatMap(({ subject, aliases = [] }) => [subject, ...aliases])
@@ -78,12 +77,8 @@ export async function exportSchemas(registry: RegistryClient, terminal: Terminal
     terminal.note(`versions in the export: ${all.length}; it lacks any subject that this user may not see`)
 }
 
-export async function importSchemas(
-  registry: RegistryClient,
-  terminal: Terminal,
-  [file]: [string],
-  options: ClusterFlags,
-): Promise<void> {
+export async function importSchemas(run: RegistryRun, [file]: [string]): Promise<void> {
+  const { registry, terminal } = run
   const { versions, settings } = parseExport(await readText(terminal, file), file)
   const present = new Map((await registry.listWithDeleted()).map(one => [subjectVersionKey(one), one]))
   await requireNoConflict(registry, versions, present)
@@ -118,7 +113,7 @@ export async function importSchemas(
   await writeSettings(registry, settings, versions)
   progress.end()
   const result = { imported: missing.length, present: versions.length - missing.length }
-  await printResult(terminal, options, result, () =>
+  await printResult(run, result, () =>
     pairLines([
       ['IMPORTED', result.imported],
       ['ALREADY PRESENT', result.present],

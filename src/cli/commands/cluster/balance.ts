@@ -21,7 +21,7 @@ import { executeMoves, type MovesResult } from '../../balance/execute-moves.ts'
 import { planSummaryLines, summaryOf } from '../../balance/summary.ts'
 import { probeNodes } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText, UsageError } from '../../failure.ts'
 import { parseCount, parseList } from '../../numbers.ts'
 import { ProgressLine } from '../../output/progress.ts'
@@ -53,7 +53,8 @@ Examples:
   loggerhead cluster balance --replicas 3 --topic orders     change the replication factor of one topic`
 
 export function registerBalance(cluster: Command, terminal: Terminal): void {
-  withClusterFlags(
+  clusterAction(
+    terminal,
     cluster
       .command('balance')
       .description('distribute partitions evenly over the brokers')
@@ -61,22 +62,16 @@ export function registerBalance(cluster: Command, terminal: Terminal): void {
       .option('--without <ids>', 'brokers that shall have no partitions, separated by commas')
       .option('--topic <name>', 'only this topic; may be repeated', collectRepeated, [])
       .option('--dry', 'show what would move without moving it')
-      .option('--yes', 'do not ask'),
+      .option('--yes', 'do not ask')
+      .addHelpText('after', examples),
+    balance,
+    PLANNER_CLIENT_ID,
   )
-    .addHelpText('after', examples)
-    .action((options: BalanceOptions) =>
-      withClient({ ...options, clientId: PLANNER_CLIENT_ID }, terminal, client =>
-        balance(client, terminal, options),
-      ),
-    )
 }
 
 /** Runs `cluster balance`. The client's id must be `PLANNER_CLIENT_ID`. */
-export async function balance(
-  client: KafkaClient,
-  terminal: Terminal,
-  options: BalanceOptions,
-): Promise<void> {
+export async function balance(run: ClusterRun<BalanceOptions>): Promise<void> {
+  const { client, terminal, options } = run
   const factor = options.replicas === undefined ? undefined : parseCount(options.replicas, '--replicas')
   const without = options.without === undefined ? [] : parseList(options.without, '--without')
   const topics =
@@ -95,11 +90,7 @@ export async function balance(
     isWhole && factor === 3 && replicas.length === 5 && mayGrowWithVoters(topic) && brokers.length >= 5
   const wanted = partitions.map(one => ({ ...one, factor: keepsFive(one) ? undefined : factor }))
   const moves = planAtOnce(wanted, { brokers })
-  const isDone = await followPlan(client, terminal, options, {
-    partitions,
-    moves,
-    drained: isWhole ? without : [],
-  })
+  const isDone = await followPlan(run, { partitions, moves, drained: isWhole ? without : [] })
   if (isDone && !isWhole)
     await handBack(client, await readPlacements(client, await requireTopics(client, options.topic)))
 }
@@ -128,11 +119,10 @@ interface Plan {
  * brokers have none.
  */
 export async function followPlan(
-  client: KafkaClient,
-  terminal: Terminal,
-  options: BalancePlanOptions,
+  run: ClusterRun<BalancePlanOptions>,
   { partitions, moves: planned, drained }: Plan,
 ): Promise<boolean> {
+  const { client, options } = run
   const moves = sortPartitions(planned)
   const copied = moves.filter(one => copiesOf(one).length > 0)
   const copiedTopics = [...new Set(copied.map(one => one.topic))]
@@ -142,24 +132,18 @@ export async function followPlan(
   if (options.dry) {
     const each = moves.map(({ topic, partition, from, to }) => [`${topic}-${partition}`, `${from}`, `${to}`])
     const lines = () => [...planSummaryLines(plan), '', ...tableLines(['PARTITION', 'FROM', 'TO'], each)]
-    await printResult(
-      terminal,
-      options,
-      value(false),
-      moves.length > 0 ? lines : () => planSummaryLines(plan),
-    )
+    await printResult(run, value(false), moves.length > 0 ? lines : () => planSummaryLines(plan))
     return false
   }
-  if (moves.length > 0 && !(await isConfirmed(terminal, options, planSummaryLines(plan), 'Move them?')))
-    return false
+  if (moves.length > 0 && !(await isConfirmed(run, planSummaryLines(plan), 'Move them?'))) return false
   // Otherwise, the cluster's balancer would fill these brokers again.
   await changeDrained(client, 'append', drained)
-  const { left, blocked, failures } = await move(client, terminal, moves)
+  const { left, blocked, failures } = await move(run, moves)
   // The preferred leaders would take over by themselves, but half a minute later.
   if (left === blocked.length) await electLeaders(client, ElectionType.PREFERRED, null)
   if (left > 0 || failures.length > 0) return false
   await requireInPlace(client, moves, drained)
-  await printResult(terminal, options, value(true), () => [
+  await printResult(run, value(true), () => [
     moves.length > 0 ? `${partitionsText(moves.length)} moved.` : planSummaryLines(plan)[0]!,
   ])
   return true
@@ -246,8 +230,7 @@ function requireEnough(
  * not all have moved.
  */
 export async function move(
-  client: KafkaClient,
-  terminal: Terminal,
+  { client, terminal }: ClusterRun,
   moves: readonly PartitionMove[],
 ): Promise<MovesResult> {
   const progress = new ProgressLine(terminal, client.clock)

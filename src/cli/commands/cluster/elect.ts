@@ -2,11 +2,10 @@
 
 import type { Command } from 'commander'
 import { electLeaders } from '../../../client/admin/elections.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { sortPartitions } from '../../../client/topic-partition.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterFlags, clusterAction } from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
@@ -36,17 +35,13 @@ export function registerElect(cluster: Command, terminal: Terminal): void {
   clusterAction(terminal, withPartitionsOption(command), elect)
 }
 
-async function elect(
-  client: KafkaClient,
-  terminal: Terminal,
-  topics: readonly string[],
-  options: ElectOptions,
-): Promise<void> {
+async function elect(run: ClusterRun<ElectOptions>, topics: readonly string[]): Promise<void> {
+  const { client, options } = run
   const { unclean } = options
   const chosen = await requirePartitions(client, topics, options)
   const due = chosen.filter(({ leader, replicas }) => (unclean ? leader < 0 : leader !== replicas[0]))
   if (due.length === 0)
-    return printResult(terminal, options, [], () => [
+    return printResult(run, [], () => [
       unclean ? 'These partitions all have a leader.' : 'These partitions all have their preferred leader.',
     ])
   const notes = [
@@ -54,11 +49,11 @@ async function elect(
     'Records that the new leader lacks are gone after that, even if producers got an answer.',
   ]
   const question = `Elect leaders for ${partitionsText(due.length)}?`
-  if (unclean && !(await isConfirmed(terminal, options, notes, question))) return
+  if (unclean && !(await isConfirmed(run, notes, question))) return
   const results = await electLeaders(client, unclean ? ElectionType.UNCLEAN : ElectionType.PREFERRED, due)
   // The cluster may have held the election by itself in the meantime.
   const outcomes = results.map(one =>
     one.error?.error === 'ELECTION_NOT_NEEDED' ? { ...one, error: undefined } : one,
   )
-  await printPartitionOutcomes(terminal, options, sortPartitions(outcomes))
+  await printPartitionOutcomes(run, sortPartitions(outcomes))
 }

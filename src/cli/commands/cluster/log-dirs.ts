@@ -1,13 +1,7 @@
 /** `loggerhead cluster log-dirs …`: shows the log directories of brokers, and moves replicas between them. */
 import type { Command } from 'commander'
 import { listLogDirs, moveToLogDir } from '../../../client/admin/log-dirs.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
-import {
-  type ClusterFlags,
-  clusterAction,
-  withClient,
-  withClusterFlags,
-} from '../../connect/cluster-flags.ts'
+import { type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText } from '../../failure.ts'
 import { parseNonNegative } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
@@ -26,10 +20,10 @@ export function registerLogDirs(cluster: Command, terminal: Terminal): void {
     .command('log-dirs')
     .description('show the log directories of brokers, and move replicas between them')
     .addHelpText('after', examples)
-  withClusterFlags(
+  clusterAction(
+    terminal,
     logDirs.command('list').description('show the size and the free space of each log directory'),
-  ).action((options: ClusterFlags) =>
-    withClient(options, terminal, client => list(client, terminal, options)),
+    list,
   )
   const command = logDirs
     .command('move')
@@ -40,10 +34,10 @@ export function registerLogDirs(cluster: Command, terminal: Terminal): void {
   clusterAction(terminal, withPartitionsOption(command), move)
 }
 
-async function list(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
-  const found = await listLogDirs(client)
+async function list(run: ClusterRun): Promise<void> {
+  const found = await listLogDirs(run.client)
   const values = found.map(one => ({ ...one, error: one.error?.error ?? null }))
-  await printResult(terminal, options, values, () =>
+  await printResult(run, values, () =>
     tableLines(
       ['BROKER', 'DIRECTORY', 'REPLICAS', 'SIZE', 'FREE', 'ARRIVING', 'STATUS'],
       found.map(({ broker, path, replicas, usableBytes, error }) => [
@@ -60,19 +54,13 @@ async function list(client: KafkaClient, terminal: Terminal, options: ClusterFla
 }
 
 async function move(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<PartitionsOption & { broker: string; to: string }>,
   topics: readonly string[],
-  options: ClusterFlags & PartitionsOption & { broker: string; to: string },
 ): Promise<void> {
+  const { client, options } = run
   const broker = parseNonNegative(options.broker, '--broker')
   const chosen = await requirePartitions(client, topics, options)
   const held = chosen.filter(({ replicas }) => replicas.includes(broker))
   if (held.length === 0) throw new InputError(`broker ${broker} has no replica of these partitions`)
-  await printPartitionOutcomes(
-    terminal,
-    options,
-    await moveToLogDir(client, broker, held, options.to),
-    'moving',
-  )
+  await printPartitionOutcomes(run, await moveToLogDir(client, broker, held, options.to), 'moving')
 }

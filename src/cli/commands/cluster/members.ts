@@ -19,8 +19,8 @@ export function registerMembers(cluster: Command, terminal: Terminal): void {
       .option('--seen-by <id>', 'ask this broker instead of any'),
   ).action(async (options: MembersOptions) => {
     const asked = options.seenBy === undefined ? undefined : parseNonNegative(options.seenBy, '--seen-by')
-    const view = await withClient(options, terminal, client => describeMembers(client, asked))
-    await printResult(terminal, options, view, () => [
+    const view = await withClient({ terminal, options }, client => describeMembers(client, asked))
+    await printResult({ terminal, options }, view, () => [
       ...pairLines([['SEEN BY', view.seenBy]]),
       '',
       ...tableLines(['BROKER', 'STATUS', 'LINK', 'FREE DISK', 'TRAFFIC', 'BUSY'], view.members.map(rowOf)),

@@ -6,12 +6,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { sortPartitions, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { copiesOf, type PartitionMove } from '../../../cluster/balance/plan.ts'
 import { readPlanFile } from '../../balance/plan-file.ts'
-import {
-  type ClusterFlags,
-  clusterAction,
-  withClient,
-  withClusterFlags,
-} from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { parseCount, parseList } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
@@ -59,15 +54,15 @@ export function registerReassign(cluster: Command, terminal: Terminal): void {
     .option('--throttle <bytes>', 'fill new replicas with at most this number of bytes per second')
     .option('--dry', 'show what would move without moving it')
   clusterAction(terminal, withPartitionsOption(starting), start)
-  withClusterFlags(reassign.command('list').description('list the partitions that are moving')).action(
-    (options: ClusterFlags) => withClient(options, terminal, client => list(client, terminal, options)),
-  )
-  withClusterFlags(
+  clusterAction(terminal, reassign.command('list').description('list the partitions that are moving'), list)
+  clusterAction(
+    terminal,
     reassign
       .command('wait')
       .description('wait until no partition is moving, and remove the throttle')
       .option(...keepThrottle),
-  ).action((options: EndOptions) => withClient(options, terminal, client => wait(client, terminal, options)))
+    wait,
+  )
   const cancelling = reassign
     .command('cancel')
     .description('leave moving partitions on the brokers that they had')
@@ -77,16 +72,12 @@ export function registerReassign(cluster: Command, terminal: Terminal): void {
   clusterAction(terminal, withPartitionsOption(cancelling), cancel)
 }
 
-async function start(
-  client: KafkaClient,
-  terminal: Terminal,
-  topics: readonly string[],
-  options: StartOptions,
-): Promise<void> {
+async function start(run: ClusterRun<StartOptions>, topics: readonly string[]): Promise<void> {
+  const { client, terminal, options } = run
   const rate = options.throttle === undefined ? undefined : parseCount(options.throttle, '--throttle')
   const moves = await movesFrom(client, topics, options)
   if (options.dry)
-    return printResult(terminal, options, moves, () =>
+    return printResult(run, moves, () =>
       tableLines(
         ['TOPIC', 'PARTITION', 'FROM', 'TO'],
         moves.map(({ topic, partition, from, to }) => [topic, partition, `${from}`, `${to}`]),
@@ -101,12 +92,7 @@ async function start(
     )
   }
   const wanted = moves.map(({ topic, partition, to }) => ({ topic, partition, nodes: to }))
-  await printPartitionOutcomes(
-    terminal,
-    options,
-    sortPartitions(await reassignPartitions(client, wanted)),
-    'moving',
-  )
+  await printPartitionOutcomes(run, sortPartitions(await reassignPartitions(client, wanted)), 'moving')
   if (rate !== undefined)
     terminal.note('the throttle stays until loggerhead cluster reassign wait removes it')
 }
@@ -136,9 +122,9 @@ async function movesFrom(
   })
 }
 
-async function list(client: KafkaClient, terminal: Terminal, options: ClusterFlags): Promise<void> {
-  const moving = sortPartitions(await listReassignments(client))
-  await printList(terminal, options, moving, 'no partition is moving', () =>
+async function list(run: ClusterRun): Promise<void> {
+  const moving = sortPartitions(await listReassignments(run.client))
+  await printList(run, moving, 'no partition is moving', () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'REPLICAS', 'ADDING', 'REMOVING'],
       moving.map(one => [one.topic, one.partition, `${one.replicas}`, `${one.adding}`, `${one.removing}`]),
@@ -146,30 +132,29 @@ async function list(client: KafkaClient, terminal: Terminal, options: ClusterFla
   )
 }
 
-async function wait(client: KafkaClient, terminal: Terminal, options: EndOptions): Promise<void> {
-  const { left } = await move(client, terminal, [])
-  if (left === 0) await endThrottle(client, terminal, options)
-  await printResult(terminal, options, { left }, () => (left === 0 ? ['No partition is moving.'] : []))
+async function wait(run: ClusterRun<EndOptions>): Promise<void> {
+  const { left } = await move(run, [])
+  if (left === 0) await endThrottle(run)
+  await printResult(run, { left }, () => (left === 0 ? ['No partition is moving.'] : []))
 }
 
 async function cancel(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<EndOptions & PartitionsOption & { all?: boolean }>,
   topics: readonly string[],
-  options: EndOptions & PartitionsOption & { all?: boolean },
 ): Promise<void> {
+  const { client, options } = run
   if (topics.length > 0 === Boolean(options.all))
     throw new UsageError('cluster reassign cancel needs either topics or --all')
   const chosen = new Set((await requirePartitions(client, topics, options)).map(topicPartitionKey))
   const moving = (await listReassignments(client)).filter(one => chosen.has(topicPartitionKey(one)))
   const undone = moving.map(({ topic, partition }) => ({ topic, partition, nodes: null }))
   const outcomes = sortPartitions(await reassignPartitions(client, undone))
-  if (outcomes.length > 0) await printPartitionOutcomes(terminal, options, outcomes, 'cancelled')
-  else await printResult(terminal, options, [], () => ['None of these partitions is moving.'])
+  if (outcomes.length > 0) await printPartitionOutcomes(run, outcomes, 'cancelled')
+  else await printResult(run, [], () => ['None of these partitions is moving.'])
   const others = (await listReassignments(client)).filter(one => !chosen.has(topicPartitionKey(one)))
-  if (others.length === 0) await endThrottle(client, terminal, options)
+  if (others.length === 0) await endThrottle(run)
 }
 
-async function endThrottle(client: KafkaClient, terminal: Terminal, options: EndOptions): Promise<void> {
+async function endThrottle({ client, terminal, options }: ClusterRun<EndOptions>): Promise<void> {
   if (!options.keepThrottle && (await removeThrottle(client))) terminal.note('the throttle is removed')
 }

@@ -21,7 +21,7 @@ import { isConfirmed } from '../../confirm.ts'
 import { InputError } from '../../failure.ts'
 import { printResult } from '../../output/results.ts'
 import { pairLines } from '../../output/table.ts'
-import type { Terminal } from '../../terminal.ts'
+import type { CommandRun } from '../../terminal.ts'
 
 interface FolderOptions {
   follow?: string
@@ -30,7 +30,7 @@ interface FolderOptions {
   yes?: boolean
 }
 
-export async function recoverFolder(data: string, terminal: Terminal, options: FolderOptions): Promise<void> {
+export async function recoverFolder(run: CommandRun<FolderOptions>, data: string): Promise<void> {
   const { disk, clock, random } = nodeWorld()
   const root = await findMetadataRoot(disk, data)
   const identity = await requireIdentity(disk, root)
@@ -40,8 +40,8 @@ export async function recoverFolder(data: string, terminal: Terminal, options: F
     if (await isLiveCopy(disk, root, identity))
       throw new InputError(`${root} was copied while its broker ran: run loggerhead repair ${root} first`)
     const folder = { disk, clock, root, identity }
-    if (options.follow === undefined) await continueAlone(folder, random, terminal, options)
-    else await follow(folder, options.follow, terminal, options)
+    if (run.options.follow === undefined) await continueAlone(run, folder, random)
+    else await follow(run, folder, run.options.follow)
   } finally {
     await lock!.release()
   }
@@ -53,34 +53,22 @@ async function findMetadataRoot(disk: Disk, data: string): Promise<string> {
   return data
 }
 
-async function continueAlone(
-  folder: OfflineDirectory,
-  random: Random,
-  terminal: Terminal,
-  options: FolderOptions,
-) {
+async function continueAlone(run: CommandRun<FolderOptions>, folder: OfflineDirectory, random: Random) {
   const { nodeId } = folder.identity
   const isAlone = ({ voters }: QuorumState) => voters.length === 1 && voters[0] === nodeId
   const question = `Let broker ${nodeId} continue the cluster alone?`
   const decide = async (state: QuorumState) =>
-    !options.dry &&
-    !isAlone(state) &&
-    (await isConfirmed(terminal, options, linesOf(nodeId, state), question))
+    !run.options.dry && !isAlone(state) && (await isConfirmed(run, linesOf(nodeId, state), question))
   const { point, ...state } = (await recoverQuorum(folder, decide, random)) ?? refuse(folder)
-  if (!point && !options.dry && !isAlone(state)) return
+  if (!point && !run.options.dry && !isAlone(state)) return
   const recoveryPoint = point && formatRecoveryPoint(point)
-  await printResult(
-    terminal,
-    options,
-    { nodeId, ...state, recovered: point !== undefined, recoveryPoint },
-    () => {
-      if (recoveryPoint) return nextSteps(nodeId, recoveryPoint)
-      return isAlone(state) ? [`Broker ${nodeId} needs no others.`] : linesOf(nodeId, state)
-    },
-  )
+  await printResult(run, { nodeId, ...state, recovered: point !== undefined, recoveryPoint }, () => {
+    if (recoveryPoint) return nextSteps(nodeId, recoveryPoint)
+    return isAlone(state) ? [`Broker ${nodeId} needs no others.`] : linesOf(nodeId, state)
+  })
 }
 
-async function follow(folder: OfflineDirectory, text: string, terminal: Terminal, options: FolderOptions) {
+async function follow(run: CommandRun<FolderOptions>, folder: OfflineDirectory, text: string) {
   const point = parseRecoveryPoint(text)
   if (!point)
     throw new InputError(
@@ -91,11 +79,11 @@ async function follow(folder: OfflineDirectory, text: string, terminal: Terminal
     'If a partition has already gone on without this broker, the broker replaces its copy of it.',
   ]
   const question = `Let broker ${nodeId} join the recovered cluster?`
-  const decide = async () => !options.dry && (await isConfirmed(terminal, options, notes, question))
+  const decide = async () => !run.options.dry && (await isConfirmed(run, notes, question))
   const { point: reached, ...state } = (await followRecovery(folder, point, decide)) ?? refuse(folder)
   const follows = reached !== undefined || clusterUuid === point.clusterUuid
-  if (!follows && !options.dry) return
-  await printResult(terminal, options, { nodeId, ...state, follows }, () =>
+  if (!follows && !run.options.dry) return
+  await printResult(run, { nodeId, ...state, follows }, () =>
     follows
       ? [`Broker ${nodeId} belongs to the recovered cluster. Start it with the same settings as before.`]
       : [`Broker ${nodeId} can join the recovered cluster with its folder.`, ...notes],

@@ -15,7 +15,12 @@ import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { lacksMajority, probeNodes, votersLeft } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
+import {
+  type ClusterFlags,
+  type ClusterRun,
+  withClient,
+  withClusterFlags,
+} from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText, UsageError } from '../../failure.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
@@ -55,9 +60,9 @@ export function registerRecover(cluster: Command, terminal: Terminal): void {
       if (follow !== undefined && data === undefined)
         throw new UsageError('--follow needs --data with the folder of a stopped broker')
       if (data === undefined)
-        return withClient(options, terminal, client => recover(client, terminal, options))
+        return withClient({ terminal, options }, client => recover({ client, terminal, options }))
       const { recoverFolder } = await import('./recover-folder.ts')
-      return recoverFolder(data, terminal, options)
+      return recoverFolder({ terminal, options }, data)
     })
 }
 
@@ -76,7 +81,8 @@ interface StuckPartition extends TopicPartition {
 const NO_COPY =
   'A partition of which no copy is left cannot go on. Start one of its brokers, or cut a damaged copy with loggerhead repair. Otherwise, add --empty, which Apache Kafka ignores: it then begins again without records.'
 
-async function recover(client: KafkaClient, terminal: Terminal, options: RecoverOptions): Promise<void> {
+async function recover(run: ClusterRun<RecoverOptions>): Promise<void> {
+  const { client, terminal, options } = run
   const stuck = await findStuck(client)
   const recoverable = stuck.filter(({ isReached }) => isReached || options.empty)
   const print = (recovered: readonly TopicPartition[], lines: readonly string[]) => {
@@ -84,7 +90,7 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
     const value = stuck.map(({ topic, partition, left, lost }) => {
       return { topic, partition, left, lost, recovered: done.has(topicPartitionKey({ topic, partition })) }
     })
-    return printResult(terminal, options, value, () => lines)
+    return printResult(run, value, () => lines)
   }
   if (stuck.length === 0) return print([], ['Every partition has a leader, or enough brokers to elect one.'])
   const notes = linesOf(stuck, options)
@@ -95,7 +101,7 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
     return terminal.exit(1)
   }
   const question = `Let ${partitionsText(recoverable.length)} go on without the lost replicas?`
-  if (!(await isConfirmed(terminal, options, notes, question))) return
+  if (!(await isConfirmed(run, notes, question))) return
   const results = await electLeaders(client, ElectionType.UNCLEAN, recoverable, { allowEmpty: options.empty })
   const failures = results.filter(({ error }) => error && error.error !== 'ELECTION_NOT_NEEDED')
   for (const { topic, partition, error } of failures)

@@ -20,12 +20,7 @@ import { changeDrained, locateBrokers, readDrained } from '../../balance/brokers
 import { LeaderlessMonitor } from '../../balance/leaderless-monitor.ts'
 import { probeNodes, readControllers } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'
-import {
-  type ClusterFlags,
-  clusterAction,
-  withClient,
-  withClusterFlags,
-} from '../../connect/cluster-flags.ts'
+import { type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { parseList, parseNonNegative } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
@@ -65,7 +60,8 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
       .addHelpText('after', examples),
     removeBrokers,
   )
-  withClusterFlags(
+  clusterAction(
+    terminal,
     cluster
       .command('drain')
       .description('move all partitions away from brokers, so that they can be removed')
@@ -75,10 +71,8 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
       .option('--dry', 'show what would move without moving it')
       .option('--yes', 'do not ask')
       .addHelpText('after', examples),
-  ).action((list: string, options: DrainOptions) =>
-    withClient({ ...options, clientId: PLANNER_CLIENT_ID }, terminal, client =>
-      (options.cancel ? cancel : drain)(client, terminal, parseList(list, 'broker'), options),
-    ),
+    drain,
+    PLANNER_CLIENT_ID,
   )
   clusterAction(
     terminal,
@@ -94,19 +88,18 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
 
 /** Runs `cluster remove`. `list` has the ids of the brokers, separated by commas. */
 export async function removeBrokers(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<BalancePlanOptions & { cancel?: boolean }>,
   list: string,
-  options: BalancePlanOptions & { cancel?: boolean },
 ): Promise<void> {
+  const { client, terminal, options } = run
   const ids = parseList(list, 'broker')
-  if (options.cancel) return cancel(client, terminal, ids, options)
+  if (options.cancel) return cancel(run, ids)
   const drained = await readDrained(client)
   if (!drained)
     throw new InputError(`this cluster cannot remove brokers by itself: use loggerhead cluster drain ${ids}`)
   const held = await requireRoom(client, ids)
   const notes = [`${partitionsText(held)} will be copied to other brokers.`]
-  if (!(await isConfirmed(terminal, options, notes, `Remove broker ${ids.join(' and ')}?`))) return
+  if (!(await isConfirmed(run, notes, `Remove broker ${ids.join(' and ')}?`))) return
   await changeDrained(client, 'append', ids)
   // Somebody else may have begun to remove other brokers meanwhile.
   await requireRoom(client, ids).catch(async error => {
@@ -114,14 +107,14 @@ export async function removeBrokers(
     if (added.length > 0) await changeDrained(client, 'subtract', added)
     throw error
   })
-  if (!(await whenEmpty(client, terminal, ids, held))) return terminal.exit(1)
+  if (!(await whenEmpty(run, ids, held))) return terminal.exit(1)
   const outcomes = []
   for (const id of ids) outcomes.push({ name: id, error: await unregisterDrained(client, id) })
   await whenVoteless(
     client,
     outcomes.flatMap(({ name, error }) => (error ? [] : name)),
   )
-  await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'broker', done: 'OK' })
   if (!options.json && outcomes.some(({ error }) => !error))
     terminal.note(
       `Stop a removed broker if it still runs. Its id stays out of the cluster until you run loggerhead cluster remove --cancel ${ids}`,
@@ -140,7 +133,7 @@ async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise
 }
 
 /** Waits until the controller has emptied some brokers. Returns false after Ctrl-C, or if it cannot. */
-async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly number[], total: number) {
+async function whenEmpty({ client, terminal }: ClusterRun, ids: readonly number[], total: number) {
   const progress = new ProgressLine(terminal, client.clock)
   const leaderless = new LeaderlessMonitor(client)
   let isStopped = false
@@ -212,12 +205,10 @@ async function whenVoteless(client: KafkaClient, ids: readonly number[]): Promis
   }
 }
 
-async function drain(
-  client: KafkaClient,
-  terminal: Terminal,
-  ids: number[],
-  options: DrainOptions,
-): Promise<void> {
+async function drain(run: ClusterRun<DrainOptions>, list: string): Promise<void> {
+  const { client, terminal, options } = run
+  const ids = parseList(list, 'broker')
+  if (options.cancel) return cancel(run, ids)
   const { partitions, brokers } = await readRest(client, ids, 'drain')
   const large = findTooLarge(partitions, brokers.length)
   if (large && !options.fewerReplicas)
@@ -225,16 +216,16 @@ async function drain(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,
     )
   const moves = planAtOnce(partitions, { brokers, onlyRepairs: true })
-  const isDone = await followPlan(client, terminal, options, { partitions, moves, drained: ids })
+  const isDone = await followPlan(run, { partitions, moves, drained: ids })
   for (const id of isDone && !options.json ? ids : [])
     terminal.note(`to remove broker ${id}, stop it, and run loggerhead cluster unregister ${id}`)
 }
 
 /** Lets brokers have partitions again, however far their removal has come. */
-async function cancel(client: KafkaClient, terminal: Terminal, ids: number[], options: DrainOptions) {
-  if (!options.dry) await changeDrained(client, 'subtract', ids, BROKER_LISTS)
+async function cancel(run: ClusterRun<DrainOptions>, ids: number[]) {
+  if (!run.options.dry) await changeDrained(run.client, 'subtract', ids, BROKER_LISTS)
   const outcomes = ids.map(name => ({ name, error: undefined }))
-  await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'broker', done: 'OK' })
 }
 
 /** Returns all partitions, and the brokers that can take those of some others. Throws if there are none. */
@@ -262,12 +253,8 @@ async function readRest(client: KafkaClient, ids: readonly number[], verb: 'drai
   return { partitions, brokers: await locateBrokers(client, reached) }
 }
 
-async function unregister(
-  client: KafkaClient,
-  terminal: Terminal,
-  text: string,
-  options: ClusterFlags & { yes?: boolean },
-): Promise<void> {
+async function unregister(run: ClusterRun<{ yes?: boolean }>, text: string): Promise<void> {
+  const { client } = run
   const id = parseNonNegative(text, 'broker')
   const held = partitionsOf(await findTopics(client)).filter(({ replicas }) => replicas.includes(id))
   if (held.length > 0)
@@ -279,7 +266,7 @@ async function unregister(
       `broker ${id} is running: stop it, and wait until loggerhead cluster info shows it as unreachable`,
     )
   const notes = [`Broker ${id} has no partitions. Delete its folder before you use its id again.`]
-  if (!(await isConfirmed(terminal, options, notes, `Unregister broker ${id}?`))) return
+  if (!(await isConfirmed(run, notes, `Unregister broker ${id}?`))) return
   const error = await unregisterNode(client, id)
-  await printOutcomes(terminal, options, [{ name: id, error }], { kind: 'broker', done: 'OK' })
+  await printOutcomes(run, [{ name: id, error }], { kind: 'broker', done: 'OK' })
 }

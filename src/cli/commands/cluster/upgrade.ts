@@ -1,10 +1,9 @@
 /** `loggerhead cluster upgrade`: raises the feature level, after all brokers have a newer version. */
 import type { Command } from 'commander'
 import { raiseFeature, readFeature } from '../../../client/admin/features.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { LEVEL_FEATURE, levelNotes } from '../../../cluster/metadata/feature-level.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { printResult } from '../../output/results.ts'
 import type { Terminal } from '../../terminal.ts'
 
@@ -14,21 +13,22 @@ interface UpgradeOptions extends ClusterFlags {
 }
 
 export function registerUpgrade(cluster: Command, terminal: Terminal): void {
-  withClusterFlags(
+  clusterAction(
+    terminal,
     cluster
       .command('upgrade')
       .description('use what a newer version of Loggerhead brings, after all brokers have that version')
       .option('--yes', 'do not ask')
       .option('--dry', 'show what would change without changing it'),
-  ).action((options: UpgradeOptions) =>
-    withClient(options, terminal, client => upgrade(client, terminal, options)),
+    upgrade,
   )
 }
 
-async function upgrade(client: KafkaClient, terminal: Terminal, options: UpgradeOptions): Promise<void> {
+async function upgrade(run: ClusterRun<UpgradeOptions>): Promise<void> {
+  const { client, options } = run
   const { level, newest } = await readFeature(client, LEVEL_FEATURE)
   const print = (present: number, lines: string[]) =>
-    printResult(terminal, options, { level: present, newest }, () => lines)
+    printResult(run, { level: present, newest }, () => lines)
   if (level >= newest) return print(level, [`The cluster has feature level ${level}, which is the newest.`])
   await raiseFeature(client, LEVEL_FEATURE, newest, { validateOnly: true })
   const notes = [`The cluster has feature level ${level}. All brokers support level ${newest}:`]
@@ -36,7 +36,7 @@ async function upgrade(client: KafkaClient, terminal: Terminal, options: Upgrade
     notes.push(`  ${next}  ${levelNotes[next] ?? 'unknown to this version of the command'}`)
   notes.push('There is no way back: older versions of Loggerhead cannot start in this cluster after that.')
   if (options.dry) return print(level, notes)
-  if (!(await isConfirmed(terminal, options, notes, `Raise the level to ${newest}?`))) return
+  if (!(await isConfirmed(run, notes, `Raise the level to ${newest}?`))) return
   await raiseFeature(client, LEVEL_FEATURE, newest)
   await print(newest, [`The cluster has feature level ${newest} now.`])
 }

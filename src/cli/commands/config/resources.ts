@@ -13,7 +13,7 @@ import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
-import type { Terminal } from '../../terminal.ts'
+import type { CommandRun, Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
 const TYPES = Object.keys(AdminResourceType).join(', ')
@@ -40,7 +40,7 @@ export function registerGet(config: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withClusterFlags(command).action(
     (type: string, name: string, settings: string[], options: ClusterFlags & { changed?: boolean }) =>
-      showConfigs(terminal, resourceFrom(type, name), settings, options),
+      showConfigs({ terminal, options }, resourceFrom(type, name), settings),
   )
 }
 
@@ -54,17 +54,17 @@ export function registerSet(config: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withClusterFlags(withChangeOptions(command)).action(
     (type: string, name: string, settings: string[], options: ClusterFlags & ChangeOptions) =>
-      changeConfigs(terminal, resourceFrom(type, name), settings, options),
+      changeConfigs({ terminal, options }, resourceFrom(type, name), settings),
   )
 }
 
 async function showConfigs(
-  terminal: Terminal,
+  run: CommandRun<ClusterFlags & { changed?: boolean }>,
   resource: AdminConfigResource,
   settings: readonly string[],
-  options: ClusterFlags & { changed?: boolean },
 ): Promise<void> {
-  await withClient(options, terminal, async client => {
+  const { options } = run
+  await withClient(run, async client => {
     if (resource.type === 'topic') await requireTopics(client, [resource.name])
     const all = await describeConfigs(client, resource, settings.length === 0 ? null : settings)
     const missing = settings.find(setting => !all.some(({ name }) => name === setting))
@@ -80,7 +80,7 @@ async function showConfigs(
       readOnly: isReadOnly,
       sensitive: isSensitive,
     }))
-    await printResult(terminal, options, values, () =>
+    await printResult(run, values, () =>
       tableLines(
         ['SETTING', 'VALUE', 'SET FOR', 'READ-ONLY'],
         shown.map(({ name, value, source, isReadOnly, isSensitive }) => [
@@ -95,18 +95,18 @@ async function showConfigs(
 }
 
 async function changeConfigs(
-  terminal: Terminal,
+  run: CommandRun<ClusterFlags & ChangeOptions>,
   resource: AdminConfigResource,
   settings: readonly string[],
-  options: ClusterFlags & ChangeOptions,
 ): Promise<void> {
+  const { options } = run
   const changes = changesFrom(options, settings)
   const { dry = false } = options
-  await withClient(options, terminal, async client => {
+  await withClient(run, async client => {
     if (resource.type === 'topic') await requireTopics(client, [resource.name])
     const error = await alterConfigs(client, resource, changes, { validateOnly: dry })
     const outcome = { name: resource.name || ALL_BROKERS, error }
-    await printOutcomes(terminal, options, [outcome], {
+    await printOutcomes(run, [outcome], {
       kind: resource.type,
       done: dry ? 'could be changed' : 'OK',
     })

@@ -1,37 +1,30 @@
 /** `loggerhead group delete` deletes groups, and `loggerhead group delete-offsets` some of their offsets. */
 import { deleteOffsets } from '../../../client/group-offsets.ts'
 import { deleteGroup, offsetsOfGroup } from '../../../client/groups.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { deleteShareOffsets } from '../../../client/share/share-offsets.ts'
 import { sortPartitions, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { type DeleteOptions, mayDeleteNames } from '../../confirm.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { matchingGroups, requireGroup } from '../../group-names.ts'
 import { type NamedOutcome, printOutcomes, printPartitionOutcomes } from '../../output/outcomes.ts'
-import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions } from '../../topic-names.ts'
 
-export async function removeGroups(
-  client: KafkaClient,
-  terminal: Terminal,
-  given: readonly string[],
-  options: ClusterFlags & DeleteOptions,
-): Promise<void> {
+export async function removeGroups(run: ClusterRun<DeleteOptions>, given: readonly string[]): Promise<void> {
+  const { client, options } = run
   const names = options.regex ? await matchingGroups(client, given) : given
   if (options.dry && !options.regex) for (const name of names) await requireGroup(client, name)
-  if (!(await mayDeleteNames(terminal, options, 'group', names))) return
+  if (!(await mayDeleteNames(run, 'group', names))) return
   const outcomes: NamedOutcome[] = []
   for (const name of names) outcomes.push({ name, error: await deleteGroup(client, name) })
-  await printOutcomes(terminal, options, outcomes, { kind: 'group', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'group', done: 'OK' })
 }
 
 export async function removeOffsets(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<PartitionsOption & { topics: string }>,
   group: string,
-  options: ClusterFlags & PartitionsOption & { topics: string },
 ): Promise<void> {
+  const { client, options } = run
   const { type } = await requireGroup(client, group)
   if (type === 'share' && options.partitions !== undefined)
     throw new InputError(`--partitions: ${group} is a share group, which can only forget whole topics`)
@@ -46,5 +39,5 @@ export async function removeOffsets(
       `group ${group} has no offsets for these partitions: see loggerhead group describe ${group}`,
     )
   const remove = type === 'share' ? deleteShareOffsets : deleteOffsets
-  await printPartitionOutcomes(terminal, options, sortPartitions(await remove(client, group, offsets)))
+  await printPartitionOutcomes(run, sortPartitions(await remove(client, group, offsets)))
 }

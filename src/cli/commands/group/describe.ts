@@ -6,11 +6,10 @@ import { findEndOffsets, findOffsets, OffsetSpec } from '../../../client/offsets
 import { type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type OffsetGap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines } from '../../output/table.ts'
-import type { Terminal } from '../../terminal.ts'
 import { awaitedMembers, memberLines } from './members.ts'
 
 interface PartitionLag extends TopicPartition {
@@ -36,15 +35,10 @@ interface Description {
   readonly unknown: readonly TopicPartition[]
 }
 
-export async function describeGroups(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterFlags,
-): Promise<void> {
+export async function describeGroups(run: ClusterRun, names: readonly string[]): Promise<void> {
   const descriptions: Description[] = []
-  for (const name of names) descriptions.push(await describe(client, name))
-  await printResult(terminal, options, descriptions.map(descriptionJson), () =>
+  for (const name of names) descriptions.push(await describe(run.client, name))
+  await printResult(run, descriptions.map(descriptionJson), () =>
     descriptions.flatMap((one, at) => [...(at > 0 ? [''] : []), ...descriptionLines(one)]),
   )
 }

@@ -16,7 +16,7 @@ import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/shar
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { recordBytes } from '../../../protocol/record-writer.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
@@ -36,12 +36,8 @@ const LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const GROUP_HEADER = 'loggerhead.redrive.group'
 const LARGE_BYTES = 64 << 10
 
-export async function redriveGroup(
-  client: KafkaClient,
-  terminal: Terminal,
-  group: string,
-  options: RedriveOptions,
-): Promise<void> {
+export async function redriveGroup(run: ClusterRun<RedriveOptions>, group: string): Promise<void> {
+  const { client, terminal, options } = run
   const { type } = await requireGroup(client, group)
   if (type !== 'share')
     throw new InputError(`${group} is a ${type} group: only share groups have dead letters`)
@@ -72,7 +68,7 @@ export async function redriveGroup(
   }
   const counts = [...redrive.counts.values()]
   if (counts.length === 0) terminal.note(`${setting.value} has no new dead letters of ${group}`)
-  await printResult(terminal, options, counts, () =>
+  await printResult(run, counts, () =>
     tableLines(
       ['TOPIC', options.dry ? 'WOULD SEND' : 'SENT', 'SKIPPED'],
       counts.map(({ topic, sent, skipped }) => [topic, sent, skipped]),

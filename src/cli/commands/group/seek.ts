@@ -7,13 +7,12 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds, type SeekTarget } from '../../../client/offsets.ts'
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
 import { sortPartitions, type TopicPartition, topicPartitionKey } from '../../../client/topic-partition.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { findGroup, requireGroup, unknownGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
 import { namesText, partitionName, tableLines } from '../../output/table.ts'
 import { parseOffsetRange } from '../../records/offset-range.ts'
-import type { Terminal } from '../../terminal.ts'
 import { requirePartitions, requireTopics } from '../../topic-names.ts'
 
 interface SeekOptions extends ClusterFlags {
@@ -25,12 +24,8 @@ interface SeekOptions extends ClusterFlags {
   dry?: boolean
 }
 
-export async function seekGroup(
-  client: KafkaClient,
-  terminal: Terminal,
-  name: string,
-  options: SeekOptions,
-): Promise<void> {
+export async function seekGroup(run: ClusterRun<SeekOptions>, name: string): Promise<void> {
+  const { client, options } = run
   const place = placeFrom(options, client.clock.wall())
   const group = await findGroup(client, name)
   const count = group?.members.length ?? 0
@@ -45,11 +40,11 @@ export async function seekGroup(
   const wanted = place
     ? await offsetsOf(client, await partitionsFrom(client, name, options, before), place)
     : await offsetsFrom(client, options)
-  const offsets = sortPartitions(await withinBounds(client, terminal, onlyTopics(wanted, options)))
-  if (options.toGroup !== undefined) await warnSkipped(client, terminal, options.toGroup, offsets)
+  const offsets = sortPartitions(await withinBounds(run, onlyTopics(wanted, options)))
+  if (options.toGroup !== undefined) await warnSkipped(run, options.toGroup, offsets)
   const store = options.share || group?.type === 'share' ? alterShareOffsets : commitOffsets
   if (!options.dry) await store(client, name, offsets)
-  await printMoves(terminal, options, before, offsets)
+  await printMoves(run, before, offsets)
 }
 
 /**
@@ -134,8 +129,7 @@ function onlyTopics(offsets: readonly PartitionOffset[], options: SeekOptions): 
  * Otherwise consumers would ignore the offset, and begin where their own `auto.offset.reset` says.
  */
 async function withinBounds(
-  client: KafkaClient,
-  terminal: Terminal,
+  { client, terminal }: ClusterRun,
   offsets: readonly PartitionOffset[],
 ): Promise<PartitionOffset[]> {
   const bounds = await readBounds(client, offsets)
@@ -152,8 +146,7 @@ async function withinBounds(
 
 /** Names the partitions that cannot be moved, because the other group has no offset to copy. */
 async function warnSkipped(
-  client: KafkaClient,
-  terminal: Terminal,
+  { client, terminal }: ClusterRun,
   other: string,
   offsets: readonly PartitionOffset[],
 ): Promise<void> {
@@ -164,8 +157,7 @@ async function warnSkipped(
 }
 
 async function printMoves(
-  terminal: Terminal,
-  options: SeekOptions,
+  run: ClusterRun<SeekOptions>,
   before: readonly PartitionOffset[],
   offsets: readonly PartitionOffset[],
 ): Promise<void> {
@@ -176,9 +168,9 @@ async function printMoves(
     priorOffset: prior.get(topicPartitionKey({ topic, partition })) ?? null,
     offset,
   }))
-  await printResult(terminal, options, moves, () =>
+  await printResult(run, moves, () =>
     tableLines(
-      ['TOPIC', 'PARTITION', 'BEFORE', options.dry ? 'WOULD BE' : 'NOW'],
+      ['TOPIC', 'PARTITION', 'BEFORE', run.options.dry ? 'WOULD BE' : 'NOW'],
       moves.map(({ topic, partition, priorOffset, offset }) => [topic, partition, priorOffset, offset]),
     ),
   )

@@ -33,8 +33,8 @@ export function addMirrorCommands(kv: Command, terminal: Terminal): void {
       const path = ['/mirrors', ...command.args.map(encodeURIComponent)].join('/')
       const [result, lines] = await act(await connectApi(EVENT_BUS, options, terminal), path, options)
       if (Array.isArray(result))
-        await printList(terminal, options, result, 'there are no mirrors', () => lines)
-      else await printResult(terminal, options, result, () => lines)
+        await printList({ terminal, options }, result, 'there are no mirrors', () => lines)
+      else await printResult({ terminal, options }, result, () => lines)
     })
   const named = (name: string, description: string) =>
     mirror.command(name).description(description).argument('<name>', 'the name of the mirror')

@@ -6,7 +6,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type ConfigOptions, withSettingsOptions } from '../../config-options.ts'
 import { isConfirmed } from '../../confirm.ts'
-import { type ClusterFlags, withClient, withClusterFlags } from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError } from '../../failure.ts'
 import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
@@ -45,18 +45,19 @@ const REFUSED = [
 ]
 
 export function registerAdopt(remote: Command, terminal: Terminal): void {
-  withClusterFlags(
+  clusterAction(
+    terminal,
     withSettingsOptions(remote.command('adopt'))
       .description('let a restored or copied cluster write to the bucket of its original, which is gone')
       .option('--discard', "keep only this cluster's records, and give up those that a clone has uploaded")
       .option('--force', 'go on even if records of the brokers or of the bucket are lost')
       .option('--yes', 'do not ask'),
-  ).action((options: AdoptOptions) =>
-    withClient(options, terminal, client => adopt(client, terminal, options)),
+    adopt,
   )
 }
 
-async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOptions): Promise<void> {
+async function adopt(run: ClusterRun<AdoptOptions>): Promise<void> {
+  const { client, terminal, options } = run
   await requireAdoptionRights(client)
   const warning = [...WARNING]
   if (options.force) warning.push(FORCE_WARNING)
@@ -68,7 +69,7 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
     )
     return undefined
   })
-  if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
+  if (!(await isConfirmed(run, warning, 'Is the original gone?'))) return
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
   const progress = new ProgressLine(terminal, client.clock)
@@ -84,7 +85,7 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
       ? { topic, partition, error: outcome.error, message: outcome.message }
       : { topic, partition, error: null, message: outcome },
   )
-  await printResult(terminal, options, rows, () =>
+  await printResult(run, rows, () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'STATUS'],
       rows.map(({ topic, partition, error, message }) => {

@@ -57,7 +57,7 @@ async function check(store: ObjectStore, terminal: Terminal, options: CheckOptio
   }
   const bad = findings.filter(({ kind }) => kind !== 'note').length
   const verdict = bad === 0 ? 'no damage' : `${bad} ${bad === 1 ? 'object' : 'objects'} cannot be read`
-  await printResult(terminal, options, { partitions: partitions.length, bytes: done, findings }, () => [
+  await printResult({ terminal, options }, { partitions: partitions.length, bytes: done, findings }, () => [
     ...findings.flatMap(one => [
       `${one.kind}: ${partitionName(one)}: ${one.reason}`,
       ...(one.remedy ? [`  ${one.remedy}`] : []),

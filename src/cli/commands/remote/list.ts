@@ -24,7 +24,7 @@ export function registerList(remote: Command, terminal: Terminal): void {
     .action((url: string | undefined, options: ObjectStoreFlags & { json?: boolean }) =>
       withObjectStore(url, options, async store => {
         const rows = await describePartitions(await chosenPartitions(store, options))
-        await printResult(terminal, options, rows, () =>
+        await printResult({ terminal, options }, rows, () =>
           rows.length === 0 ? [`${store.url} has no topics`] : tableLines(HEADINGS, rows.map(cellsOf)),
         )
         for (const { error } of rows)

@@ -39,10 +39,10 @@ export function registerMount(remote: Command, terminal: Terminal): void {
             `several topics are named ${twins[0].name}; choose one by its id, as loggerhead remote list shows it`,
           )
         if (options.as !== undefined && topics.length > 1) throw new UsageError('--as is for one topic')
-        await withClient(options, terminal, async client => {
+        await withClient({ terminal, options }, async client => {
           const outcomes = []
           for (const topic of topics) outcomes.push(await mount(client, store, topic, options))
-          await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
+          await printOutcomes({ terminal, options }, outcomes, { kind: 'topic', done: 'OK' })
         })
       }),
     )

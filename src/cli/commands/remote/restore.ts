@@ -65,7 +65,7 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
     .addHelpText('after', help)
     .action((url: string | undefined, options: RestoreOptions) =>
       withObjectStore(url, options, source =>
-        withClient(options, terminal, async client =>
+        withClient({ terminal, options }, async client =>
           withObjectStore(await storeUrlOf(client), options, target =>
             restore({ client, source, target }, options, terminal),
           ),
@@ -109,7 +109,7 @@ async function restore(
       progress.show(() => ({ name: 'copying', done, total, amountText: bytesText })),
   }).finally(() => progress.end())
   await saveKv(parts.source, snapshot, { ...options, beforeMs }, report)
-  await printResult(terminal, options, { snapshot: snapshot?.name ?? null, ...report }, () =>
+  await printResult({ terminal, options }, { snapshot: snapshot?.name ?? null, ...report }, () =>
     Object.entries(HEADINGS).flatMap(([list, heading]) => {
       const lines = report[list as keyof RestoreReport].map(line => `  ${line}`)
       return lines.length > 0 ? [heading, ...lines] : []

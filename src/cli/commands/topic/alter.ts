@@ -1,18 +1,12 @@
 /** `loggerhead topic alter`: changes the settings of topics. */
 import { alterConfigs } from '../../../client/admin/configs.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { type ChangeOptions, changesFrom } from '../../config-changes.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { type NamedOutcome, printOutcomes } from '../../output/outcomes.ts'
-import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
-export async function alterTopics(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterFlags & ChangeOptions,
-): Promise<void> {
+export async function alterTopics(run: ClusterRun<ChangeOptions>, names: readonly string[]): Promise<void> {
+  const { client, options } = run
   const changes = changesFrom(options)
   const { dry = false } = options
   const topics = await requireTopics(client, names)
@@ -21,5 +15,5 @@ export async function alterTopics(
     const error = await alterConfigs(client, { type: 'topic', name }, changes, { validateOnly: dry })
     outcomes.push({ name, error })
   }
-  await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: dry ? 'could be altered' : 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'topic', done: dry ? 'could be altered' : 'OK' })
 }

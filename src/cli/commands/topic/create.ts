@@ -1,12 +1,10 @@
 /** `loggerhead topic create`: creates topics, and waits until they have leaders. */
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { createTopics, waitForMetadata } from '../../../client/topics.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { parsePair } from '../../repeated.ts'
 import { printWarnings, twoReplicasWarning } from '../../replica-warnings.ts'
-import type { Terminal } from '../../terminal.ts'
 
 interface CreateOptions extends ClusterFlags {
   partitions?: string
@@ -18,12 +16,8 @@ interface CreateOptions extends ClusterFlags {
 
 const BROKERS_DEFAULT = -1
 
-export async function createTopic(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: CreateOptions,
-): Promise<void> {
+export async function createTopic(run: ClusterRun<CreateOptions>, names: readonly string[]): Promise<void> {
+  const { client, terminal, options } = run
   const { partitions, replicas, dry = false, ifNotExists = false } = options
   const shape = {
     partitions: partitions === undefined ? BROKERS_DEFAULT : parseCount(partitions, '--partitions'),
@@ -44,7 +38,7 @@ export async function createTopic(
     const isFine = ifNotExists && error?.error === 'TOPIC_ALREADY_EXISTS'
     return { name: topic, error: isFine ? undefined : error }
   })
-  await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: dry ? 'could be created' : 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'topic', done: dry ? 'could be created' : 'OK' })
   const warnings = created
     .filter(({ error, replicationFactor }) => !error && replicationFactor === 2)
     .map(({ topic }) => twoReplicasWarning(topic))

@@ -6,11 +6,10 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { findOffsets, OffsetSpec } from '../../../client/offsets.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, pairLines, tableLines } from '../../output/table.ts'
 import { partitionAlert, withAlerts } from '../../partition-alerts.ts'
-import type { Terminal } from '../../terminal.ts'
 import { requireTopics } from '../../topic-names.ts'
 
 interface DescribeOptions extends ClusterFlags {
@@ -43,17 +42,16 @@ interface Description {
 }
 
 export async function describeTopics(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<DescribeOptions>,
   patterns: readonly string[],
-  options: DescribeOptions,
 ): Promise<void> {
+  const { client, options } = run
   const topics = await requireTopics(client, patterns, { regex: options.regex })
   const names = topics.map(({ name }) => name)
   const contents = await topicContents(client, names, { countsKeys: options.json || showsSummary(options) })
   const descriptions = await Promise.all(topics.map(topic => describe(client, topic, contents, options)))
   const needsNames = !showsSummary(options) && (topics.length > 1 || options.regex)
-  await printResult(terminal, options, descriptions.map(descriptionJson), () =>
+  await printResult(run, descriptions.map(descriptionJson), () =>
     descriptions.flatMap((one, at) => [
       ...(at > 0 ? [''] : []),
       ...(needsNames ? pairLines([['NAME', one.topic.name]]) : []),

@@ -1,11 +1,9 @@
 /** `loggerhead topic list`: lists topics. */
 import type { KnownTopic } from '../../../client/cluster-view.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { printList } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
 import { topicAlert, withAlerts } from '../../partition-alerts.ts'
-import type { Terminal } from '../../terminal.ts'
 import { listTopics, requireTopics } from '../../topic-names.ts'
 
 interface ListOptions extends ClusterFlags {
@@ -13,17 +11,13 @@ interface ListOptions extends ClusterFlags {
   internal?: boolean
 }
 
-export async function printTopicList(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ListOptions,
-): Promise<void> {
+export async function printTopicList(run: ClusterRun<ListOptions>, names: readonly string[]): Promise<void> {
+  const { client, options } = run
   const topics =
     names.length === 0
       ? await listTopics(client, { internal: options.internal ?? false })
       : await requireTopics(client, names, { regex: options.regex })
-  await printList(terminal, options, topics.map(topicJson), 'there are no topics', () =>
+  await printList(run, topics.map(topicJson), 'there are no topics', () =>
     tableLines(
       ...withAlerts(
         ['NAME', 'PARTITIONS', 'REPLICAS'],

@@ -1,12 +1,11 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
 import type { KnownTopic } from '../../../client/cluster-view.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
 import { deleteTopics, growTopics, trimPartitions, waitForMetadata } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { type DeleteOptions, isConfirmed, mayDeleteNames } from '../../confirm.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterRun } from '../../connect/cluster-flags.ts'
 import { kafkaText, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
@@ -14,15 +13,13 @@ import { printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
 import { parseOffsetRange } from '../../records/offset-range.ts'
-import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions, requireTopics } from '../../topic-names.ts'
 
 export async function addTopicPartitions(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<{ num: string }>,
   names: readonly string[],
-  options: ClusterFlags & { num: string },
 ): Promise<void> {
+  const { client, options } = run
   const more = parseCount(options.num, '--num')
   const topics = await requireTopics(client, names)
   const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length + more]))
@@ -30,27 +27,23 @@ export async function addTopicPartitions(
   const done = grown.filter(({ error }) => !error).map(({ topic }) => topic)
   await waitForMetadata(client, done, ({ name, partitions }) => partitions.length >= counts.get(name)!)
   const outcomes = grown.map(({ topic, error }) => ({ name: topic, error }))
-  await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'topic', done: 'OK' })
 }
 
-export async function removeTopics(
-  client: KafkaClient,
-  terminal: Terminal,
-  names: readonly string[],
-  options: ClusterFlags & DeleteOptions,
-): Promise<void> {
+export async function removeTopics(run: ClusterRun<DeleteOptions>, names: readonly string[]): Promise<void> {
+  const { client, options } = run
   const topics = await requireTopics(client, names, { regex: options.regex })
   const found = topics.map(({ name }) => name)
-  if (!(await mayDeleteNames(terminal, options, 'topic', found))) return
+  if (!(await mayDeleteNames(run, 'topic', found))) return
   // A pattern never confirms anything: its author may not have thought of these topics.
   const warnings = options.regex ? [] : topics.flatMap(topic => findStateWarning(topic) ?? [])
   const hasState = warnings.length > 0
-  if (hasState && !(await isConfirmed(terminal, options, warnings, `Delete ${found.join(', ')}?`))) return
+  if (hasState && !(await isConfirmed(run, warnings, `Delete ${found.join(', ')}?`))) return
   const removed = await deleteTopics(client, found, { isConfirmed: hasState })
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)
   await waitForMetadata(client, done, ({ errorCode }) => errorCode !== 0)
   const outcomes = removed.map(({ topic, error }) => ({ name: topic, error }))
-  await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
+  await printOutcomes(run, outcomes, { kind: 'topic', done: 'OK' })
 }
 
 /** Returns a warning for a topic that brokers delete only if a person confirms it. */
@@ -63,11 +56,10 @@ function findStateWarning({ name, isInternal, partitions }: KnownTopic): string 
 }
 
 export async function trimTopic(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<PartitionsOption & { offset: string }>,
   name: string,
-  options: ClusterFlags & PartitionsOption & { offset: string },
 ): Promise<void> {
+  const { client, terminal, options } = run
   const { from, until } = parseOffsetRange(options.offset, client.clock.wall())
   if (until) throw new UsageError(`--offset ${options.offset}: must be one offset, the first one to keep`)
   const bounds = await readBounds(client, await requirePartitions(client, [name], options))
@@ -85,7 +77,7 @@ export async function trimTopic(
         }
       : { logStartOffset: outcome, error: null, message: 'OK' }),
   }))
-  await printResult(terminal, options, rows, () =>
+  await printResult(run, rows, () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'NEW START', 'STATUS'],
       rows.map(({ partition, logStartOffset, message }) => [name, partition, logStartOffset, message]),

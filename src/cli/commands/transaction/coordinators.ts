@@ -10,20 +10,20 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { TRANSACTION_STATUSES } from '../../../coordinator/transactions/transaction.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isConfirmed } from '../../confirm.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { namesText, pairLines, partitionName, tableLines, timeText } from '../../output/table.ts'
-import type { Terminal } from '../../terminal.ts'
 
-export interface ListOptions extends ClusterFlags {
+interface ListOptions extends ClusterFlags {
   state?: string
 }
 
-export async function listAll(client: KafkaClient, terminal: Terminal, options: ListOptions): Promise<void> {
-  const found = await listTransactions(client, { states: options.state?.split(',').map(parseState) ?? [] })
-  await printList(terminal, options, found, 'there are no such transactions', () =>
+export async function listAll(run: ClusterRun<ListOptions>): Promise<void> {
+  const states = run.options.state?.split(',').map(parseState) ?? []
+  const found = await listTransactions(run.client, { states })
+  await printList(run, found, 'there are no such transactions', () =>
     tableLines(
       ['TRANSACTIONAL ID', 'STATE', 'PRODUCER', 'COORDINATOR'],
       found.map(one => [one.transactionalId, one.state, one.producerId, one.coordinator]),
@@ -37,36 +37,24 @@ function parseState(text: string): string {
   return state
 }
 
-export async function describeAll(
-  client: KafkaClient,
-  terminal: Terminal,
-  ids: readonly string[],
-  options: ClusterFlags,
-): Promise<void> {
+export async function describeAll(run: ClusterRun, ids: readonly string[]): Promise<void> {
   const found: DescribedTransaction[] = []
-  for (const id of ids) found.push(await requireTransaction(client, id))
-  await printResult(terminal, options, found, () =>
-    found.flatMap((one, at) => [...(at > 0 ? [''] : []), ...linesOf(one)]),
-  )
+  for (const id of ids) found.push(await requireTransaction(run.client, id))
+  await printResult(run, found, () => found.flatMap((one, at) => [...(at > 0 ? [''] : []), ...linesOf(one)]))
 }
 
-export async function terminate(
-  client: KafkaClient,
-  terminal: Terminal,
-  id: string,
-  options: ClusterFlags & { yes?: boolean },
-): Promise<void> {
+export async function terminate(run: ClusterRun<{ yes?: boolean }>, id: string): Promise<void> {
   // Fencing an unknown id would create it.
-  const transaction = await requireTransaction(client, id)
+  const transaction = await requireTransaction(run.client, id)
   const notes = [
     ...linesOf(transaction),
     '',
     'An open transaction is aborted. If the producer still runs, it fails, and has to be started again.',
   ]
-  if (!(await isConfirmed(terminal, options, notes, 'Fence this producer?'))) return
-  await fenceProducer(client, transaction)
+  if (!(await isConfirmed(run, notes, 'Fence this producer?'))) return
+  await fenceProducer(run.client, transaction)
   const words = { kind: 'transactionalId', heading: 'TRANSACTIONAL ID', done: 'OK' }
-  await printOutcomes(terminal, options, [{ name: id, error: undefined }], words)
+  await printOutcomes(run, [{ name: id, error: undefined }], words)
 }
 
 /** Returns a transaction, or throws an error that suggests similar ids. */

@@ -7,15 +7,13 @@ import {
   findOwners,
 } from '../../../client/admin/producers.ts'
 import { listTransactions } from '../../../client/admin/transactions.ts'
-import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isConfirmed } from '../../confirm.ts'
-import type { ClusterFlags } from '../../connect/cluster-flags.ts'
+import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { InputError, kafkaText } from '../../failure.ts'
 import { parseNonNegative } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionName, tableLines, timeText } from '../../output/table.ts'
-import type { Terminal } from '../../terminal.ts'
 import { type PartitionsOption, requirePartitions } from '../../topic-names.ts'
 
 interface AbortOptions extends ClusterFlags {
@@ -26,23 +24,21 @@ interface AbortOptions extends ClusterFlags {
 }
 
 export async function showProducers(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<PartitionsOption>,
   topics: readonly string[],
-  options: ClusterFlags & PartitionsOption,
 ): Promise<void> {
+  const { client, options } = run
   const found = await describeProducers(client, await requirePartitions(client, topics, options))
-  await printProducers(client, terminal, options, found)
+  await printProducers(run, found)
 }
 
 export async function showHanging(
-  client: KafkaClient,
-  terminal: Terminal,
+  run: ClusterRun<PartitionsOption>,
   topics: readonly string[],
-  options: ClusterFlags & PartitionsOption,
 ): Promise<void> {
+  const { client, terminal, options } = run
   const found = await findHangingTransactions(client, await requirePartitions(client, topics, options))
-  await printProducers(client, terminal, options, found)
+  await printProducers(run, found)
   for (const { topic, partition, startOffset } of options.json ? [] : found.producers)
     terminal.note(
       `to end it: loggerhead transaction abort ${topic} -p ${partition} --start-offset ${startOffset}`,
@@ -50,17 +46,13 @@ export async function showHanging(
   if (found.producers.length > 0) terminal.exit(1)
 }
 
-async function printProducers(
-  client: KafkaClient,
-  terminal: Terminal,
-  options: ClusterFlags,
-  { producers, failures }: FoundProducers,
-): Promise<void> {
+async function printProducers(run: ClusterRun, { producers, failures }: FoundProducers): Promise<void> {
+  const { client, terminal } = run
   const producerIds = [...new Set(producers.map(({ producerId }) => producerId))]
   const listed = producerIds.length > 0 ? await listTransactions(client, { producerIds }) : []
   const ids = new Map(listed.map(one => [one.producerId, one.transactionalId]))
   const rows = producers.map(one => ({ ...one, transactionalId: ids.get(one.producerId) ?? null }))
-  await printResult(terminal, options, rows, () =>
+  await printResult(run, rows, () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'PRODUCER', 'EPOCH', 'LAST WRITE', 'TRANSACTIONAL ID', 'OPEN FROM OFFSET'],
       rows.map(one => [
@@ -78,12 +70,8 @@ async function printProducers(
   if (failures.length > 0) terminal.exit(1)
 }
 
-export async function abort(
-  client: KafkaClient,
-  terminal: Terminal,
-  topic: string,
-  options: AbortOptions,
-): Promise<void> {
+export async function abort(run: ClusterRun<AbortOptions>, topic: string): Promise<void> {
+  const { client, options } = run
   const place = { topic, partition: parseNonNegative(options.partition, '--partition') }
   const startOffset = parseNonNegative(options.startOffset, '--start-offset')
   const name = partitionName(place)
@@ -107,8 +95,8 @@ export async function abort(
     `The records of producer ${open.producerId} in ${name} from offset ${startOffset} on are aborted.`,
     'If the transaction was committed in other partitions, it stays committed there.',
   ]
-  if (!(await isConfirmed(terminal, options, notes, 'Abort it?'))) return
+  if (!(await isConfirmed(run, notes, 'Abort it?'))) return
   // The transaction may have ended while the user was thinking. The marker would then hit the next one.
   const error = await abortTransaction(client, await findOpen())
-  await printPartitionOutcomes(terminal, options, [{ ...place, error }])
+  await printPartitionOutcomes(run, [{ ...place, error }])
 }

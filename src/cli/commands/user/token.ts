@@ -8,19 +8,14 @@ import {
   renewToken,
 } from '../../../client/admin/delegation-tokens.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import {
-  type ClusterFlags,
-  clusterAction,
-  withClient,
-  withClusterFlags,
-} from '../../connect/cluster-flags.ts'
+import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines, timeText } from '../../output/table.ts'
 import { parseDuration } from '../../records/time-text.ts'
 import { collectRepeated } from '../../repeated.ts'
-import type { Terminal } from '../../terminal.ts'
+import type { CommandRun, Terminal } from '../../terminal.ts'
 
 interface CreateOptions extends ClusterFlags {
   owner?: string
@@ -40,7 +35,8 @@ export function registerToken(user: Command, terminal: Terminal): void {
     .command('token')
     .description('create, list, renew and expire delegation tokens')
     .addHelpText('after', examples)
-  withClusterFlags(
+  clusterAction(
+    terminal,
     token
       .command('create')
       .description('create a token, and print its id and its HMAC, which is its password')
@@ -52,12 +48,10 @@ export function registerToken(user: Command, terminal: Terminal): void {
         [],
       )
       .option('--max-lifetime <duration>', "when it ends at the latest, such as 7d (default: the broker's)"),
-  ).action((options: CreateOptions) =>
-    withClient(options, terminal, client => create(client, terminal, options)),
+    create,
   )
-  withClusterFlags(token.command('list').description('list tokens, without their HMACs')).action(
-    (options: ClusterFlags) =>
-      withClient(options, terminal, async client => printTokens(terminal, options, await listTokens(client))),
+  clusterAction(terminal, token.command('list').description('list tokens, without their HMACs'), async run =>
+    printTokens(run, await listTokens(run.client)),
   )
   clusterAction(
     terminal,
@@ -75,7 +69,8 @@ export function registerToken(user: Command, terminal: Terminal): void {
   )
 }
 
-async function create(client: KafkaClient, terminal: Terminal, options: CreateOptions): Promise<void> {
+async function create(run: ClusterRun<CreateOptions>): Promise<void> {
+  const { client, options } = run
   const nameOf = (user: string) => user.replace(/^User:/, '')
   const token = await createToken(client, {
     owner: options.owner && nameOf(options.owner),
@@ -84,24 +79,20 @@ async function create(client: KafkaClient, terminal: Terminal, options: CreateOp
   })
   const hmac = token.hmac.toString('base64')
   const cells = cellsOf(token)
-  await printResult(terminal, options, { ...token, hmac }, () =>
+  await printResult(run, { ...token, hmac }, () =>
     pairLines([...headings.map((heading, at) => [heading, cells[at]] as const), ['HMAC', hmac]]),
   )
 }
 
-async function renew(
-  client: KafkaClient,
-  terminal: Terminal,
-  id: string,
-  options: ClusterFlags & { for?: string },
-): Promise<void> {
+async function renew(run: ClusterRun<{ for?: string }>, id: string): Promise<void> {
+  const { client, options } = run
   const periodMs = durationFrom(options.for, '--for')
-  await printTokens(terminal, options, [await renewToken(client, await requireToken(client, id), periodMs)])
+  await printTokens(run, [await renewToken(client, await requireToken(client, id), periodMs)])
 }
 
-async function expire(client: KafkaClient, terminal: Terminal, id: string, options: ClusterFlags) {
-  await expireToken(client, await requireToken(client, id))
-  await printOutcomes(terminal, options, [{ name: id, error: undefined }], { kind: 'token', done: 'OK' })
+async function expire(run: ClusterRun, id: string) {
+  await expireToken(run.client, await requireToken(run.client, id))
+  await printOutcomes(run, [{ name: id, error: undefined }], { kind: 'token', done: 'OK' })
 }
 
 /** Finds a token by its id, so that its secret never has to be on a command line. */
@@ -118,11 +109,9 @@ function durationFrom(text: string | undefined, option: string): number | undefi
   return ms
 }
 
-function printTokens(terminal: Terminal, options: ClusterFlags, tokens: readonly DescribedToken[]) {
+function printTokens(run: CommandRun<ClusterFlags>, tokens: readonly DescribedToken[]) {
   const values = tokens.map(({ hmac: _, ...token }) => token)
-  return printList(terminal, options, values, 'there are no tokens', () =>
-    tableLines(headings, tokens.map(cellsOf)),
-  )
+  return printList(run, values, 'there are no tokens', () => tableLines(headings, tokens.map(cellsOf)))
 }
 
 const headings = ['TOKEN', 'OWNER', 'RENEWERS', 'EXPIRES', 'ENDS AT THE LATEST']
