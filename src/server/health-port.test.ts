@@ -50,7 +50,8 @@ test('health ignores a query, and refuses other methods and paths', () =>
   ConsoleFixture.play(async fixture => {
     expect(await statusOf(fixture, 'GET /health/live?a=b')).toBe(200)
     expect(await statusOf(fixture, 'HEAD /health/live')).toBe(200)
-    expect(await statusOf(fixture, 'POST /health/live')).toBe(405)
+    const refused = await fixture.cluster.portOf(1, CONSOLE_PORT).fetch('POST /health/live')
+    expect(refused).toMatchObject({ status: 405, headers: { allow: 'GET, HEAD' } })
     expect(await statusOf(fixture, 'GET /health/live/')).toBe(404)
   }))
 
