@@ -108,7 +108,7 @@ export const raftMutants: readonly Mutant[] = [
     breaks: 'a Base does not replace a longer log that differs',
     file: group,
     text: 'else if (isBase) this',
-    instead: 'else if (isBase && endOffset < previousOffset) this',
+    instead: 'else if (isBase && this.#log.endOffset < previousOffset) this',
   },
   {
     breaks: 'a new leader serves records that its voters have deleted',

@@ -190,21 +190,23 @@ describe('a broker whose disk was restored from a snapshot', () => {
       expect(await foldersOf(world, 1, '-stray')).toHaveLength(1)
     }))
 
-  test('is noticed even if all appends since were so large that they bypassed the journal', () =>
+  // The journal's regular sync would reveal it too, but it can fall into only one of these two windows.
+  test.each([2_000, 2_500])('is noticed if all appends since have bypassed the journal (at %i ms)', ms =>
     OperatedCluster.play(async world => {
       await world.cluster.createTopic('large', [[1, 2, 3]])
       await world.append('large', 'x'.repeat(200_000))
-      await world.cluster.pause(1_000)
+      await world.cluster.pause(ms)
       const snapshot = takeSnapshot(world.host(2))
       await world.append('large', 'x'.repeat(200_000))
-      await world.cluster.pause(1_000)
+      await world.cluster.pause(300)
       world.kill(1, 2)
       restoreSnapshot(world.host(2), snapshot)
       void world.start(2)
       await world.cluster.until(() =>
         world.lines.some(line => line.includes('node 3 has seen a newer state')),
       )
-    }))
+    }),
+  )
 
   test('is noticed by a leader, and catches up, if nobody remembers its positions', () =>
     OperatedCluster.play(async world => {
