@@ -119,6 +119,11 @@ export function upsertCredentials(
   upsertions: readonly CredentialUpsertion[],
   random: Random,
 ): AccessChange[] {
+  const newNames = new Set(
+    upsertions.map(({ name }) => name).filter(name => !credentials.credentialsOf(name)),
+  )
+  if (credentials.count + newNames.size > USERS_MAX)
+    throw new KafkaError('POLICY_VIOLATION', `a cluster can have at most ${USERS_MAX} users`)
   const changes = upsertions.map(changeOf)
   return credentials.hasBeenUsed || changes.length === 0 ? changes : [newDecoySecret(random), ...changes]
 }
