@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { strictLogger } from '../../../test/support/fakes/strict-tasks.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
@@ -85,5 +86,18 @@ test.each([
       }
     },
     { ...config, 'loggerhead.users': 'alice:a, bob:b' },
+  )
+})
+
+test('the log names only users who were created, if the brokers have different lists', async () => {
+  const info = vi.fn()
+  const settings = (nodeId: number) => ({ ...config, 'loggerhead.users': `user-${nodeId}:secret` })
+  await SimulatedCluster.playOn(
+    { brokers: 3, settings, logger: { ...strictLogger, info } },
+    async ({ brokers }) => {
+      const { credentials } = brokers.get(1)!.context.cluster.metadata
+      const logged = info.mock.calls.flatMap(([{ event, users }]) => (event === 'first-users' ? users : []))
+      expect(logged.map(name => credentials.credentialsOf(name)?.size)).toEqual([2])
+    },
   )
 })

@@ -19,18 +19,22 @@ import { type ConfiguredUser, parseUsers } from '../../settings/security/user-li
 import type { BrokerCore } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
-const bootstrapMethod = peerMethod<{ upsertions: readonly CredentialUpsertion[] }>('users.bootstrap', {
-  input: schemaCodec({
-    upsertions: arrayOf({
-      name: string,
-      mechanism: int8,
-      iterations: int32,
-      salt: bytes,
-      saltedPassword: bytes,
+/** Returns whether this call has created the users. */
+const bootstrapMethod = peerMethod<{ upsertions: readonly CredentialUpsertion[] }, boolean>(
+  'users.bootstrap',
+  {
+    input: schemaCodec({
+      upsertions: arrayOf({
+        name: string,
+        mechanism: int8,
+        iterations: int32,
+        salt: bytes,
+        saltedPassword: bytes,
+      }),
     }),
-  }),
-  idempotency: 'idempotent',
-})
+    idempotency: 'idempotent',
+  },
+)
 /** Nobody can log in without the users, so this waits out elections, and the controller's own start. */
 const CALL_OPTIONS = { timeoutMs: 10_000, searchMs: 30_000 }
 
@@ -47,7 +51,7 @@ export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
       changes: metadata.credentials.hasBeenUsed
         ? []
         : upsertCredentials(metadata.credentials, upsertions, random),
-      result: undefined,
+      result: !metadata.credentials.hasBeenUsed,
     })),
   )
   const users = bootstrapUsersOf(config)
@@ -56,8 +60,9 @@ export async function createBootstrapUsers(broker: BrokerCore): Promise<void> {
     users.map(user => upsertionOf(user, mechanism, random)),
   )
   try {
-    await leaders.callController(bootstrapMethod, { upsertions: await Promise.all(salted) }, CALL_OPTIONS)
-    logger.info({ event: 'first-users', users: users.map(([name]) => name) }, 'created the first users')
+    const upsertions = await Promise.all(salted)
+    if (await leaders.callController(bootstrapMethod, { upsertions }, CALL_OPTIONS))
+      logger.info({ event: 'first-users', users: users.map(([name]) => name) }, 'created the first users')
   } catch (error) {
     const { errorMessage } = wireErrorOf(error, broker)
     logger.error(
