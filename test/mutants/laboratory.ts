@@ -203,7 +203,7 @@ const testsByFolder = {
   'src/backup/consistent-cut.ts': ['src/broker/backup-requests.test.ts'],
   'src/cluster/': ['src/cluster/partitions/partition.test.ts'],
   'src/coordinator/delivery/': QUEUES,
-  'src/coordinator/share-state/': QUEUES,
+  'src/coordinator/share-state/': ['src/coordinator/share-coordinator.test.ts', ...QUEUES],
   'src/broker/fetching/slice-batches.ts': QUEUES,
   'src/broker/share-groups/': QUEUES,
   'src/services/registry/': REGISTRY,

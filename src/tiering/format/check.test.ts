@@ -86,6 +86,20 @@ test('a damaged page leaves the store with its pieces once its offsets are delet
   expect([...store.objects.keys()].filter(name => name.endsWith('.log'))).toHaveLength(100)
 })
 
+test('a sweep deletes the orphans of its version, but no upload that waits to be accepted', async () => {
+  const { store, archive, manifest } = await fill(1)
+  const [orphan, upload] = [1, 2].map(version =>
+    pieceName({ id: `${version}-${'f'.repeat(16)}`, startOffset: 1 }),
+  )
+  for (const name of [orphan!, upload!]) await archive.put(name, [Buffer.from('records')])
+  const delay = new DeleteDelay(new ManualClock(), () => 0)
+  await sweepOrphans(archive, manifest, delay)
+  await sweepOrphans(archive, manifest, delay)
+  const names = Array.from(store.objects.keys(), path => path.split('/').at(-1))
+  expect(names).toContain(upload)
+  expect(names).not.toContain(orphan)
+})
+
 test('finds topics and partitions with a number of requests that does not grow with the pieces', async () => {
   const requestsFor = async (pieces: number) => {
     const store = new MemoryObjectStore(new ManualClock())
