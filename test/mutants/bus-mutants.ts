@@ -12,7 +12,8 @@ export const busMutants: readonly Mutant[] = [
     breaks: 'a leader trusts the idempotency keys of its earlier term',
     file: 'src/services/bus/http/idempotency.ts',
     text: 'latest?.term === log.term',
-    instead: 'latest',
+    // With the old term, the append would be refused, and its retry would scan again.
+    instead: 'latest && Object.assign(latest, { term: log.term })',
   },
   {
     breaks: 'an idempotency key counts as unused after an append with an unknown outcome',
