@@ -6,7 +6,8 @@ import { runNode } from '../test/support/harness/vitest-run.ts'
 const tsc = ['node_modules/typescript/bin/tsc', '--checkers', '1']
 const checks = {
   'formatting and lint': ['node_modules/@biomejs/biome/bin/biome', 'check', '.'],
-  types: tsc,
+  // A type that a declaration cannot name would otherwise fail only the build of the package.
+  types: [...tsc, '--declaration'],
   "types of the console's page": [...tsc, '--project', 'ui'],
 }
 

@@ -37,7 +37,7 @@ export interface RouteResponse {
   readonly type?: string
 }
 
-interface RouteDeclaration<Call, Output, Schema extends v.GenericSchema, Body> {
+export interface RouteDeclaration<Call, Output, Schema extends v.GenericSchema, Body> {
   /** One sentence for the OpenAPI document. */
   readonly summary: string
   /** An object with the parameters of the path and the query; but see `hasInputInBody`. Default: none. */

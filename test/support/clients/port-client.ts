@@ -97,7 +97,7 @@ async function* messagesOf(exchange: Exchange): AsyncGenerator<Buffer> {
 }
 
 /** One connection. */
-class Session {
+export class Session {
   connection!: Connection
   /** Number of bytes that the server allows for all requests together, and for each one at first. */
   window = FIRST_WINDOW
@@ -171,7 +171,7 @@ class Session {
 }
 
 /** A request and its response. */
-class Exchange {
+export class Exchange {
   /** The headers of the response that have arrived. Later ones, such as trailers, replace earlier ones. */
   headers: SentHeaders = {}
   readonly #session: Session
