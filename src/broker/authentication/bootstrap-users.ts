@@ -11,8 +11,8 @@ import {
   type CredentialUpsertion,
   upsertCredentials,
 } from '../../cluster/controller/credential-alteration.ts'
+import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
-import { arrayOf, bytes, int8, int32, string } from '../../protocol/schema.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import type { Config } from '../../settings/load.ts'
 import { type ConfiguredUser, parseUsers } from '../../settings/security/user-list.ts'
@@ -23,15 +23,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 const bootstrapMethod = peerMethod<{ upsertions: readonly CredentialUpsertion[] }, boolean>(
   'users.bootstrap',
   {
-    input: schemaCodec({
-      upsertions: arrayOf({
-        name: string,
-        mechanism: int8,
-        iterations: int32,
-        salt: bytes,
-        saltedPassword: bytes,
-      }),
-    }),
+    input: schemaCodec({ upsertions: AlterUserScramCredentials.request.fields.upsertions }),
     idempotency: 'idempotent',
   },
 )
