@@ -12,7 +12,7 @@ import { KafkaError } from '../protocol/errors.ts'
 import { type KeyStoreIdentity, parseAuthorities } from '../security/key-store/key-store.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
 import type { EffectiveName, SettingValueOf } from '../settings/broker-settings.ts'
-import type { ListenerConfig } from '../settings/listeners.ts'
+import { hasTls, type ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { ConfigError } from '../settings/load.ts'
 import { allListenersOf, isWildcard, registeredAddress } from '../settings/quorum.ts'
@@ -304,10 +304,9 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
  */
 function isBrokerUser(config: Config, controller: string, user: string | undefined): boolean {
   if (config.value('authorizer.class.name') === '' || superUsersOf(config).has(`User:${user}`)) return true
-  const asking = config.listeners.filter(
-    ({ name, protocol }) =>
-      protocol.endsWith('SSL') && clientCertificatesOf(config, name, protocol) !== 'none',
-  )
+  const asking = config.listeners
+    .filter(hasTls)
+    .filter(({ name, protocol }) => clientCertificatesOf(config, name, protocol) !== 'none')
   // A node that is only a controller sees no listener for clients. Those usually have the general store.
   const names = config.listeners.length === 0 ? [''] : asking.map(({ name }) => name)
   return !names.some(name =>

@@ -11,7 +11,7 @@ import {
   localCertificatesIn,
   renewLocalCertificates,
 } from '../base/node/local-authority.ts'
-import { isLoopback, type SecurityProtocol } from '../settings/listeners.ts'
+import { hasSasl, isLoopback, type SecurityProtocol } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { UsageError } from './failure.ts'
 import type { StartLog } from './start-log.ts'
@@ -95,7 +95,7 @@ export function logTrust(
     return
   }
   const broker = formatAddress({ host: isLoopback(host) ? 'localhost' : host, port })
-  const needsLogin = config.listeners[0]!.protocol.startsWith('SASL')
+  const needsLogin = hasSasl(config.listeners[0]!)
   const lines = [
     `${text}:`,
     `  kcat -b ${broker} -X security.protocol=${needsLogin ? 'sasl_ssl' : 'ssl'} -X ssl.ca.location=${authority} -L`,

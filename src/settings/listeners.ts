@@ -41,11 +41,11 @@ export interface ListenerConfig {
   advertised: { host: string; port: number } | null
 }
 
-export function hasSasl({ protocol }: ListenerConfig): boolean {
+export function hasSasl({ protocol }: Pick<ListenerConfig, 'protocol'>): boolean {
   return protocol.startsWith('SASL')
 }
 
-export function hasTls({ protocol }: ListenerConfig): boolean {
+export function hasTls({ protocol }: Pick<ListenerConfig, 'protocol'>): boolean {
   return protocol.endsWith('SSL')
 }
 
@@ -294,7 +294,7 @@ function isOpen(
   protocol: SecurityProtocol,
   { needsCertificate }: ListenerTexts,
 ): boolean {
-  if (isLoopback(host) || protocol.startsWith('SASL_')) return false
+  if (isLoopback(host) || hasSasl({ protocol })) return false
   return protocol === 'PLAINTEXT' || !needsCertificate(name)
 }
 

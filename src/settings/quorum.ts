@@ -9,7 +9,7 @@
  *   node instead, which others can join while it runs.
  */
 import type { Address } from '../base/network.ts'
-import { advertisedAddress, isLoopback, type ListenerConfig } from './listeners.ts'
+import { advertisedAddress, hasSasl, isLoopback, type ListenerConfig } from './listeners.ts'
 import { SettingError } from './setting.ts'
 
 /** A node that takes part in the elections of the cluster. */
@@ -153,7 +153,7 @@ function requireDistinct(setting: string, servers: readonly QuorumServer[]): voi
  * nodes do not speak SASL with each other, and the proof of the secret takes its place (decision 0048).
  */
 export function requireSecretForLogin({ listener: { name, protocol }, secret }: QuorumConfig): void {
-  if (secret !== null || !protocol.startsWith('SASL_')) return
+  if (secret !== null || !hasSasl({ protocol })) return
   throw new SettingError(
     'listener.security.protocol.map',
     `has ${name}:${protocol}, but the nodes log in to each other with a shared secret, not as users: set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same long random text on every node`,

@@ -13,7 +13,9 @@
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
 import { JaasError, parseJaasFile } from './jaas-file.ts'
 import { namesFor } from './listener-settings.ts'
+import { hasSasl, hasTls } from './listeners.ts'
 import { type Config, ConfigError, type ConfigSources, loadConfig, type SettingFlag } from './load.ts'
+import { allListenersOf } from './quorum.ts'
 
 const SECRETS = '/etc/kafka/secrets'
 /** The variables of Apache and Confluent whose value is the name of a store in `SECRETS`. */
@@ -45,13 +47,13 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
     if (given.env?.[flag]) own.push({ name, text: await readSecret(disk, given.env[flag], flag), flag })
   const sources = { ...given, flags: [...own, ...(given.flags ?? [])] }
   const config = loadConfig(sources)
-  const protocols = [...config.listeners, config.quorum?.listener].map(listener => listener?.protocol ?? '')
+  const listeners = allListenersOf(config)
   const secrets = new SecretFiles(config, sources.env ?? {}, disk)
-  if (protocols.some(protocol => protocol.endsWith('SSL'))) {
+  if (listeners.some(hasTls)) {
     await secrets.addApacheTls()
     await secrets.addBitnamiTls()
   }
-  if (protocols.some(protocol => protocol.startsWith('SASL'))) {
+  if (listeners.some(hasSasl)) {
     await secrets.addBitnamiUsers()
     await secrets.addJaasUsers()
   }
@@ -138,7 +140,7 @@ class SecretFiles {
     const isPlainAdded = this.found.has('sasl.enabled.mechanisms')
     const listeners = config.listeners.filter(
       ({ name, protocol }) =>
-        protocol.startsWith('SASL') &&
+        hasSasl({ protocol }) &&
         (isPlainAdded || config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN')) &&
         !config.hasOwn(name, 'sasl.jaas.config') &&
         !config.isGiven(jaasSettingOf(name)),

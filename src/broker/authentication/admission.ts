@@ -15,7 +15,7 @@ import {
 } from '../../certificates/listener-tls.ts'
 import { ScramMechanism } from '../../security/credentials.ts'
 import { PrincipalRules } from '../../security/principal-rules.ts'
-import { hasSasl, isLoopback, type ListenerConfig } from '../../settings/listeners.ts'
+import { hasSasl, hasTls, isLoopback, type ListenerConfig } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 
 /** The settings that decide how clients log in. Before the start, `config` serves as both. */
@@ -90,7 +90,7 @@ function admissionBy(
   { config, settings }: LoginSettings,
 ): ListenerAdmission {
   const needsCertificate = ({ name, protocol }: ListenerConfig) =>
-    protocol.endsWith('SSL') && clientCertificatesOf(settings, name, protocol) === 'required'
+    hasTls({ protocol }) && clientCertificatesOf(settings, name, protocol) === 'required'
   const taking = (isWanted: (mechanism: string) => boolean) =>
     reachable.filter(
       listener =>

@@ -27,6 +27,7 @@ import {
   PasswordAuthenticator,
 } from '../../security/password-authenticator.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
+import { hasSasl } from '../../settings/listeners.ts'
 import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from './admission.ts'
 import { jaasUsers } from './jaas-users.ts'
 
@@ -66,8 +67,8 @@ export class Users {
       random: random.fork('passwords'),
       delayMs,
     })
-    for (const { name, protocol } of config.listeners)
-      if (protocol.startsWith('SASL') && config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
+    for (const { name } of config.listeners.filter(hasSasl))
+      if (config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
         this.#jaasPasswords.set(name, jaasUsers(config.valueFor(name, 'sasl.jaas.config', 'PLAIN') ?? ''))
   }
 

@@ -5,6 +5,7 @@
  */
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { LocalCertificates } from '../../base/node/local-authority.ts'
+import { hasSasl, hasTls } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 import { parseUsers } from '../../settings/security/user-list.ts'
 
@@ -14,8 +15,9 @@ const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512', 'PLAIN', 'OAUTHBEARER']
 
 /** Returns a text such as ` -b localhost:19092 --user admin`. `certificates` are those of `start --tls`. */
 export function connectOptions(address: Address, config: Config, certificates?: LocalCertificates): string {
-  const { name, protocol, advertised } = config.listeners[0]!
-  const isEncrypted = protocol.endsWith('SSL')
+  const listener = config.listeners[0]!
+  const { name, protocol, advertised } = listener
+  const isEncrypted = hasTls(listener)
   // The certificate of an operator has the name that clients use, and seldom `localhost`.
   const host = (isEncrypted && !certificates && advertised?.host) || address.host
   const options = brokersOption({ host, port: address.port })
@@ -26,7 +28,7 @@ export function connectOptions(address: Address, config: Config, certificates?: 
   const countsCertificates = protocol === 'SSL' || (isEncrypted && config.hasOwn(name, 'ssl.client.auth'))
   if (countsCertificates && config.valueFor(name, 'ssl.client.auth') === 'required')
     options.push('--tls-cert CLIENT.pem')
-  if (protocol.startsWith('SASL')) options.push(...loginOptions(config, name))
+  if (hasSasl(listener)) options.push(...loginOptions(config, name))
   return options.map(option => ` ${option}`).join('')
 }
 

@@ -1,7 +1,7 @@
 /** Decides where each listener gets its certificate, and finds the settings that a source lacks. */
 import type { SettingValueOf } from '../broker-settings.ts'
 import { namesFor, withoutListener } from '../listener-settings.ts'
-import { parseProtocolMap } from '../listeners.ts'
+import { hasTls, parseProtocolMap } from '../listeners.ts'
 import type { StartupSettings } from '../startup-settings.ts'
 import { ACME_NAMES_MAX } from './certificate-settings.ts'
 
@@ -40,8 +40,7 @@ export function usesSource(settings: StartupSettings, source: CertificateSource)
 /** Returns whether the links or a listener need the cluster's authority. */
 export function usesAuthority(settings: StartupSettings): boolean {
   const links = settings.quorum?.listener
-  const isForLinks =
-    links?.protocol.endsWith('SSL') && certificateSourceOf(settings, links.name) === 'cluster'
+  const isForLinks = links && hasTls(links) && certificateSourceOf(settings, links.name) === 'cluster'
   return isForLinks === true || usesSource(settings, 'cluster')
 }
 
@@ -52,8 +51,7 @@ export function certificateProblems(settings: StartupSettings): string[] {
     const choice = choicesOf(settings).find(one => one.text === source)
     return choice && isMissing ? [`${choice.name}=${source} (${choice.origin}): ${text}`] : []
   }
-  const links =
-    quorum?.listener.protocol.endsWith('SSL') && certificateSourceOf(settings, quorum.listener.name)
+  const links = quorum && hasTls(quorum.listener) && certificateSourceOf(settings, quorum.listener.name)
   const ofLinks = quorum && settings.given.get(namesFor(quorum.listener.name, SOURCE)[0]!)
   if (ofLinks?.text === 'acme')
     return [

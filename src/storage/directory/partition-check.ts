@@ -13,7 +13,7 @@ import { AbortedTransactions } from '../log/producers/aborted-transactions.ts'
 import { parseProducerSnapshot } from '../log/producers/producer-snapshot.ts'
 import { knownPositionOf, type LogPosition } from '../log/recovery/known-position.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
-import { parseSegmentName, type SegmentSuffix, segmentName } from '../log/segment-names.ts'
+import { parseSegmentName, type SegmentSuffix, segmentBasesIn, segmentName } from '../log/segment-names.ts'
 import { SegmentBytes, validateBatchEpoch, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 import { TimeIndex } from '../log/time-index.ts'
 
@@ -132,11 +132,7 @@ class PartitionCheck {
 
   async #checkSegments(): Promise<void> {
     const known = this.#known
-    const bases = new Set<number>()
-    for (const name of this.#names) {
-      const parsed = parseSegmentName(name)
-      if (parsed?.suffix === '.log' && !parsed.stage) bases.add(parsed.baseOffset)
-    }
+    const bases = new Set(segmentBasesIn(this.#names))
     for (const { kind, segment } of this.#entries) if (kind === JournalEntryKind.BATCHES) bases.add(segment)
     if (known && known.position > 0 && !bases.has(known.segment)) {
       this.#report(segmentName(known.segment, '.log'), 0, 'the segment is missing')

@@ -32,7 +32,7 @@ import { withoutEnded } from '../log/producers/producer-snapshot.ts'
 import { ProducerState } from '../log/producers/producer-state.ts'
 import { unsupportedFormatError } from '../log/recovery/unsupported-format.ts'
 import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
-import { folderName, parseSegmentName, segmentName } from '../log/segment-names.ts'
+import { folderName, parseSegmentName, segmentBasesIn, segmentName } from '../log/segment-names.ts'
 import { SegmentBytes, type WalkEnd, type WalkOptions, walkSegment } from '../log/segment-walk.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { isLiveCopy } from './copied-directory.ts'
@@ -185,10 +185,7 @@ class Repair {
   }
 
   async #listSegments(): Promise<number[]> {
-    const names = (await this.#disk.list(this.#path)).map(parseSegmentName)
-    return names
-      .flatMap(parsed => (parsed?.suffix === '.log' && !parsed.stage ? [parsed.baseOffset] : []))
-      .sort((a, b) => a - b)
+    return segmentBasesIn(await this.#disk.list(this.#path)).sort((a, b) => a - b)
   }
 
   async #chooseSegment(bases: readonly number[], replica: ReplicaCheckpoint): Promise<number> {

@@ -43,7 +43,7 @@ import type { LogSettings } from '../log-settings.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { completeRestart } from '../restart.ts'
-import { parseSegmentName, segmentName } from '../segment-names.ts'
+import { segmentBasesIn, segmentName } from '../segment-names.ts'
 import { JournaledTail } from './journaled-tail.ts'
 import { knownPositionOf, type LogPosition } from './known-position.ts'
 import { LogRefusedError, SHARED_FOLDER } from './log-refused-error.ts'
@@ -270,13 +270,9 @@ class Recovery {
   async #openSegments(): Promise<void> {
     const { known } = this
     const { disk } = this.#environment
-    const bases = new Set<number>()
     const names = await disk.list(this.path)
     this.#names = names
-    for (const name of names) {
-      const parsed = parseSegmentName(name)
-      if (parsed?.suffix === '.log' && !parsed.stage) bases.add(parsed.baseOffset)
-    }
+    const bases = new Set(segmentBasesIn(names))
     const { checkpoint, isCatalogued } = this.#input
     const isExpected = isCatalogued && known.position > 0
     for (const { segment, position } of [checkpoint, known]) {
