@@ -57,7 +57,6 @@ export function alterCredentials(
   random: Random,
 ): { changes: AccessChange[]; result: AlteredCredential[] } {
   const decided = new Map<string, AccessChange | KafkaError>()
-  let count = credentials.count
   const decide = (user: string, change: () => AccessChange) => {
     const earlier = decided.get(user)
     if (earlier instanceof KafkaError) return
@@ -71,14 +70,9 @@ export function alterCredentials(
       return { type: 'scramCredential', user, mechanism, value: null }
     })
   }
-  for (const upsertion of upsertions) {
-    decide(upsertion.name, () => {
-      const change = changeOf(upsertion)
-      if (!credentials.credentialsOf(upsertion.name) && ++count > USERS_MAX)
-        throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
-      return change
-    })
-  }
+  const newUsers = new Set<string>()
+  for (const upsertion of upsertions)
+    decide(upsertion.name, () => planUpsertion(credentials, upsertion, newUsers))
   let revokedNames = credentials.revocations.size
   for (const { name: user } of revocations) {
     decide(user, () => {
@@ -108,9 +102,7 @@ export function alterCredentials(
   for (const { name } of deletions)
     if (credentials.credentialsOf(name)?.size === 1 && !(decided.get(name) instanceof KafkaError))
       changes.push({ type: 'storeUser', name, value: null })
-  if (changes.some(({ type }) => type === 'scramCredential') && !credentials.hasBeenUsed)
-    changes.unshift(newDecoySecret(random))
-  return { changes, result }
+  return { changes: withDecoySecret(credentials, changes, random), result }
 }
 
 /** Returns the changes that set all these passwords at once. Throws if one of them is unacceptable. */
@@ -119,20 +111,31 @@ export function upsertCredentials(
   upsertions: readonly CredentialUpsertion[],
   random: Random,
 ): AccessChange[] {
-  const newNames = new Set(
-    upsertions.map(({ name }) => name).filter(name => !credentials.credentialsOf(name)),
-  )
-  if (credentials.count + newNames.size > USERS_MAX)
-    throw new KafkaError('POLICY_VIOLATION', `a cluster can have at most ${USERS_MAX} users`)
-  const changes = upsertions.map(changeOf)
-  return credentials.hasBeenUsed || changes.length === 0 ? changes : [newDecoySecret(random), ...changes]
+  const newUsers = new Set<string>()
+  const changes = upsertions.map(upsertion => planUpsertion(credentials, upsertion, newUsers))
+  return withDecoySecret(credentials, changes, random)
 }
 
-function changeOf(upsertion: CredentialUpsertion): AccessChange {
+/** Returns the change that sets a password. `newUsers` collects the users that the same batch creates. */
+function planUpsertion(
+  credentials: Credentials,
+  upsertion: CredentialUpsertion,
+  newUsers: Set<string>,
+): AccessChange {
   const { name: user, mechanism } = upsertion
   checkNames(user, mechanism)
   checkPassword(upsertion)
+  if (!credentials.credentialsOf(user)) {
+    newUsers.add(user)
+    if (credentials.count + newUsers.size > USERS_MAX)
+      throw new KafkaError('POLICY_VIOLATION', `there are ${USERS_MAX} users already, which is the limit`)
+  }
   return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
+}
+
+function withDecoySecret(credentials: Credentials, changes: AccessChange[], random: Random): AccessChange[] {
+  const hasFirstPassword = !credentials.hasBeenUsed && changes.some(({ type }) => type === 'scramCredential')
+  return hasFirstPassword ? [newDecoySecret(random), ...changes] : changes
 }
 
 function outcomeOf(change: () => AccessChange): AccessChange | KafkaError {
