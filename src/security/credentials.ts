@@ -15,6 +15,10 @@ export const ScramMechanism = { SHA_256: 1, SHA_512: 2 } as const
 /** The fewest and the most iterations that Kafka allows. */
 export const SCRAM_ITERATIONS = { min: 4096, max: 16384 } as const
 
+/** Maximum number of users with passwords. */
+export const USERS_MAX = 10_000
+export const USER_NAME_LENGTH_MAX = 255
+
 export interface ScramCredential {
   readonly salt: Buffer
   readonly storedKey: Buffer

@@ -41,6 +41,7 @@ import {
 } from './quorum.ts'
 import { certificateProblems } from './security/certificate-sources.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
+import { userListProblems } from './security/user-list.ts'
 import { type Setting, SettingError } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
@@ -192,6 +193,7 @@ export class Config implements StartupSettings {
       ...loginProblems(listeners, this),
       ...objectStoreProblems(this),
       ...validateS3Key(this.given),
+      ...userListProblems(this.given.get('loggerhead.users')),
     )
     this.listeners = listeners
     this.quorum = quorum

@@ -11,12 +11,12 @@ import {
   SCRAM_ITERATIONS,
   type ScramCredential,
   ScramMechanism,
+  USER_NAME_LENGTH_MAX,
+  USERS_MAX,
 } from '../../security/credentials.ts'
 import type { AccessChange } from '../metadata/access-records.ts'
 
-/** Maximum number of users with passwords. */
-const USERS_MAX = 10_000
-/** Maximum length of a name, and of a salt in bytes. */
+/** Maximum length of a salt and of a salted password, in bytes. */
 const LENGTH_MAX = 255
 /** A revoked name is kept for good. It may be the subject of a certificate. */
 const REVOKED_MAX = { names: 20_000, nameBytes: 1_024 } as const
@@ -171,7 +171,8 @@ function checkPassword({
   }
   if (iterations < SCRAM_ITERATIONS.min) refuse('Too few iterations')
   if (iterations > SCRAM_ITERATIONS.max) refuse('Too many iterations')
-  if (name.length > LENGTH_MAX) refuse(`Username must have at most ${LENGTH_MAX} characters`)
+  if (name.length > USER_NAME_LENGTH_MAX)
+    refuse(`Username must have at most ${USER_NAME_LENGTH_MAX} characters`)
   if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must have 1 to ${LENGTH_MAX} bytes`)
   if (!keys && saltedPassword.length === 0) refuse('The password must not be empty')
   if (saltedPassword.length > LENGTH_MAX) refuse(`The salted password must have at most ${LENGTH_MAX} bytes`)
