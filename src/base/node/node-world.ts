@@ -10,13 +10,14 @@ import { readAsset, readDocument } from './read-document.ts'
 import { openBucket } from './s3/open-bucket.ts'
 import { NodeThread } from './threads/node-thread.ts'
 
-export function nodeWorld(): World {
+/** `ownsProcess` promises that no test or application shares the process. */
+export function nodeWorld({ ownsProcess = false } = {}): World {
   return {
     clock: new NodeClock(),
     random: new NodeRandom(),
     disk: new NodeDisk(),
     network: new NodeNetwork(),
-    http: new NodeHttpServer(),
+    http: new NodeHttpServer({ ownsProcess }),
     readDocument,
     readAsset,
     host: new NodeHostProcess(),

@@ -90,7 +90,7 @@ async function start(given: ReadonlyMap<string, string>, env: Terminal['env']): 
     logger.warn({ event: 'open-cluster' }, text)
   }
   for (const notice of config.notices) logger[notice.level]({ event: 'config' }, notice.text)
-  const world = nodeWorld()
+  const world = nodeWorld({ ownsProcess: true })
   // Clients of Kafka would connect to this network, but nothing else is in it.
   const network = new MemoryNetwork(world).host('etcd')
   const onLocked = () => lifecycle.serve(world, config.logDirs[0]!)

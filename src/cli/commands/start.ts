@@ -124,7 +124,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     import('../local-cluster/cluster-folder.ts'),
   ])
   const { logger, isPretty, held } = log
-  const world = nodeWorld()
+  const world = nodeWorld({ ownsProcess: true })
   const folder = config.logDirs[0]!
   await requireNoCluster(world.disk, folder)
   // The process that supervises the nodes logs this once for all of them, and holds their lines back itself.

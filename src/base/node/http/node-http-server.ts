@@ -28,17 +28,23 @@ const SILENCE_MS = 10_000
 /** Time in milliseconds until the operating system asks a silent client whether it still exists. */
 const KEEP_ALIVE_MS = 60_000
 
+interface NodeHttpServerOptions extends Partial<Http1ServerLimits> {
+  readonly silenceMs?: number
+  /** Whether only Loggerhead runs in this process, so that nobody can have faked its timers. */
+  readonly ownsProcess?: boolean
+}
+
 export class NodeHttpServer implements HttpServer {
   readonly #limits: Partial<Http1ServerLimits>
   readonly #silenceMs: number
+  readonly #probesHttp2: boolean
 
   /** Only tests change the limits. */
-  constructor({
-    silenceMs = SILENCE_MS,
-    ...limits
-  }: Partial<Http1ServerLimits> & { silenceMs?: number } = {}) {
+  constructor({ silenceMs = SILENCE_MS, ownsProcess = false, ...limits }: NodeHttpServerOptions = {}) {
     this.#limits = limits
     this.#silenceMs = silenceMs
+    // Other runtimes have their own HTTP/2.
+    this.#probesHttp2 = !ownsProcess && !process.versions.bun && !process.versions.deno
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
@@ -62,7 +68,7 @@ export class NodeHttpServer implements HttpServer {
         const isHttp2 = await startsWithHttp2(socket, this.#silenceMs).catch(() => undefined)
         if (isHttp2 === undefined) return void socket.destroy()
         if (!isHttp2 || !http2) return http1.accept(socket)
-        opening ??= openHttp2(http2, handler, this.#limits.clock).catch(error => {
+        opening ??= openHttp2(http2, handler, this.#probesHttp2, this.#limits.clock).catch(error => {
           opening = undefined // the next client tries again
           throw error
         })
@@ -168,11 +174,12 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
 async function openHttp2(
   open: () => Promise<Http2Options>,
   handler: HttpHandler,
+  needsProbe: boolean,
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
   loadWithRealTimers('node:http2')
-  // The timers may be real again by now. Other runtimes have their own HTTP/2.
-  if (!process.versions.bun && !process.versions.deno) await requireWorkingHttp2()
+  // The timers may be real again by now.
+  if (needsProbe) await requireWorkingHttp2()
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   return new GrpcServer(methods, clock, limits, handler)
