@@ -47,22 +47,22 @@ export interface Recipe {
 }
 
 const certificates = fileURLToPath(new URL('../test/support/fixtures/certificates', import.meta.url))
-const authority = join(certificates, 'authority.pem')
+export const authority = join(certificates, 'authority.pem')
+
+export const tlsSettings: Settings = {
+  'ssl.keystore.type': 'PEM',
+  'ssl.keystore.location': join(certificates, 'server.pem'),
+  'ssl.truststore.type': 'PEM',
+  'ssl.truststore.location': authority,
+  // Otherwise Kafka selects a slower cipher than Loggerhead, which leaves the choice to the client.
+  'ssl.cipher.suites': 'TLS_AES_128_GCM_SHA256',
+}
 
 /** Returns the settings that both kinds of brokers need to listen on a port. */
 function listenerSettings(port: number, { hasTls, otherListener }: Recipe): Settings {
   const own = `${hasTls ? 'SSL' : 'PLAINTEXT'}://127.0.0.1:${port}`
   const listeners = otherListener ? `${own},${otherListener}` : own
-  if (!hasTls) return { listeners }
-  return {
-    listeners,
-    'ssl.keystore.type': 'PEM',
-    'ssl.keystore.location': join(certificates, 'server.pem'),
-    'ssl.truststore.type': 'PEM',
-    'ssl.truststore.location': authority,
-    // Otherwise Kafka selects a slower cipher than Loggerhead, which leaves the choice to the client.
-    'ssl.cipher.suites': 'TLS_AES_128_GCM_SHA256',
-  }
+  return { listeners, ...(hasTls && tlsSettings) }
 }
 
 type Command = [command: string, args: string[]]

@@ -3,7 +3,7 @@
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
-import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { type ClientOptions, KafkaClient } from '../../src/client/kafka-client.ts'
 import { isServing } from '../../test/support/harness/broker.ts'
 import { until } from '../../test/support/harness/process.ts'
 import type { Broker, BrokerNode } from '../brokers.ts'
@@ -19,8 +19,16 @@ export const world = {
 export const addressesOf = (nodes: readonly BrokerNode[]) =>
   nodes.map(({ place }) => ({ host, port: place.port }))
 
-export function connect({ nodes }: Broker): KafkaClient & AsyncDisposable {
-  const client = new KafkaClient({ bootstrap: addressesOf(nodes), world, timeoutMs: 60_000 })
+export const connect = ({ nodes }: Broker) => clientOf(addressesOf(nodes))
+
+/** Connects to the broker at `HOST:PORT`. */
+export function connectTo(address: string) {
+  const { hostname, port } = new URL(`kafka://${address}`)
+  return clientOf([{ host: hostname, port: Number(port) }])
+}
+
+function clientOf(bootstrap: ClientOptions['bootstrap']): KafkaClient & AsyncDisposable {
+  const client = new KafkaClient({ bootstrap, world, timeoutMs: 60_000 })
   return Object.assign(client, { [Symbol.asyncDispose]: async () => client.close() })
 }
 

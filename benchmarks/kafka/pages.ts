@@ -9,6 +9,7 @@ import { figure, mustText } from '../figure-text.ts'
 import { type Finding, judged, median, ratios, verdict } from '../finding.ts'
 import { repository } from '../install.ts'
 import { drawCurve } from './curve-chart.ts'
+import { isCell, matrixMarkdown, matrixMeans } from './matrix/table.ts'
 import { type Result, resultMarkdown, tableLine } from './report.ts'
 import { rows } from './rows/index.ts'
 
@@ -29,7 +30,9 @@ const headlines: readonly [label: string, row: string, what: string][] = [
   ['Reading from the disk while others write', 'catch-up', 'the consumer'],
   ['Writing to 10,000 partitions', 'partitions-10000', 'throughput'],
   ["Kafka's producer-perf-test", 'perf-test', 'producer'],
-  ['kafkajs from producer to consumer', 'kafkajs', 'throughput'],
+  ['franz-go with lz4, from four producers to a group', 'app-lz4', 'throughput'],
+  ['The Java client with lz4, from producer to group', 'java-lz4', 'throughput'],
+  ['kafkajs, from producer to group', 'kafkajs-none', 'throughput'],
   ['Three nodes: small requests on 20 connections', 'three-5', 'throughput'],
   ['Three nodes: p99 at 500 requests/s', 'three-latency', 'p99'],
   [
@@ -56,7 +59,8 @@ export function withResult(results: readonly Result[], result: Result): Result[]
 export function pagesOf(results: readonly Result[]): Map<string, string> {
   const reference = 'docs/reference/performance.md'
   const curve = results.find(({ id }) => id === 'curve')
-  const withTables = withPart(read(reference), 'numbers', referenceTables(results))
+  const withMatrix = withPart(read(reference), 'matrix', matrixMarkdown(results))
+  const withTables = withPart(withMatrix, 'numbers', referenceTables(results))
   return new Map([
     [reference, withPart(withTables, 'missed', missedGoals(results))],
     ['README.md', withPart(read('README.md'), 'numbers', readmeTable(results))],
@@ -82,15 +86,17 @@ function referenceTables(results: readonly Result[]): string {
       ? `Measured on ${machine}.`
       : `${some.map(({ id }) => `\`${id}\``).join(', ')}: ${machine}.`,
   )
-  const tables = results.flatMap(result => [
-    resultMarkdown(rows.find(({ id }) => id === result.id)!.title, result),
-    ...(result.id === 'curve' ? ['![Throughput against p99](throughput-p99.svg)'] : []),
-  ])
+  const tables = results
+    .filter(result => !isCell(result))
+    .flatMap(result => [
+      resultMarkdown(rows.find(({ id }) => id === result.id)!.title, result),
+      ...(result.id === 'curve' ? ['![Throughput against p99](throughput-p99.svg)'] : []),
+    ])
   return [...machines, ...tables].join('\n\n')
 }
 
 function missedGoals(results: readonly Result[]): string {
-  const lines = results.flatMap(({ id, findings }) =>
+  const lines = [...results, { id: 'matrix', findings: matrixMeans(results) }].flatMap(({ id, findings }) =>
     findings
       .filter(finding => verdict(finding) === 'fail')
       .map(

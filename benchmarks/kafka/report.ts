@@ -19,7 +19,7 @@ export interface Result {
 
 const nameOf = ({ what, unit, note }: Finding) => `${what}${unit && `, ${unit}`}${note ? ` (${note})` : ''}`
 
-const aimText = (finding: Finding) =>
+export const aimText = (finding: Finding) =>
   finding.must?.aim === undefined ? '–' : `${finding.must.aim} ×${meetsAim(finding) ? ', met' : ''}`
 
 export function findingText(finding: Finding): string {

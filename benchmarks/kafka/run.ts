@@ -16,17 +16,25 @@ import { ensureKafka, kafkaVersion } from '../kafka-release.ts'
 import { buildLoad } from '../load.ts'
 import { hostFacts, watchSteal } from '../machine.ts'
 import { Bench } from './bench.ts'
+import { clientCells, variations } from './matrix/cells.ts'
+import { isCell, matrixMarkdown, matrixMeans } from './matrix/table.ts'
 import { writePages } from './pages.ts'
 import { findingText, type Result } from './report.ts'
 import { obstacles, warnings } from './requirements.ts'
-import { groups } from './rows/index.ts'
+import { groups, rows, selectRows } from './rows/index.ts'
 import type { Row } from './rows/row.ts'
 
+const listLine = (name: string, members: readonly Row[]) =>
+  `                    ${name}: ${members.map(({ id }) => id).join(', ')}`
+const listOf = (names: readonly string[]) =>
+  names.map(name => listLine(name, selectRows([name]).flat())).join('\n')
+const matrixParts = [...new Set(rows.flatMap(({ sets = [] }) => sets))].filter(name => name !== 'matrix')
+
 const usage = `npm run bench -- [options]
-  --rows a,b      rows, or groups of them (all)
-${Object.entries(groups)
-  .map(([name, rows]) => `                    ${name}: ${rows.map(({ id }) => id).join(', ')}`)
-  .join('\n')}
+  --rows a,b      rows, or groups of them (these groups)
+${listOf(Object.keys(groups))}
+                  on request: ten-minutes, and matrix, which consists of
+${listOf(matrixParts)}
   --rounds N      rounds in which the sides take turns; some rows take more or fewer (6)
   --seconds N     seconds of a turn (1)
   --warm-up N     the most seconds for which a load warms up one side; a new JVM gets four times that (25)
@@ -63,12 +71,9 @@ const { values } = parseArgs({
 /** Returns the chosen rows of each group. */
 function chosenGroups(): Row[][] {
   const wanted = values.rows.split(',')
-  const known = Object.entries(groups).flatMap(([name, rows]) => [name, ...rows.map(({ id }) => id)])
-  const unknown = wanted.filter(name => !known.includes(name))
+  const unknown = wanted.filter(name => selectRows([name]).flat().length === 0)
   if (unknown.length > 0) refuse(`${usage}\n\nThere is no row ${unknown.join(', ')}.`)
-  return Object.entries(groups).map(([name, rows]) =>
-    rows.filter(({ id }) => wanted.includes(name) || wanted.includes(id)),
-  )
+  return selectRows(wanted)
 }
 
 type Origin = Pick<Result, 'commit' | 'options' | 'machine'>
@@ -96,6 +101,8 @@ function warmUpText({ warmUp }: Bench): string {
   return texts.join(', ')
 }
 
+const results: Result[] = []
+
 /** Measures, prints and stores a row. Returns whether it has met all its goals. */
 async function measure(row: Row, bench: Bench, origin: Origin): Promise<boolean> {
   const began = performance.now()
@@ -107,7 +114,9 @@ async function measure(row: Row, bench: Bench, origin: Origin): Promise<boolean>
   const seconds = Math.round((performance.now() - began) / 1_000)
   console.log(`       ${seconds} s; steal time: ${stealPercent} %${warmUp && `; warm-up: ${warmUp}`}`)
   const date = new Date().toISOString().slice(0, 10)
-  if (values.write) writePages({ id: row.id, date, ...origin, warmUp, stealPercent, findings })
+  const result = { id: row.id, date, ...origin, warmUp, stealPercent, findings }
+  results.push(result)
+  if (values.write) writePages(result)
   return findings.every(finding => verdict(finding) !== 'fail')
 }
 
@@ -124,6 +133,12 @@ async function attempt(row: Row, bench: Bench, origin: Origin, isLast: boolean):
     await bench.endRow({ keepsShared: false })
     return 'had an error'
   }
+}
+
+/** The goals for the means apply only to the whole matrix. */
+function missesMean(): boolean {
+  const isWhole = [...variations, ...clientCells].every(cell => results.some(({ id }) => id === cell.id))
+  return isWhole && matrixMeans(results).some(mean => verdict(mean) === 'fail')
 }
 
 async function main(): Promise<void> {
@@ -159,6 +174,8 @@ async function main(): Promise<void> {
       if (failure) failures.set(failure, [...(failures.get(failure) ?? []), row.id])
     }
   await bench.endRow({ keepsShared: false })
+  if (results.some(isCell)) console.log(`\n${matrixMarkdown(results)}\n`)
+  if (!values.quick && missesMean()) failures.set('missed the goal for a mean', ['matrix'])
   console.log(`The run took ${figure(minutes())} minutes.`)
   for (const [failure, ids] of failures) console.log(`These rows ${failure}: --rows ${ids.join(',')}`)
   // A row with an error may have left a client that would try again for minutes.

@@ -42,11 +42,15 @@ export type Run<S, T> = (server: S, seconds: number) => Promise<T>
 
 const warmedBefore = new WeakSet<Broker>()
 
-/** Repeats a load on each broker until the broker is warm, and notes how long that took. */
+/**
+ * Repeats a load on each broker until the broker is warm, and notes how long that took. `share` shortens the
+ * time that the options allow.
+ */
 export async function warmUp(
   bench: Bench,
   servers: Readonly<Record<string, Server>>,
   run: Run<Broker, Speed>,
+  share = 1,
 ): Promise<void> {
   // Kafka is first. V8 drops optimized code when it is idle for a minute, and a JVM does not.
   for (const side of ['kafka', 'ours']) {
@@ -54,7 +58,7 @@ export async function warmUp(
     if (!broker || !isBroker(broker)) continue
     const isNewJvm = broker.kind === 'kafka' && !warmedBefore.has(broker)
     warmedBefore.add(broker)
-    const secondsMax = bench.options.warmUpSecondsMax * (isNewJvm ? FIRST_WARM_UP.factor : 1)
+    const secondsMax = share * bench.options.warmUpSecondsMax * (isNewJvm ? FIRST_WARM_UP.factor : 1)
     const secondsMin = isNewJvm ? FIRST_WARM_UP.secondsMin : 0
     const slices: Slice[] = []
     let total = 0

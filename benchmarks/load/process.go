@@ -1,6 +1,6 @@
 package main
 
-// Reads the CPU time and the resident memory of brokers from /proc. Both include their child processes.
+// Reads the CPU time and the resident memory of brokers. Both include their child processes.
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
+	"unsafe"
 )
 
 const clockTicksPerSecond = 100 // USER_HZ, which is the same on all Linux ports that Go supports
@@ -20,10 +22,18 @@ type usage struct {
 func usageOf(pids string) (total usage) {
 	for _, pid := range processes(pids) {
 		_, one := statOf(fmt.Sprintf("/proc/%d/stat", pid))
-		total.cpuSeconds += one.cpuSeconds
+		total.cpuSeconds += cpuSecondsOf(pid)
 		total.residentBytes += one.residentBytes
 	}
 	return total
+}
+
+// cpuSecondsOf reads the CPU clock of a process, because the ticks of /proc are too coarse for short turns.
+func cpuSecondsOf(pid int) float64 {
+	clock := ^pid<<3 | 2 // what clock_getcpuclockid(3) returns on Linux
+	var spent syscall.Timespec
+	syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&spent)), 0)
+	return float64(spent.Nano()) / 1e9
 }
 
 // compilerSeconds returns the CPU time of a JVM's just-in-time compilers. Other programs have no such threads.
@@ -55,7 +65,7 @@ func statOf(path string) (name string, u usage) {
 
 func processes(pids string) (found []int) {
 	for _, text := range strings.Split(pids, ",") {
-		if pid, err := strconv.Atoi(text); err == nil {
+		if pid, err := strconv.Atoi(text); err == nil && pid > 0 {
 			found = append(append(found, pid), descendants(pid)...)
 		}
 	}

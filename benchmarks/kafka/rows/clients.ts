@@ -1,7 +1,7 @@
 /**
- * Rows with real clients: Kafka's own tools, and two clients for Node. They take more CPU time than the
- * broker, on the same cores, so they show what users see and not what a broker can do. They have no limit,
- * because they cannot talk to a bare server.
+ * The row with Kafka's own tools, and the installation of the clients for Node. The tools take more CPU time
+ * than the broker, on the same cores, so they show what users see and not what a broker can do. They have no
+ * limit, because they cannot talk to a bare server.
  */
 import { join } from 'node:path'
 import { installLocked } from '../../../scripts/install-locked.mjs'
@@ -13,7 +13,7 @@ import { javaArguments } from '../../kafka-release.ts'
 import { load } from '../../load.ts'
 import type { Bench } from '../bench.ts'
 import { compare } from '../turns.ts'
-import { atLeast, atMost, figures, finding, type Row } from './row.ts'
+import { atLeast, figures, finding, type Row } from './row.ts'
 
 const topic = 'clients'
 const timeoutMs = 90_000
@@ -93,27 +93,6 @@ export const perfTests: Row = {
   },
 }
 
-export const endToEnd: Row = {
-  id: 'end-to-end',
-  title: "Kafka's end-to-end latency: 3,000 records of 100 B, one after another, from producer to consumer",
-  async measure(bench) {
-    const records = 3_000 * bench.options.scale
-    const samples = await compareWith(bench, 1, async broker => {
-      const [meanMs, p99Ms] = await runTool(
-        'kafka-e2e-latency',
-        broker,
-        `--num-records ${records} --record-size 100 --producer-acks all`,
-        /^Avg latency: ([\d.]+) ms\s+Percentiles: .*? 99th = (\d+)/gm,
-      )
-      return { records, requestsPerSecond: 1_000 / meanMs!, meanMs: meanMs!, p99Ms: p99Ms! }
-    })
-    return [
-      { what: 'mean', unit: 'ms', ...figures(samples, ({ meanMs }) => meanMs), must: atMost(1) },
-      finding(samples, 'p99Ms', { note: 'the tool prints whole milliseconds' }),
-    ]
-  },
-}
-
 /** Installs the Node clients if needed, and returns the path of a program in the folder `clients`. */
 export function nodeClientPath(program: string): string {
   const folder = join(repository, 'benchmarks/kafka/clients')
@@ -126,25 +105,3 @@ export function nodeClientPath(program: string): string {
 export async function runNodeClient<T>(program: string, ...args: string[]): Promise<T> {
   return JSON.parse(await runOrThrow(node, [nodeClientPath(program), ...args], { timeoutMs }))
 }
-
-const nodeClient = (id: string, name: string): Row => ({
-  id,
-  title: `${name} from producer to consumer: 4 × 100 records of 100 B in flight, and then one record at a time`,
-  async measure(bench) {
-    type Pipelined = Outcome & { p50Ms: number; p99Ms: number }
-    const samples = await compareWith(bench, 1, broker =>
-      runNodeClient<Pipelined>('pipeline.mjs', id, broker.address, topic, `${bench.options.seconds}`),
-    )
-    return [
-      finding(samples, 'requestsPerSecond', recordsPerSecond),
-      finding(samples, 'p50Ms', { what: 'p50 of one record' }),
-      finding(samples, 'p99Ms', { what: 'p99 of one record', must: atMost(1) }),
-      finding(samples, 'cpuMicrosecondsPerRequest', cpuPerRecord),
-    ]
-  },
-})
-
-export const nodeClients = [
-  nodeClient('kafkajs', 'kafkajs'),
-  nodeClient('platformatic', '@platformatic/kafka'),
-]

@@ -1,8 +1,9 @@
 /** All rows, in the order in which they run. The rows of a group share their warm brokers. */
-import { endToEnd, nodeClients, perfTests } from './clients.ts'
-import { compressed, group, transactions } from './features.ts'
+import { perfTests } from './clients.ts'
+import { group, transactions } from './features.ts'
 import { cached, catchUp, firstRead } from './fetch.ts'
 import { curve, latency } from './latency.ts'
+import { matrixRows } from './matrix.ts'
 import { batches, bulk, memory, partitionRows, small, wide } from './produce.ts'
 import { queueRows } from './queues.ts'
 import { largeGroup, rebalance, twoConsumers } from './rebalances.ts'
@@ -13,10 +14,10 @@ import { encrypted, logins } from './tls.ts'
 
 export const groups: Readonly<Record<string, readonly Row[]>> = {
   start: [idle, ready],
-  three: threeNodeRows,
+  three: [...threeNodeRows, ...matrixRows.threeNodes],
   one: [
     ...[small, curve, wide, batches, latency, bulk, cached, firstRead, memory],
-    ...[catchUp, perfTests, endToEnd, ...nodeClients, transactions, compressed],
+    ...[catchUp, perfTests, transactions, ...matrixRows.oneNode],
     // 10,000 partitions come last, so that nobody has to delete them one by one.
     ...partitionRows,
   ],
@@ -24,7 +25,16 @@ export const groups: Readonly<Record<string, readonly Row[]>> = {
   rebalances: [rebalance, twoConsumers, largeGroup],
   queues: queueRows,
   // The logins come last, because they lower the priority of this process.
-  more: [encrypted, group, takeover, logins],
+  more: [encrypted, ...matrixRows.secure, group, takeover, logins],
 }
 
 export const rows = Object.values(groups).flat()
+
+/** Returns the rows of each group that the names of rows, sets and groups select. */
+export function selectRows(names: readonly string[]): Row[][] {
+  return Object.entries(groups).map(([group, members]) =>
+    members.filter(({ id, sets = [], isOnRequest }) =>
+      names.some(name => name === id || sets.includes(name) || (name === group && !isOnRequest)),
+    ),
+  )
+}

@@ -6,6 +6,10 @@ import type { Bench } from '../bench.ts'
 export interface Row {
   id: string
   title: string
+  /** Further names by which `--rows` selects it, together with others. */
+  sets?: readonly string[]
+  /** Whether only its id and its sets select it, and neither its group nor the default run. */
+  isOnRequest?: boolean
   measure(bench: Bench): Promise<Finding[]>
 }
 

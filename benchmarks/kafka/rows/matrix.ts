@@ -1,0 +1,176 @@
+/**
+ * The rows of the matrix, in which an application writes and reads through a real client. One process of the
+ * client serves all sides, and stays for the next cell, so that it is equally warm for each of them.
+ */
+import { join } from 'node:path'
+import type { Broker } from '../../brokers.ts'
+import { median } from '../../finding.ts'
+import { load } from '../../load.ts'
+import { type Bench, contenders } from '../bench.ts'
+import { Application } from '../matrix/application.ts'
+import { type Cell, cells, mainCells, variations, waitsForSyncs } from '../matrix/cells.ts'
+import { type CellMeasurements, type CellSides, cellFindings } from '../matrix/goals.ts'
+import { startSecured } from '../matrix/secure-listener.ts'
+import { Session, type TurnUsage } from '../matrix/session.ts'
+import { inTurn, warmUp } from '../turns.ts'
+import type { Row } from './row.ts'
+
+/** The steady rate, as a share of the slower broker's throughput. */
+const STEADY_SHARE = 0.4
+/** Closer to its throughput, the latency of a side would only show how long the turn is. */
+const SUSTAINED_SHARE_MAX = 0.8
+/** The shares of `--warm-up` for the first cell of a broker, for that of a client, and for any other. */
+const WARM_UP_SHARE = { broker: 0.6, client: 0.25, cell: 0.1 }
+const BACKLOG_RECORDS = 1e6
+const LONG_SECONDS = 600
+
+type Pair<T> = { ours: T; kafka: T }
+
+/** A cell whose sessions are open. */
+interface Stage {
+  bench: Bench
+  cell: Cell
+  brokers: Pair<Broker>
+  sessions: CellSides<Session>
+  warm(turn: (session: Session, seconds: number) => Promise<TurnUsage>): Promise<void>
+}
+
+const atFullSpeed = (session: Session, seconds: number) => session.run(seconds)
+
+const speedOf = (turns: TurnUsage[]) => median(turns.map(turn => turn.recordsPerSecond))
+
+const steadyRate = (...sides: TurnUsage[][]) =>
+  Number((STEADY_SHARE * Math.min(...sides.map(speedOf))).toPrecision(2))
+
+/** Takes the median of three, so that a stall of the disk does not widen the goal. */
+async function syncP99Ms({ options: { folder, seconds } }: Bench): Promise<number> {
+  const probe = async () =>
+    (await load('syncs', undefined, { folder, rate: 1_000, seconds: seconds / 5 })).p99Ms
+  return median([await probe(), await probe(), await probe()])
+}
+
+async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<CellMeasurements> {
+  await warm(atFullSpeed)
+  await sessions.syncing?.run(bench.options.seconds)
+  // A sync of the whole disk would disturb the latencies that follow it.
+  const turnsAt = (rate: number, sides: Pair<Session>) =>
+    inTurn(bench, sides, (session: Session, seconds) => session.run(seconds / 2, rate), { settles: !rate })
+  const full: CellSides<TurnUsage[]> = await turnsAt(0, sessions)
+  const rate = steadyRate(full.ours, full.kafka, ...(waitsForSyncs.includes(cell.id) ? [full.syncing!] : []))
+  const allSustain = Object.values(full).every(turns => rate <= SUSTAINED_SHARE_MAX * speedOf(turns))
+  const turns = await turnsAt(rate, allSustain ? sessions : { ours: sessions.ours, kafka: sessions.kafka })
+  return { full, steady: { rate, turns, syncMs: await syncP99Ms(bench) } }
+}
+
+async function readBacklog({ bench, sessions, warm }: Stage): Promise<CellMeasurements> {
+  const { scale, seconds } = bench.options
+  for (const session of [sessions.kafka, sessions.ours]) await session.send(BACKLOG_RECORDS * scale)
+  // No client can talk to a bare server. The load generator reads as much from it, in batches of that size.
+  const { bytes, records } = await sessions.ours.reread()
+  const stored = { topic: 'stored', records: 20, bytes: Math.round(bytes / records) }
+  const { folder } = await bench.bare({ kind: 'bare-reads', shape: { ...stored, 'bytes-max': bytes } })
+  const bare = await bench.bare({ kind: 'node-reads', file: join(folder, `${stored.topic}-0`) })
+  await bench.run('fetch', bare, { ...stored, seconds })
+  await warm(session => session.reread())
+  const bareMicrosecondsPerRecord: number[] = []
+  const full = await inTurn(bench, sessions as Pair<Session>, async (session: Session) => {
+    if (session === sessions.ours) {
+      const { cpuSecondsPerGB } = await bench.run('fetch', bare, { ...stored, seconds: seconds / 4 })
+      bareMicrosecondsPerRecord.push((cpuSecondsPerGB * stored.bytes) / 1_000)
+    }
+    return session.reread()
+  })
+  return { full, bareMicrosecondsPerRecord }
+}
+
+/** Loads both brokers at once and without a pause, so that all their work in the background counts. */
+async function runLong({ bench, cell, brokers, sessions, warm }: Stage): Promise<CellMeasurements> {
+  const { folder, scale } = bench.options
+  await warm(atFullSpeed)
+  const full = await inTurn(bench, sessions as Pair<Session>, atFullSpeed, { roundsFactor: 1 / 2 })
+  const [rate, syncMs] = [steadyRate(full.ours, full.kafka) / 2, await syncP99Ms(bench)]
+  const runOn = async (broker: Broker) => {
+    await using application = await Application.start(cell.load.client, folder)
+    const session = await Session.open(application, broker, cell)
+    const turn = await session.run(LONG_SECONDS * scale, rate)
+    // Brokers look for old segments every five minutes, which a trial of the row does not last.
+    if (scale === 1 && (await session.startOffsets()).includes(0))
+      throw new Error(`void: retention has not deleted a segment of every partition of ${broker.kind}`)
+    await session.close()
+    return [turn]
+  }
+  const [ours, kafka] = await Promise.all([runOn(brokers.ours), runOn(brokers.kafka)])
+  return { steady: { turns: { ours, kafka }, rate, syncMs } }
+}
+
+let current: Application | undefined
+const warmed = new WeakSet<Broker | Application>()
+
+async function applicationFor({ load: { client } }: Cell, folder: string): Promise<Application> {
+  if (current?.client === client && current.process.isRunning) return current
+  await current?.[Symbol.asyncDispose]()
+  current = await Application.start(client, folder)
+  return current
+}
+
+async function openStage(bench: Bench, cell: Cell, application: Application): Promise<Stage> {
+  const start = async (side: keyof typeof contenders) =>
+    cell.kind === 'secure'
+      ? startSecured(bench, contenders[side], cell.id)
+      : { broker: await bench.shared(side, cell.nodes), access: undefined }
+  const [ours, kafka] = [await start('ours'), await start('kafka')]
+  const open = ({ broker, access }: typeof ours, settings = {}) =>
+    Session.open(
+      application,
+      broker,
+      { ...cell, topicSettings: { ...cell.topicSettings, ...settings } },
+      access,
+    )
+  const sessions: CellSides<Session> = { ours: await open(ours), kafka: await open(kafka) }
+  if ([...mainCells, ...waitsForSyncs].includes(cell.id))
+    sessions.syncing = await open(kafka, { 'flush.messages': '1' })
+  const brokers = { ours: ours.broker, kafka: kafka.broker }
+  const warm: Stage['warm'] = async turn => {
+    const newcomer = !warmed.has(brokers.kafka) ? 'broker' : warmed.has(application) ? 'cell' : 'client'
+    warmed.add(brokers.kafka).add(application)
+    const slice = async (broker: Broker, seconds: number) => {
+      const session = broker === brokers.ours ? sessions.ours : sessions.kafka
+      const usage = await turn(session, newcomer === 'broker' ? seconds : bench.options.seconds / 2)
+      return {
+        requestsPerSecond: usage.recordsPerSecond,
+        cpuMicrosecondsPerRequest: usage.cpuMicrosecondsPerRecord,
+      }
+    }
+    await warmUp(bench, brokers, slice, WARM_UP_SHARE[newcomer])
+  }
+  return { bench, cell, brokers, sessions, warm }
+}
+
+const methods = { usual: writeAndRead, secure: writeAndRead, 'only-reads': readBacklog, long: runLong }
+
+const rowOf = (cell: Cell): Row => ({
+  id: cell.id,
+  title: cell.title,
+  sets: cell.kind === 'long' ? [] : ['matrix', variations.includes(cell) ? 'app' : cell.load.client],
+  isOnRequest: !mainCells.includes(cell.id),
+  async measure(bench) {
+    const application = await applicationFor(cell, bench.options.folder)
+    try {
+      const stage = await openStage(bench, cell, application)
+      const measurements = await methods[cell.kind ?? 'usual'](stage)
+      for (const session of Object.values(stage.sessions)) await session.close()
+      return cellFindings({ ...measurements, waitsForSyncs: waitsForSyncs.includes(cell.id) })
+    } catch (error) {
+      // Its open sessions would look for their brokers during the next rows.
+      await application[Symbol.asyncDispose]()
+      throw error
+    }
+  },
+})
+
+/** The rows by the brokers that they need. */
+export const matrixRows = {
+  oneNode: cells.filter(({ nodes, kind }) => nodes === 1 && kind !== 'secure').map(rowOf),
+  threeNodes: cells.filter(({ nodes }) => nodes === 3).map(rowOf),
+  secure: cells.filter(({ kind }) => kind === 'secure').map(rowOf),
+}
