@@ -19,6 +19,7 @@ import { loadConfig } from '../../src/settings/load.ts'
 export interface OwnCounts {
   readonly frames: number
   readonly allocatedBytes: number
+  readonly pageFaults: number
 }
 
 let stoppedAt: { mono: number; wall: number } | undefined
@@ -58,7 +59,8 @@ async function report(): Promise<void> {
   while (process.getActiveResourcesInfo().some(kind => /^(?:FSReq|Immediate)/.test(kind))) await setTimeout(5)
   const peers = broker.context.cluster.quorum?.traffic ?? []
   const frames = peers.reduce((sum, peer) => sum + peer.sentFrames, 0)
-  process.send!({ frames, allocatedBytes: allocatedBytes() } satisfies OwnCounts)
+  const pageFaults = process.resourceUsage().minorPageFault
+  process.send!({ frames, allocatedBytes: allocatedBytes(), pageFaults } satisfies OwnCounts)
 }
 
 process.on('disconnect', () => process.exit())

@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest'
+import { clientCells } from '../../benchmarks/kafka/matrix/cells.ts'
+import { Compression } from '../../src/protocol/compression.ts'
+import { codecOf } from '../../src/protocol/record-batch.ts'
+import { readCapture } from './captured-requests.ts'
 import { compare } from './costs.ts'
 import { countCalls } from './system-calls.ts'
 
-const recorded = { systemCalls: 3, syncs: 0.2, frames: 0, allocatedBytes: 20_000 }
+const recorded = { systemCalls: 3, syncs: 0.2, frames: 0, allocatedBytes: 20_000, pageFaults: 10 }
 
 test('a cost that has grown by less than a tenth passes', () => {
   const now = { ...recorded, systemCalls: 3.29, allocatedBytes: 18_100 }
@@ -10,7 +14,9 @@ test('a cost that has grown by less than a tenth passes', () => {
 })
 
 test('names each cost that has changed by a tenth, also one that was zero', () => {
-  expect(compare(recorded, { systemCalls: 3.3, syncs: 0.22, frames: 0.1, allocatedBytes: 18_000 })).toEqual({
+  expect(
+    compare(recorded, { ...recorded, systemCalls: 3.3, syncs: 0.22, frames: 0.1, allocatedBytes: 18_000 }),
+  ).toEqual({
     grown: [
       '3.3 system calls for each request instead of 3',
       '0.22 syncs for each request instead of 0.2',
@@ -18,6 +24,22 @@ test('names each cost that has changed by a tenth, also one that was zero', () =
     ],
     fallen: ['18000 allocated bytes for each request instead of 20000'],
   })
+})
+
+test('a few more page faults pass, but those of a megabyte do not', () => {
+  expect(compare(recorded, { ...recorded, pageFaults: 40 }).grown).toEqual([])
+  expect(compare(recorded, { ...recorded, pageFaults: 266 }).grown).toEqual([
+    '266 page faults for each request instead of 10',
+  ])
+})
+
+test('each client of the benchmarks has captured batches in each of its codecs', () => {
+  for (const { id, load } of clientCells) {
+    const partitions = readCapture(id).produce.body.topicData.flatMap(({ partitionData }) => partitionData)
+    expect(new Set(partitions.map(({ records }) => codecOf(records!, 0))), id).toEqual(
+      new Set([Compression[load.codec]]),
+    )
+  }
 })
 
 test('a write counts as a sync only while its file is open with O_DSYNC', () => {

@@ -5,9 +5,13 @@ const NAMES = {
   syncs: 'syncs',
   frames: 'frames between brokers',
   allocatedBytes: 'allocated bytes',
+  pageFaults: 'page faults',
 } as const
 type Kind = keyof typeof NAMES
 const KINDS = Object.keys(NAMES) as Kind[]
+
+/** Page faults also depend on when the heap grows, so only a change of more than 256 KiB counts. */
+const NOISE: Partial<Costs> = { pageFaults: 64 }
 
 export type Costs = Readonly<Record<Kind, number>>
 
@@ -22,7 +26,7 @@ export function combine(all: readonly Costs[], join: (values: number[]) => numbe
 export function compare(recorded: Costs, now: Costs): { grown: string[]; fallen: string[] } {
   const changed = KINDS.filter(kind => {
     const change = Math.abs(now[kind] - recorded[kind])
-    return change > 0 && change * 10 >= recorded[kind] - 1e-9
+    return change > (NOISE[kind] ?? 0) && change * 10 >= recorded[kind] - 1e-9
   })
   const sentence = (kind: Kind) => `${now[kind]} ${NAMES[kind]} for each request instead of ${recorded[kind]}`
   return {

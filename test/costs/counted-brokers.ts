@@ -30,6 +30,15 @@ const nodeOptions = [
 ]
 
 /**
+ * V8 does not know what native libraries allocate. With these variables, glibc and mimalloc return large
+ * blocks to the kernel at once. So each page of the next block costs a page fault.
+ */
+const allocatorVariables = {
+  MALLOC_MMAP_THRESHOLD_: `${128 << 10}`,
+  MIMALLOC_PURGE_DELAY: '0',
+}
+
+/**
  * Starts brokers from the file that `bundleProgram` has returned, and resolves when they are ready. They end
  * with this process at the latest.
  */
@@ -52,6 +61,7 @@ export async function startCounted(
     const command = [process.execPath, ...nodeOptions, program, JSON.stringify(all)]
     const child = spawn('strace', [...straceOptions, `--output=${trace}`, ...command], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      env: { ...process.env, ...allocatorVariables },
     })
     return { child, trace, ended: once(child, 'exit') }
   })

@@ -2,7 +2,7 @@
  * Counts the costs of a request that do not depend on the machine: `node test/costs/run.ts [--record]`.
  *
  * The run fails if a cost has grown by a tenth over its figure in `recorded.json`. With `--record`, it writes
- * that file instead. The last line of the output is `N passed, N failed`.
+ * that file instead. The last line of the output is `N passed, N failed`. `--capture` only runs `capture.ts`.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,6 +20,8 @@ import { type Setup, type Step, setups } from './loads.ts'
 /** The first round does not count, because the broker compiles its code then. */
 const ROUNDS = 6
 const STEPS_IN_ROUND = 25
+/** What a new broker does only once would otherwise reach into several short rounds. */
+const STEPS_IN_FIRST_ROUND = 50
 const ROUND_MS_MAX = 60_000
 const RECORD = 'npm run costs -- --record'
 
@@ -35,7 +37,8 @@ async function countAll(): Promise<[string, Costs][]> {
 }
 
 /** Returns the name and the costs of each load. */
-async function countLoads(program: string, { nodes, settings, loads }: Setup): Promise<[string, Costs][]> {
+async function countLoads(program: string, setup: Setup): Promise<[string, Costs][]> {
+  const { nodes, settings, loads, stepsInRound = STEPS_IN_ROUND } = setup
   const counted: [string, Costs][] = []
   const brokers = await startCounted(program, nodes, settings)
   try {
@@ -46,8 +49,11 @@ async function countLoads(program: string, { nodes, settings, loads }: Setup): P
     for (const [name, step] of steps) {
       const hangs = () => new Error(`${name}: no response. Does a request wait for a timer?`)
       const rounds: Costs[] = []
-      while (rounds.length < ROUNDS)
-        rounds.push(await withTimeout(nodeClock, ROUND_MS_MAX, countRound(brokers, step), hangs, 'round'))
+      while (rounds.length < ROUNDS) {
+        const isFirst = counted.length + rounds.length === 0
+        const round = countRound(brokers, step, isFirst ? STEPS_IN_FIRST_ROUND : stepsInRound)
+        rounds.push(await withTimeout(nodeClock, ROUND_MS_MAX, round, hangs, 'round'))
+      }
       counted.push([name, combine(rounds.slice(1), trimmedMean)])
     }
     return counted
@@ -57,10 +63,10 @@ async function countLoads(program: string, { nodes, settings, loads }: Setup): P
 }
 
 /** Returns the costs of one request. */
-async function countRound(brokers: CountedBrokers, step: Step): Promise<Costs> {
+async function countRound(brokers: CountedBrokers, step: Step, stepsInRound: number): Promise<Costs> {
   const before = await brokers.count()
   let requests = 0
-  for (let steps = 0; steps < STEPS_IN_ROUND; steps++) requests += await step()
+  for (let steps = 0; steps < stepsInRound; steps++) requests += await step()
   const after = await brokers.count()
   return combine([before, after], ([from, to]) => (to! - from!) / requests)
 }
@@ -71,7 +77,14 @@ function trimmedMean(values: number[]): number {
   return Number((middle.reduce((sum, value) => sum + value) / middle.length).toPrecision(3))
 }
 
-const { values } = parseArgs({ options: { record: { type: 'boolean', default: false } } })
+const { values } = parseArgs({
+  options: { record: { type: 'boolean', default: false }, capture: { type: 'boolean', default: false } },
+})
+if (values.capture) {
+  await (await import('./capture.ts')).captureClients()
+  console.log(`Now run: ${RECORD}`)
+  process.exit()
+}
 const file = join(import.meta.dirname, 'recorded.json')
 const report = new Report()
 const obstacle = await injectionObstacle()
