@@ -9,17 +9,27 @@
  *
  * docs/decisions/0003-compression-codecs.md explains the choice of libraries.
  */
+
 import type * as Zlib from 'node:zlib'
-import { compressLz4, compressLz4Async, decompressLz4, decompressLz4Async } from './compression/lz4.ts'
+import {
+  compressLz4,
+  compressLz4Async,
+  decompressLz4,
+  decompressLz4Async,
+  decompressLz4Transient,
+} from './compression/lz4.ts'
 import { OutputTooLarge } from './compression/output-too-large.ts'
 import {
   compressSnappy,
   compressSnappyAsync,
   decompressSnappy,
   decompressSnappyAsync,
+  decompressSnappyTransient,
   hasManySnappyBlocks,
 } from './compression/snappy.ts'
-import { withFittingWindows } from './compression/zstd.ts'
+import { TRANSIENT_INPUT_BYTES, TRANSIENT_OUTPUT_BYTES } from './compression/transient-sizes.ts'
+import { ZlibContext } from './compression/zlib-context.ts'
+import { isOneShortFrame, withFittingWindows } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -79,7 +89,15 @@ interface Codec {
   compressAsync(bytes: Buffer, level: number | undefined): Promise<Buffer>
   decompress(bytes: Buffer, outputBytesMax: number): Buffer
   decompressAsync(bytes: Buffer, outputBytesMax: number): Promise<Buffer>
+  /**
+   * Decompresses into shared memory. May decline any input, by returning undefined or with a
+   * `KafkaError`, but accepts none that `decompress` refuses.
+   */
+  decompressTransient(bytes: Buffer, outputBytesMax: number): Buffer | undefined
 }
+
+let gzipContext: ZlibContext | undefined
+let zstdContext: ZlibContext | undefined
 
 const CODECS: readonly Codec[] = [
   {
@@ -88,16 +106,28 @@ const CODECS: readonly Codec[] = [
     compressAsync: async bytes => bytes,
     decompress: bytes => bytes,
     decompressAsync: async bytes => bytes,
+    decompressTransient: bytes => bytes,
   },
   {
     name: 'gzip',
     compress: (bytes, level) => zlib().gzipSync(bytes, gzipOptions(level)),
     compressAsync: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
     decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, decompressOptions(bytes, outputBytesMax)),
-    decompressAsync: (bytes, outputBytesMax) =>
-      settled(done =>
-        zlib().gunzip(bytes, decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN), done),
-      ),
+    decompressAsync: (bytes, outputBytesMax) => {
+      // A member ends with the size of its content.
+      const declared = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
+      const options = decompressOptions(bytes, outputBytesMax, Math.max(ASYNC_CHUNK_BYTES_MIN, declared + 1))
+      return settled(done => zlib().gunzip(bytes, options, done))
+    },
+    decompressTransient(bytes, outputBytesMax) {
+      gzipContext ??= new ZlibContext({
+        open: () => zlib().createGunzip(),
+        finish: zlib().constants.Z_FINISH,
+        needsReset: true,
+        probe: Buffer.from('1f8b08000000000000032b28ca4f4a05002a6f5ed705000000', 'hex'),
+      })
+      return gzipContext.decompress(bytes, outputBytesMax)
+    },
   },
   {
     name: 'snappy',
@@ -105,6 +135,7 @@ const CODECS: readonly Codec[] = [
     compressAsync: compressSnappyAsync,
     decompress: decompressSnappy,
     decompressAsync: decompressSnappyAsync,
+    decompressTransient: decompressSnappyTransient,
   },
   {
     name: 'lz4',
@@ -112,6 +143,7 @@ const CODECS: readonly Codec[] = [
     compressAsync: compressLz4Async,
     decompress: decompressLz4,
     decompressAsync: decompressLz4Async,
+    decompressTransient: decompressLz4Transient,
   },
   {
     // If the data is truncated, Node 22 returns the part that it could decompress. If the data consists of
@@ -129,6 +161,16 @@ const CODECS: readonly Codec[] = [
     decompressAsync: (bytes, outputBytesMax) => {
       const options = decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN)
       return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
+    },
+    decompressTransient(bytes, outputBytesMax) {
+      if (!isOneShortFrame(bytes)) return undefined
+      zstdContext ??= new ZlibContext({
+        open: () => zlib().createZstdDecompress(),
+        finish: zlib().constants.ZSTD_e_end,
+        needsReset: false,
+        probe: Buffer.from('28b52ffd200529000070726f6265', 'hex'),
+      })
+      return zstdContext.decompress(withFittingWindows(bytes, outputBytesMax), outputBytesMax)
     },
   },
 ]
@@ -183,6 +225,33 @@ export function decompressIfSmall(
     if (refusal instanceof LimitError) return undefined
     throw refusal
   }
+}
+
+/**
+ * Decompresses a usual batch without allocating. The output is valid only until the next call. Returns
+ * undefined for all else: input that is malformed, unusual or too much work for the event loop. The other
+ * functions then give the output or the error.
+ */
+export function decompressTransient(
+  codec: number,
+  bytes: Buffer,
+  limits: DecompressionLimits = DECOMPRESSION_LIMITS,
+): Buffer | undefined {
+  const outputBytesMax = transientBytesMaxOf(codec, bytes, limits)
+  if (outputBytesMax === 0) return undefined
+  try {
+    return CODECS[codec]?.decompressTransient(bytes, outputBytesMax)
+  } catch (error) {
+    if (error instanceof KafkaError) return undefined
+    throw error
+  }
+}
+
+/** Returns the size of the output at which `decompressTransient` gives up, or 0 if it would not even try. */
+export function transientBytesMaxOf(codec: number, bytes: Buffer, limits: DecompressionLimits): number {
+  // The blocks of gzip cannot be counted without decoding them, and every few bytes may begin another one.
+  const inputBytesMax = codec === Compression.gzip ? SMALL_INPUT_BYTES : TRANSIENT_INPUT_BYTES
+  return bytes.length > inputBytesMax ? 0 : Math.min(TRANSIENT_OUTPUT_BYTES, outputBytesMaxOf(bytes, limits))
 }
 
 /**

@@ -123,6 +123,11 @@ export class Decompressor {
     await waitAtMost(this.#clock, LINGER_MS, done, 'inflater-linger')
   }
 
+  /** Runs a step of a few milliseconds when it is the caller's turn, which may be now. */
+  inTurn<T>(step: () => T): T | Promise<Awaited<T>> {
+    return this.#turns.run(step)
+  }
+
   /** Resolves when the caller may take its next step, in a later turn of the event loop. */
   async pause(): Promise<void> {
     await nextTurn(this.#clock)

@@ -8,10 +8,11 @@
  * Invariants:
  * - A returned batch is readable: it decompresses within the limits, and its records fill it exactly.
  * - The header of a returned batch has the largest timestamp of its records.
- * - Small batches are validated at once, until they have used up the event loop's turn. All others are
+ * - Usual batches are validated at once, until they have used up the event loop's turn. All others are
  *   deferred, take turns request by request, and are validated in steps.
  * - Memory that compression has multiplied is bounded for the whole broker.
  */
+import { freeNow } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -21,9 +22,11 @@ import {
   compressAsync,
   type DecompressionLimits,
   decompressIfSmall,
+  decompressTransient,
   outputBytesMaxOf,
   SMALL_INPUT_BYTES,
   SMALL_OUTPUT_BYTES,
+  transientBytesMaxOf,
 } from '../../protocol/compression.ts'
 import { Decompressor, TRIVIAL_BATCH_BYTES } from '../../protocol/decompressor.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
@@ -59,6 +62,8 @@ const TURN_WORK_MAX = 4 << 20
 /** Work of setting up a codec, and of each byte that it reads. */
 const CODEC_CALL_WORK = 8 << 10
 const CODEC_BYTE_WORK = 4
+/** The same for LZ4 and Snappy if they allocate nothing. Each byte then counts once. */
+const TRANSIENT_CALL_WORK = 2 << 10
 /** Bytes beyond those of their requests that batches may hold while they wait for a check or the disk. */
 const HELD_BYTES_MAX = 32 << 20
 /** Memory of all deferred batches. Each counts with its promises and its place in the partition's queue. */
@@ -100,10 +105,10 @@ export class BatchValidator {
     nowMs: number,
     budget?: ProduceBudget,
   ): Buffer | Promise<Buffer> {
-    return (
-      this.#validateAtOnce(batch, rules, limits, nowMs, budget) ??
-      this.#defer(batch, rules, limits, nowMs, budget)
-    )
+    const hasTime =
+      Math.max(this.#turnWork, budget?.spent ?? 0) < TURN_WORK_MAX || isTrivial(batch, rules, budget)
+    const valid = hasTime ? this.#validateAtOnce(batch, rules, limits, nowMs, budget) : undefined
+    return valid ?? this.#defer(batch, rules, limits, nowMs, budget, hasTime)
   }
 
   /** Counts memory that no request accounts for, until a promise settles. */
@@ -117,7 +122,7 @@ export class BatchValidator {
     return budget.defer(() => this.#decompressor.pause())
   }
 
-  /** Returns undefined if the batch is too much work for this turn. */
+  /** Returns undefined if the batch is too much work for one turn. */
   #validateAtOnce(
     batch: Buffer,
     rules: StorageRules,
@@ -127,20 +132,12 @@ export class BatchValidator {
   ): Buffer | Promise<Buffer> | undefined {
     const codec = codecOf(batch, 0)
     const isProcessed = needsProcessing(batch, rules)
-    const isTrivial =
-      codec === Compression.none &&
-      !isProcessed &&
-      (budget?.requestBytes ?? batch.length) <= TRIVIAL_BATCH_BYTES
-    if (!isTrivial && Math.max(this.#turnWork, budget?.spent ?? 0) >= TURN_WORK_MAX) return undefined
     if (isProcessed && !this.#held.tryAcquire(0)) return undefined
     let decompressed: Buffer | undefined
     if (codec !== Compression.none) {
-      if (batch.length > SMALL_INPUT_BYTES) return undefined
-      try {
-        decompressed = decompressIfSmall(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
-      } finally {
-        this.#spend(codecWorkOf(batch) + (decompressed?.length ?? SMALL_OUTPUT_BYTES), budget)
-      }
+      // A topic's check or conversion may keep the records beyond this call.
+      if (!isProcessed) decompressed = this.#decompressTransient(batch, limits, budget)
+      decompressed ??= this.#decompressIfSmall(batch, limits, budget)
       if (!decompressed) return undefined
     }
     if (mustConvert(batch, rules)) {
@@ -164,6 +161,27 @@ export class BatchValidator {
     return accepted
   }
 
+  #decompressTransient(batch: Buffer, limits: DecompressionLimits, budget: ProduceBudget | undefined) {
+    const codec = codecOf(batch, 0)
+    const sent = batch.subarray(BATCH_HEADER_BYTES)
+    const records = decompressTransient(codec, sent, limits)
+    const hasTables = codec === Compression.gzip || codec === Compression.zstd
+    const inputWork = hasTables ? codecWorkOf(sent) : TRANSIENT_CALL_WORK + sent.length
+    this.#spend(inputWork + (records?.length ?? transientBytesMaxOf(codec, sent, limits)), budget)
+    return records
+  }
+
+  #decompressIfSmall(batch: Buffer, limits: DecompressionLimits, budget: ProduceBudget | undefined) {
+    if (batch.length > SMALL_INPUT_BYTES) return undefined
+    let records: Buffer | undefined
+    try {
+      records = decompressIfSmall(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), limits)
+      return records
+    } finally {
+      this.#spend(codecWorkOf(batch) + (records?.length ?? SMALL_OUTPUT_BYTES), budget)
+    }
+  }
+
   /** Hot path: the end of the turn is watched only once half of its work is spent, so rarely. */
   #spend(work: number, budget: ProduceBudget | undefined): void {
     if (budget) budget.spent += work
@@ -176,19 +194,27 @@ export class BatchValidator {
     this.#turnWork = 0
   }
 
+  /** Unless the batch `needsSteps`, it has only come too late for its turn. */
   async #defer(
     batch: Buffer,
     rules: StorageRules,
     limits: DecompressionLimits,
     nowMs: number,
     budget: ProduceBudget | undefined,
+    needsSteps: boolean,
   ): Promise<Buffer> {
     if (this.#deferredBytes >= DEFERRED_BYTES_MAX)
       throw new KafkaError('REQUEST_TIMED_OUT', 'too many batches wait for validation: send this one again')
-    const run = () => {
+    const run = async () => {
       budget?.requireLeft(limits)
-      if (!needsProcessing(batch, rules))
-        return validateInSteps(this.#decompressor, batch, rules, limits, nowMs, budget)
+      if (!needsProcessing(batch, rules)) {
+        const atOnce = () => {
+          budget?.requireLeft(limits)
+          return this.#validateAtOnce(batch, rules, limits, nowMs, budget)
+        }
+        const valid = needsSteps ? undefined : await this.#decompressor.inTurn(atOnce)
+        return valid ?? validateInSteps(this.#decompressor, batch, rules, limits, nowMs, budget)
+      }
       return this.#processing.run(async () => {
         await this.#held.acquire(0)
         return validateInSteps(this.#processingDecompressor, batch, rules, limits, nowMs, budget)
@@ -221,7 +247,10 @@ async function validateInSteps(
     walk.open(batch, 0, records)
     while (!walk.step(rules, nowMs)) await decompressor.pause()
     updateMaxTimestamp(batch, walk.largestTimestamp)
-    return accept(batch, records, rules)
+    if (needsProcessing(batch, rules)) return accept(batch, records, rules)
+    // V8 would collect its whole heap for every few dozen of these.
+    if (records !== sent && records.length > SMALL_OUTPUT_BYTES) freeNow(records)
+    return batch
   }
   try {
     return await decompressor.decompress(codecOf(batch, 0), sent, check, limits, budget)
@@ -254,6 +283,11 @@ function compressesQuickly(records: Buffer, { codec, compressionLevel = 0 }: Sto
 
 function codecWorkOf(input: Buffer): number {
   return CODEC_CALL_WORK + CODEC_BYTE_WORK * input.length
+}
+
+function isTrivial(batch: Buffer, rules: StorageRules, budget: ProduceBudget | undefined): boolean {
+  if (codecOf(batch, 0) !== Compression.none || needsProcessing(batch, rules)) return false
+  return (budget?.requestBytes ?? batch.length) <= TRIVIAL_BATCH_BYTES
 }
 
 function needsProcessing(batch: Buffer, rules: StorageRules): boolean {

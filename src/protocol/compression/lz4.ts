@@ -12,13 +12,17 @@
  * clients declare 4 MiB for a batch of a few hundred bytes. So the blocks are measured first, which needs
  * only their tokens, and the library gets a header with the smallest block size that holds them.
  */
+
 import { KafkaError } from '../errors.ts'
+import { LZ_OUTPUT_AT, lzDecodersFor } from './lz-blocks.ts'
 import { nativeLibrary } from './native-library.ts'
 import { OutputTooLarge } from './output-too-large.ts'
+import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
 
 const MAGIC = 0x184d2204
 const VERSION = 0x40
 const VERSION_MASK = 0xc0
+const INDEPENDENT_BLOCKS = 0x20
 const BLOCK_CHECKSUMS = 0x10
 const CONTENT_SIZE = 0x08
 const CONTENT_CHECKSUM = 0x04
@@ -40,6 +44,8 @@ const library = nativeLibrary<{
   decompressFrameSync(frame: Buffer): Buffer
   decompressFrame(frame: Buffer): Promise<Buffer>
 }>('lz4-napi')
+
+const xxhash = nativeLibrary<{ xxh32(bytes: Buffer): number }>('@node-rs/xxhash')
 
 export function compressLz4(bytes: Buffer): Buffer {
   return joinFrames(blocksOf(bytes).map(block => library().compressFrameSync(block)))
@@ -76,19 +82,44 @@ export async function decompressLz4Async(bytes: Buffer, outputBytesMax: number):
   return library().decompressFrame(checkedFrame(bytes, outputBytesMax))
 }
 
+/** See `Codec.decompressTransient`. Frames with block checksums, which no client writes, are declined. */
+export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): Buffer | undefined {
+  library() // a batch must not be stored where nothing could read it again
+  const blockBytesMax = blockBytesOf(declaredBlockSize(frame))
+  const flags = frame[4]!
+  const decoders = lzDecodersFor(frame)
+  if (!decoders || flags & BLOCK_CHECKSUMS) return undefined
+  let out = LZ_OUTPUT_AT
+  const isWhole = forEachBlock(
+    frame,
+    (start, end, isStored) => {
+      const outEnd = Math.min(out + blockBytesMax, LZ_OUTPUT_AT + outputBytesMax)
+      if (end - start > (isStored ? outEnd - out : blockBytesMax)) return false
+      if (isStored) out += frame.copy(decoders.memory, out, start, end)
+      else out = decoders.lz4(start, end, out, outEnd, flags & INDEPENDENT_BLOCKS ? out : LZ_OUTPUT_AT)
+      return out > 0
+    },
+    TRANSIENT_BLOCKS_MAX,
+  )
+  const content = decoders.memory.subarray(LZ_OUTPUT_AT, out)
+  return isWhole && describes(frame, content) ? content : undefined
+}
+
+/** Returns whether the checksums and the content size of a frame are right. */
+function describes(frame: Buffer, content: Buffer): boolean {
+  const flags = frame[4]!
+  if (frame[headerChecksumAt(frame)] !== headerChecksum(frame)) return false
+  if (flags & CONTENT_SIZE && frame.readBigUInt64LE(BLOCK_SIZE_AT + 1) !== BigInt(content.length))
+    return false
+  return !(flags & CONTENT_CHECKSUM) || xxhash().xxh32(content) === frame.readUInt32LE(frame.length - 4)
+}
+
 /**
  * Checks that the bytes are one complete frame whose content stays within the limit. Returns the frame with
  * the smallest block size that fits.
  */
 function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
-  if (bytes.length < 7 || bytes.readUInt32LE(0) !== MAGIC) fail('no frame')
-  const flags = bytes[4]!
-  if ((flags & VERSION_MASK) !== VERSION || flags & RESERVED_OR_DICTIONARY) {
-    fail(`flags ${flags} are not supported`)
-  }
-  const declared = bytes[BLOCK_SIZE_AT]!
-  if (declared < SMALLEST_BLOCKS || declared & ~LARGEST_BLOCKS)
-    fail(`block size ${declared} is not supported`)
+  const declared = declaredBlockSize(bytes)
   // Most frames declare the smallest size, and would fit even if every block were full.
   if (declared === SMALLEST_BLOCKS && largestBlock(bytes, fullBlockBytes, outputBytesMax) !== undefined)
     return bytes
@@ -100,17 +131,45 @@ function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
   return fitting === declared ? bytes : withBlockSize(bytes, fitting)
 }
 
+/** Returns the header's byte for the block size. Throws unless the header is one that we support. */
+function declaredBlockSize(bytes: Buffer): number {
+  if (bytes.length < 7 || bytes.readUInt32LE(0) !== MAGIC) fail('no frame')
+  const flags = bytes[4]!
+  if ((flags & VERSION_MASK) !== VERSION || flags & RESERVED_OR_DICTIONARY) {
+    fail(`flags ${flags} are not supported`)
+  }
+  const declared = bytes[BLOCK_SIZE_AT]!
+  if (declared < SMALLEST_BLOCKS || declared & ~LARGEST_BLOCKS)
+    fail(`block size ${declared} is not supported`)
+  return declared
+}
+
 /** Returns the size of the largest block, or undefined if all blocks together exceed the limit. */
 function largestBlock(
   frame: Buffer,
   measure: typeof decompressedBlockBytes,
   outputBytesMax: number,
 ): number | undefined {
-  const flags = frame[4]!
-  let at = headerChecksumAt(frame) + 1
   let largest = 0
   let total = 0
-  for (;;) {
+  const fits = forEachBlock(frame, (start, end, isStored) => {
+    const blockBytes = isStored ? end - start : measure(frame, start, end)
+    largest = Math.max(largest, blockBytes)
+    total += blockBytes
+    return total <= outputBytesMax
+  })
+  return fits ? largest : undefined
+}
+
+/** Returns false as soon as `visit` does, or if there are too many blocks. Throws if they are malformed. */
+function forEachBlock(
+  frame: Buffer,
+  visit: (start: number, end: number, isStored: boolean) => boolean,
+  blocksMax = Infinity,
+): boolean {
+  const flags = frame[4]!
+  let at = headerChecksumAt(frame) + 1
+  for (let count = 1; ; count++) {
     if (at + 4 > frame.length) fail('a block size is cut off')
     const size = frame.readUInt32LE(at)
     at += 4
@@ -120,15 +179,12 @@ function largestBlock(
     // An empty block is refused. The library would take it for the end of the frame, and ignore the rest.
     if (length < (isStored ? 1 : 2)) fail('a block without content')
     if (at + length > frame.length) fail('a block is cut off')
-    const blockBytes = isStored ? length : measure(frame, at, at + length)
-    largest = Math.max(largest, blockBytes)
-    total += blockBytes
-    if (total > outputBytesMax) return undefined
+    if (count > blocksMax || !visit(at, at + length, isStored)) return false
     at += length + (flags & BLOCK_CHECKSUMS ? 4 : 0)
   }
   if (frame.length !== at + (flags & CONTENT_CHECKSUM ? 4 : 0))
     fail('the frame does not end with its last block')
-  return largest
+  return true
 }
 
 function fullBlockBytes(frame: Buffer): number {

@@ -12,9 +12,12 @@
  * block with a different size. So the announced sizes are added up and compared with the limit before
  * anything is decompressed, and a size that its block is too short to hold is refused.
  */
+
 import { KafkaError } from '../errors.ts'
+import { LZ_OUTPUT_AT, lzDecodersFor } from './lz-blocks.ts'
 import { nativeLibrary } from './native-library.ts'
 import { OutputTooLarge } from './output-too-large.ts'
+import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
 
 const FRAME_MAGIC = Buffer.from('\x82SNAPPY\0', 'latin1')
 const FRAME_HEADER = Buffer.concat([FRAME_MAGIC, Buffer.from('0000000100000001', 'hex')])
@@ -95,6 +98,23 @@ export async function decompressSnappyAsync(bytes: Buffer, outputBytesMax: numbe
     at += part.copy(output, at)
   }
   return output
+}
+
+/** See `Codec.decompressTransient`. */
+export function decompressSnappyTransient(bytes: Buffer, outputBytesMax: number): Buffer | undefined {
+  library() // a batch must not be stored where nothing could read it again
+  const decoders = lzDecodersFor(bytes)
+  if (!decoders) return undefined
+  let out = LZ_OUTPUT_AT
+  for (const blocks = new Blocks(bytes); blocks.next(); ) {
+    const outEnd = out + announcedBytes(bytes, blocks.start, blocks.end)
+    if (outEnd > LZ_OUTPUT_AT + outputBytesMax || blocks.count > TRANSIENT_BLOCKS_MAX) return undefined
+    let start = blocks.start + 1
+    while (bytes[start - 1]! >= 0x80) start++
+    if (decoders.snappy(start, blocks.end, out, outEnd) !== outEnd) return undefined
+    out = outEnd
+  }
+  return decoders.memory.subarray(LZ_OUTPUT_AT, out)
 }
 
 function measure(

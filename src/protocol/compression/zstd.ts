@@ -8,7 +8,9 @@
  * further back than the frame's content, so a window that covers the content gives the same output. Malformed
  * frames are left to the decoder, which stops at the first one.
  */
+
 import { KafkaError } from '../errors.ts'
+import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE_MAGIC = 0x184d2a5
@@ -32,35 +34,54 @@ export function withFittingWindows(bytes: Buffer, outputBytesMax: number): Buffe
       continue
     }
     if (magic !== MAGIC) break
-    const descriptor = bytes[at + 4]!
-    const hasWindow = !(descriptor & SINGLE_SEGMENT)
-    const windowAt = at + 5
-    const sizeAt = windowAt + (hasWindow ? 1 : 0) + DICTIONARY_ID_BYTES[descriptor & 3]!
-    const sizeBytes = hasWindow && descriptor < 0x40 ? 0 : 1 << (descriptor >>> 6)
-    at = sizeAt + sizeBytes
-    if (at > bytes.length) break
-    let contentBytesMax = 0
-    for (let isLast = false; !isLast && at + 3 <= bytes.length; ) {
-      const header = bytes.readUIntLE(at, 3)
-      const type = (header >>> 1) & 3
-      isLast = (header & 1) === 1
-      contentBytesMax += type === BlockType.COMPRESSED ? BLOCK_BYTES_MAX : header >>> 3
-      at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
-    }
-    if (descriptor & CHECKSUM) at += 4
-    // A frame without a window uses its content size as one.
-    if (sizeBytes >= 4 && bytes.readUInt32LE(sizeAt) > contentBytesMax)
-      throw new KafkaError('INVALID_RECORD', 'zstd: a frame declares more content than its blocks can hold')
+    const { end, windowAt, contentBytesMax } = measureFrame(bytes, at)
+    at = end
+    if (windowAt === undefined) continue
     // The decoder may pass the limit by a chunk before it is stopped.
     const neededLog = Math.ceil(Math.log2(Math.min(contentBytesMax, 2 * outputBytesMax)))
     const needed = windowDescriptor(Math.max(CHEAP_WINDOW_LOG, neededLog))
     const declared = bytes[windowAt]!
-    if (hasWindow && declared > needed && declared <= windowDescriptor(WINDOW_LOG_MAX)) {
+    if (declared > needed && declared <= windowDescriptor(WINDOW_LOG_MAX)) {
       if (fitted === bytes) fitted = Buffer.from(bytes)
       fitted[windowAt] = needed
     }
   }
   return fitted
+}
+
+/**
+ * Returns whether the bytes are one whole frame of few blocks. Node 22 reports no error for a frame that is
+ * cut off, and a context that is kept would take the next input for its rest.
+ */
+export function isOneShortFrame(bytes: Buffer): boolean {
+  if (bytes.length < 8 || bytes.readUInt32LE(0) !== MAGIC) return false
+  const { end, blocks } = measureFrame(bytes, 0)
+  return end === bytes.length && blocks <= TRANSIENT_BLOCKS_MAX
+}
+
+/** Reads the headers of a frame and of its blocks. If it is cut off, its `end` is beyond the bytes. */
+function measureFrame(bytes: Buffer, start: number) {
+  const descriptor = bytes[start + 4]!
+  const hasWindow = !(descriptor & SINGLE_SEGMENT)
+  const sizeAt = start + 5 + (hasWindow ? 1 : 0) + DICTIONARY_ID_BYTES[descriptor & 3]!
+  const sizeBytes = hasWindow && descriptor < 0x40 ? 0 : 1 << (descriptor >>> 6)
+  let at = sizeAt + sizeBytes
+  const declaredBytes = sizeBytes >= 4 && at <= bytes.length ? bytes.readUInt32LE(sizeAt) : 0
+  let contentBytesMax = 0
+  let blocks = 0
+  let isLast = false
+  for (; !isLast && at + 3 <= bytes.length; blocks++) {
+    const header = bytes.readUIntLE(at, 3)
+    const type = (header >>> 1) & 3
+    isLast = (header & 1) === 1
+    contentBytesMax += type === BlockType.COMPRESSED ? BLOCK_BYTES_MAX : header >>> 3
+    at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
+  }
+  // A frame without a window uses its content size as one.
+  if (declaredBytes > contentBytesMax)
+    throw new KafkaError('INVALID_RECORD', 'zstd: a frame declares more content than its blocks can hold')
+  const end = isLast ? at + (descriptor & CHECKSUM ? 4 : 0) : bytes.length + 1
+  return { end, blocks, contentBytesMax, windowAt: hasWindow ? start + 5 : undefined }
 }
 
 function windowDescriptor(windowLog: number): number {

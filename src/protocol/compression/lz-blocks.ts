@@ -1,0 +1,50 @@
+/**
+ * Runs the LZ4 and Snappy decoders of `lz-blocks.wat`. They exist because no library decodes into memory that
+ * is used again, and the garbage of the libraries cost more than all other work on a batch (decision 0118).
+ *
+ *   memory: │ input │ slack │ output │ slack │
+ *
+ * Invariant: the decoders accept only what the libraries accept, with the same output. They explain no
+ * refusal; the caller then asks the library.
+ */
+import { LZ_BLOCKS_WASM } from './lz-blocks-wasm.ts'
+import { TRANSIENT_INPUT_BYTES, TRANSIENT_OUTPUT_BYTES } from './transient-sizes.ts'
+
+const PAGE_BYTES = 64 << 10
+/** The address of the output. The input is at address 0, so its positions are also its addresses. */
+export const LZ_OUTPUT_AT = TRANSIENT_INPUT_BYTES + PAGE_BYTES
+
+/** Each decoder returns the end of its output, or 0 if the block is malformed or would pass `outEnd`. */
+export interface LzBlockDecoders {
+  readonly memory: Buffer
+  lz4(start: number, end: number, out: number, outEnd: number, window: number): number
+  snappy(start: number, end: number, out: number, outEnd: number): number
+}
+
+/** The types of Node do not declare WebAssembly. */
+declare const WebAssembly: {
+  Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer }
+  Module: new (code: Uint8Array) => object
+  Instance: new (module: object, imports: object) => { exports: Omit<LzBlockDecoders, 'memory'> }
+}
+
+let decoders: LzBlockDecoders | null | undefined
+
+/** Copies the input into the decoders' memory. Returns null if this process cannot run WebAssembly. */
+export function lzDecodersFor(input: Buffer): LzBlockDecoders | null {
+  if (decoders === undefined) decoders = instantiate()
+  decoders?.memory.set(input)
+  return decoders
+}
+
+function instantiate(): LzBlockDecoders | null {
+  try {
+    const pages = (LZ_OUTPUT_AT + TRANSIENT_OUTPUT_BYTES) / PAGE_BYTES + 1
+    const memory = new WebAssembly.Memory({ initial: pages, maximum: pages })
+    const module = new WebAssembly.Module(Buffer.from(LZ_BLOCKS_WASM, 'base64'))
+    const { lz4, snappy } = new WebAssembly.Instance(module, { host: { memory } }).exports
+    return { memory: Buffer.from(memory.buffer), lz4, snappy }
+  } catch {
+    return null // `--jitless`, or a limit on the address space
+  }
+}

@@ -1,0 +1,8 @@
+/**
+ * The bounds of `decompressTransient`. They cover the largest batches that clients send by default, and keep
+ * a call within a few milliseconds.
+ */
+export const TRANSIENT_INPUT_BYTES = 1088 << 10
+export const TRANSIENT_OUTPUT_BYTES = 4 << 20
+/** A block costs a call or a set of tables, however small it is. Java's Snappy has 128 in that output. */
+export const TRANSIENT_BLOCKS_MAX = 160
