@@ -147,6 +147,19 @@ export function ownCopyOf(bytes: Uint8Array): Buffer {
   return copy
 }
 
+/** Returns the length of all parts. Copies them into `target`, one after another, if they fit. */
+export function joinInto(target: Uint8Array, parts: readonly Uint8Array[]): number {
+  let length = 0
+  for (const part of parts) length += part.length
+  if (length > target.length) return length
+  let at = 0
+  for (const part of parts) {
+    target.set(part, at)
+    at += part.length
+  }
+  return length
+}
+
 /** Size from which on a buffer of its own costs less than the memory that a slice keeps from being freed. */
 const SHARED_BYTES_MAX = 4 << 10
 

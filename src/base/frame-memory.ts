@@ -9,7 +9,7 @@ import type { BufferPool, BufferRef } from './buffer-pool.ts'
 import type { ReceivedBytes } from './received-bytes.ts'
 
 /** If a frame arrives in several chunks and has at least this many bytes, its buffer comes from the pool. */
-const POOLED_FRAME_BYTES = 64 << 10
+const POOLED_FRAME_BYTES = 4 << 10
 
 export class FrameMemory {
   readonly #pool: BufferPool

@@ -30,7 +30,7 @@ const ROOM_BYTES_MIN = 512
  * Record batches of at least this size are not copied. Copying a smaller one takes less time than sending it
  * as a separate buffer.
  */
-const EXTERNAL_BYTES_MIN = 4 * 1024
+const EXTERNAL_BYTES_MIN = 1024
 /**
  * Largest length of a string that is written character by character. Hot path: for a string of up to this
  * length, a loop is faster than a call of Node's native function.

@@ -6,9 +6,11 @@
  * each read, which causes a garbage collection for every 30 MB received
  * (docs/decisions/0004-one-read-buffer.md).
  */
+
 import { writeSync } from 'node:fs'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { joinInto } from '../buffer-pool.ts'
 import { guardEvents, guardScheduler, type OnFault, runGuarded } from '../connection-fault.ts'
 import {
   type Address,
@@ -38,8 +40,9 @@ const KEEP_ALIVE_MS = 60_000
  * Buffers with fewer bytes than this are joined into one buffer before they are sent. Copying them takes less
  * time than passing each of them to the system call separately.
  */
-const JOIN_BYTES_MAX = 16 << 10
-const joinBuffer = Buffer.allocUnsafeSlow(JOIN_BYTES_MAX)
+const JOIN_BYTES_MAX = 1 << 10
+/** What fits in here is copied, and written without the socket's stream. */
+const joinBuffer = Buffer.allocUnsafeSlow(64 << 10)
 const NOTHING: readonly Uint8Array[] = []
 /** The acceptors for `startTls`. Each one has parsed its certificates. */
 const acceptors = new WeakMap<TlsServer, TlsAcceptor>()
@@ -242,12 +245,8 @@ class NodeConnection implements Connection {
   #sendDirectly(parts: readonly Uint8Array[]): readonly Uint8Array[] {
     const socket = this.#socket
     if (this.#direct < 0 || socket.writableLength > 0 || !socket.writable) return parts
-    let length = 0
-    for (const part of parts) {
-      if (length + part.length > joinBuffer.length) return parts
-      joinBuffer.set(part, length)
-      length += part.length
-    }
+    const length = joinInto(joinBuffer, parts)
+    if (length > joinBuffer.length) return parts
     try {
       const count = writeSync(this.#direct, joinBuffer, 0, length)
       this.#directBytes += count

@@ -5,8 +5,10 @@
  * So a client that does not read costs no second copy of its answers, a large answer does not block the event
  * loop, and the parts of many small answers share one record of TLS.
  */
+
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { BufferPool, joinInto } from '../buffer-pool.ts'
 import { guardEvents, type OnFault, runGuarded } from '../connection-fault.ts'
 import { FifoQueue } from '../fifo-queue.ts'
 import type { Address, Connection, ConnectionEvents } from '../network.ts'
@@ -20,6 +22,9 @@ import { certificateSubjectOf, type TlsAcceptor } from './tls-acceptor.ts'
 const SLICE_BYTES = 128 << 10
 /** Number of waiting bytes from which the owner of a connection hears that everything is sent. */
 const DRAIN_BYTES_MIN = 64 << 10
+
+/** The memory in which the parts of a slice are joined. */
+const slices = new BufferPool(8 * SLICE_BYTES)
 
 type SocketWithHandle = Socket & { _handle?: { fd?: number; writeQueueSize?: number } | null }
 
@@ -204,7 +209,13 @@ class TlsConnection implements Connection {
   #write(): void {
     if (!this.#socket || this.pendingBytes === 0) return
     const done: (() => void)[] = []
-    const bytes = this.#takeSlice(done)
+    const parts = this.#takeSlice(done)
+    let bytes = parts[0]!
+    if (parts.length > 1) {
+      const ref = slices.acquire(Math.min(this.pendingBytes, SLICE_BYTES))
+      bytes = ref.buffer.subarray(0, joinInto(ref.buffer, parts))
+      done.push(() => ref.release())
+    }
     this.#isWriting = true
     this.#socket.write(bytes, () => this.#written(bytes.length, done))
   }
@@ -227,7 +238,7 @@ class TlsConnection implements Connection {
   }
 
   /** Returns the next bytes to send. Adds the callbacks of the parts that end with them to `done`. */
-  #takeSlice(done: (() => void)[]): Uint8Array {
+  #takeSlice(done: (() => void)[]): Uint8Array[] {
     const slice: Uint8Array[] = []
     for (let room = SLICE_BYTES; room > 0; ) {
       const from = this.#position
@@ -242,7 +253,7 @@ class TlsConnection implements Connection {
         this.#position = end
       } else if (onSent) done.push(onSent)
     }
-    return slice.length === 1 ? slice[0]! : Buffer.concat(slice)
+    return slice
   }
 
   /** Returns the part that is to be sent next. The caller puts it back if something of it is left. */
