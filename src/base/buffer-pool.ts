@@ -8,14 +8,15 @@
  * A caller gets a buffer in a `BufferRef`, which counts references, and begins with one. When the last one is
  * released, the buffer returns to the pool. If one is never released, the garbage collector frees its buffer.
  *
- * The size of a buffer is a power of two from 4 to 64 KiB, and a multiple of 64 KiB up to 2 MiB. A larger
- * buffer has exactly the requested size, and its memory is freed after use. No buffer is a slice of Node's
- * shared pool, because a small slice would keep that whole pool in memory.
+ * The size of a buffer is a power of two from 4 to 64 KiB. Up to 16 MiB, there are four sizes for each further
+ * doubling: few enough that requests of varying size find each other's buffers. A larger buffer has exactly
+ * the requested size, and its memory is freed after use. No buffer is a slice of Node's shared pool, because
+ * a small slice would keep that whole pool in memory.
  */
 
 const CLASS_BYTES_MIN = 4 << 10
-const CLASS_STEP_BYTES = 64 << 10
-const CLASS_BYTES_MAX = 2 << 20
+const DOUBLING_BYTES_MAX = 64 << 10
+const CLASS_BYTES_MAX = 16 << 20
 /** Time in milliseconds for which a buffer must be unused before `trim` frees it. */
 const UNUSED_MS = 5_000
 
@@ -104,9 +105,10 @@ export class BufferPool {
    */
   #makeRoom(size: number): boolean {
     if (this.#freeBytes + size <= this.#bytesMax) return true
+    if (size > this.#bytesMax) return false
     for (const [other, list] of this.#free) {
       while (other !== size && list.buffers.length > 0 && this.#freeBytes + size > this.#bytesMax)
-        this.#takeLast(list)
+        freeNow(this.#takeLast(list))
     }
     return this.#freeBytes + size <= this.#bytesMax
   }
@@ -178,6 +180,8 @@ export function freeNow(bytes: Uint8Array | Uint32Array): void {
 
 function classOf(bytes: number): number {
   if (bytes > CLASS_BYTES_MAX) return bytes
-  if (bytes > CLASS_STEP_BYTES) return Math.ceil(bytes / CLASS_STEP_BYTES) * CLASS_STEP_BYTES
-  return bytes <= CLASS_BYTES_MIN ? CLASS_BYTES_MIN : 1 << (32 - Math.clz32(bytes - 1))
+  if (bytes <= CLASS_BYTES_MIN) return CLASS_BYTES_MIN
+  const power = 1 << (32 - Math.clz32(bytes - 1))
+  const step = power <= DOUBLING_BYTES_MAX ? power : power / 8
+  return Math.ceil(bytes / step) * step
 }

@@ -14,7 +14,7 @@ import { invariant } from '../../../base/assert.ts'
 import type { BufferRef } from '../../../base/buffer-pool.ts'
 import type { Flight } from '../../journal/flight.ts'
 import type { TailCache, TailEntry } from '../tail-cache.ts'
-import type { SlabAllocator } from './slab-allocator.ts'
+import { SLAB_ENTRY_BYTES_MAX, type SlabAllocator } from './slab-allocator.ts'
 
 /** A run: consecutive entries of one segment that are written to its file together. */
 export interface WriteRun {
@@ -29,12 +29,10 @@ export interface WriteRun {
 
 /** Maximum number of entries that one read returns. */
 const ENTRIES_MAX = 1_024
-/** Size up to which an entry grows. A read that begins within the entry looks at all its batches. */
+/** Size up to which an entry of tiny appends grows. A read that begins within it looks at all its batches. */
 const ENTRY_BYTES_MAX = 16 << 10
-/**
- * Appends of at least this size get an entry without room to grow, because that room would often be wasted.
- */
-const OWN_ENTRY_BYTES = 2 << 10
+/** Number of larger appends for which an entry has room. */
+const ENTRY_APPENDS = 16
 
 /** The entries of one log in the tail cache, which has the newest batches of all logs. */
 export class LogTail {
@@ -77,9 +75,7 @@ export class LogTail {
       this.#grow(entry, flight, bytes)
       return
     }
-    // The room doubles from one entry to the next, so that a log with few appends wastes little memory.
-    const wanted = flight.bytes < OWN_ENTRY_BYTES ? 2 * (this.#entries.at(-1)?.bytes ?? 0) : 0
-    const size = Math.max(flight.bytes, Math.min(wanted, ENTRY_BYTES_MAX))
+    const size = entryBytesFor(flight.bytes, this.#entries.at(-1)?.bytes ?? 0)
     const { ref, start } = this.#slabs.allocate(size)
     ref.buffer.set(bytes, start)
     this.#growing = this.#add(flight, [ref.buffer.subarray(start, start + flight.bytes)], [ref], isWritten)
@@ -245,4 +241,12 @@ export class LogTail {
     this.#unwritten = []
     this.#unwrittenBytes = 0
   }
+}
+
+/** Returns the size of a new entry. It doubles from one to the next, so that a quiet log wastes little. */
+function entryBytesFor(appendBytes: number, previousBytes: number): number {
+  // The rest of an entry would often be too small for another such append.
+  if (appendBytes > SLAB_ENTRY_BYTES_MAX / 4) return appendBytes
+  const bytesMax = Math.min(Math.max(ENTRY_BYTES_MAX, ENTRY_APPENDS * appendBytes), SLAB_ENTRY_BYTES_MAX)
+  return Math.max(appendBytes, Math.min(2 * previousBytes, bytesMax))
 }

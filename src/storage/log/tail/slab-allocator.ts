@@ -5,6 +5,8 @@
 import type { BufferPool, BufferRef } from '../../../base/buffer-pool.ts'
 
 const SLAB_BYTES = 256 << 10
+/** A larger entry gets a buffer of its own, because it could leave much of a slab unused. */
+export const SLAB_ENTRY_BYTES_MAX = SLAB_BYTES / 4
 
 export class SlabAllocator {
   readonly #pool: BufferPool
@@ -20,10 +22,11 @@ export class SlabAllocator {
    * this memory.
    */
   allocate(bytes: number): { ref: BufferRef; start: number } {
+    if (bytes > SLAB_ENTRY_BYTES_MAX) return { ref: this.#pool.acquire(bytes), start: 0 }
     let ref = this.#current
     if (!ref || this.#used + bytes > ref.buffer.length) {
       ref?.release()
-      ref = this.#pool.acquire(Math.max(SLAB_BYTES, bytes))
+      ref = this.#pool.acquire(SLAB_BYTES)
       this.#current = ref
       this.#used = 0
     }
