@@ -18,7 +18,7 @@ import type { Journal } from '../journal/journal.ts'
 import { formatOffsetCheckpoint } from '../log/checkpoint-file.ts'
 import type { LogSegment } from '../log/log-segment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { beginningAt, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import { beginningAt, inlineSnapshotOf, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import type { ReplicaCatalogue } from './replica-catalogue.ts'
@@ -38,11 +38,16 @@ const URGENT_LOGS_MIN = 1_000
 /** A checkpoint of fewer logs is too short, and has too few steps, to set the pace of appends. */
 const PACED_LOGS_MIN = 64
 /**
- * The indexes of a segment that has grown by fewer bytes are not written again, because that would take two
- * of a log's three syncs. After a crash, the start reads these bytes instead. A clean stop writes all
- * indexes.
+ * The indexes of a segment that has grown by less than its share of `total` are not written, because that
+ * would take two of a log's three syncs. After a crash, the start reads these bytes instead. A clean stop
+ * writes all indexes.
  */
-const UNINDEXED_BYTES_MAX = 64 << 10
+const UNINDEXED_BYTES = { total: 256 << 20, min: 64 << 10, max: 1 << 20 }
+/**
+ * A producer snapshot within its share goes into the checkpoint file. A file of its own would take ten calls
+ * and two syncs, for each log with an idempotent producer. A clean stop writes the files, which Kafka reads.
+ */
+const INLINE_SNAPSHOT_BYTES = { total: 2 << 20, min: 0, max: 16 << 10 }
 /**
  * A checkpoint is due after this many bytes were written directly to segments, without the journal. After a
  * crash, the next start must read all such bytes that no checkpoint covers. The limit keeps this start short.
@@ -70,7 +75,7 @@ type LogFiles = Required<
     'segment' | 'position' | 'endOffset' | 'startOffset' | 'hasFolder' | 'snapshotOffset' | 'cleanedTo'
   >
 > &
-  Pick<ReplicaCheckpoint, 'known' | 'isUnread' | 'restart' | 'aborted'>
+  Pick<ReplicaCheckpoint, 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot'>
 
 /** A producer snapshot that the next checkpoint does not need. */
 interface Snapshot {
@@ -94,8 +99,10 @@ export class CheckpointWriter {
   #newest: DirectoryCheckpoint | undefined
   #isClosed = false
   #directBytes = 0
+  /** Number of logs when the last checkpoint began. */
+  #logCount = 0
   readonly #turns = new WeakMap<PartitionLog, Promise<void>>()
-  /** The logs of which a checkpoint has left the indexes as they were. */
+  /** The logs of which a checkpoint has left the indexes or the snapshot's file unwritten. */
   readonly #behind = new WeakSet<PartitionLog>()
   /** The content that was last written to each of Kafka's checkpoint files, by file name. */
   readonly #kafkaFiles = new Map<string, Buffer>()
@@ -190,7 +197,7 @@ export class CheckpointWriter {
     const before = this.#catalogue.find(log.identity)
     if (!before) throw new Error(`${log.folder} is not in ${this.#root}`)
     // The old producer snapshot is not deleted, because the catalogue still refers to it.
-    const completing = log.usingFiles(this.#completeLog(log, before.snapshotOffset, [], true))
+    const completing = log.usingFiles(this.#completeLog(log, before, [], true))
     const done = () => {
       this.#running = undefined
     }
@@ -211,7 +218,9 @@ export class CheckpointWriter {
   async #write({ isClean }: { isClean: boolean }): Promise<void> {
     const sequence = this.#journal.writtenSequence
     const isDue = (log: PartitionLog) => log.isDirty || (isClean && this.#behind.has(log))
-    const logs = [...this.#logs()].filter(isDue)
+    const all = [...this.#logs()]
+    this.#logCount = all.length
+    const logs = all.filter(isDue)
     const isUrgent = isClean || this.#directBytes >= DIRECT_BYTES_BETWEEN || logs.length >= URGENT_LOGS_MIN
     this.#directBytes = 0
     const obsolete: Snapshot[] = []
@@ -331,7 +340,7 @@ export class CheckpointWriter {
     if (log.damage || log.isClosed || !before) return
     log.markClean()
     try {
-      const after = await log.usingFiles(this.#completeLog(log, before.snapshotOffset, obsolete, isFinal))
+      const after = await log.usingFiles(this.#completeLog(log, before, obsolete, isFinal))
       // The replica may have voted in the meantime. Only the description of its files is replaced.
       const now = this.#catalogue.find(log.identity)
       if (now) this.#catalogue.set({ ...now, ...after })
@@ -347,7 +356,7 @@ export class CheckpointWriter {
    */
   async #completeLog(
     log: PartitionLog,
-    lastSnapshot: number,
+    before: ReplicaCheckpoint,
     obsolete: Snapshot[],
     isFinal: boolean,
   ): Promise<LogFiles> {
@@ -360,27 +369,47 @@ export class CheckpointWriter {
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
     const producers = log.hasFolder ? snapshot : undefined
     await this.#inTurn(log, async () => {
-      const mayWait = !isFinal && active !== undefined && active.unindexedBytes < UNINDEXED_BYTES_MAX
+      const mayWait =
+        !isFinal && active !== undefined && active.unindexedBytes < this.#shareOf(UNINDEXED_BYTES)
       if (mayWait) this.#behind.add(log)
-      else if (log.hasFolder && !active?.isDeleted) await active?.writeIndexes({ final: true })
+      else if (log.hasFolder && !active?.isDeleted)
+        await active?.writeIndexes({ final: true, appends: !isFinal })
       await log.aborted.write()
     })
     if (log.hasFolder) await log.epochsFile.write()
-    let snapshotOffset = lastSnapshot
-    if (producers && place.endOffset !== snapshotOffset) {
-      const path = `${log.path}/${segmentName(place.endOffset, '.snapshot')}`
-      await this.#inTurn(log, () => replaceFile(this.#disk, path, producers))
-      if (snapshotOffset >= 0) obsolete.push({ log, offset: snapshotOffset })
-      snapshotOffset = place.endOffset
-    } else if (!producers) {
-      snapshotOffset = -1
+    const snapshotOffset = producers ? place.endOffset : -1
+    const fileOffset = inlineSnapshotOf(before) ? -1 : before.snapshotOffset
+    let inlineSnapshot: LogFiles['inlineSnapshot']
+    if (producers && snapshotOffset !== fileOffset) {
+      inlineSnapshot = await this.#storeSnapshot(log, snapshotOffset, producers, isFinal)
+      if (fileOffset >= 0) obsolete.push({ log, offset: fileOffset })
     }
     const known = durablePlace.endOffset > place.endOffset ? durablePlace : undefined
     const summaries = log.aborted.summariesAt(place)
     const aborted = summaries.length > 0 ? summaries : undefined
     const { hasFolder } = log
     const files = { ...place, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
-    return { ...files, aborted, isUnread: undefined, restart: undefined }
+    return { ...files, inlineSnapshot, aborted, isUnread: undefined, restart: undefined }
+  }
+
+  /** Returns the snapshot for the log's catalogue entry, or else writes its file. */
+  async #storeSnapshot(
+    log: PartitionLog,
+    offset: number,
+    content: Buffer,
+    isFinal: boolean,
+  ): Promise<LogFiles['inlineSnapshot']> {
+    if (!isFinal && content.length <= this.#shareOf(INLINE_SNAPSHOT_BYTES)) {
+      this.#behind.add(log)
+      return { offset, content: content.toString('base64') }
+    }
+    const path = `${log.path}/${segmentName(offset, '.snapshot')}`
+    await this.#inTurn(log, () => replaceFile(this.#disk, path, content))
+    return undefined
+  }
+
+  #shareOf({ total, min, max }: Record<'total' | 'min' | 'max', number>): number {
+    return Math.min(Math.max(min, total / this.#logCount), max)
   }
 
   /**

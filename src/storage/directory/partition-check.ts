@@ -12,7 +12,7 @@ import { PARTITION_METADATA_FILE, parsePartitionMetadata } from '../log/partitio
 import { AbortedTransactions } from '../log/producers/aborted-transactions.ts'
 import { parseProducerSnapshot } from '../log/producers/producer-snapshot.ts'
 import { knownPositionOf, type LogPosition } from '../log/recovery/known-position.ts'
-import type { ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
+import { inlineSnapshotOf, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { parseSegmentName, type SegmentSuffix, segmentBasesIn, segmentName } from '../log/segment-names.ts'
 import { SegmentBytes, validateBatchEpoch, type WalkEnd, walkSegment } from '../log/segment-walk.ts'
 import { TimeIndex } from '../log/time-index.ts'
@@ -96,7 +96,8 @@ class PartitionCheck {
       }
     }
     await this.#checkAborted()
-    const snapshotOffset = this.#replica?.snapshotOffset ?? -1
+    const snapshotOffset =
+      this.#replica && !inlineSnapshotOf(this.#replica) ? this.#replica.snapshotOffset : -1
     const snapshot = segmentName(Math.max(0, snapshotOffset), '.snapshot')
     if (snapshotOffset >= 0 && !this.#names.includes(snapshot)) this.#report(snapshot, 0, 'it is missing')
   }

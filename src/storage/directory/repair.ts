@@ -154,6 +154,7 @@ class Repair {
       endOffset: end.offset,
       cleanedTo: Math.min(replica.cleanedTo ?? 0, end.offset),
       snapshotOffset,
+      inlineSnapshot: undefined,
     }
     await writeCheckpoint(this.#disk, root, checkpoint)
     return repaired

@@ -91,6 +91,8 @@ export class LogSegment {
   #bytesSinceEntry = 0
   /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
   #indexedBytes = -Infinity
+  /** The index that was synced then, and the sizes of both files. */
+  #indexFiles: { of: OffsetIndex; offsetBytes: number; timeBytes: number } | undefined
   #truncations = 0
   #guard: Promise<SegmentGuard | undefined> | undefined
   /**
@@ -379,21 +381,32 @@ export class LogSegment {
 
   /**
    * Writes both index files. If `final` is set, first adds an entry for the largest timestamp to the time
-   * index. Kafka also does this when a segment is sealed or closed.
+   * index. Kafka also does this when a segment is sealed or closed. With `appends`, only new entries are
+   * written, so that the work does not grow with the segment.
    */
-  async writeIndexes(options: { final: boolean; stage?: SegmentStage | '' }): Promise<void> {
-    const { final, stage = '' } = options
+  async writeIndexes(options: {
+    final: boolean
+    appends?: boolean
+    stage?: SegmentStage | ''
+  }): Promise<void> {
+    const { final, appends, stage = '' } = options
     if (this.#indexDamage) return this.#removeIndexFiles()
     if (!this.#offsets || !this.#times) return
     if (final && this.maxTimestamp >= 0) this.#times.maybeAppend(this.maxTimestamp, this.maxTimestampOffset)
     const [offsets, times] = [this.#offsets.bytes(), this.#times.bytes()]
     const { sizeBytes } = this
     const truncations = this.#truncations
+    const isPrefix = appends && this.#indexedBytes >= 0 && this.#indexFiles?.of === this.#offsets
+    const kept = isPrefix ? this.#indexFiles : undefined
+    const files = { of: this.#offsets, offsetBytes: offsets.length, timeBytes: times.length }
+    const { disk } = this.#environment
     this.#indexedBytes = -Infinity
     // The time index is first. A start looks for later times only after the last entry of the offset index.
-    await writeIndexFile(this.#environment.disk, this.file('.timeindex') + stage, times)
-    await writeIndexFile(this.#environment.disk, this.file('.index') + stage, offsets)
-    if (stage === '' && truncations === this.#truncations) this.#indexedBytes = sizeBytes
+    await writeIndexFile(disk, this.file('.timeindex') + stage, times, kept?.timeBytes)
+    await writeIndexFile(disk, this.file('.index') + stage, offsets, kept?.offsetBytes)
+    if (stage !== '' || truncations !== this.#truncations) return
+    this.#indexedBytes = sizeBytes
+    this.#indexFiles = files
   }
 
   /** Number of bytes that the index files do not cover. Infinity unless the files certainly fit the rest. */
@@ -657,14 +670,16 @@ function jitterMs({ segmentJitterMs }: LogSettings, folder: string, active: LogS
 }
 
 /**
- * Overwrites an index file. If a crash leaves the file incomplete, the next load detects this, and rebuilds
- * the index.
+ * Overwrites an index file, except for its first `keptBytes`. If a crash leaves the file incomplete, the next
+ * load detects this, and rebuilds the index.
  */
-async function writeIndexFile(disk: Disk, path: string, bytes: Buffer): Promise<void> {
+async function writeIndexFile(disk: Disk, path: string, bytes: Buffer, keptBytes = 0): Promise<void> {
   const file = await disk.open(path, { mode: 'create' })
   try {
-    await file.write(0, [bytes])
-    await file.truncate(bytes.length)
+    // Operators delete index files, because Kafka rebuilds them.
+    const from = keptBytes > 0 && (await file.size()) === keptBytes ? keptBytes : 0
+    await file.write(from, [bytes.subarray(from)])
+    if (from === 0) await file.truncate(bytes.length)
     await file.sync()
   } finally {
     await file.close()

@@ -101,6 +101,8 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
    * no producers.
    */
   snapshotOffset: number
+  /** The content of a snapshot in base64, in place of its file. Read it with `inlineSnapshotOf`. */
+  inlineSnapshot?: { offset: number; content: string } | undefined
   /** The segments that have aborted transactions. Undefined if there are none. */
   aborted?: readonly AbortedSummary[] | undefined
   /**
@@ -141,6 +143,7 @@ export function beginningAt(offset: number) {
     position: 0,
     endOffset: offset,
     snapshotOffset: offset,
+    inlineSnapshot: undefined,
     cleanedTo: 0,
     aborted: undefined,
     known: undefined,
@@ -161,4 +164,9 @@ export function newReplica(identity: LogIdentity, topic: string): ReplicaCheckpo
     endOffset: 0,
     snapshotOffset: -1,
   }
+}
+
+/** Returns the snapshot that `snapshotOffset` names, if the entry itself has it. No file is needed then. */
+export function inlineSnapshotOf({ snapshotOffset, inlineSnapshot }: ReplicaCheckpoint): Buffer | undefined {
+  return inlineSnapshot?.offset === snapshotOffset ? Buffer.from(inlineSnapshot.content, 'base64') : undefined
 }

@@ -26,7 +26,7 @@ import {
 } from '../partition-metadata.ts'
 import { type ProducerEntry, parseProducerSnapshot, withoutEnded } from '../producers/producer-snapshot.ts'
 import { ProducerState } from '../producers/producer-state.ts'
-import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
+import { inlineSnapshotOf, type ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { warnOfUnprovenGap } from '../segment-guard.ts'
 import { parseSegmentName, segmentName } from '../segment-names.ts'
 import type { LogPosition } from './known-position.ts'
@@ -84,9 +84,12 @@ export async function readEpochs(environment: LogEnvironment, log: DurableLog): 
 export async function readProducers(
   environment: LogEnvironment,
   log: DurableLog,
-  { snapshotOffset, cleanedTo = 0 }: Pick<ReplicaCheckpoint, 'snapshotOffset' | 'cleanedTo'>,
+  checkpoint: ReplicaCheckpoint,
 ): Promise<ProducerEntry[]> {
+  const { snapshotOffset, cleanedTo = 0 } = checkpoint
   const path = `${log.path}/${segmentName(snapshotOffset, '.snapshot')}`
+  const inline = inlineSnapshotOf(checkpoint)
+  if (inline) return parseProducerSnapshot(inline, path)
   const producers = await readUnlessDamaged(environment.disk, path, parseProducerSnapshot)
   return producers ?? restoreSnapshot(environment, log, snapshotOffset, cleanedTo)
 }
