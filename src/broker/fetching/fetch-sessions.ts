@@ -13,13 +13,16 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { Fetch, FetchPartition } from '../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 
+type Request = RequestOf<typeof Fetch>
+
 /**
  * The largest amount of memory, in bytes, that all sessions together may use. `weightOf` estimates how much
  * they use.
  */
 const BYTES_MAX = 16 << 20
-/** The estimated memory in bytes for one partition of a session, without the partition's key. */
-const PARTITION_BYTES = 300
+/** The estimated memory in bytes for one partition of a session, without the name of its topic. */
+const PARTITION_BYTES = 325
+const TOPIC_BYTES = 200
 const EVICTABLE_AFTER_MS = 120_000
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
@@ -37,28 +40,23 @@ export interface FetchSessionPartition {
    * partition even if nothing else has changed.
    */
   hadError: boolean
+  /** Whether the last response had records of it. The next fetch then reads the other partitions first. */
+  hadRecords: boolean
 }
 
 /** The partitions to read for one fetch request. */
 export interface FetchPlan {
   /** The id of the session, or 0 if the client is served without one. */
   sessionId: number
-  partitions: FetchSessionPartition[]
+  partitions: readonly FetchSessionPartition[]
   /** Whether the response leaves out partitions that have not changed. */
   isIncremental: boolean
-  /**
-   * Moves a partition to the end of the list after it returned records, so that the next fetch reads the
-   * other partitions first.
-   */
-  rotate(partition: FetchSessionPartition): void
 }
 
 interface Session {
   id: number
   epoch: number
-  partitions: Map<string, FetchSessionPartition>
-  /** The estimated memory of the session's partitions in bytes. */
-  bytes: number
+  partitions: SessionPartitions
   usedAt: number
 }
 
@@ -88,13 +86,14 @@ export class FetchSessions {
    * FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH if the session cannot be used. The client then
    * starts a new one.
    */
-  plan(request: RequestOf<typeof Fetch>): FetchPlan {
+  plan(request: Request): FetchPlan {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch === INITIAL_EPOCH || sessionEpoch === FINAL_EPOCH) {
       if (sessionId !== 0) this.close(sessionId)
-      const partitions = partitionsOf(request)
+      const partitions = new SessionPartitions()
+      partitions.update(request.topics, [])
       const session = sessionEpoch === INITIAL_EPOCH ? this.#open(partitions) : undefined
-      return planOf(session?.id ?? 0, session?.partitions ?? partitions, false)
+      return { sessionId: session?.id ?? 0, partitions: partitions.ordered, isIncremental: false }
     }
     const session = this.#sessions.get(sessionId)
     if (!session) throw new KafkaError('FETCH_SESSION_ID_NOT_FOUND')
@@ -103,44 +102,33 @@ export class FetchSessions {
     session.usedAt = this.#clock.mono()
     this.#sessions.delete(sessionId)
     this.#sessions.set(sessionId, session)
-    for (const [key, partition] of partitionsOf(request)) {
-      const known = session.partitions.get(key)
-      if (known) known.request = partition.request
-      else {
-        session.partitions.set(key, partition)
-        this.#weigh(session, weightOf(key))
-      }
-    }
-    for (const topic of request.forgottenTopicsData) {
-      for (const index of topic.partitions) {
-        const key = keyOf(topic, index)
-        if (session.partitions.delete(key)) this.#weigh(session, -weightOf(key))
-      }
-    }
+    const { partitions } = session
+    this.#bytes -= partitions.bytes
+    partitions.update(request.topics, request.forgottenTopicsData)
+    this.#bytes += partitions.bytes
     if (this.#bytes > BYTES_MAX) {
       this.close(sessionId)
       throw new KafkaError('FETCH_SESSION_ID_NOT_FOUND')
     }
-    return planOf(sessionId, session.partitions, true)
+    return { sessionId, partitions: partitions.ordered, isIncremental: true }
   }
 
   /** Returns the number of partitions in a session, or 0 if there is no such session. */
   sizeOf(sessionId: number): number {
-    return this.#sessions.get(sessionId)?.partitions.size ?? 0
+    return this.#sessions.get(sessionId)?.partitions.ordered.length ?? 0
   }
 
   close(sessionId: number): void {
     const session = this.#sessions.get(sessionId)
     if (!session) return
-    this.#bytes -= session.bytes
+    this.#bytes -= session.partitions.bytes
     this.#sessions.delete(sessionId)
   }
 
-  #open(partitions: Map<string, FetchSessionPartition>): Session | undefined {
-    if (this.#slots === 0 || partitions.size === 0) return undefined
+  #open(partitions: SessionPartitions): Session | undefined {
+    if (this.#slots === 0 || partitions.ordered.length === 0) return undefined
     const now = this.#clock.mono()
-    let bytes = 0
-    for (const key of partitions.keys()) bytes += weightOf(key)
+    const { bytes } = partitions
     const isFull = () => this.#sessions.size >= this.#slots || this.#bytes + bytes > BYTES_MAX
     if (isFull()) this.timesFull++
     while (isFull()) {
@@ -150,61 +138,77 @@ export class FetchSessions {
     }
     let id = 0
     while (id === 0 || this.#sessions.has(id)) id = this.#random.u32() & 0x7fffffff
-    const session = { id, epoch: 1, partitions, bytes, usedAt: now }
+    const session = { id, epoch: 1, partitions, usedAt: now }
     this.#sessions.set(id, session)
     this.#bytes += bytes
     return session
   }
-
-  #weigh(session: Session, bytes: number): void {
-    session.bytes += bytes
-    this.#bytes += bytes
-  }
 }
 
-function weightOf(key: string): number {
-  return PARTITION_BYTES + key.length
-}
+/** The partitions of one session. Hot path: a request for known partitions changes no map. */
+class SessionPartitions {
+  /** In the order in which they are read. An update replaces the array, because a fetch may still use it. */
+  ordered: readonly FetchSessionPartition[] = []
+  /** The estimated memory in bytes. */
+  bytes = 0
+  readonly #byTopic = new Map<string, Map<number, FetchSessionPartition>>()
 
-function planOf(
-  sessionId: number,
-  partitions: Map<string, FetchSessionPartition>,
-  isIncremental: boolean,
-): FetchPlan {
-  return {
-    sessionId,
-    partitions: [...partitions.values()],
-    isIncremental,
-    rotate(partition) {
-      const key = keyOf(partition, partition.index)
-      if (!partitions.delete(key)) return
-      partitions.set(key, partition)
-    },
-  }
-}
-
-function partitionsOf(request: RequestOf<typeof Fetch>): Map<string, FetchSessionPartition> {
-  const partitions = new Map<string, FetchSessionPartition>()
-  for (const { topic, topicId, partitions: requested } of request.topics) {
-    for (const one of requested) {
-      partitions.set(keyOf({ topic, topicId }, one.partition), {
-        topic,
-        topicId,
-        index: one.partition,
-        request: one,
-        highWatermark: -1,
-        logStartOffset: -1,
-        hadError: false,
-      })
+  update(topics: Request['topics'], forgotten: Request['forgottenTopicsData']): void {
+    const ordered = this.ordered.filter(({ hadRecords }) => !hadRecords)
+    for (const partition of this.ordered) {
+      if (partition.hadRecords) ordered.push(partition)
+      partition.hadRecords = false
     }
+    for (const topic of topics) {
+      for (const request of topic.partitions) {
+        const known = this.#find(topic, request.partition)
+        if (known) known.request = request
+        else ordered.push(this.#add(topic, request))
+      }
+    }
+    for (const topic of forgotten) for (const index of topic.partitions) this.#remove(topic, index)
+    this.ordered = forgotten.length > 0 ? ordered.filter(kept => this.#find(kept, kept.index)) : ordered
   }
-  return partitions
+
+  #find(topic: FetchTopicName, index: number): FetchSessionPartition | undefined {
+    return this.#byTopic.get(fetchTopicKeyOf(topic))?.get(index)
+  }
+
+  #add({ topic, topicId }: FetchTopicName, request: FetchPartition): FetchSessionPartition {
+    const partition = {
+      topic,
+      topicId,
+      index: request.partition,
+      request,
+      highWatermark: -1,
+      logStartOffset: -1,
+      hadError: false,
+      hadRecords: false,
+    }
+    const key = fetchTopicKeyOf(partition)
+    const partitions = this.#byTopic.get(key) ?? new Map()
+    if (partitions.size === 0) this.#byTopic.set(key, partitions)
+    this.bytes += weightOf(key, partitions.size)
+    partitions.set(partition.index, partition)
+    return partition
+  }
+
+  #remove(topic: FetchTopicName, index: number): void {
+    const key = fetchTopicKeyOf(topic)
+    const partitions = this.#byTopic.get(key)
+    if (!partitions?.delete(index)) return
+    this.bytes -= weightOf(key, partitions.size)
+    if (partitions.size === 0) this.#byTopic.delete(key)
+  }
 }
 
-/**
- * Returns the key of a partition in its session. Depending on its version, a request identifies a topic by
- * name or by id. The key contains both fields, one of which is empty.
- */
-function keyOf({ topic, topicId }: { topic: string; topicId: string }, index: number): string {
-  return `${topicId} ${topic} ${index}`
+function weightOf(topicKey: string, siblings: number): number {
+  return PARTITION_BYTES + topicKey.length + (siblings === 0 ? TOPIC_BYTES : 0)
+}
+
+type FetchTopicName = Pick<FetchSessionPartition, 'topic' | 'topicId'>
+
+/** Depending on its version, a request identifies a topic by name or by id. */
+export function fetchTopicKeyOf({ topic, topicId }: FetchTopicName): string {
+  return topic || topicId
 }

@@ -19,6 +19,7 @@
  * - v15: the replica id is in another field. Only brokers send a replica id.
  */
 
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Partition, requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Fetch, type FetchPartitionResult, type FetchTopicResult } from '../../protocol/messages/fetch.ts'
@@ -26,7 +27,7 @@ import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { requireFewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import type { FetchPlan } from '../fetching/fetch-sessions.ts'
+import { type FetchPlan, fetchTopicKeyOf } from '../fetching/fetch-sessions.ts'
 import {
   errorResult,
   fetchedBytesOf,
@@ -62,10 +63,15 @@ export const fetch = handler(Fetch, {
       const fetched = await fetchAll(plan, request, context)
       const throttleTimeMs = broker.throttle.fetched(context, fetchedBytesOf(fetched))
       if (throttleTimeMs > 0) return withoutRecords(plan, fetched, throttleTimeMs, context)
-      for (const one of fetched) count(one)
-      context.holder.held = fetched.flatMap(({ refs }) => refs)
+      const held: BufferRef[] = []
+      for (const read of fetched) {
+        count(read)
+        for (const ref of read.refs) held.push(ref)
+      }
+      context.holder.held = held
       context.holder.heldBytes = fetchedBytesOf(fetched)
-      return withEndpoints(answerOf(plan, fetched), context)
+      const answer = answerOf(plan, fetched)
+      return fetched.some(({ result }) => result.currentLeader) ? withEndpoints(answer, context) : answer
     } catch (error) {
       const { errorCode } = wireErrorOf(error, broker)
       return context.version >= 7 ? { errorCode, responses: [] } : refuseEach(request, errorCode)
@@ -167,10 +173,10 @@ function answerOf(plan: FetchPlan, fetched: readonly PartitionReadResult[]): Res
     partition.highWatermark = highWatermark
     partition.logStartOffset = logStartOffset
     partition.hadError = errorCode !== 0
-    if (bytes > 0) plan.rotate(partition)
+    partition.hadRecords = bytes > 0
     if (plan.isIncremental && !isNews) continue
     const { topic, topicId } = partition
-    const key = `${topicId} ${topic}`
+    const key = fetchTopicKeyOf(partition)
     const entry = topics.get(key)
     if (entry) entry.partitions.push(result)
     else topics.set(key, { topic, topicId, partitions: [result] })

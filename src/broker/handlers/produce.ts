@@ -52,6 +52,7 @@ type ProduceResponse = ResponseOf<typeof Produce>
 /** Number and size of the batches that a request begins in one turn of the event loop. */
 const STEP_BATCHES = 128
 const STEP_BYTES = 8 << 20
+const SEARCHED_KEYS_MAX = 64
 
 export const produce = handler(Produce, {
   versions: [0, 13],
@@ -82,7 +83,10 @@ export const produce = handler(Produce, {
     const answer = () =>
       request.acks === 0 ? closeIfRefused(responses) : answerWith(responses, throttleTimeMs, context)
     if (appends.length === 0) return answer()
-    if (appends.length > 1) return Promise.all(appends.map(settled)).then(answer)
+    if (appends.length > 1) {
+      const afterFailure = () => Promise.all(appends.map(settled)).then(answer)
+      return Promise.all(appends.map(({ done }) => done)).then(answer, afterFailure)
+    }
     return appends[0]!.done!.then(answer, error => {
       appends[0]!.fail(error)
       return answer()
@@ -112,11 +116,19 @@ function oneBatchOf(earlier: ProducePartition, later: ProducePartition): Produce
 }
 
 function mayRepeat(topics: readonly ProduceTopic[]): boolean {
-  return topics.length !== 1 || !topics[0]!.partitionData.every(isAscending)
+  if (topics.length > 1 && hasRepeats(topics, ({ name, topicId }) => name || topicId)) return true
+  return topics.some(repeatsPartition)
 }
 
-function isAscending({ index }: ProducePartition, at: number, all: readonly ProducePartition[]): boolean {
-  return at === 0 || all[at - 1]!.index < index
+function repeatsPartition({ partitionData }: ProduceTopic): boolean {
+  return partitionData.length > 1 && hasRepeats(partitionData, ({ index }) => index)
+}
+
+/** Hot path: clients list their partitions in any order, and a short list is searched faster than hashed. */
+function hasRepeats<T>(entries: readonly T[], keyOf: (entry: T) => string | number): boolean {
+  const keys = entries.map(keyOf)
+  if (keys.length > SEARCHED_KEYS_MAX) return new Set(keys).size < keys.length
+  return keys.some((key, at) => keys.indexOf(key) < at)
 }
 
 async function produceInSteps(

@@ -95,7 +95,7 @@ export function writeEntryHeader(
 ): number {
   buffer.writeUInt32BE(length, at)
   buffer.writeUInt32BE(fields.kind << 24, at + 4)
-  identity.topicId.copy(buffer, at + 8)
+  buffer.set(identity.topicId, at + 8)
   buffer.writeUInt32BE(identity.partition, at + 24)
   buffer.writeUInt32BE(identity.incarnation, at + 28)
   writeUint64(buffer, fields.segment, at + 32)

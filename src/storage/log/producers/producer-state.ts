@@ -316,8 +316,7 @@ export class ProducerState implements ProducerHolder {
    * if no transaction is open.
    */
   lastStableOffset(highWatermark: number): number {
-    const first = this.#open.keys().next().value
-    return first === undefined ? highWatermark : Math.min(first, highWatermark)
+    return this.#open.size === 0 ? highWatermark : Math.min(this.#open.keys().next().value!, highWatermark)
   }
 
   /**
