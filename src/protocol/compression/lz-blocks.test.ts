@@ -1,9 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { compile } from 'watr'
+import optimize from 'watr/optimize'
 
 test('the WebAssembly module is the assembled form of its source', async () => {
-  const code = compile(readFileSync(new URL('lz-blocks.wat', import.meta.url), 'utf8'))
+  const source = readFileSync(new URL('lz-blocks.wat', import.meta.url), 'utf8')
+  // Node 22 does not inline calls itself, and would take twice as long.
+  const code = compile(optimize(source, 'inline'))
   const lines = Buffer.from(code)
     .toString('base64')
     .replace(/.{1,100}/g, '$&\n')
