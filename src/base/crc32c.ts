@@ -13,6 +13,8 @@ type NativeCrc = (bytes: Uint8Array, seed: number) => number
 
 /** The polynomial 0x1EDC6F41, with its bits in reverse order. */
 const POLYNOMIAL = 0x82f63b78
+/** The four bytes, as a little-endian number, whose checksum is 0. */
+const ZERO_SUM_WORD = 0x9be09bab
 
 /**
  * Smallest input, in bytes, for which the native module is faster than the lookup tables. In a measurement,
@@ -66,6 +68,14 @@ export function crc32cByTable(bytes: Uint8Array, start: number, end: number, see
   }
   for (; at < end; at++) crc = tables[(crc ^ bytes[at]!) & 0xff]! ^ (crc >>> 8)
   return ~crc >>> 0
+}
+
+/**
+ * Returns the four bytes, as a little-endian number, after which a running checksum is 0 again. What follows
+ * them is then summed as if it were the beginning.
+ */
+export function crc32cRestart(crc: number): number {
+  return (crc ^ ZERO_SUM_WORD) >>> 0
 }
 
 function buildTables(): Int32Array {

@@ -15,7 +15,9 @@
  * Hot path: every batch that a fetch reads from a file is checked here. Functions take separate arguments
  * instead of an object, so that no object is allocated for a batch.
  */
+
 import { CorruptionError } from '../../base/disk.ts'
+import { verifiedEndOf } from '../../protocol/batch-checksums.ts'
 import {
   BATCH_HEADER_BYTES,
   baseOffsetOf,
@@ -115,6 +117,7 @@ export function checkBatches(
   fileEnd: number,
   first: number,
 ): void {
+  const verifiedEnd = verifiedEndOf(buffer)
   let next = first
   let epoch = -1
   let epochEnd = -1
@@ -123,7 +126,7 @@ export function checkBatches(
     requireBatch(segment, buffer, at, place, fileEnd)
     if (at + batchBytesOf(buffer, at) > buffer.length) return
     if (next >= 0) requireNext(segment, buffer, at, place, next, mayHaveGaps)
-    if (computeCrc(buffer, at) !== crcOf(buffer, at)) {
+    if (at >= verifiedEnd && computeCrc(buffer, at) !== crcOf(buffer, at)) {
       throw new CorruptionError(segment.path, place, 'the checksum of a record batch is wrong')
     }
     const lastOffset = lastOffsetOf(buffer, at)
