@@ -17,8 +17,13 @@
 const CLASS_BYTES_MIN = 4 << 10
 const DOUBLING_BYTES_MAX = 64 << 10
 const CLASS_BYTES_MAX = 16 << 20
-/** Time in milliseconds for which a buffer must be unused before `trim` frees it. */
-const UNUSED_MS = 5_000
+/** An unused buffer also serves requests that it exceeds by up to this factor. */
+const OVERSIZE_MAX = 1.5
+/**
+ * Time in milliseconds for which a buffer must be unused before `trim` frees it. It outlasts the pauses of a
+ * bursty load, because V8 collects its whole heap several times while a pool fills up.
+ */
+const UNUSED_MS = 15_000
 
 /** The right to use a pooled buffer, with a count of references. */
 export interface BufferRef {
@@ -57,8 +62,10 @@ export class BufferPool {
   /** Returns a reference to a buffer of at least `bytes` bytes. The buffer may still contain old data. */
   acquire(bytes: number): PooledBufferRef {
     const size = classOf(bytes)
-    const list = this.#free.get(size)
-    if (list && list.buffers.length > 0) {
+    const sizeMax = Math.min(Math.max(size, OVERSIZE_MAX * bytes), CLASS_BYTES_MAX)
+    for (let fitting = size; fitting <= sizeMax; fitting = classOf(fitting + 1)) {
+      const list = this.#free.get(fitting)
+      if (!list?.buffers.length) continue
       this.counters.reused++
       return new PooledBufferRef(this, this.#takeLast(list))
     }

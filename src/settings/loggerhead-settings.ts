@@ -372,7 +372,7 @@ export const loggerheadSettings = {
     min: 0,
     doc: 'Time between two passes of the scrubber over all segments. With 0, only other reads find damage.',
   }),
-  'loggerhead.tail.cache.bytes': long(83_886_080, {
+  'loggerhead.tail.cache.bytes': long(25_165_824, {
     min: 0,
     doc: 'Memory for the newest records of all partitions. Records that are only in the journal may exceed it.',
   }),

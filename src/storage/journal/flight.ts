@@ -117,6 +117,10 @@ export class Flight {
     return at
   }
 
+  releaseBatches(): void {
+    for (const ref of this.refs) ref.release()
+  }
+
   land(): void {
     this.#landed.end(null)
     this.#ended.end(null)

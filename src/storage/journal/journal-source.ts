@@ -16,9 +16,9 @@ export interface JournalSource {
   takeFlights(mayWriteNow: boolean): readonly Flight[]
   /**
    * Called after a flight (a group of appends) was written to the journal. If the flight requires a sync, it
-   * is already durable. `bytes` is the journal's copy of the batches, valid only during the call.
+   * is already durable.
    */
-  landed(flight: Flight, bytes: Buffer): void
+  landed(flight: Flight): void
   /** Called if the disk had no room for these flights (groups of appends). No part of them was written. */
   refused(flights: readonly Flight[], error: Error): void
   /** Called if the journal has failed. Rejects all waiting flights (groups of appends). */

@@ -428,10 +428,10 @@ export class Journal {
     const writeBytes = this.#files.pageEnd - position
     const ref = this.#options.pool.acquire(writeBytes)
     const frame = ref.buffer.subarray(0, writeBytes)
-    const places = this.#fill(round, frame, sequence, position)
+    this.#fill(round, frame, sequence, position)
     this.counters.rounds++
     this.counters.bytes += frameBytes
-    const finish = () => this.#finishRound(round, ref, frame, places, sequence)
+    const finish = () => this.#finishRound(round, ref, sequence)
     // A frame that contains only marks follows a sync, so it is not worth the risk of a disk that hangs.
     if (!round.sync && round.flights.length > 0 && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
@@ -461,12 +461,8 @@ export class Journal {
       : this.#files.dsync.write(position, [frame])
   }
 
-  /**
-   * Encodes the contents of a round as one frame. Returns, for each flight, the position in the frame at
-   * which its batches begin. Notes come first, because they describe the state before the batches.
-   */
-  #fill(round: JournalRound, frame: Buffer, sequence: number, position: number): number[] {
-    const places: number[] = []
+  /** Encodes a round as one frame. Notes come first, because they describe the state before the batches. */
+  #fill(round: JournalRound, frame: Buffer, sequence: number, position: number): void {
     let at = FRAME_HEADER_BYTES
     for (const note of round.notes) {
       at = writeEntryHeader(frame, at, note.identity, note.fields, note.bytes.length)
@@ -482,7 +478,6 @@ export class Journal {
         epoch: flight.epoch,
       }
       at = writeEntryHeader(frame, at, source.identity, fields, flight.bytes)
-      places.push(at)
       at = flight.copyTo(frame, at)
     }
     const header = {
@@ -492,10 +487,9 @@ export class Journal {
       durable: this.#durableSequence,
     }
     sealFrame(frame, header, this.#options.directoryTag, position)
-    return places
   }
 
-  #finishRound(round: JournalRound, ref: BufferRef, frame: Buffer, places: number[], sequence: number): void {
+  #finishRound(round: JournalRound, ref: BufferRef, sequence: number): void {
     if (round.sync) {
       const { stalledMs, recentSyncMs } = this
       this.syncSeconds.observe(stalledMs / 1_000)
@@ -506,11 +500,7 @@ export class Journal {
     this.#writtenSequence = sequence
     if (round.sync) this.#durableSequence = sequence
     this.counters.flights += round.flights.length
-    for (let i = 0; i < round.flights.length; i++) {
-      const { source, flight } = round.flights[i]!
-      const start = places[i]!
-      source.landed(flight, frame.subarray(start, start + flight.bytes))
-    }
+    for (const { source, flight } of round.flights) source.landed(flight)
     ref.release()
     for (const note of round.notes) note.done?.resolve()
     if (this.#sources.length > 0 || this.#notes.some(note => note.done)) this.#schedule()

@@ -154,11 +154,9 @@ export class LogWriter implements JournalSource {
     return mayWriteNow && this.#writeNow(flights) ? NO_FLIGHTS : flights
   }
 
-  landed(flight: Flight, bytes: Buffer): void {
-    for (const own of flight.refs) own.release()
-    this.#keepCopy(flight, bytes, false)
+  landed(flight: Flight): void {
     this.#unsynced.wroteToJournal(flight)
-    this.#log.land(flight)
+    this.#land(flight, false)
     if (this.tail.unwrittenBytes >= WRITE_OUT_BYTES) this.requestWriteOut()
   }
 
@@ -299,14 +297,12 @@ export class LogWriter implements JournalSource {
     try {
       const bytes = ref.buffer.subarray(0, flight.copyTo(ref.buffer, 0))
       this.#environment.handles.findOpen(segment.path)!.writeNow(flight.position, bytes)
-      this.#keepCopy(flight, bytes, true)
     } finally {
       ref.release()
     }
     this.#unsynced.wroteDirectly(segment, flight)
     this.#environment.recordDirectBytes(flight.bytes)
-    for (const own of flight.refs) own.release()
-    this.#log.land(flight)
+    this.#land(flight, true)
   }
 
   /** Writes flights to the segments, one after another. Does not wait for their sync. */
@@ -338,7 +334,7 @@ export class LogWriter implements JournalSource {
       const { failure } = this.#environment.journal
       for (const flight of written.splice(0, count)) {
         if (failure) abort(flight, new KafkaError('KAFKA_STORAGE_ERROR', failure.message))
-        else this.#landDirect(flight)
+        else this.#land(flight, true)
       }
     }
     if (!this.#flights.isEmpty) this.#enlist()
@@ -353,14 +349,9 @@ export class LogWriter implements JournalSource {
     this.#environment.recordDirectBytes(flight.bytes)
   }
 
-  #keepCopy(flight: Flight, bytes: Buffer, isWritten: boolean): void {
-    if (this.#log.isClosed || this.#environment.journal.failure) return
-    this.tail.addCopy(flight, bytes, isWritten)
-    this.tail.limit(this.#log.settings.tailBytesMax ?? Infinity)
-  }
-
-  #landDirect(flight: Flight): void {
-    this.tail.adopt(flight)
+  #land(flight: Flight, isInSegment: boolean): void {
+    if (this.#log.isClosed || this.#environment.journal.failure) flight.releaseBatches()
+    else this.tail.add(flight, isInSegment)
     this.tail.limit(this.#log.settings.tailBytesMax ?? Infinity)
     this.#log.land(flight)
   }
@@ -412,6 +403,6 @@ export class LogWriter implements JournalSource {
 }
 
 function abort(flight: Flight, error: Error): void {
-  for (const ref of flight.refs) ref.release()
+  flight.releaseBatches()
   flight.fail(error)
 }

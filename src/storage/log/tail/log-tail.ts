@@ -33,6 +33,10 @@ const ENTRIES_MAX = 1_024
 const ENTRY_BYTES_MAX = 16 << 10
 /** Number of larger appends for which an entry has room. */
 const ENTRY_APPENDS = 16
+/** Batches of this mean size stay in the memory of their requests. Smaller ones are copied side by side. */
+const KEPT_BATCH_BYTES_MIN = 12 << 10
+/** That memory may be this many times as large. The rest of it usually has batches of other partitions. */
+const KEPT_MEMORY_RATIO_MAX = 24
 
 /** The entries of one log in the tail cache, which has the newest batches of all logs. */
 export class LogTail {
@@ -65,45 +69,38 @@ export class LogTail {
   }
 
   /**
-   * Adds a copy of `bytes`, the batches of a flight. `isWritten` says whether the segment's file has them.
+   * Adds the batches of a flight, and takes over its references. `isWritten` says whether the segment's file
+   * has them.
    */
-  addCopy(flight: Flight, bytes: Buffer, isWritten: boolean): void {
+  add(flight: Flight, isWritten: boolean): void {
+    if (isWorthKeeping(flight)) {
+      this.#growing = undefined
+      this.#add(flight, flight.parts, flight.refs, isWritten)
+      return
+    }
+    this.#addCopy(flight, isWritten)
+    flight.releaseBatches()
+  }
+
+  #addCopy(flight: Flight, isWritten: boolean): void {
     const entry = this.#growing
     const continues =
       entry?.place !== undefined && entry.segment === flight.segment && entry.written === isWritten
     if (continues && flight.bytes <= this.#room) {
-      this.#grow(entry, flight, bytes)
+      this.#grow(entry, flight)
       return
     }
     const size = entryBytesFor(flight.bytes, this.#entries.at(-1)?.bytes ?? 0)
     const { ref, start } = this.#slabs.allocate(size)
-    ref.buffer.set(bytes, start)
+    flight.copyTo(ref.buffer, start)
     this.#growing = this.#add(flight, [ref.buffer.subarray(start, start + flight.bytes)], [ref], isWritten)
     this.#start = start
     this.#room = size - flight.bytes
   }
 
-  /**
-   * Adds a flight that is in the segment's file, and takes over its references. Copies the batches if the
-   * references hold more than twice as much memory as the batches need, or if a batch has no reference.
-   */
-  adopt(flight: Flight): void {
-    this.#growing = undefined
-    const { parts, refs, bytes } = flight
-    const held = refs.reduce((sum, ref) => sum + ref.buffer.length, 0)
-    if (refs.length === parts.length && held <= 2 * bytes) {
-      this.#add(flight, parts, refs, true)
-      return
-    }
-    const { ref, start } = this.#slabs.allocate(bytes)
-    const copy = ref.buffer.subarray(start, flight.copyTo(ref.buffer, start))
-    for (const own of refs) own.release()
-    this.#add(flight, [copy], [ref], true)
-  }
-
-  #grow(entry: TailEntry, flight: Flight, bytes: Buffer): void {
+  #grow(entry: TailEntry, flight: Flight): void {
     const { buffer } = entry.refs[0]!
-    buffer.set(bytes, this.#start + entry.bytes)
+    flight.copyTo(buffer, this.#start + entry.bytes)
     entry.bytes += flight.bytes
     entry.endOffset = flight.endOffset
     entry.parts = [buffer.subarray(this.#start, this.#start + entry.bytes)]
@@ -249,4 +246,9 @@ function entryBytesFor(appendBytes: number, previousBytes: number): number {
   if (appendBytes > SLAB_ENTRY_BYTES_MAX / 4) return appendBytes
   const bytesMax = Math.min(Math.max(ENTRY_BYTES_MAX, ENTRY_APPENDS * appendBytes), SLAB_ENTRY_BYTES_MAX)
   return Math.max(appendBytes, Math.min(2 * previousBytes, bytesMax))
+}
+
+function isWorthKeeping({ parts, refs, bytes }: Flight): boolean {
+  if (refs.length < parts.length || bytes < KEPT_BATCH_BYTES_MIN * parts.length) return false
+  return refs.reduce((sum, ref) => sum + ref.buffer.length, 0) <= KEPT_MEMORY_RATIO_MAX * bytes
 }
