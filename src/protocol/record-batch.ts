@@ -208,7 +208,11 @@ export function hasPlausibleOffset(buffer: Buffer, at: number): boolean {
 
 /** Reads an int64. Throws if a JavaScript number cannot represent the value exactly. */
 export function readInt64(buffer: Buffer, at: number): number {
-  const value = readInt32(buffer, at) * 0x1_0000_0000 + (readInt32(buffer, at + 4) >>> 0)
+  const high = readInt32(buffer, at)
+  const low = readInt32(buffer, at + 4) >>> 0
+  // Hot path: a product is a double, and V8 then boxes every field that such an offset ever reaches.
+  if (high === 0) return low
+  const value = high * 0x1_0000_0000 + low
   if (!Number.isSafeInteger(value)) {
     throw new KafkaError('INVALID_RECORD', `int64 at byte ${at} is outside ±(2^53−1)`)
   }
