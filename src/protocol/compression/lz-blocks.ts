@@ -13,12 +13,17 @@ import { TRANSIENT_INPUT_BYTES, TRANSIENT_OUTPUT_BYTES } from './transient-sizes
 const PAGE_BYTES = 64 << 10
 /** The address of the output. The input is at address 0, so its positions are also its addresses. */
 export const LZ_OUTPUT_AT = TRANSIENT_INPUT_BYTES + PAGE_BYTES
+export const NO_HASH = 1 << 29
 
 /** Each decoder returns the end of its output, or 0 if the block is malformed or would pass `outEnd`. */
 export interface LzBlockDecoders {
   readonly memory: Buffer
   lz4(start: number, end: number, out: number, outEnd: number, window: number): number
   snappy(start: number, end: number, out: number, outEnd: number): number
+  /** Lets `lz4` hash its output from an address on, or `NO_HASH`. */
+  beginHash(start: number): void
+  /** Returns the merged lanes of xxHash32 for all whole stripes before `end`. */
+  endHash(end: number): number
 }
 
 /** The types of Node do not declare WebAssembly. */
@@ -42,8 +47,8 @@ function instantiate(): LzBlockDecoders | null {
     const pages = (LZ_OUTPUT_AT + TRANSIENT_OUTPUT_BYTES) / PAGE_BYTES + 1
     const memory = new WebAssembly.Memory({ initial: pages, maximum: pages })
     const module = new WebAssembly.Module(Buffer.from(LZ_BLOCKS_WASM, 'base64'))
-    const { lz4, snappy } = new WebAssembly.Instance(module, { host: { memory } }).exports
-    return { memory: Buffer.from(memory.buffer), lz4, snappy }
+    const { exports } = new WebAssembly.Instance(module, { host: { memory } })
+    return { memory: Buffer.from(memory.buffer), ...exports }
   } catch {
     return null // `--jitless`, or a limit on the address space
   }

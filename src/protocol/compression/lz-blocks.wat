@@ -33,6 +33,52 @@
           (br_if $double (i32.lt_u (local.get $distance) (i32.const 16))))))
     (call $copy (local.get $from) (local.get $to) (local.get $end)))
 
+  ;; The content checksum of an LZ4 frame is xxHash32, which takes stripes of 16 bytes into four lanes. Both
+  ;; hashing and decoding mostly wait for their own last step, so a stripe for each sequence is nearly free.
+  (global $lanes (mut v128) (v128.const i32x4 0 0 0 0))
+  (global $hashedEnd (mut i32) (i32.const 0))
+  ;; V8 would build a constant again for each use.
+  (global $prime1 (mut v128) (v128.const i32x4 0x9e3779b1 0x9e3779b1 0x9e3779b1 0x9e3779b1))
+  (global $prime2 (mut v128) (v128.const i32x4 0x85ebca77 0x85ebca77 0x85ebca77 0x85ebca77))
+
+  (func $stripe (param $state v128) (param $at i32) (param $p1 v128) (param $p2 v128) (result v128)
+    (local.set $state (i32x4.add (local.get $state) (i32x4.mul (v128.load (local.get $at)) (local.get $p2))))
+    (i32x4.mul
+      (v128.or (i32x4.shl (local.get $state) (i32.const 13)) (i32x4.shr_u (local.get $state) (i32.const 19)))
+      (local.get $p1)))
+
+  ;; Lets `lz4` hash its output from $start on. With an address beyond the memory, it hashes nothing.
+  (func (export "beginHash") (param $start i32)
+    (global.set $lanes (v128.const i32x4 0x24234428 0x85ebca77 0 0x61c8864f))
+    (global.set $hashedEnd (local.get $start)))
+
+  (func $round (param $lane i32) (param $word i32) (result i32)
+    (i32.mul
+      (i32.rotl (i32.add (local.get $lane) (i32.mul (local.get $word) (i32.const 0x85ebca77))) (i32.const 13))
+      (i32.const 0x9e3779b1)))
+
+  ;; Hashes the remaining whole stripes before $end, and returns the merged lanes. With nothing else to do,
+  ;; four scalars are faster than a vector.
+  (func (export "endHash") (param $end i32) (result i32)
+    (local $a i32) (local $b i32) (local $c i32) (local $d i32) (local $at i32)
+    (local.set $a (i32x4.extract_lane 0 (global.get $lanes)))
+    (local.set $b (i32x4.extract_lane 1 (global.get $lanes)))
+    (local.set $c (i32x4.extract_lane 2 (global.get $lanes)))
+    (local.set $d (i32x4.extract_lane 3 (global.get $lanes)))
+    (local.set $at (global.get $hashedEnd))
+    (loop $next
+      (if (i32.le_u (i32.add (local.get $at) (i32.const 16)) (local.get $end))
+        (then
+          (local.set $a (call $round (local.get $a) (i32.load offset=0 (local.get $at))))
+          (local.set $b (call $round (local.get $b) (i32.load offset=4 (local.get $at))))
+          (local.set $c (call $round (local.get $c) (i32.load offset=8 (local.get $at))))
+          (local.set $d (call $round (local.get $d) (i32.load offset=12 (local.get $at))))
+          (local.set $at (i32.add (local.get $at) (i32.const 16)))
+          (br $next))))
+    (i32.add
+      (i32.add (i32.rotl (local.get $a) (i32.const 1)) (i32.rotl (local.get $b) (i32.const 7)))
+      (i32.add (i32.rotl (local.get $c) (i32.const 12)) (i32.rotl (local.get $d) (i32.const 18)))))
+
   ;; Reads the rest of an LZ4 length whose four bits are all set. Returns the next address, and the length.
   (func $longLength (param $in i32) (param $inEnd i32) (result i32 i32)
     (local $length i32) (local $byte i32)
@@ -51,8 +97,18 @@
   (func (export "lz4")
     (param $in i32) (param $inEnd i32) (param $out i32) (param $outEnd i32) (param $window i32) (result i32)
     (local $token i32) (local $length i32) (local $distance i32) (local $from i32) (local $end i32)
+    (local $state v128) (local $hashed i32) (local $p1 v128) (local $p2 v128)
+    (local.set $state (global.get $lanes))
+    (local.set $hashed (global.get $hashedEnd))
+    (local.set $p1 (global.get $prime1))
+    (local.set $p2 (global.get $prime2))
     (block $refuse
       (loop $sequence
+        ;; The hash stays behind the newest stores, which a load would have to wait for.
+        (if (i32.lt_u (i32.add (local.get $hashed) (i32.const 256)) (local.get $out))
+          (then
+            (local.set $state (call $stripe (local.get $state) (local.get $hashed) (local.get $p1) (local.get $p2)))
+            (local.set $hashed (i32.add (local.get $hashed) (i32.const 16)))))
         (local.set $token (i32.load8_u (local.get $in)))
         (local.set $from (i32.add (local.get $in) (i32.const 1)))
         (local.set $length (i32.shr_u (local.get $token) (i32.const 4)))
@@ -65,7 +121,11 @@
         (if (i32.le_u (local.get $length) (i32.const 16))
           (then (v128.store (local.get $out) (v128.load (local.get $from))))
           (else (call $copy (local.get $from) (local.get $out) (local.get $end))))
-        (if (i32.eq (local.get $in) (local.get $inEnd)) (then (return (local.get $end))))
+        (if (i32.eq (local.get $in) (local.get $inEnd))
+          (then
+            (global.set $lanes (local.get $state))
+            (global.set $hashedEnd (local.get $hashed))
+            (return (local.get $end))))
 
         ;; If the input ends within this match, the check of the next literals refuses it.
         (local.set $distance (i32.load16_u (local.get $in)))

@@ -14,7 +14,7 @@
  */
 
 import { KafkaError } from '../errors.ts'
-import { LZ_OUTPUT_AT, lzDecodersFor } from './lz-blocks.ts'
+import { LZ_OUTPUT_AT, lzDecodersFor, NO_HASH } from './lz-blocks.ts'
 import { nativeLibrary } from './native-library.ts'
 import { OutputTooLarge } from './output-too-large.ts'
 import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
@@ -33,6 +33,7 @@ const BLOCK_SIZE_AT = 5
 const SMALLEST_BLOCKS = 0x40
 const LARGEST_BLOCKS = 0x70
 const MATCH_BYTES_MIN = 4
+const STRIPE_BYTES = 16
 
 const WRITTEN_HEADER = Buffer.from('04224d18604082', 'hex')
 const WRITTEN_BLOCK_BYTES = 64 * 1024
@@ -44,8 +45,6 @@ const library = nativeLibrary<{
   decompressFrameSync(frame: Buffer): Buffer
   decompressFrame(frame: Buffer): Promise<Buffer>
 }>('lz4-napi')
-
-const xxhash = nativeLibrary<{ xxh32(bytes: Buffer): number }>('@node-rs/xxhash')
 
 export function compressLz4(bytes: Buffer): Buffer {
   return joinFrames(blocksOf(bytes).map(block => library().compressFrameSync(block)))
@@ -89,6 +88,7 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
   const flags = frame[4]!
   const decoders = lzDecodersFor(frame)
   if (!decoders || flags & BLOCK_CHECKSUMS) return undefined
+  decoders.beginHash(flags & CONTENT_CHECKSUM ? LZ_OUTPUT_AT : NO_HASH)
   let out = LZ_OUTPUT_AT
   const isWhole = forEachBlock(
     frame,
@@ -102,16 +102,19 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
     TRANSIENT_BLOCKS_MAX,
   )
   const content = decoders.memory.subarray(LZ_OUTPUT_AT, out)
-  return isWhole && describes(frame, content) ? content : undefined
+  return isWhole && describes(frame, content, decoders.endHash(out)) ? content : undefined
 }
 
 /** Returns whether the checksums and the content size of a frame are right. */
-function describes(frame: Buffer, content: Buffer): boolean {
+function describes(frame: Buffer, content: Buffer, lanes: number): boolean {
   const flags = frame[4]!
   if (frame[headerChecksumAt(frame)] !== headerChecksum(frame)) return false
   if (flags & CONTENT_SIZE && frame.readBigUInt64LE(BLOCK_SIZE_AT + 1) !== BigInt(content.length))
     return false
-  return !(flags & CONTENT_CHECKSUM) || xxhash().xxh32(content) === frame.readUInt32LE(frame.length - 4)
+  return (
+    !(flags & CONTENT_CHECKSUM) ||
+    finishHash(content, 0, content.length, lanes) === frame.readInt32LE(frame.length - 4)
+  )
 }
 
 /**
@@ -228,18 +231,23 @@ function headerChecksumAt(frame: Buffer): number {
   return frame[4]! & CONTENT_SIZE ? 14 : 6
 }
 
-/** Returns the second byte of the descriptor's xxHash32, in the short form for fewer than 16 bytes. */
+/** Returns the second byte of the descriptor's xxHash32. */
 function headerChecksum(frame: Buffer): number {
+  return (finishHash(frame, 4, headerChecksumAt(frame), 0) >>> 8) & 0xff
+}
+
+/** Returns the xxHash32 of some bytes. `lanes` stands for their whole stripes, if they have any. */
+function finishHash(bytes: Buffer, start: number, end: number, lanes: number): number {
   const { imul } = Math
-  const end = headerChecksumAt(frame)
-  let at = 4
-  let hash = 0x165667b1 + end - at
+  const length = end - start
+  let at = end - (length % STRIPE_BYTES)
+  let hash = (length < STRIPE_BYTES ? 0x165667b1 : lanes) + length
   for (; at + 4 <= end; at += 4)
-    hash = imul(rotate(hash + imul(frame.readInt32LE(at), 0xc2b2ae3d), 17), 0x27d4eb2f)
-  for (; at < end; at++) hash = imul(rotate(hash + imul(frame[at]!, 0x165667b1), 11), 0x9e3779b1)
+    hash = imul(rotate(hash + imul(bytes.readInt32LE(at), 0xc2b2ae3d), 17), 0x27d4eb2f)
+  for (; at < end; at++) hash = imul(rotate(hash + imul(bytes[at]!, 0x165667b1), 11), 0x9e3779b1)
   hash = imul(hash ^ (hash >>> 15), 0x85ebca77)
   hash = imul(hash ^ (hash >>> 13), 0xc2b2ae3d)
-  return ((hash ^ (hash >>> 16)) >>> 8) & 0xff
+  return hash ^ (hash >>> 16)
 }
 
 function rotate(value: number, bits: number): number {
