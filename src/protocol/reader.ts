@@ -138,6 +138,7 @@ export class Reader {
   int64(what = ''): number {
     const high = this.int32(what)
     const low = this.uint32(what)
+    if (high === 0) return low // see `readInt64` in record-batch.ts
     if (high > 0x1fffff || high < -0x200000 || (high === -0x200000 && low === 0)) {
       this.fail(what, `int64 ${(BigInt(high) << 32n) | BigInt(low)} is outside ±(2^53−1)`, 8)
     }

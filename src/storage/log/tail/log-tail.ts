@@ -73,7 +73,8 @@ export class LogTail {
    * has them.
    */
   add(flight: Flight, isWritten: boolean): void {
-    if (isWorthKeeping(flight)) {
+    // A cache that cannot evict, as with a full disk, must not also hold the rest of the requests.
+    if (!this.#cache.isOverfull && isWorthKeeping(flight)) {
       this.#growing = undefined
       this.#add(flight, flight.parts, flight.refs, isWritten)
       return
