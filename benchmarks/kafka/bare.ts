@@ -11,9 +11,9 @@ import { node } from '../install.ts'
 import { flagsOf, generator, type Shape } from '../load.ts'
 
 export interface BareRecipe {
-  kind: 'bare-writes' | 'bare-reads' | 'node-writes' | 'node-reads' | 'bare-node'
+  kind: 'bare-writes' | 'bare-reads' | 'node-writes' | 'node-reads' | 'node-backlog' | 'bare-node'
   shape?: Shape
-  /** The file that `node-reads` serves. */
+  /** The file that `node-reads` serves, or the partitions' folders without their numbers for `node-backlog`. */
   file?: string
   /** The number of servers that get every write, 1 by default. */
   nodes?: number
@@ -26,6 +26,8 @@ export interface BareServer extends Pick<Broker, 'address' | 'pids' | 'folder' |
 
 function commandOf({ kind, shape, file }: BareRecipe, folder: string, port: number, followers: number[]) {
   if (kind === 'bare-node') return [node, '--eval', `require('node:net').createServer().listen(${port})`]
+  if (kind === 'node-backlog')
+    return [node, join(import.meta.dirname, 'matrix/bare-backlog.ts'), `${port}`, file!]
   const script = join(import.meta.dirname, 'node-server.ts')
   if (kind === 'node-reads') return [node, script, 'reads', `${port}`, file!]
   if (kind === 'node-writes')

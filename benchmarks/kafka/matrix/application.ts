@@ -6,7 +6,7 @@
  * - `open` connects a producer, and a consumer in a group, with `SessionOptions`.
  * - `run` sends the records that are due within `seconds` at `rate`, or as many as it can if that is 0. It
  *   answers with a `RunReport` when the group has read them all.
- * - `reread` lets a new group read the oldest `records`. Only franz-go has it.
+ * - `reread` lets a new consumer read the oldest `records` from `address`. Only franz-go has it.
  * - `close` disconnects.
  *
  * Record N has the key `customer-(N % keys)`, and the value `{"due":T,E}`. E is the next line of the corpus,
@@ -44,7 +44,7 @@ export interface RunReport {
 type Command = { topic: string } & (
   | ({ do: 'open' } & SessionOptions)
   | { do: 'run'; seconds: number; rate: number }
-  | { do: 'reread'; records: number }
+  | { do: 'reread'; address: string; records: number }
   | { do: 'close' }
 )
 

@@ -36,7 +36,7 @@ export interface CellMeasurements {
     /** The p99 of one sync of the disk. */
     syncMs: number
   }
-  /** For a cell that only reads: what the bare server in Node needs for the bytes of a record. */
+  /** For a cell that only reads: what the bare server in Node needs for a record. */
   bareMicrosecondsPerRecord?: number[]
   waitsForSyncs?: boolean
 }

@@ -71,16 +71,11 @@ export class Session {
     await this.run(0.001, records * 1_000)
   }
 
-  /** Lets a new group read the old records. */
-  reread() {
-    const command = {
-      do: 'reread',
-      topic: this.topic,
-      records: Math.ceil(this.#records * OLD_SHARE),
-    } as const
-    return this.#metered(() =>
-      this.#application.ask<{ records: number; bytes: number; seconds: number }>(command),
-    )
+  /** Lets a new consumer read the old records, from the broker or from another server that has them. */
+  reread(server: Target = this.#broker) {
+    const records = Math.ceil(this.#records * OLD_SHARE)
+    const command = { do: 'reread', topic: this.topic, address: server.address, records } as const
+    return this.#metered(() => this.#application.ask<{ records: number; seconds: number }>(command), server)
   }
 
   async startOffsets(): Promise<number[]> {
@@ -111,9 +106,10 @@ export class Session {
 
   async #metered<T extends { records: number; seconds: number }>(
     work: () => Promise<T>,
+    server: Target = this.#broker,
   ): Promise<T & TurnUsage> {
     const client = { ...this.#broker, pids: [this.#application.process.pid] }
-    const usages = () => Promise.all([load('usage', this.#broker), load('usage', client)])
+    const usages = () => Promise.all([load('usage', server), load('usage', client)])
     const [before, clientBefore] = await usages()
     const report = await work()
     const [after, clientAfter] = await usages()

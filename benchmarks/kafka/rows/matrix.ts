@@ -21,7 +21,7 @@ const STEADY_SHARE = 0.4
 const SUSTAINED_SHARE_MAX = 0.8
 /** The shares of `--warm-up` for the first cell of a broker, for that of a client, and for any other. */
 const WARM_UP_SHARE = { broker: 0.6, client: 0.25, cell: 0.1 }
-const BACKLOG_RECORDS = 1e6
+const BACKLOG_RECORDS = 2e6
 const LONG_SECONDS = 600
 
 type Pair<T> = { ours: T; kafka: T }
@@ -62,25 +62,16 @@ async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<Cel
   return { full, steady: { rate, turns, syncMs: await syncP99Ms(bench) } }
 }
 
-async function readBacklog({ bench, sessions, warm }: Stage): Promise<CellMeasurements> {
-  const { scale, seconds } = bench.options
-  for (const session of [sessions.kafka, sessions.ours]) await session.send(BACKLOG_RECORDS * scale)
-  // No client can talk to a bare server. The load generator reads as much from it, in batches of that size.
-  const { bytes, records } = await sessions.ours.reread()
-  const stored = { topic: 'stored', records: 20, bytes: Math.round(bytes / records) }
-  const { folder } = await bench.bare({ kind: 'bare-reads', shape: { ...stored, 'bytes-max': bytes } })
-  const bare = await bench.bare({ kind: 'node-reads', file: join(folder, `${stored.topic}-0`) })
-  await bench.run('fetch', bare, { ...stored, seconds })
+async function readBacklog({ bench, brokers, sessions, warm }: Stage): Promise<CellMeasurements> {
+  const { ours, kafka } = sessions
+  for (const session of [ours, kafka]) await session.send(BACKLOG_RECORDS * bench.options.scale)
   await warm(session => session.reread())
-  const bareMicrosecondsPerRecord: number[] = []
-  const full = await inTurn(bench, sessions as Pair<Session>, async (session: Session) => {
-    if (session === sessions.ours) {
-      const { cpuSecondsPerGB } = await bench.run('fetch', bare, { ...stored, seconds: seconds / 4 })
-      bareMicrosecondsPerRecord.push((cpuSecondsPerGB * stored.bytes) / 1_000)
-    }
-    return session.reread()
-  })
-  return { full, bareMicrosecondsPerRecord }
+  const file = join(brokers.ours.nodes[0]!.place.dataFolder, ours.topic)
+  const server = await bench.bare({ kind: 'node-backlog', file })
+  const reads = { ours: () => ours.reread(), kafka: () => kafka.reread(), bare: () => ours.reread(server) }
+  await reads.bare()
+  const { bare, ...full } = await inTurn(bench, reads, (read: () => Promise<TurnUsage>) => read())
+  return { full, bareMicrosecondsPerRecord: bare.map(turn => turn.cpuMicrosecondsPerRecord) }
 }
 
 /** Loads both brokers at once and without a pause, so that all their work in the background counts. */

@@ -96,20 +96,20 @@ func joinWithFranz(c command, group string, take func(value []byte)) (leave func
 }
 
 // fetched counts what has arrived, also ahead of the application, because the broker has worked for all of it.
-type fetched struct{ records, bytes atomic.Int64 }
+type fetched struct{ records atomic.Int64 }
 
 func (f *fetched) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, batch kgo.FetchBatchMetrics) {
 	f.records.Add(int64(batch.NumRecords))
-	f.bytes.Add(int64(batch.CompressedBytes))
 }
 
-// rereadWithFranz reads at least this many of the oldest records in a new group.
-func rereadWithFranz(c command, records int64) answer {
+// rereadWithFranz reads at least this many of the oldest records. It has no group, because a bare server
+// has none, and joining one is no part of a long read.
+func rereadWithFranz(c command) answer {
 	began, total := nowMicroseconds(), &fetched{}
-	client := connect(c, kgo.ConsumerGroup(fmt.Sprint(c.Topic, "-", began)), kgo.ConsumeTopics(c.Topic), kgo.WithHooks(total))
-	for total.records.Load() < records {
+	client := connect(c, kgo.ConsumeTopics(c.Topic), kgo.WithHooks(total))
+	for total.records.Load() < c.Records {
 		check(client.PollFetches(context.Background()).Err())
 	}
 	client.Close()
-	return answer{"records": total.records.Load(), "bytes": total.bytes.Load(), "seconds": secondsSince(began)}
+	return answer{"records": total.records.Load(), "seconds": secondsSince(began)}
 }

@@ -178,7 +178,7 @@ func main() {
 		case "run":
 			result = sessions[c.Topic].run(c.Seconds, c.Rate)
 		case "reread":
-			result = rereadWithFranz(sessions[c.Topic].command, c.Records)
+			result = rereadWithFranz(c)
 		case "close":
 			sessions[c.Topic].close()
 			delete(sessions, c.Topic)
