@@ -5,7 +5,8 @@
  * The size of the output is limited, both in bytes and relative to the size of the input. The limits do not
  * rely on the size that the input announces. They take effect before or during decompression.
  * `decompressAsync` uses Node's thread pool for large inputs, with the same limits and errors. It
- * decompresses synchronously only if both the input and the output are small.
+ * decompresses synchronously only if both the input and the output are small. `decompressTransient` is the
+ * path of nearly all batches that producers send.
  *
  * docs/decisions/0003-compression-codecs.md explains the choice of libraries.
  */
@@ -27,7 +28,11 @@ import {
   decompressSnappyTransient,
   hasManySnappyBlocks,
 } from './compression/snappy.ts'
-import { TRANSIENT_INPUT_BYTES, TRANSIENT_OUTPUT_BYTES } from './compression/transient-sizes.ts'
+import {
+  TRANSIENT_INPUT_BYTES,
+  TRANSIENT_OUTPUT_BYTES,
+  TRANSIENT_RATIO_MAX,
+} from './compression/transient-sizes.ts'
 import { ZlibContext } from './compression/zlib-context.ts'
 import { isOneShortFrame, withFittingWindows } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
@@ -251,7 +256,9 @@ export function decompressTransient(
 export function transientBytesMaxOf(codec: number, bytes: Buffer, limits: DecompressionLimits): number {
   // The blocks of gzip cannot be counted without decoding them, and every few bytes may begin another one.
   const inputBytesMax = codec === Compression.gzip ? SMALL_INPUT_BYTES : TRANSIENT_INPUT_BYTES
-  return bytes.length > inputBytesMax ? 0 : Math.min(TRANSIENT_OUTPUT_BYTES, outputBytesMaxOf(bytes, limits))
+  if (bytes.length > inputBytesMax) return 0
+  const byRatio = Math.max(SMALL_OUTPUT_BYTES, TRANSIENT_RATIO_MAX * bytes.length)
+  return Math.min(TRANSIENT_OUTPUT_BYTES, byRatio, outputBytesMaxOf(bytes, limits))
 }
 
 /**

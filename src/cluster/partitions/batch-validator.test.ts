@@ -23,10 +23,14 @@ const NOW = 1_700_000_000_000
 const compressions = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
 
 /**
- * The records of two test batches. A compressed `small` batch is decompressed on the event loop, and a
- * compressed `large` one by another thread.
+ * The records of test batches. A compressed `small` batch is decompressed on the event loop, and a `large`
+ * one by another thread. For a `medium` one, that depends on the codec.
  */
-const sizes = { small: records(3, 10), large: records(400, 1_000) }
+const sizes = {
+  small: records(3, 10),
+  medium: records(400, 1_000),
+  large: records(400, 100).map(record => ({ ...record, key: Buffer.alloc(11_000) })),
+}
 
 function records(count: number, bytes: number): RecordInput[] {
   const random = new SeededRandom(count)
@@ -102,11 +106,34 @@ describe.each(compressions)('%s:', compression => {
 test('validates small batches at once, and large ones in another thread', () => {
   for (const compression of compressions) {
     expect(validate(buildBatch(sizes.small, { compression }))).toBeInstanceOf(Buffer)
+    const medium = validate(buildBatch(sizes.medium, { compression }))
+    expect(medium).toBeInstanceOf(compression === 'gzip' ? Promise : Buffer)
     expect(validate(buildBatch(sizes.large, { compression }))).toBeInstanceOf(Promise)
   }
   const zeros = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
   expect(zeros.length).toBeLessThan(1_000)
   expect(validate(zeros)).toBeInstanceOf(Promise)
+})
+
+test.each(compressions)(
+  "%s: a topic's check keeps its records while other batches are validated",
+  compression => {
+    let kept: Buffer | undefined
+    const checkRecords = (seen: Buffer) => void (kept = seen)
+    void validate(buildBatch(sizes.small, { compression }), { checkRecords })
+    void validate(buildBatch(records(5, 20), { compression }))
+    expect(kept).toEqual(buildBatch(sizes.small).subarray(61))
+  },
+)
+
+test('a batch that comes too late for its turn gets the same verdict in a later one', async () => {
+  const validator = new BatchValidator(new ManualClock())
+  const batch = buildBatch(sizes.medium, { compression: 'lz4' })
+  const check = (rules: StorageRules) => validator.validate(batch, rules, DECOMPRESSION_LIMITS, NOW)
+  const all = Array.from({ length: 12 }, () => check(PLAIN_RULES))
+  expect(all.at(-1)).toBeInstanceOf(Promise)
+  await expect(check({ ...PLAIN_RULES, requireKeys: true })).rejects.toThrow('key')
+  for (const valid of all) expect(await valid).toBe(batch)
 })
 
 test('batches that still wait when their client disconnects are not decompressed', async () => {

@@ -7,12 +7,12 @@
  *
  * Invariant: a context is used again only after it has consumed a whole input without an error.
  */
-import type { Transform } from 'node:stream'
+import type { Gunzip, ZstdDecompress } from 'node:zlib'
 import { TRANSIENT_OUTPUT_BYTES } from './transient-sizes.ts'
 
 type Range = [buffer: Buffer, at: number, length: number]
 
-interface ZlibStream extends Transform {
+interface ZlibStream extends ZstdDecompress {
   reset?(): void
   _handle?: { writeSync(flush: number, ...inputAndOutput: [...Range, ...Range]): void }
   /** The room that is left in the output, and the bytes that are left in the input. */
@@ -20,12 +20,12 @@ interface ZlibStream extends Transform {
 }
 
 export interface ZlibContextOptions {
-  open(): Transform
+  open(): Gunzip | ZstdDecompress
   /** The flush mode that ends an input. */
   readonly finish: number
   /** Whether the context must be reset after each input. zstd needs no reset, and would allocate for it. */
   readonly needsReset: boolean
-  /** The text `probe`, compressed. */
+  /** The text `probe`, compressed. A new context must decompress it twice. */
   readonly probe: Buffer
 }
 
@@ -40,8 +40,8 @@ export class ZlibContext {
 
   constructor(options: ZlibContextOptions) {
     this.#options = options
-    // Bun and Deno have internals of the same names that report errors differently.
-    const isNode = !('bun' in process.versions || 'deno' in process.versions)
+    // Bun and Deno have internals of the same names that need not behave the same.
+    const isNode = !('Bun' in globalThis || 'Deno' in globalThis)
     this.#isUsable = isNode && this.#passesProbe() && this.#passesProbe()
   }
 

@@ -1,0 +1,94 @@
+/** Compares `decompressTransient` with the libraries, which read the same batches after they are stored. */
+import { createRequire } from 'node:module'
+import { describe, expect, test } from 'vitest'
+import { SeededRandom } from '../../base/random.ts'
+import { Compression, compress, decompress, decompressTransient } from '../compression.ts'
+
+const require = createRequire(import.meta.url)
+const { gzip, snappy, lz4, zstd } = Compression
+const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex')
+
+const encodings: [name: string, codec: number, encode: (content: Buffer) => Buffer][] = [
+  ['gzip', gzip, content => compress(gzip, content)],
+  ['zstd', zstd, content => compress(zstd, content)],
+  ['framed snappy', snappy, content => compress(snappy, content)],
+  ['raw snappy', snappy, content => require('snappy').compressSync(content)],
+  ['lz4', lz4, content => compress(lz4, content)],
+  [
+    'lz4 with a checksum',
+    lz4,
+    content => require('lz4-napi').compressFrameSync(content, { contentChecksum: true }),
+  ],
+]
+
+/** Returns literals and repetitions, with short and long lengths and distances. */
+function contentOf(random: SeededRandom, length: number): Buffer {
+  const content = Buffer.from(random.bytes(length))
+  const upTo = (bits: number) => 1 + random.below(2 << random.below(bits))
+  for (let at = upTo(8); at < length; at += upTo(7)) {
+    const distance = Math.min(at, upTo(15))
+    for (const end = Math.min(length, at + upTo(10)); at < end; at++) content[at] = content[at - distance]!
+  }
+  return content
+}
+
+describe.each(encodings)('%s:', (_, codec, encode) => {
+  test('contents of any length come back, always in the same memory', () => {
+    const random = new SeededRandom(1)
+    const memories = new Set<unknown>()
+    for (const length of [...Array.from({ length: 300 }, (_, i) => i + 1), 4_097, 65_536, 200_001]) {
+      const content = contentOf(random, length)
+      const output = decompressTransient(codec, encode(content))
+      expect(output?.equals(content), `${length} bytes`).toBe(true)
+      memories.add(output!.buffer)
+    }
+    expect(memories.size).toBe(1)
+  })
+
+  test('an output may reach the limit, but not pass it', () => {
+    const input = encode(contentOf(new SeededRandom(2), 70_000))
+    expect(decompressTransient(codec, input, { outputBytesMax: 69_999, ratioMax: 1 })).toBeUndefined()
+    expect(decompressTransient(codec, input, { outputBytesMax: 70_000, ratioMax: 1 })).toHaveLength(70_000)
+  })
+
+  test('a damaged input is accepted only if the library agrees, and does not affect the next one', () => {
+    const random = new SeededRandom(3)
+    for (let round = 0; round < 1_000; round++) {
+      const content = contentOf(random, 1 + random.below(600))
+      const good = encode(content)
+      const damaged = Buffer.alloc(good.length + (round % 4 === 0 ? random.below(7) - 3 : 0), good)
+      if (damaged.length === good.length)
+        damaged[random.below(good.length)] = [0, 255, random.below(256)][round % 3]!
+      const output = decompressTransient(codec, damaged)
+      if (output) expect(output.equals(decompress(codec, damaged)), damaged.toString('hex')).toBe(true)
+      expect(decompressTransient(codec, good)?.equals(content)).toBe(true)
+    }
+  })
+})
+
+test.each([
+  ['a distance of 0', lz4, '04224d18 604082 0a000000 1061 0000 503132333435 00000000'],
+  ['a match before the output', lz4, '04224d18 604082 0a000000 1061 0200 503132333435 00000000'],
+  [
+    'a match in another independent block',
+    lz4,
+    '04224d18 604082 01000080 61 09000000 00 0100 503132333435 00000000',
+  ],
+  ['a block that ends with a match', lz4, '04224d18 604082 04000000 1061 0100 00000000'],
+  ['a distance of 0', snappy, '05 0061 0100'],
+  ['a distance of 2^32 - 1', snappy, '05 0061 0fffffffff'],
+  ['literals of 2^32 bytes', snappy, '01 fcffffffff 0061'],
+  ['literals beyond the input', snappy, '05 1061'],
+])('%s is declined (codec %i), as the library refuses it', (_, codec, input) => {
+  expect(decompressTransient(codec, hex(input))).toBeUndefined()
+  expect(() => decompress(codec, hex(input))).toThrow()
+})
+
+test.each([
+  [lz4, '04224d18 604082', '02000000 1061', '00000000'],
+  [snappy, '82534e4150505900 0000000100000001', '00000003 010061', ''],
+  [zstd, '28b52ffd 0058', '080000 61', '010000'],
+])('codec %i: thousands of tiny blocks are left to a thread', (codec, head, block, end) => {
+  expect(decompressTransient(codec, hex(head + block.repeat(100) + end))).toHaveLength(100)
+  expect(decompressTransient(codec, hex(head + block.repeat(9_000) + end))).toBeUndefined()
+})
