@@ -13,7 +13,9 @@ import { flagsOf, generator, type Shape } from '../load.ts'
 export interface BareRecipe {
   kind: 'bare-writes' | 'bare-reads' | 'node-writes' | 'node-reads' | 'node-backlog' | 'bare-node'
   shape?: Shape
-  /** The file that `node-reads` serves, or the partitions' folders without their numbers for `node-backlog`. */
+  /**
+   * The file that `node-reads` serves, or the partitions' folders without their numbers for `node-backlog`.
+   */
   file?: string
   /** The number of servers that get every write, 1 by default. */
   nodes?: number

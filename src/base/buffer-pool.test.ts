@@ -6,7 +6,7 @@ const MIB = 1 << 20
 
 test('reuses a released buffer', () => {
   const pool = new BufferPool()
-  const ref = pool.acquire(100 * KIB)
+  const ref = pool.acquire(120 * KIB)
   const { buffer } = ref
   expect(buffer.length).toBe(128 * KIB)
   ref.release()
@@ -42,10 +42,10 @@ test('keeps no more bytes than its limit', () => {
 })
 
 test('allocates very large buffers in their exact size and does not keep them', () => {
-  const pool = new BufferPool()
-  expect(pool.acquire(2 * MIB).buffer.length).toBe(2 * MIB)
-  const ref = pool.acquire(2 * MIB + 1)
-  expect(ref.buffer.length).toBe(2 * MIB + 1)
+  const pool = new BufferPool(64 * MIB)
+  expect(pool.acquire(16 * MIB).buffer.length).toBe(16 * MIB)
+  const ref = pool.acquire(16 * MIB + 1)
+  expect(ref.buffer.length).toBe(16 * MIB + 1)
   ref.release()
   expect(pool.freeBytes).toBe(0)
 })
@@ -68,11 +68,12 @@ test('frees buffers of sizes no longer in use to make room', () => {
   small.release()
   expect(pool.freeBytes).toBeLessThanOrEqual(1 << 20)
   expect(pool.acquire(64 << 10).buffer).toBe(buffer)
+  expect(large.map(ref => ref.buffer.length)).toContain(0)
 })
 
 test('frees buffers that it does not keep at once', () => {
   const pool = new BufferPool()
-  const ref = pool.acquire(3 * MIB)
+  const ref = pool.acquire(17 * MIB)
   ref.release()
   expect(ref.buffer.buffer.byteLength).toBe(0)
 })
@@ -80,19 +81,30 @@ test('frees buffers that it does not keep at once', () => {
 test('rounds small sizes up to a power of two', () => {
   const pool = new BufferPool()
   const sizes = [1, 4 * KIB, 4 * KIB + 1, 20 * KIB, 64 * KIB, 64 * KIB + 1]
-  expect(sizes.map(bytes => pool.acquire(bytes).buffer.length / KIB)).toEqual([4, 4, 8, 32, 64, 128])
+  expect(sizes.map(bytes => pool.acquire(bytes).buffer.length / KIB)).toEqual([4, 4, 8, 32, 64, 80])
 })
 
-test('frees the buffers that were not needed for five seconds', () => {
+test('frees the buffers that were not needed for 15 seconds', () => {
   const pool = new BufferPool()
   const refs = [1, 2, 3].map(() => pool.acquire(MIB))
   for (const ref of refs) ref.release()
   pool.trim(0)
   pool.acquire(MIB).release()
-  pool.trim(4_999)
+  pool.trim(14_999)
   expect(pool.freeBytes).toBe(3 * MIB)
-  pool.trim(5_000)
+  pool.trim(15_000)
   expect(refs.map(({ buffer }) => buffer.length)).toEqual([0, 0, MIB])
-  pool.trim(10_000)
+  pool.trim(30_000)
   expect(pool.freeBytes).toBe(0)
+})
+
+test.each([100, 1_000])('%i requests of varying megabytes share a few buffers that nearly fit', count => {
+  const pool = new BufferPool(64 * MIB)
+  for (let i = 0; i < count; i++) {
+    const bytes = MIB + ((i * 1_234_567) % (7 * MIB))
+    const ref = pool.acquire(bytes)
+    expect(ref.buffer.length / bytes).toSatisfy(ratio => ratio >= 1 && ratio <= 1.5)
+    ref.release()
+  }
+  expect(pool.counters.made).toBeLessThan(13)
 })

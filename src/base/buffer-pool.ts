@@ -8,10 +8,10 @@
  * A caller gets a buffer in a `BufferRef`, which counts references, and begins with one. When the last one is
  * released, the buffer returns to the pool. If one is never released, the garbage collector frees its buffer.
  *
- * The size of a buffer is a power of two from 4 to 64 KiB. Up to 16 MiB, there are four sizes for each further
- * doubling: few enough that requests of varying size find each other's buffers. A larger buffer has exactly
- * the requested size, and its memory is freed after use. No buffer is a slice of Node's shared pool, because
- * a small slice would keep that whole pool in memory.
+ * The size of a buffer is a power of two from 4 to 64 KiB. Up to 16 MiB, there are four sizes for each
+ * further doubling: few enough that requests of varying size find each other's buffers. A larger buffer has
+ * exactly the requested size, and its memory is freed after use. No buffer is a slice of Node's shared pool,
+ * because a small slice would keep that whole pool in memory.
  */
 
 const CLASS_BYTES_MIN = 4 << 10

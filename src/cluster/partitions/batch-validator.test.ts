@@ -118,11 +118,11 @@ test('validates small batches at once, and large ones in another thread', () => 
 test.each(compressions)(
   "%s: a topic's check keeps its records while other batches are validated",
   compression => {
-    let kept: Buffer | undefined
-    const checkRecords = (seen: Buffer) => void (kept = seen)
+    const kept: Buffer[] = []
+    const checkRecords = (seen: Buffer) => void kept.push(seen)
     void validate(buildBatch(sizes.small, { compression }), { checkRecords })
     void validate(buildBatch(records(5, 20), { compression }))
-    expect(kept).toEqual(buildBatch(sizes.small).subarray(61))
+    expect(kept).toEqual([buildBatch(sizes.small).subarray(61)])
   },
 )
 

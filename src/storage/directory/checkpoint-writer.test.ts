@@ -3,11 +3,13 @@
  *
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import {
   append,
   FOLDER,
   linesOf,
+  listeningLogger,
   type OneLog,
   openOneLog,
   readAll,
@@ -19,6 +21,7 @@ import type { DiskFaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { markSegmentsDeleted, segmentsBelowStart } from '../log/log-start.ts'
+import { segmentName } from '../log/segment-names.ts'
 
 /**
  * Blocks the next disk operation that matches `rule`. `reached` resolves when the operation begins. The
@@ -115,6 +118,57 @@ test.each(['crash', 'stop'])(
     expect(linesOf(await readAll(log, 2))).toEqual(['2 b=2'])
   },
 )
+
+const appendAs = (one: OneLog, producerId: number) =>
+  append(one, [{ key: 'k', value: 'v' }], { producerId, producerEpoch: 0, baseSequence: 0 })
+
+test('a checkpoint takes one sync for a log with a few idempotent producers', async () => {
+  const one = await openOneLog()
+  await appendAs(one, 1)
+  await one.directory.checkpoint()
+  await appendAs(one, 2)
+  let syncs = 0
+  one.disk.fail({ on: 'sync', path: FOLDER, times: Infinity, wait: async () => void syncs++ })
+  await one.directory.checkpoint()
+  expect(syncs).toBe(1)
+})
+
+test.each([3, 400])(
+  '%i producers survive two crashes, and a stop leaves their snapshot for Kafka',
+  async count => {
+    let one = await openOneLog()
+    for (let id = 0; id < count; id++) await appendAs(one, id)
+    const snapshot = one.log.producers.snapshotAt(count)
+    const { logger, lines } = listeningLogger()
+    for (let crash = 0; crash < 2; crash++) {
+      await one.directory.checkpoint()
+      one = await openOneLog({}, { disk: one.disk.crash(), logger })
+      expect(one.log.producers.snapshotAt(count)).toEqual(snapshot)
+    }
+    expect(lines.filter(line => line.startsWith('file-restored'))).toEqual([])
+    await one.close()
+    expect(await readWhole(one.disk, `${FOLDER}/${segmentName(count, '.snapshot')}`)).toEqual(snapshot)
+  },
+)
+
+test('a checkpoint adds to an index, but writes all of one that was deleted', async () => {
+  const one = await openOneLog()
+  const path = `${FOLDER}/${segmentName(0, '.index')}`
+  const grow = async () => {
+    for (let i = 0; i < 4; i++) await append(one, [{ key: 'k', value: 'v'.repeat(300_000) }])
+    await one.directory.checkpoint()
+    return readWhole(one.disk, path)
+  }
+  const first = await grow()
+  one.disk.flip(path, 0) // a rewrite would undo this
+  const second = await grow()
+  expect(second[0]).not.toBe(first[0])
+  await one.disk.remove(path)
+  const third = await grow()
+  expect(third.subarray(0, first.length)).toEqual(first)
+  expect(third.subarray(1, second.length)).toEqual(second.subarray(1))
+  expect([first, second, third].map(({ length }) => length / 8)).toEqual([3, 7, 11])
+})
 
 /**
  * Appends to many logs in turn, while each sync of a log takes `syncMs`. Returns the longest time of an

@@ -106,10 +106,9 @@ async function spoil(disk: MemoryDisk, path: string, damage: string): Promise<Bu
 }
 
 const whole = await makeLog()
-const names = [
-  ...(await whole.disk.list(FOLDER)).map(name => `events-0/${name}`),
-  ...(await whole.disk.list(ROOT)),
-]
+/** Only a clean stop writes the newest snapshot to a file. */
+const inFolder = new Set([...(await whole.disk.list(FOLDER)), ...(await whole.closed.list(FOLDER))])
+const names = [...Array.from(inFolder, name => `events-0/${name}`), ...(await whole.disk.list(ROOT))]
 const smallFiles = names.filter(name => !/\.log$|^events-0$|^journal$|^meta\.properties$/.test(name))
 
 /**
@@ -125,6 +124,7 @@ function isRestored(name: string, damage: string): boolean {
 describe.each(Object.keys(damages))('when it is %s,', damage => {
   test.each(smallFiles.filter(name => name !== CHECKPOINT_FILE))('nothing is lost with %s', async name => {
     for (const disk of [whole.disk.afterCrash(), whole.closed.afterCrash()]) {
+      if (name.endsWith('.snapshot') && !(await disk.exists(`${ROOT}/${name}`))) continue
       const before = await spoil(disk, `${ROOT}/${name}`, damage)
       const one = await openOneLog(SETTINGS, { disk })
       expect(one.log.damage).toBeUndefined()

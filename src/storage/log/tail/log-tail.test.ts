@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BufferPool } from '../../../base/buffer-pool.ts'
+import { BufferPool, type BufferRef } from '../../../base/buffer-pool.ts'
 import { Flight } from '../../journal/flight.ts'
 import { TailCache } from '../tail-cache.ts'
 import { LogTail } from './log-tail.ts'
@@ -16,11 +16,16 @@ function openTail(cacheBytes = 64 << 20) {
     { requestWriteOut: () => {}, dropped: entry => tail.dropped(entry) },
   )
   let [offset, position] = [0, 0]
-  function add(bytes: number, { isWritten = false, segment = 0 } = {}): void {
+  function add(
+    bytes: number,
+    { isWritten = false, segment = 0, request = undefined as BufferRef | undefined } = {},
+  ): void {
     const flight = new Flight(segment, position, offset, { first: -1, max: -1, maxOffset: -1 })
     flight.bytes = bytes
     flight.endOffset = offset + 1
-    tail.addCopy(flight, Buffer.alloc(bytes, offset++), isWritten)
+    flight.parts = [(request?.buffer.subarray(0, bytes) ?? Buffer.alloc(bytes)).fill(offset++)]
+    if (request) flight.refs = [request]
+    tail.add(flight, isWritten)
     position += bytes
   }
   return { pool, cache, tail, add }
@@ -64,20 +69,48 @@ test('an entry that the cache has dropped does not grow', () => {
 
 test('a log can keep less than the cache would, but keeps what is not written', () => {
   const { tail, add } = openTail()
-  for (let offset = 0; offset < 5; offset++) add(4_000, { isWritten: offset !== 3 })
-  tail.limit(10_000)
+  for (let offset = 0; offset < 5; offset++) add(40_000, { isWritten: offset !== 3 })
+  tail.limit(100_000)
   expect(tail.first?.baseOffset).toBe(3)
-  tail.limit(4_000)
+  tail.limit(40_000)
   expect(tail.first?.baseOffset).toBe(3)
 })
 
 test('the memory of a write in progress is not reused, even if the tail is cleared', () => {
   const { pool, tail, add } = openTail()
-  add(200 << 10)
+  add(256 << 10)
   const run = tail.nextRun()!
-  add(200 << 10) // begins the next slab
   tail.clear()
   expect(pool.freeBytes).toBe(0)
   tail.release(run)
   expect(pool.freeBytes).toBe(256 << 10)
+})
+
+test.each([1_000, 4_000])('%i batches of 4 kB share entries, which fill most of their memory', count => {
+  const { cache, add } = openTail()
+  for (let i = 0; i < count; i++) add(4_000)
+  expect(cache.places).toBeLessThan(count / 10)
+  expect(cache.bytes).toBeLessThan(1.2 * count * 4_000)
+})
+
+test.each([
+  { bytes: 16 << 10, requestBytes: 256 << 10, isKept: true },
+  { bytes: 16 << 10, requestBytes: 1 << 20, isKept: false },
+  { bytes: 4 << 10, requestBytes: 4 << 10, isKept: false },
+])(
+  'a batch of $bytes bytes keeps its request of $requestBytes: $isKept',
+  ({ bytes, requestBytes, isKept }) => {
+    const { pool, tail, add } = openTail()
+    const request = pool.acquire(requestBytes)
+    add(bytes, { request })
+    expect(request.isReleased).toBe(!isKept)
+    tail.clear()
+    expect(request.isReleased).toBe(true)
+  },
+)
+
+test('batches that cannot be written do not keep their requests beyond the limit', () => {
+  const { pool, cache, add } = openTail(1 << 20)
+  for (let i = 0; i < 128; i++) add(16 << 10, { request: pool.acquire(256 << 10) })
+  expect(cache.bytes).toBeLessThan(4 << 20)
 })
