@@ -79,6 +79,8 @@ export interface Shape {
   layout?: 'appended' | 'allocated' | 'overwritten'
   followers?: string
   sendfile?: true
+  /** The path of a file with the batch to send. By default, the generator sends a batch of random letters. */
+  batch?: string
   /** The path of a file with the HTTP requests to send (load/http.go). */
   requests?: string
   'media-type'?: string

@@ -36,12 +36,12 @@ var modes = map[string]func(options) (report, error){
 }
 
 type options struct {
-	broker, pids, topic, group, requests, mediaType, authority string
-	folder, sync, layout, followers                            string
-	connections, partitions, partition, replicas, inFlight     int
-	records, valueBytes, acks, bytesMax, tailBytes             int
-	seconds, rate                                              float64
-	once, cold, spread, sendfile                               bool
+	broker, pids, topic, group, batch, requests, mediaType, authority string
+	folder, sync, layout, followers                        string
+	connections, partitions, partition, replicas, inFlight int
+	records, valueBytes, acks, bytesMax, tailBytes         int
+	seconds, rate                                          float64
+	once, cold, spread, sendfile                           bool
 }
 
 func (o options) duration() time.Duration { return time.Duration(o.seconds * float64(time.Second)) }
@@ -53,6 +53,7 @@ func parse(arguments []string) (o options) {
 	flags.StringVar(&o.authority, "authority", "", "a file with the authority of the broker's certificate; connects with TLS")
 	flags.StringVar(&o.topic, "topic", "load", "topic")
 	flags.StringVar(&o.group, "group", "load", "consumer group")
+	flags.StringVar(&o.batch, "batch", "", "produce: a file with the batch to send, which has -records records")
 	flags.StringVar(&o.requests, "requests", "", "http: a file with the requests to send")
 	flags.StringVar(&o.mediaType, "media-type", "application/json", "http: the Content-Type of the requests")
 	flags.IntVar(&o.connections, "connections", 1, "connections, or members of a group")

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/binary"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -63,6 +64,11 @@ func (r *report) rates() {
 
 func runProduce(o options) (r report, err error) {
 	batch := newBatch(o.records, o.valueBytes, 1)
+	if o.batch != "" {
+		if batch, err = os.ReadFile(o.batch); err != nil {
+			return r, err
+		}
+	}
 	p := pace{inFlight: o.inFlight}
 	if o.rate > 0 {
 		p = pace{interval: time.Duration(float64(time.Second) / o.rate)}
