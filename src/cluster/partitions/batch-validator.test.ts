@@ -95,7 +95,7 @@ describe.each(compressions)('%s:', compression => {
   test('converts a batch to the codec of the topic', async () => {
     for (const given of Object.values(sizes)) {
       for (const codec of Object.values(Compression)) {
-        const batch = await validate(buildBatch(given, { compression }), { codec })
+        const batch = await validate(buildBatch(given, { compression }), { codec, batchBytesMax: 8 << 20 })
         expect(codecOf(batch, 0)).toBe(codec)
         expect(readRecords(batch).map(({ value }) => value)).toEqual(given.map(({ value }) => value))
       }

@@ -7,7 +7,8 @@
 ;;
 ;; Invariants:
 ;; - Every byte of an accepted output comes from its own input, never from what an earlier call has left.
-;; - Copies move 16 or 32 bytes at a time, and may touch up to 64 bytes after $inEnd and $outEnd.
+;; - Copies move 16 or 32 bytes at a time, and may write up to 64 bytes after $outEnd. The input lies before
+;;   the output, so literals that pass $inEnd are read within the memory, and refused afterwards.
 (module
   (import "host" "memory" (memory 1))
 
@@ -112,17 +113,20 @@
         (local.set $token (i32.load8_u (local.get $in)))
         (local.set $from (i32.add (local.get $in) (i32.const 1)))
         (local.set $length (i32.shr_u (local.get $token) (i32.const 4)))
-        (if (i32.eq (local.get $length) (i32.const 15))
-          (then (call $longLength (local.get $from) (local.get $inEnd)) (local.set $length) (local.set $from)))
+        ;; Short literals fit into the slack, so their bounds are checked only with what follows them.
+        (if (i32.lt_u (local.get $length) (i32.const 15))
+          (then (v128.store (local.get $out) (v128.load (local.get $from))))
+          (else
+            (call $longLength (local.get $from) (local.get $inEnd)) (local.set $length) (local.set $from)
+            (local.set $end (i32.add (local.get $out) (local.get $length)))
+            (br_if $refuse (i32.gt_u (local.get $end) (local.get $outEnd)))
+            (call $copy (local.get $from) (local.get $out) (local.get $end))))
         (local.set $in (i32.add (local.get $from) (local.get $length)))
         (local.set $end (i32.add (local.get $out) (local.get $length)))
-        (br_if $refuse (i32.gt_u (local.get $in) (local.get $inEnd)))
-        (br_if $refuse (i32.gt_u (local.get $end) (local.get $outEnd)))
-        (if (i32.le_u (local.get $length) (i32.const 16))
-          (then (v128.store (local.get $out) (v128.load (local.get $from))))
-          (else (call $copy (local.get $from) (local.get $out) (local.get $end))))
-        (if (i32.eq (local.get $in) (local.get $inEnd))
+        (if (i32.ge_u (local.get $in) (local.get $inEnd))
           (then
+            (br_if $refuse (i32.gt_u (local.get $in) (local.get $inEnd)))
+            (br_if $refuse (i32.gt_u (local.get $end) (local.get $outEnd)))
             (global.set $lanes (local.get $state))
             (global.set $hashedEnd (local.get $hashed))
             (return (local.get $end))))
@@ -174,7 +178,6 @@
                 (local.set $in (i32.add (local.get $in) (local.get $width)))))
             (br_if $refuse (i32.ge_u (local.get $last) (i32.sub (local.get $outEnd) (local.get $out))))
             (local.set $end (i32.add (local.get $out) (i32.add (local.get $last) (i32.const 1))))
-            ;; Literals that pass $inEnd are refused after the loop. They end before $end, so within the memory.
             (call $copy (local.get $in) (local.get $out) (local.get $end))
             (local.set $in (i32.add (local.get $in) (i32.add (local.get $last) (i32.const 1)))))
           (else

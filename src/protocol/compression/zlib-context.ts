@@ -7,12 +7,14 @@
  *
  * Invariant: a context is used again only after it has consumed a whole input without an error.
  */
-import type { Gunzip, ZstdDecompress } from 'node:zlib'
 import { TRANSIENT_OUTPUT_BYTES } from './transient-sizes.ts'
 
 type Range = [buffer: Buffer, at: number, length: number]
 
-interface ZlibStream extends ZstdDecompress {
+interface ZlibStream {
+  readonly destroyed: boolean
+  destroy(): void
+  on(event: 'error', listener: () => void): ZlibStream
   reset?(): void
   _handle?: { writeSync(flush: number, ...inputAndOutput: [...Range, ...Range]): void }
   /** The room that is left in the output, and the bytes that are left in the input. */
@@ -20,7 +22,7 @@ interface ZlibStream extends ZstdDecompress {
 }
 
 export interface ZlibContextOptions {
-  open(): Gunzip | ZstdDecompress
+  open(): ZlibStream
   /** The flush mode that ends an input. */
   readonly finish: number
   /** Whether the context must be reset after each input. zstd needs no reset, and would allocate for it. */
