@@ -24,6 +24,8 @@ import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import type { ReplicaCatalogue } from './replica-catalogue.ts'
 
 const LOGS_AT_ONCE = 4
+/** Fewer logs are synced at once if they have more than this, because the journal's write waits behind them. */
+const SYNCING_BYTES_MAX = 1 << 20
 /**
  * Number of logs that an urgent checkpoint processes at the same time. A checkpoint is urgent if the
  * directory is being closed, if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments, or if it has
@@ -251,7 +253,9 @@ export class CheckpointWriter {
     work: (log: PartitionLog) => Promise<void>,
   ): Promise<void> {
     const slots = new Semaphore(LOGS_AT_ONCE_URGENT)
-    let withheld = isUrgent ? 0 : LOGS_AT_ONCE_URGENT - LOGS_AT_ONCE
+    const bytesPerLog = (this.#journal.capacityBytes - this.#journal.freeBytes + 1) / (logs.length || 1)
+    const atOnce = Math.min(LOGS_AT_ONCE, Math.ceil(SYNCING_BYTES_MAX / bytesPerLog))
+    let withheld = isUrgent ? 0 : LOGS_AT_ONCE_URGENT - atOnce
     slots.tryAcquire(withheld)
     const advance = this.#paceAppends(logs.length)
     const failures: Error[] = []

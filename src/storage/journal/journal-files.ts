@@ -21,6 +21,11 @@ import { END_MARK, type JournalSizes, TRAILER_BYTES } from './journal-trailer.ts
 export const JOURNAL_FOLDER = 'journal'
 const FIRST_FILE_BYTES = 1 << 20
 const PAGE_BYTES = 4 << 10
+/**
+ * Linux caches a file in folios as large as the writes that created them, and each later synced write visits
+ * all blocks of its folio. With 1 MiB, that was a fifth of a small write's CPU time.
+ */
+const ZEROS_BYTES = 64 << 10
 
 interface JournalFile {
   name: string
@@ -362,7 +367,8 @@ function roomOf({ sizeBytes }: JournalFile): number {
 /** Fills a file with zeros from a position on, ends it with the end mark, and syncs it. */
 async function extend(file: File, from: number, sizeBytes: number): Promise<void> {
   const to = sizeBytes - END_MARK.length
-  const zeros = Buffer.alloc(Math.min(to - from, 1 << 20))
+  // The start waits for the first file.
+  const zeros = Buffer.alloc(sizeBytes <= FIRST_FILE_BYTES ? to - from : ZEROS_BYTES)
   for (let at = from; at < to; at += zeros.length) {
     await file.write(at, [zeros.subarray(0, Math.min(zeros.length, to - at))])
   }
