@@ -34,6 +34,8 @@ import type { LogSegment } from './log-segment.ts'
 
 /** Number of bytes per read during the search for a batch. */
 const PROBE_BYTES = 16 << 10
+/** Checksums are verified for this many bytes at once, which stay in the processor's cache meanwhile. */
+const WINDOW_BYTES = 192 << 10
 
 /**
  * Returns the position of the batch that contains the offset. If compaction has removed this batch, returns
@@ -106,7 +108,7 @@ async function searchFrom(
 
 /**
  * Checks every whole batch of a buffer, and throws a CorruptionError if one is damaged. `first` is the offset
- * with which the buffer must begin, or −1 if that is unknown.
+ * with which the buffer must begin, or −1 if that is unknown. Returns where the whole batches end.
  */
 export function checkBatches(
   epochs: LeaderEpochs,
@@ -116,16 +118,22 @@ export function checkBatches(
   mayHaveGaps: boolean,
   fileEnd: number,
   first: number,
-): void {
-  const verifiedEnd = verifiedEndOf(buffer)
+): { bytes: number; nextOffset: number } {
+  let verifiedEnd = 0
+  let windowEnd = 0
   let next = first
   let epoch = -1
   let epochEnd = -1
-  for (let at = 0; at + BATCH_HEADER_BYTES <= buffer.length; at += batchBytesOf(buffer, at)) {
+  let at = 0
+  for (; at + BATCH_HEADER_BYTES <= buffer.length; at += batchBytesOf(buffer, at)) {
     const place = position + at
     requireBatch(segment, buffer, at, place, fileEnd)
-    if (at + batchBytesOf(buffer, at) > buffer.length) return
+    if (at + batchBytesOf(buffer, at) > buffer.length) break
     if (next >= 0) requireNext(segment, buffer, at, place, next, mayHaveGaps)
+    if (at >= windowEnd) {
+      windowEnd = at + WINDOW_BYTES
+      verifiedEnd = at + verifiedEndOf(buffer.subarray(at, windowEnd))
+    }
     if (at >= verifiedEnd && computeCrc(buffer, at) !== crcOf(buffer, at)) {
       throw new CorruptionError(segment.path, place, 'the checksum of a record batch is wrong')
     }
@@ -136,6 +144,7 @@ export function checkBatches(
     }
     next = lastOffset + 1
   }
+  return { bytes: at, nextOffset: next }
 }
 
 function requireBatch(segment: LogSegment, buffer: Buffer, at: number, place: number, fileEnd: number): void {

@@ -233,7 +233,7 @@ async function readSegment(
   const first = known === undefined ? -1 : offset
   const piece = await readPiece(log, segment, position, length, { fileEnd, first }, needsOne)
   slice.refs.push(piece.ref)
-  const next = position + addBatches(slice, piece.buffer, offset, bytesMax, limit, needsOne)
+  const next = position + addPiece(slice, piece, offset, bytesMax, limit, needsOne)
   slice.isBlocked = slice.bytes === 0 && slice.nextOffset === offset
   if (slice.nextOffset === offset) return slice
   segment.cacheNextPosition(slice.nextOffset, next)
@@ -246,6 +246,21 @@ async function readSegment(
     )
   }
   return slice
+}
+
+/** Works like `addBatches` for an empty slice. A piece that fits as a whole is not walked a second time. */
+function addPiece(
+  slice: LogSlice,
+  { buffer, whole: { bytes, nextOffset } }: FilePiece,
+  offset: number,
+  bytesMax: number,
+  limit: number,
+  needsOne: boolean,
+): number {
+  const fits = bytes > 0 && bytes <= bytesMax && nextOffset <= limit && lastOffsetOf(buffer, 0) >= offset
+  if (!fits) return addBatches(slice, buffer, offset, bytesMax, limit, needsOne)
+  Object.assign(slice, { parts: [buffer.subarray(0, bytes)], bytes, nextOffset })
+  return bytes
 }
 
 /**
@@ -322,8 +337,8 @@ async function readChecked(
   try {
     if (piece.buffer.length < length)
       throw new CorruptionError(segment.path, position, 'the file is cut short')
-    checkBatches(log.epochs, segment, piece.buffer, position, mayHaveGaps, fileEnd, first)
-    return piece
+    const whole = checkBatches(log.epochs, segment, piece.buffer, position, mayHaveGaps, fileEnd, first)
+    return { buffer: piece.buffer, ref: piece.ref, whole }
   } catch (error) {
     piece.ref.release()
     throw error

@@ -18,6 +18,8 @@ const SWEEPS_MAX = 4
 export interface FilePiece {
   buffer: Buffer
   ref: BufferRef
+  /** The end of the whole batches in `buffer`. */
+  whole: { bytes: number; nextOffset: number }
 }
 
 interface Ahead {
