@@ -16,7 +16,7 @@
 import type { Timer } from '../../base/clock.ts'
 import type { CorruptionError, Disk } from '../../base/disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
-import { forEachConcurrently } from '../../base/semaphore.ts'
+import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
 import type { DecompressionLimits } from '../../protocol/compression.ts'
 import { Decompressor } from '../../protocol/decompressor.ts'
 import { FileHandles } from '../file-handles.ts'
@@ -217,6 +217,7 @@ export class LogDirectory {
       journal: this.journal,
       handles: new FileHandles(disk, options.openFilesMax),
       indexIntervalBytes: 4096,
+      writeOuts: new Semaphore(1),
       directBytes: options.directBytes ?? DIRECT_BYTES,
       full: undefined,
       isClosing: false,

@@ -1,8 +1,10 @@
 /** Everything that the logs of one directory share. */
+
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 import type { Decompressor } from '../../protocol/decompressor.ts'
 import type { FileHandles } from '../file-handles.ts'
 import type { Journal } from '../journal/journal.ts'
@@ -22,6 +24,11 @@ export interface LogEnvironment {
   readonly cache: TailCache
   readonly slabs: SlabAllocator
   readonly readAhead: ReadAhead
+  /**
+   * Lets logs take turns in `requestWriteOut`. The partitions of a topic fill up together, and would take all
+   * threads from the journal's write.
+   */
+  readonly writeOuts: Semaphore
   readonly journal: Journal
   /**
    * Options for the producers of all logs, including the limit on the number of producers in the whole

@@ -80,6 +80,7 @@ export class LogWriter implements JournalSource {
   /** Resolves when all of `#written` have ended. */
   #landing: Promise<void> | undefined
   #writingOut: Promise<void> | undefined
+  #isWriteOutRequested = false
 
   constructor(environment: LogEnvironment, log: WrittenLog) {
     this.#environment = environment
@@ -208,9 +209,14 @@ export class LogWriter implements JournalSource {
     return this.#writingOut
   }
 
-  /** Starts `writeOut`, and does not wait for its end. If the disk is full, a later call tries again. */
+  /** Lets `writeOut` run in the log's turn. If the disk is full, a later call tries again. */
   requestWriteOut(): void {
-    this.writeOut().catch(() => {})
+    if (this.#isWriteOutRequested) return
+    this.#isWriteOutRequested = true
+    void this.#environment.writeOuts.run(async () => {
+      await this.writeOut().catch(() => {})
+      this.#isWriteOutRequested = false
+    })
   }
 
   dropped(...[entry]: Parameters<LogTail['dropped']>): void {

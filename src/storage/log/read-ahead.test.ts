@@ -12,7 +12,7 @@ function openFile() {
       retain() {},
       release: () => void given.push(position),
     }
-    return { buffer: Buffer.alloc(Math.min(length, 16), position), ref }
+    return { buffer: Buffer.alloc(Math.min(length, 16), position), ref, whole: { bytes: 0, nextOffset: 0 } }
   }
   return { file: {}, given, read }
 }

@@ -44,6 +44,21 @@ test('logs take turns to write their segments, two at a time', async () => {
   await close()
 })
 
+test('logs that ask to be written at the same time take one thread', async () => {
+  const { logs, appendToAll, clock, disk, close } = await openManyLogs(64 << 20)
+  const busy = logs.slice(0, 2)
+  await appendToAll()
+  const slowDisk = Promise.withResolvers<void>()
+  const wait = vi.fn(() => slowDisk.promise)
+  disk.fail({ on: 'write', path: '.log', wait, times: Infinity })
+  for (const log of busy) log.tailFrom(0)![0]!.owner.requestWriteOut()
+  await clock.advance(100)
+  expect(wait).toHaveBeenCalledTimes(1)
+  slowDisk.resolve()
+  await vi.waitUntil(() => busy.every(log => log.unwrittenBytes === 0), { interval: 1 })
+  await close()
+})
+
 test('one sweep writes all logs and empties the tail cache if their records exceed its limit', async () => {
   const { logs, appendToAll, cache, clock, close } = await openManyLogs(0)
   await appendToAll()
