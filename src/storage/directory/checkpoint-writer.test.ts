@@ -151,11 +151,22 @@ test.each([3, 400])(
   },
 )
 
+test('a start after a crash adds the index entries that checkpoints have left out', async () => {
+  const one = await openOneLog()
+  for (let i = 0; i < 10; i++) {
+    await append(one, [{ key: 'k', value: 'v'.repeat(5_000), timestamp: 1_000 + i }])
+    await one.directory.checkpoint()
+  }
+  const { log } = await openOneLog({}, { disk: one.disk.crash() })
+  expect(await log.active!.entryBefore(7)).toMatchObject({ offset: 7 })
+  expect(await log.active!.offsetBeforeTimestamp(1_007)).toBe(7)
+})
+
 test('a checkpoint adds to an index, but writes all of one that was deleted', async () => {
   const one = await openOneLog()
   const path = `${FOLDER}/${segmentName(0, '.index')}`
   const grow = async () => {
-    for (let i = 0; i < 4; i++) await append(one, [{ key: 'k', value: 'v'.repeat(300_000) }])
+    for (let i = 0; i < 4; i++) await append(one, [{ key: 'k', value: 'v'.repeat(2_200_000) }])
     await one.directory.checkpoint()
     return readWhole(one.disk, path)
   }

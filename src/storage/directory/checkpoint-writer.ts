@@ -44,7 +44,7 @@ const PACED_LOGS_MIN = 64
  * would take two of a log's three syncs. After a crash, the start reads these bytes instead. A clean stop
  * writes all indexes.
  */
-const UNINDEXED_BYTES = { total: 256 << 20, min: 64 << 10, max: 1 << 20 }
+const UNINDEXED_BYTES = { total: 256 << 20, min: 64 << 10, max: 8 << 20 }
 /**
  * A producer snapshot within its share goes into the checkpoint file. A file of its own would take ten calls
  * and two syncs, for each log with an idempotent producer. A clean stop writes the files, which Kafka reads.

@@ -537,19 +537,22 @@ export class LogSegment {
     this.maxTimestamp = this.#times!.lastTimestamp
     this.maxTimestampOffset = this.#times!.lastOffset
     // The time index covers only the batches up to the last entry of the offset index. The later batches are
-    // read to find out whether they have a larger timestamp.
+    // read to find out whether they have a larger timestamp, and to add what checkpoints have left out.
+    this.#bytesSinceEntry = 0
     let isWhole = true
     let next = indexed === 0 ? this.baseOffset : undefined
-    for await (const { buffer, at } of this.batches(indexed, position)) {
+    for await (const { buffer, at, position: place } of this.batches(indexed, position)) {
       isWhole &&= baseOffsetOf(buffer, at) === (next ?? baseOffsetOf(buffer, at))
       isWhole &&= !findCorruption(buffer, at, buffer.length)
       next = lastOffsetOf(buffer, at) + 1
-      if (!isWhole || maxTimestampOf(buffer, at) <= this.maxTimestamp) continue
-      this.maxTimestamp = maxTimestampOf(buffer, at)
-      this.maxTimestampOffset = lastOffsetOf(buffer, at)
+      isWhole &&= next <= endOffset
+      if (!isWhole) continue
+      // A time index that has missed this batch would get its entries out of order.
+      if (maxTimestampOf(buffer, at) > this.maxTimestamp) this.#times!.truncateTo(next)
+      this.indexBatch(buffer, at, place, this.#environment.indexIntervalBytes)
     }
     this.firstTimestamp = maxTimestampOf(await this.read(0, BATCH_HEADER_BYTES), 0)
-    this.#bytesSinceEntry = position - indexed
+    this.#bytesSinceEntry = position - this.#offsets!.lastPosition
     this.#knowsTimes = true
     return isWhole
   }
