@@ -29,6 +29,7 @@ const CONTENT_CHECKSUM = 0x04
 const RESERVED_OR_DICTIONARY = 0x03
 const STORED = 0x8000_0000
 const BLOCK_SIZE_AT = 5
+const CONTENT_SIZE_AT = 6
 /** The header's byte for blocks of 64 KiB, the smallest size. Each step of 0x10 quadruples the size. */
 const SMALLEST_BLOCKS = 0x40
 const LARGEST_BLOCKS = 0x70
@@ -109,7 +110,10 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
 function describes(frame: Buffer, content: Buffer, lanes: number): boolean {
   const flags = frame[4]!
   if (frame[headerChecksumAt(frame)] !== headerChecksum(frame)) return false
-  if (flags & CONTENT_SIZE && frame.readBigUInt64LE(BLOCK_SIZE_AT + 1) !== BigInt(content.length))
+  if (
+    flags & CONTENT_SIZE &&
+    frame.readUInt32LE(CONTENT_SIZE_AT) + 2 ** 32 * frame.readUInt32LE(CONTENT_SIZE_AT + 4) !== content.length
+  )
     return false
   return (
     !(flags & CONTENT_CHECKSUM) ||
