@@ -24,7 +24,9 @@ import { type DirectoryCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import type { ReplicaCatalogue } from './replica-catalogue.ts'
 
 const LOGS_AT_ONCE = 4
-/** Fewer logs are synced at once if they have more than this, because the journal's write waits behind them. */
+/**
+ * Fewer logs are synced at once if they have more than this, because the journal's write waits behind them.
+ */
 const SYNCING_BYTES_MAX = 1 << 20
 /**
  * Number of logs that an urgent checkpoint processes at the same time. A checkpoint is urgent if the
