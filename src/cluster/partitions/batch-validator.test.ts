@@ -126,6 +126,18 @@ test.each(compressions)(
   },
 )
 
+test.each(Object.entries(sizes))(
+  'lz4: a %s batch with linked blocks is stored with independent ones, which Java can read',
+  async (_, given) => {
+    const independent = buildBatch(given, { compression: 'lz4' })
+    const frame = Buffer.concat([Buffer.from('04224d184040c0', 'hex'), independent.subarray(61 + 7)])
+    for (const codec of [undefined, Compression.lz4]) {
+      const stored = await validate(withRecords(independent, Compression.lz4, frame), { codec })
+      expect(stored.equals(independent)).toBe(true)
+    }
+  },
+)
+
 test('a batch that comes too late for its turn gets the same verdict in a later one', async () => {
   const validator = new BatchValidator(new ManualClock())
   const batch = buildBatch(sizes.medium, { compression: 'lz4' })

@@ -16,6 +16,7 @@ import { freeNow } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
 import {
   Compression,
   compress,
@@ -267,9 +268,9 @@ function accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | P
   return rules.checkRecords?.(records, recordCountOf(batch, 0))?.then(store) ?? store()
 }
 
-/** Compresses the records with the topic's codec, and returns the new batch. */
+/** Compresses the records with the topic's codec or else the producer's, and returns the new batch. */
 function convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
-  const { codec = Compression.none, compressionLevel: level } = rules
+  const { codec = codecOf(batch, 0), compressionLevel: level } = rules
   const finish = (compressed: Buffer) => requireFits(withRecords(batch, codec, compressed), rules)
   return compressesQuickly(records, rules)
     ? finish(compress(codec, records, level))
@@ -300,7 +301,10 @@ export function mayGrow(batch: Buffer, rules: StorageRules): boolean {
 }
 
 function mustConvert(batch: Buffer, { codec }: StorageRules): boolean {
-  return codec !== undefined && codec !== codecOf(batch, 0)
+  const sentCodec = codecOf(batch, 0)
+  if (codec !== undefined && codec !== sentCodec) return true
+  // Linked blocks are the default of many LZ4 libraries, but stop every Java consumer (KIP-57).
+  return sentCodec === Compression.lz4 && hasLinkedLz4Blocks(batch, BATCH_HEADER_BYTES)
 }
 
 /**

@@ -106,6 +106,11 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
   return isWhole && describes(frame, content, decoders.endHash(out)) ? content : undefined
 }
 
+/** Returns whether the frame at a position lets its blocks refer to previous ones. */
+export function hasLinkedLz4Blocks(bytes: Buffer, at: number): boolean {
+  return bytes.length > at + 4 && !(bytes[at + 4]! & INDEPENDENT_BLOCKS)
+}
+
 /** Returns whether the checksums and the content size of a frame are right. */
 function describes(frame: Buffer, content: Buffer, lanes: number): boolean {
   const flags = frame[4]!
