@@ -138,6 +138,29 @@ test.each(Object.entries(sizes))(
   },
 )
 
+test.each(Object.entries(sizes))('zstd: refuses a %s batch with bytes after its frame', async (_, given) => {
+  const good = buildBatch(given, { compression: 'zstd' })
+  for (const extra of [1, 12]) {
+    const padded = withRecords(
+      good,
+      Compression.zstd,
+      Buffer.concat([good.subarray(61), Buffer.alloc(extra)]),
+    )
+    for (const codec of [undefined, Compression.none]) {
+      const outcome = await settle(() => validate(padded, { codec }))
+      expect(Buffer.isBuffer(outcome)).toBe(false)
+      expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+    }
+  }
+})
+
+test('zstd: accepts a skippable frame after the records', async () => {
+  const good = buildBatch(sizes.small, { compression: 'zstd' })
+  const frames = Buffer.concat([good.subarray(61), Buffer.from('502a4d1801000000ff', 'hex')])
+  const batch = withRecords(good, Compression.zstd, frames)
+  expect(await validate(batch)).toBe(batch)
+})
+
 test('a batch that comes too late for its turn gets the same verdict in a later one', async () => {
   const validator = new BatchValidator(new ManualClock())
   const batch = buildBatch(sizes.medium, { compression: 'lz4' })

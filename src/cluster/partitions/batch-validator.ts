@@ -17,6 +17,7 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
+import { requireWholeZstdFrames } from '../../protocol/compression/zstd.ts'
 import {
   Compression,
   compress,
@@ -177,6 +178,7 @@ export class BatchValidator {
     let records: Buffer | undefined
     try {
       records = decompressIfSmall(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), limits)
+      if (records) requireNoTrailingBytes(batch)
       return records
     } finally {
       this.#spend(codecWorkOf(batch) + (records?.length ?? SMALL_OUTPUT_BYTES), budget)
@@ -245,6 +247,7 @@ async function validateInSteps(
   let decompressedBytes = outputBytesMaxOf(sent, limits)
   const check = async (records: Buffer) => {
     decompressedBytes = records.length
+    requireNoTrailingBytes(batch)
     walk.open(batch, 0, records)
     while (!walk.step(rules, nowMs)) await decompressor.pause()
     updateMaxTimestamp(batch, walk.largestTimestamp)
@@ -260,6 +263,11 @@ async function validateInSteps(
     walk.close()
     if (budget) budget.spent += workOf(decompressedBytes, walk.items)
   }
+}
+
+/** The codec does not check this itself, because batches that are already stored must stay readable. */
+function requireNoTrailingBytes(batch: Buffer): void {
+  if (codecOf(batch, 0) === Compression.zstd) requireWholeZstdFrames(batch.subarray(BATCH_HEADER_BYTES))
 }
 
 /** Returns a batch with well-formed records as the log stores it, if the topic accepts them. */

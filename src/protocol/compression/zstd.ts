@@ -59,6 +59,18 @@ export function isOneShortFrame(bytes: Buffer): boolean {
   return end === bytes.length && blocks <= TRANSIENT_BLOCKS_MAX
 }
 
+/** Throws unless the bytes end with a frame. Node ignores what follows it, but consumers fail on it. */
+export function requireWholeZstdFrames(bytes: Buffer): void {
+  let at = 0
+  while (at + 8 <= bytes.length) {
+    const magic = bytes.readUInt32LE(at)
+    if (magic === MAGIC) at = measureFrame(bytes, at).end
+    else if (magic >>> 4 === SKIPPABLE_MAGIC) at += 8 + bytes.readUInt32LE(at + 4)
+    else break
+  }
+  if (at !== bytes.length) throw new KafkaError('INVALID_RECORD', 'zstd: the input does not end with a frame')
+}
+
 /** Reads the headers of a frame and of its blocks. If it is cut off, its `end` is beyond the bytes. */
 function measureFrame(bytes: Buffer, start: number) {
   const descriptor = bytes[start + 4]!
