@@ -18,6 +18,7 @@ import {
   decompressLz4,
   decompressLz4Async,
   decompressLz4Transient,
+  requirePortableLz4,
 } from './compression/lz4.ts'
 import { OutputTooLarge } from './compression/output-too-large.ts'
 import {
@@ -27,6 +28,7 @@ import {
   decompressSnappyAsync,
   decompressSnappyTransient,
   hasManySnappyBlocks,
+  requireOneSnappyFrame,
 } from './compression/snappy.ts'
 import {
   TRANSIENT_INPUT_BYTES,
@@ -34,7 +36,7 @@ import {
   TRANSIENT_RATIO_MAX,
 } from './compression/transient-sizes.ts'
 import { ZlibContext } from './compression/zlib-context.ts'
-import { isOneShortFrame, withFittingWindows } from './compression/zstd.ts'
+import { isOneShortFrame, requireWholeZstdFrames, withFittingWindows } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -96,9 +98,10 @@ interface Codec {
   decompressAsync(bytes: Buffer, outputBytesMax: number): Promise<Buffer>
   /**
    * Decompresses into shared memory. May decline any input, by returning undefined or with a
-   * `KafkaError`, but accepts none that `decompress` refuses.
+   * `KafkaError`, but accepts none that `decompress` or `requirePortable` refuses.
    */
   decompressTransient(bytes: Buffer, outputBytesMax: number): Buffer | undefined
+  requirePortable?(bytes: Buffer, output: Buffer): void
 }
 
 let gzipContext: ZlibContext | undefined
@@ -119,8 +122,7 @@ const CODECS: readonly Codec[] = [
     compressAsync: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
     decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, decompressOptions(bytes, outputBytesMax)),
     decompressAsync: (bytes, outputBytesMax) => {
-      // A member ends with the size of its content.
-      const declared = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
+      const declared = lastMemberBytesOf(bytes)
       const options = decompressOptions(bytes, outputBytesMax, Math.max(ASYNC_CHUNK_BYTES_MIN, declared + 1))
       return settled(done => zlib().gunzip(bytes, options, done))
     },
@@ -131,7 +133,13 @@ const CODECS: readonly Codec[] = [
         needsReset: true,
         probe: Buffer.from('1f8b08000000000000032b28ca4f4a05002a6f5ed705000000', 'hex'),
       })
-      return gzipContext.decompress(bytes, outputBytesMax)
+      const output = gzipContext.decompress(bytes, outputBytesMax)
+      return output?.length === lastMemberBytesOf(bytes) ? output : undefined
+    },
+    requirePortable(bytes, output) {
+      // librdkafka reads only the first member.
+      if (output.length !== lastMemberBytesOf(bytes))
+        throw new KafkaError('INVALID_RECORD', 'gzip: a batch must be exactly one member')
     },
   },
   {
@@ -141,6 +149,7 @@ const CODECS: readonly Codec[] = [
     decompress: decompressSnappy,
     decompressAsync: decompressSnappyAsync,
     decompressTransient: decompressSnappyTransient,
+    requirePortable: requireOneSnappyFrame,
   },
   {
     name: 'lz4',
@@ -149,6 +158,7 @@ const CODECS: readonly Codec[] = [
     decompress: decompressLz4,
     decompressAsync: decompressLz4Async,
     decompressTransient: decompressLz4Transient,
+    requirePortable: requirePortableLz4,
   },
   {
     // If the data is truncated, Node 22 returns the part that it could decompress. If the data consists of
@@ -177,6 +187,7 @@ const CODECS: readonly Codec[] = [
       })
       return zstdContext.decompress(withFittingWindows(bytes, outputBytesMax), outputBytesMax)
     },
+    requirePortable: requireWholeZstdFrames,
   },
 ]
 
@@ -281,6 +292,14 @@ export async function decompressAsync(
   }
 }
 
+/**
+ * Throws INVALID_RECORD if `bytes`, which have decompressed to `output` here, would stop the consumers of a
+ * common client. It is for new batches: those that are already stored must stay readable.
+ */
+export function requirePortable(codec: number, bytes: Buffer, output: Buffer): void {
+  requireCodec(codec).requirePortable?.(bytes, output)
+}
+
 export function compressionName(codec: number): CompressionName {
   return requireCodec(codec).name
 }
@@ -318,6 +337,11 @@ function refusalOf(
     ? `${name} expands to more than the ${outputBytesMaxOf(bytes, limits)} bytes allowed`
     : message
   return new LimitError(setting, 'INVALID_RECORD', `${excess}, by ${setting}`)
+}
+
+/** Returns the size of the content, with which a gzip member ends (RFC 1952). */
+function lastMemberBytesOf(bytes: Buffer): number {
+  return bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
 }
 
 function gzipOptions(level: number | undefined): Zlib.ZlibOptions {

@@ -154,6 +154,23 @@ test.each(Object.entries(sizes))('zstd: refuses a %s batch with bytes after its 
   }
 })
 
+test.each(['gzip', 'snappy'] as const)(
+  '%s: refuses a batch in two parts, which librdkafka cannot read',
+  async name => {
+    for (const given of Object.values(sizes)) {
+      const plain = buildBatch(given)
+      const parts = [plain.subarray(61, 70), plain.subarray(70)].map(part =>
+        compress(Compression[name], part),
+      )
+      const outcome = await settle(() =>
+        validate(withRecords(plain, Compression[name], Buffer.concat(parts))),
+      )
+      expect(Buffer.isBuffer(outcome)).toBe(false)
+      expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+    }
+  },
+)
+
 test('zstd: accepts a skippable frame after the records', async () => {
   const good = buildBatch(sizes.small, { compression: 'zstd' })
   const frames = Buffer.concat([good.subarray(61), Buffer.from('502a4d1801000000ff', 'hex')])

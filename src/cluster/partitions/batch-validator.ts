@@ -17,7 +17,6 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
-import { requireWholeZstdFrames } from '../../protocol/compression/zstd.ts'
 import {
   Compression,
   compress,
@@ -26,6 +25,7 @@ import {
   decompressIfSmall,
   decompressTransient,
   outputBytesMaxOf,
+  requirePortable,
   SMALL_INPUT_BYTES,
   SMALL_OUTPUT_BYTES,
   transientBytesMaxOf,
@@ -178,7 +178,7 @@ export class BatchValidator {
     let records: Buffer | undefined
     try {
       records = decompressIfSmall(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), limits)
-      if (records) requireNoTrailingBytes(batch)
+      if (records) requireConsumable(batch, records)
       return records
     } finally {
       this.#spend(codecWorkOf(batch) + (records?.length ?? SMALL_OUTPUT_BYTES), budget)
@@ -247,7 +247,7 @@ async function validateInSteps(
   let decompressedBytes = outputBytesMaxOf(sent, limits)
   const check = async (records: Buffer) => {
     decompressedBytes = records.length
-    requireNoTrailingBytes(batch)
+    requireConsumable(batch, records)
     walk.open(batch, 0, records)
     while (!walk.step(rules, nowMs)) await decompressor.pause()
     updateMaxTimestamp(batch, walk.largestTimestamp)
@@ -265,9 +265,8 @@ async function validateInSteps(
   }
 }
 
-/** The codec does not check this itself, because batches that are already stored must stay readable. */
-function requireNoTrailingBytes(batch: Buffer): void {
-  if (codecOf(batch, 0) === Compression.zstd) requireWholeZstdFrames(batch.subarray(BATCH_HEADER_BYTES))
+function requireConsumable(batch: Buffer, records: Buffer): void {
+  if (!hasLinkedBlocks(batch)) requirePortable(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), records)
 }
 
 /** Returns a batch with well-formed records as the log stores it, if the topic accepts them. */
@@ -309,10 +308,12 @@ export function mayGrow(batch: Buffer, rules: StorageRules): boolean {
 }
 
 function mustConvert(batch: Buffer, { codec }: StorageRules): boolean {
-  const sentCodec = codecOf(batch, 0)
-  if (codec !== undefined && codec !== sentCodec) return true
-  // Linked blocks are the default of many LZ4 libraries, but stop every Java consumer (KIP-57).
-  return sentCodec === Compression.lz4 && hasLinkedLz4Blocks(batch, BATCH_HEADER_BYTES)
+  return (codec !== undefined && codec !== codecOf(batch, 0)) || hasLinkedBlocks(batch)
+}
+
+/** Linked blocks stop Java's consumers (KIP-57). Many LZ4 libraries write them, so they are recompressed. */
+function hasLinkedBlocks(batch: Buffer): boolean {
+  return codecOf(batch, 0) === Compression.lz4 && hasLinkedLz4Blocks(batch, BATCH_HEADER_BYTES)
 }
 
 /**

@@ -18,7 +18,7 @@ export const NO_HASH = 1 << 29
 /** Each decoder returns the end of its output, or 0 if the block is malformed or would pass `outEnd`. */
 export interface LzBlockDecoders {
   readonly memory: Buffer
-  lz4(start: number, end: number, out: number, outEnd: number, window: number): number
+  lz4(start: number, end: number, out: number, outEnd: number): number
   snappy(start: number, end: number, out: number, outEnd: number): number
   /** Lets `lz4` hash its output from an address on, or `NO_HASH`. */
   beginHash(start: number): void

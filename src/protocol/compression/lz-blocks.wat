@@ -94,11 +94,12 @@
     (local.get $length))
 
   ;; sequence: token (literal length: 4 bits, match length - 4: 4 bits), literals, distance uint16
-  ;; The last sequence ends after its literals. Matches may reach back to $window.
+  ;; The last sequence ends after its literals.
   (func (export "lz4")
-    (param $in i32) (param $inEnd i32) (param $out i32) (param $outEnd i32) (param $window i32) (result i32)
-    (local $token i32) (local $length i32) (local $distance i32) (local $from i32) (local $end i32)
-    (local $state v128) (local $hashed i32) (local $p1 v128) (local $p2 v128)
+    (param $in i32) (param $inEnd i32) (param $out i32) (param $outEnd i32) (result i32)
+    (local $token i32) (local $length i32) (local $distance i32) (local $from i32) (local $match i32)
+    (local $state v128) (local $hashed i32) (local $p1 v128) (local $p2 v128) (local $window i32)
+    (local.set $window (local.get $out))
     (local.set $state (global.get $lanes))
     (local.set $hashed (global.get $hashedEnd))
     (local.set $p1 (global.get $prime1))
@@ -118,18 +119,22 @@
           (then (v128.store (local.get $out) (v128.load (local.get $from))))
           (else
             (call $longLength (local.get $from) (local.get $inEnd)) (local.set $length) (local.set $from)
-            (local.set $end (i32.add (local.get $out) (local.get $length)))
-            (br_if $refuse (i32.gt_u (local.get $end) (local.get $outEnd)))
-            (call $copy (local.get $from) (local.get $out) (local.get $end))))
+            (br_if $refuse (i32.gt_u (i32.add (local.get $out) (local.get $length)) (local.get $outEnd)))
+            (call $copy (local.get $from) (local.get $out) (i32.add (local.get $out) (local.get $length)))))
         (local.set $in (i32.add (local.get $from) (local.get $length)))
-        (local.set $end (i32.add (local.get $out) (local.get $length)))
+        (local.set $out (i32.add (local.get $out) (local.get $length)))
         (if (i32.ge_u (local.get $in) (local.get $inEnd))
           (then
             (br_if $refuse (i32.gt_u (local.get $in) (local.get $inEnd)))
-            (br_if $refuse (i32.gt_u (local.get $end) (local.get $outEnd)))
+            (br_if $refuse (i32.gt_u (local.get $out) (local.get $outEnd)))
+            ;; The rules of `requirePortableLz4`.
+            (if (local.get $match)
+              (then
+                (br_if $refuse (i32.lt_u (local.get $length) (i32.const 5)))
+                (br_if $refuse (i32.gt_u (i32.add (local.get $match) (i32.const 12)) (local.get $outEnd)))))
             (global.set $lanes (local.get $state))
             (global.set $hashedEnd (local.get $hashed))
-            (return (local.get $end))))
+            (return (local.get $out))))
 
         ;; If the input ends within this match, the check of the next literals refuses it.
         (local.set $distance (i32.load16_u (local.get $in)))
@@ -137,12 +142,13 @@
         (local.set $length (i32.and (local.get $token) (i32.const 15)))
         (if (i32.eq (local.get $length) (i32.const 15))
           (then (call $longLength (local.get $in) (local.get $inEnd)) (local.set $length) (local.set $in)))
-        (local.set $out (i32.add (local.get $end) (i32.add (local.get $length) (i32.const 4))))
+        (local.set $match (local.get $out))
+        (local.set $out (i32.add (local.get $match) (i32.add (local.get $length) (i32.const 4))))
         (br_if $refuse (i32.gt_u (local.get $out) (local.get $outEnd)))
         ;; A distance of 0 wraps around, and is refused too.
         (br_if $refuse
-          (i32.ge_u (i32.sub (local.get $distance) (i32.const 1)) (i32.sub (local.get $end) (local.get $window))))
-        (call $repeat (local.get $distance) (local.get $end) (local.get $out))
+          (i32.ge_u (i32.sub (local.get $distance) (i32.const 1)) (i32.sub (local.get $match) (local.get $window))))
+        (call $repeat (local.get $distance) (local.get $match) (local.get $out))
         (br $sequence)))
     (i32.const 0))
 

@@ -34,6 +34,8 @@ const CONTENT_SIZE_AT = 6
 const SMALLEST_BLOCKS = 0x40
 const LARGEST_BLOCKS = 0x70
 const MATCH_BYTES_MIN = 4
+const LAST_LITERALS_MIN = 5
+const LAST_MATCH_MARGIN = 12
 const STRIPE_BYTES = 16
 
 const WRITTEN_HEADER = Buffer.from('04224d18604082', 'hex')
@@ -82,7 +84,7 @@ export async function decompressLz4Async(bytes: Buffer, outputBytesMax: number):
   return library().decompressFrame(checkedFrame(bytes, outputBytesMax))
 }
 
-/** See `Codec.decompressTransient`. Frames with block checksums, which no client writes, are declined. */
+/** See `Codec.decompressTransient`. Block checksums and matches across blocks are declined. */
 export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): Buffer | undefined {
   library() // a batch must not be stored where nothing could read it again
   const blockBytesMax = blockBytesOf(declaredBlockSize(frame))
@@ -97,7 +99,7 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
       const outEnd = Math.min(out + blockBytesMax, LZ_OUTPUT_AT + outputBytesMax)
       if (end - start > (isStored ? outEnd - out : blockBytesMax)) return false
       if (isStored) out += frame.copy(decoders.memory, out, start, end)
-      else out = decoders.lz4(start, end, out, outEnd, flags & INDEPENDENT_BLOCKS ? out : LZ_OUTPUT_AT)
+      else out = decoders.lz4(start, end, out, outEnd)
       return out > 0
     },
     TRANSIENT_BLOCKS_MAX,
@@ -109,6 +111,20 @@ export function decompressLz4Transient(frame: Buffer, outputBytesMax: number): B
 /** Returns whether the frame at a position lets its blocks refer to previous ones. */
 export function hasLinkedLz4Blocks(bytes: Buffer, at: number): boolean {
   return bytes.length > at + 4 && !(bytes[at + 4]! & INDEPENDENT_BLOCKS)
+}
+
+/**
+ * Throws unless each block ends as the reference decoder requires, which Java and librdkafka use: with five
+ * literals, and with no match that begins in the last twelve bytes of a full block.
+ */
+export function requirePortableLz4(frame: Buffer): void {
+  const matchAtMax = fullBlockBytes(frame) - LAST_MATCH_MARGIN
+  const endsWell = (start: number, end: number, isStored: boolean) => {
+    if (isStored) return true
+    const { lastMatchAt, lastLiterals } = walkBlock(frame, start, end)
+    return lastMatchAt < 0 || (lastLiterals >= LAST_LITERALS_MIN && lastMatchAt <= matchAtMax)
+  }
+  if (!forEachBlock(frame, endsWell)) fail('the last match of a block is too close to its end')
 }
 
 /** Returns whether the checksums and the content size of a frame are right. */
@@ -207,19 +223,25 @@ function blockBytesOf(blockSize: number): number {
   return 1 << (8 + 2 * (blockSize >>> 4))
 }
 
+function decompressedBlockBytes(frame: Buffer, start: number, end: number): number {
+  return walkBlock(frame, start, end).bytes
+}
+
 /**
  * Adds up the lengths in a compressed block. Each sequence is a token with two lengths, literals, and the
  * offset of a match. A length of 15 continues in further bytes. The last sequence has no match.
  */
-function decompressedBlockBytes(frame: Buffer, start: number, end: number): number {
+function walkBlock(frame: Buffer, start: number, end: number) {
   let total = 0
+  let lastMatchAt = -1
   for (let at = start; at < end; ) {
     const token = frame[at++]!
     let literals = token >>> 4
     for (let goesOn = literals === 15; goesOn && at < end; goesOn = frame[at++] === 255)
       literals += frame[at]!
     at += literals
-    if (at === end) return total + literals
+    if (at === end) return { bytes: total + literals, lastMatchAt, lastLiterals: literals }
+    lastMatchAt = total + literals
     at += 2
     let match = token & 15
     for (let goesOn = match === 15; goesOn && at < end; goesOn = frame[at++] === 255) match += frame[at]!

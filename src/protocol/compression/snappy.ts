@@ -106,7 +106,8 @@ export function decompressSnappyTransient(bytes: Buffer, outputBytesMax: number)
   const decoders = lzDecodersFor(bytes)
   if (!decoders) return undefined
   let out = LZ_OUTPUT_AT
-  for (const blocks = new Blocks(bytes); blocks.next(); ) {
+  const blocks = new Blocks(bytes)
+  while (blocks.next()) {
     const outEnd = out + announcedBytes(bytes, blocks.start, blocks.end)
     if (outEnd > LZ_OUTPUT_AT + outputBytesMax || blocks.count > TRANSIENT_BLOCKS_MAX) return undefined
     let start = blocks.start + 1
@@ -114,7 +115,14 @@ export function decompressSnappyTransient(bytes: Buffer, outputBytesMax: number)
     if (decoders.snappy(start, blocks.end, out, outEnd) !== outEnd) return undefined
     out = outEnd
   }
-  return decoders.memory.subarray(LZ_OUTPUT_AT, out)
+  return blocks.frames > 1 ? undefined : decoders.memory.subarray(LZ_OUTPUT_AT, out)
+}
+
+/** Throws if the input has several frames, which librdkafka cannot read. */
+export function requireOneSnappyFrame(bytes: Buffer): void {
+  const blocks = new Blocks(bytes)
+  while (blocks.next());
+  if (blocks.frames > 1) fail('a batch must have only one frame')
 }
 
 function measure(
@@ -136,6 +144,7 @@ function measure(
 /** A cursor over the blocks of an input, which allocates nothing for a block. */
 class Blocks {
   count = 0
+  frames = 0
   start = 0
   end = 0
   readonly #bytes: Buffer
@@ -152,7 +161,7 @@ class Blocks {
   next(): boolean {
     const bytes = this.#bytes
     let at = this.end
-    while (isFrameHeader(bytes, at)) at += FRAME_HEADER.length
+    for (; isFrameHeader(bytes, at); this.frames++) at += FRAME_HEADER.length
     if (at === 0 && this.count === 0) {
       this.end = bytes.length
     } else {

@@ -61,6 +61,7 @@ describe.each(encodings)('%s:', (_, codec, encode) => {
         damaged[random.below(good.length)] = [0, 255, random.below(256)][round % 3]!
       const output = decompressTransient(codec, damaged)
       if (output) expect(output.equals(decompress(codec, damaged)), damaged.toString('hex')).toBe(true)
+      if (output) requirePortable(codec, damaged, output)
       expect(decompressTransient(codec, good)?.equals(content)).toBe(true)
     }
   })
@@ -91,4 +92,14 @@ test.each([
 ])('codec %i: thousands of tiny blocks are left to a thread', (codec, head, block, end) => {
   expect(decompressTransient(codec, hex(head + block.repeat(100) + end))).toHaveLength(100)
   expect(decompressTransient(codec, hex(head + block.repeat(9_000) + end))).toBeUndefined()
+})
+
+test.each([
+  ['one literal', '06000000 1061 0100 1062'],
+  ['a late match', `0e010000 1f61 0100 ${'ff'.repeat(256)}e3 00 0100 503132333435`],
+])('an LZ4 block that ends with %s can be read, but is not accepted from a producer', (_, block) => {
+  const frame = hex(`04224d18 604082 ${block} 00000000`)
+  const output = decompress(lz4, frame)
+  expect(decompressTransient(lz4, frame)).toBeUndefined()
+  expect(() => requirePortable(lz4, frame, output)).toThrow('too close to its end')
 })
