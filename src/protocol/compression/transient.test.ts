@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
-import { Compression, compress, decompress, decompressTransient } from '../compression.ts'
+import { Compression, compress, decompress, decompressTransient, requirePortable } from '../compression.ts'
 
 const require = createRequire(import.meta.url)
 const { gzip, snappy, lz4, zstd } = Compression
