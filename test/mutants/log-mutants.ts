@@ -32,8 +32,8 @@ export const logMutants: readonly Mutant[] = [
   {
     breaks: 'a slow client gets the records of another one, because its buffers are reused too early',
     file: 'src/broker/connections/connection-responses.ts',
-    text: '      connection.send(parts, () => {',
-    instead: '      releaseAll(held.splice(0))\n      connection.send(parts, () => {',
+    text: '    connection.send(parts, () => {',
+    instead: '    releaseAll(held.splice(0))\n    connection.send(parts, () => {',
   },
   {
     breaks: 'readers get replaced records from the cache',

@@ -25,6 +25,7 @@ export class ConnectionResponses {
   #heldBytes = 0
   /** The number of bytes that the client had not read at the last call of `measureUnread`. */
   #unreadBytes = 0
+  #pinnedBytes = 0
   #isClosed = false
 
   constructor(options: ConnectionResponsesOptions) {
@@ -61,20 +62,41 @@ export class ConnectionResponses {
     const { connection, memory } = this.#options
     const parts = this.#parts
     this.#parts = []
-    if (this.#held.length === 0) {
-      connection.send(parts)
-    } else {
-      const held = this.#held
-      this.#held = []
-      connection.send(parts, () => {
-        releaseAll(held)
-        this.measureUnread()
-      })
-    }
+    if (this.#held.length === 0) connection.send(parts)
+    else this.#sendHeld(parts)
     this.measureUnread()
     if (this.#heldBytes > 0) memory.add(-this.#heldBytes)
     this.#heldBytes = 0
     return true
+  }
+
+  /** A response may be a small part of the buffers that it holds. If too much is pinned, a copy is sent. */
+  #sendHeld(parts: readonly Buffer[]): void {
+    const { connection, memory } = this.#options
+    const held = this.#held
+    this.#held = []
+    if (memory.pinnedBytes > memory.bytesMax && excessBytesOf(held, parts) > 0) {
+      connection.send([Buffer.concat(parts)], () => this.measureUnread())
+      releaseAll(held)
+      return
+    }
+    let pinnedBytes = 0
+    let isSent = false
+    connection.send(parts, () => {
+      isSent = true
+      this.#addPinned(-pinnedBytes)
+      releaseAll(held)
+      this.measureUnread()
+    })
+    if (isSent || connection.pendingBytes === 0) return
+    pinnedBytes = excessBytesOf(held, parts)
+    this.#addPinned(pinnedBytes)
+  }
+
+  #addPinned(bytes: number): void {
+    if (this.#isClosed) return
+    this.#pinnedBytes += bytes
+    this.#options.memory.pinnedBytes += bytes
   }
 
   /** Updates the shared response memory with the number of bytes that the client has not read. */
@@ -101,10 +123,19 @@ export class ConnectionResponses {
   }
 
   close(): void {
+    this.#addPinned(-this.#pinnedBytes)
     this.#isClosed = true
     this.#parts = []
     this.measureUnread()
   }
+}
+
+/** Returns by how much the buffers exceed twice the parts. The pool's size classes stay below that. */
+function excessBytesOf(refs: readonly BufferRef[], parts: readonly Buffer[]): number {
+  let bytes = 0
+  for (const ref of new Set(refs)) bytes += ref.buffer.length
+  for (const part of parts) bytes -= 2 * part.length
+  return Math.max(0, bytes)
 }
 
 function releaseAll(refs: readonly BufferRef[]): void {

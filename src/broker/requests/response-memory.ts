@@ -51,6 +51,8 @@ export class ResponseMemory {
   #reads = 0
   #isDraining = false
   readonly #waiting = new FairQueue<() => void>()
+  /** Memory that unread responses hold without sending it. Above `bytesMax`, such responses are copied. */
+  pinnedBytes = 0
   /** The number of times that the limit was exceeded. */
   timesExhausted = 0
   timesOverdrawn = 0
