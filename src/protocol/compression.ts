@@ -36,7 +36,7 @@ import {
   TRANSIENT_RATIO_MAX,
 } from './compression/transient-sizes.ts'
 import { ZlibContext } from './compression/zlib-context.ts'
-import { isOneShortFrame, requireWholeZstdFrames, withFittingWindows } from './compression/zstd.ts'
+import { decompressZstdTransient, requireWholeZstdFrames, withFittingWindows } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -178,14 +178,13 @@ const CODECS: readonly Codec[] = [
       return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
     },
     decompressTransient(bytes, outputBytesMax) {
-      if (!isOneShortFrame(bytes)) return undefined
       zstdContext ??= new ZlibContext({
         open: () => zlib().createZstdDecompress(),
         finish: zlib().constants.ZSTD_e_end,
         needsReset: false,
         probe: Buffer.from('28b52ffd200529000070726f6265', 'hex'),
       })
-      return zstdContext.decompress(withFittingWindows(bytes, outputBytesMax), outputBytesMax)
+      return decompressZstdTransient(zstdContext, bytes, outputBytesMax)
     },
     requirePortable: requireWholeZstdFrames,
   },

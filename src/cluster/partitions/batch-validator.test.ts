@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
@@ -168,6 +169,20 @@ test.each(['gzip', 'snappy'] as const)(
       expect(Buffer.isBuffer(outcome)).toBe(false)
       expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
     }
+  },
+)
+
+test.each([2, 8])(
+  'zstd: a consumer can read %i copies of a record that lie beyond the window',
+  async count => {
+    const value = new SeededRandom(1).bytes(600_000)
+    const plain = buildBatch(Array.from({ length: count }, () => ({ timestamp: NOW, value })))
+    const frame = zstdCompressSync(plain.subarray(61), { params: { [constants.ZSTD_c_contentSizeFlag]: 0 } })
+    frame[5] = 0x38 // 128 KiB
+    expect(() => zstdDecompressSync(frame)).toThrow()
+    const stored = await validate(withRecords(plain, Compression.zstd, frame))
+    expect(findCorruption(stored, 0, stored.length)).toBeUndefined()
+    expect(zstdDecompressSync(stored.subarray(61)).equals(plain.subarray(61))).toBe(true)
   },
 )
 

@@ -12,11 +12,13 @@
  *   deferred, take turns request by request, and are validated in steps.
  * - Memory that compression has multiplied is bounded for the whole broker.
  */
+
 import { freeNow } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
+import { widenZstdWindows } from '../../protocol/compression/zstd.ts'
 import {
   Compression,
   compress,
@@ -39,6 +41,7 @@ import {
   maxTimestampOf,
   recordCountOf,
   setMaxTimestamp,
+  stampCrc,
 } from '../../protocol/record-batch.ts'
 import { type BatchRules, RecordValidator } from '../../protocol/record-batch-check.ts'
 import { STEP_HEADERS } from '../../protocol/record-cursor.ts'
@@ -157,6 +160,7 @@ export class BatchValidator {
     }
     if (!isValid) return undefined
     updateMaxTimestamp(batch, walk.largestTimestamp)
+    if (decompressed) updateWindows(batch, decompressed)
     if (!isProcessed) return batch
     const accepted = accept(batch, decompressed ?? batch.subarray(BATCH_HEADER_BYTES), rules)
     if (decompressed && isPromise(accepted)) this.hold(decompressed.length, accepted)
@@ -251,6 +255,7 @@ async function validateInSteps(
     walk.open(batch, 0, records)
     while (!walk.step(rules, nowMs)) await decompressor.pause()
     updateMaxTimestamp(batch, walk.largestTimestamp)
+    updateWindows(batch, records)
     if (needsProcessing(batch, rules)) return accept(batch, records, rules)
     // V8 would collect its whole heap for every few dozen of these.
     if (records !== sent && records.length > SMALL_OUTPUT_BYTES) freeNow(records)
@@ -322,6 +327,11 @@ function hasLinkedBlocks(batch: Buffer): boolean {
  */
 function updateMaxTimestamp(batch: Buffer, largest: number): void {
   if (largest !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, largest)
+}
+
+function updateWindows(batch: Buffer, records: Buffer): void {
+  if (codecOf(batch, 0) !== Compression.zstd) return
+  if (widenZstdWindows(batch.subarray(BATCH_HEADER_BYTES), records.length)) stampCrc(batch, 0)
 }
 
 function requireFits(batch: Buffer, { batchBytesMax }: BatchRules): Buffer {

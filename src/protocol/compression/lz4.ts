@@ -182,7 +182,8 @@ function largestBlock(
   let total = 0
   const fits = forEachBlock(frame, (start, end, isStored) => {
     const blockBytes = isStored ? end - start : measure(frame, start, end)
-    largest = Math.max(largest, blockBytes)
+    // A compressed block can be larger than its content, and the block size limits both.
+    largest = Math.max(largest, blockBytes, end - start)
     total += blockBytes
     return total <= outputBytesMax
   })

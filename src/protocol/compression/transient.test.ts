@@ -103,3 +103,27 @@ test.each([
   expect(decompressTransient(lz4, frame)).toBeUndefined()
   expect(() => requirePortable(lz4, frame, output)).toThrow('too close to its end')
 })
+
+test('the library reads an LZ4 block that is larger than its content, and than 64 KiB', () => {
+  const literals = `f0 ${'ff'.repeat(256)} f1 ${'61'.repeat(65_536)}`
+  const frame = hex(`04224d18 607073 02010100 ${literals} 00000000`)
+  expect(decompressTransient(lz4, frame)).toHaveLength(65_536)
+  expect(decompress(lz4, frame)).toHaveLength(65_536)
+})
+
+test.each([
+  ['a compressed block of no bytes', '2001 040000 090000 61'],
+  ['less content than it declares', '2098 080000 61 010000'],
+])('a zstd frame with %s is declined', (_, rest) => {
+  const frame = hex(`28b52ffd ${rest}`)
+  expect(() => decompress(zstd, frame)).toThrow()
+  expect(decompressTransient(zstd, frame)?.length).toBeUndefined()
+})
+
+test('a zstd match beyond its window repeats its own content, and no other memory', () => {
+  const frame = hex(`28b52ffd 0000 ${'022000 61'.repeat(12)} 450000 00 0154 000d00 0330`)
+  const content = 'a'.repeat(12 * 1_024 + 3)
+  expect(String(decompressTransient(zstd, frame))).toBe(content)
+  expect(String(decompress(zstd, frame))).toBe(content)
+  expect(frame[5]).toBe(0)
+})

@@ -7,95 +7,155 @@
  * The decoder allocates a frame's whole window, up to 128 MiB, before it reads a block. No match can reach
  * further back than the frame's content, so a window that covers the content gives the same output. Malformed
  * frames are left to the decoder, which stops at the first one.
+ *
+ * A window that is smaller than the content is widened. The decoder does not check matches against it, and
+ * one that reaches just beyond it would copy memory that other batches have left behind.
  */
 
 import { KafkaError } from '../errors.ts'
 import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
+import type { ZlibContext } from './zlib-context.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE_MAGIC = 0x184d2a5
+const WINDOW_AT = 5
 const SINGLE_SEGMENT = 0x20
 const CHECKSUM = 0x04
 const DICTIONARY_ID_BYTES = [0, 1, 2, 4]
 const BlockType = { RUN: 1, COMPRESSED: 2 } as const
 const BLOCK_BYTES_MAX = 128 << 10
 /** Windows up to 8 MiB are common, and the allocator reuses their memory at no measurable cost. */
-const CHEAP_WINDOW_LOG = 23
-/** Larger windows stay as they are and are refused, because consumers could not decode them either. */
-const WINDOW_LOG_MAX = 27
+const CHEAP_WINDOW = 0x68
+/** Windows above 128 MiB stay as they are and are refused, because consumers could not decode them either. */
+const WINDOW_MAX = 0x88
+const CHUNK_BYTES_MAX = 2 << 20
 
-/** Returns `bytes`, or a copy in which no frame declares a window far larger than its content. */
+type ZstdFrame = ReturnType<typeof measureFrame>
+
+/** Returns `bytes`, or a copy in which each frame's window covers its content, and is not far larger. */
 export function withFittingWindows(bytes: Buffer, outputBytesMax: number): Buffer {
   let fitted = bytes
-  for (let at = 0; at + 8 <= bytes.length; ) {
-    const magic = bytes.readUInt32LE(at)
-    if (magic >>> 4 === SKIPPABLE_MAGIC) {
-      at += 8 + bytes.readUInt32LE(at + 4)
-      continue
-    }
-    if (magic !== MAGIC) break
-    const { end, windowAt, contentBytesMax } = measureFrame(bytes, at)
-    at = end
-    if (windowAt === undefined) continue
-    // The decoder may pass the limit by a chunk before it is stopped.
-    const neededLog = Math.ceil(Math.log2(Math.min(contentBytesMax, 2 * outputBytesMax)))
-    const needed = windowDescriptor(Math.max(CHEAP_WINDOW_LOG, neededLog))
-    const declared = bytes[windowAt]!
-    if (declared > needed && declared <= windowDescriptor(WINDOW_LOG_MAX)) {
-      if (fitted === bytes) fitted = Buffer.from(bytes)
-      fitted[windowAt] = needed
-    }
-  }
+  forEachFrame(bytes, frame => {
+    const window = fittingWindowOf(bytes, frame, outputBytesMax)
+    if (window === undefined) return
+    if (fitted === bytes) fitted = Buffer.from(bytes)
+    fitted[frame.windowAt!] = window
+  })
   return fitted
 }
 
+/** Returns the descriptor that must replace a frame's window, if any. */
+function fittingWindowOf(bytes: Buffer, frame: ZstdFrame, outputBytesMax: number): number | undefined {
+  if (frame.windowAt === undefined) return undefined
+  const declared = bytes[frame.windowAt]!
+  // The decoder may pass the limit by a chunk before it is stopped.
+  const needed = windowFor(Math.min(frame.contentBytesMax, outputBytesMax + CHUNK_BYTES_MAX))
+  const cheap = Math.max(needed, CHEAP_WINDOW)
+  if (declared < needed) return needed
+  return declared > cheap && declared <= WINDOW_MAX ? cheap : undefined
+}
+
 /**
- * Returns whether the bytes are one whole frame of few blocks. Node 22 reports no error for a frame that is
- * cut off, and a context that is kept would take the next input for its rest.
+ * Widens windows in place until they cover `contentBytes`, and returns whether it did. Consumers then read
+ * what the broker has validated, even if a match reaches beyond the window that its producer declared.
  */
-export function isOneShortFrame(bytes: Buffer): boolean {
-  if (bytes.length < 8 || bytes.readUInt32LE(0) !== MAGIC) return false
-  const { end, blocks } = measureFrame(bytes, 0)
-  return end === bytes.length && blocks <= TRANSIENT_BLOCKS_MAX
+export function widenZstdWindows(bytes: Buffer, contentBytes: number): boolean {
+  let hasChanged = false
+  forEachFrame(bytes, ({ windowAt, contentBytesMax }) => {
+    // A window also limits the compressed size of a block.
+    const needed = windowFor(Math.min(contentBytesMax, Math.max(contentBytes, bytes.length)))
+    if (windowAt === undefined || bytes[windowAt]! >= needed) return
+    bytes[windowAt] = needed
+    hasChanged = true
+  })
+  return hasChanged
 }
 
 /** Throws unless the bytes end with a frame. Node ignores what follows it, but consumers fail on it. */
 export function requireWholeZstdFrames(bytes: Buffer): void {
+  const end = forEachFrame(bytes, () => {})
+  if (end !== bytes.length)
+    throw new KafkaError('INVALID_RECORD', 'zstd: the input does not end with a frame')
+}
+
+/** Returns the position at which no further frame begins. */
+function forEachFrame(bytes: Buffer, visit: (frame: ZstdFrame) => void): number {
   let at = 0
   while (at + 8 <= bytes.length) {
     const magic = bytes.readUInt32LE(at)
-    if (magic === MAGIC) at = measureFrame(bytes, at).end
-    else if (magic >>> 4 === SKIPPABLE_MAGIC) at += 8 + bytes.readUInt32LE(at + 4)
+    if (magic === MAGIC) {
+      const frame = measureFrame(bytes, at)
+      visit(frame)
+      at = frame.end
+    } else if (magic >>> 4 === SKIPPABLE_MAGIC) at += 8 + bytes.readUInt32LE(at + 4)
     else break
   }
-  if (at !== bytes.length) throw new KafkaError('INVALID_RECORD', 'zstd: the input does not end with a frame')
+  return at
+}
+
+/** See `Codec.decompressTransient`. Takes only one whole frame of few blocks. */
+export function decompressZstdTransient(
+  context: ZlibContext,
+  bytes: Buffer,
+  outputBytesMax: number,
+): Buffer | undefined {
+  if (bytes.length < 8 || bytes.readUInt32LE(0) !== MAGIC) return undefined
+  const frame = measureFrame(bytes, 0)
+  const { end, blocks, hasInvalidBlock, declaredBytes } = frame
+  // Node 22 reports no error for a frame that is cut off, and would take the next input for its rest.
+  if (end !== bytes.length || blocks > TRANSIENT_BLOCKS_MAX) return undefined
+  // A stream skips a compressed block of no bytes, but a reader of the whole frame refuses it.
+  if (hasInvalidBlock) return undefined
+  // The window is replaced only for this call, which saves a copy of the frame.
+  const declared = bytes[WINDOW_AT]!
+  bytes[WINDOW_AT] = fittingWindowOf(bytes, frame, outputBytesMax) ?? declared
+  const content = context.decompress(bytes, outputBytesMax)
+  bytes[WINDOW_AT] = declared
+  // A stream does not compare the sizes if the last block is empty.
+  return declaredBytes === undefined || declaredBytes === content?.length ? content : undefined
 }
 
 /** Reads the headers of a frame and of its blocks. If it is cut off, its `end` is beyond the bytes. */
 function measureFrame(bytes: Buffer, start: number) {
   const descriptor = bytes[start + 4]!
   const hasWindow = !(descriptor & SINGLE_SEGMENT)
-  const sizeAt = start + 5 + (hasWindow ? 1 : 0) + DICTIONARY_ID_BYTES[descriptor & 3]!
+  const sizeAt = start + WINDOW_AT + (hasWindow ? 1 : 0) + DICTIONARY_ID_BYTES[descriptor & 3]!
   const sizeBytes = hasWindow && descriptor < 0x40 ? 0 : 1 << (descriptor >>> 6)
   let at = sizeAt + sizeBytes
-  const declaredBytes = sizeBytes >= 4 && at <= bytes.length ? bytes.readUInt32LE(sizeAt) : 0
+  const declaredBytes =
+    sizeBytes > 0 && at <= bytes.length ? readContentSize(bytes, sizeAt, sizeBytes) : undefined
   let contentBytesMax = 0
   let blocks = 0
+  let hasInvalidBlock = false
   let isLast = false
   for (; !isLast && at + 3 <= bytes.length; blocks++) {
     const header = bytes.readUIntLE(at, 3)
     const type = (header >>> 1) & 3
     isLast = (header & 1) === 1
+    hasInvalidBlock ||= type === BlockType.COMPRESSED && header >>> 3 === 0
     contentBytesMax += type === BlockType.COMPRESSED ? BLOCK_BYTES_MAX : header >>> 3
     at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
   }
   // A frame without a window uses its content size as one.
-  if (declaredBytes > contentBytesMax)
+  if (sizeBytes >= 4 && (declaredBytes ?? 0) > contentBytesMax)
     throw new KafkaError('INVALID_RECORD', 'zstd: a frame declares more content than its blocks can hold')
   const end = isLast ? at + (descriptor & CHECKSUM ? 4 : 0) : bytes.length + 1
-  return { end, blocks, contentBytesMax, windowAt: hasWindow ? start + 5 : undefined }
+  return {
+    end,
+    blocks,
+    hasInvalidBlock,
+    declaredBytes,
+    contentBytesMax,
+    windowAt: hasWindow ? start + WINDOW_AT : undefined,
+  }
 }
 
-function windowDescriptor(windowLog: number): number {
-  return (windowLog - 10) << 3
+function readContentSize(bytes: Buffer, at: number, width: number): number {
+  if (width === 8) return Number(bytes.readBigUInt64LE(at))
+  return bytes.readUIntLE(at, width) + (width === 2 ? 256 : 0)
+}
+
+/** Returns the descriptor of the smallest power of two, from 1 KiB on, that covers some content. */
+function windowFor(contentBytes: number): number {
+  return Math.min(Math.max(0, Math.ceil(Math.log2(contentBytes)) - 10) << 3, WINDOW_MAX)
 }
