@@ -183,7 +183,10 @@ class Blocks {
  */
 function isFrameHeader(bytes: Buffer, at: number): boolean {
   if (bytes.length < at + FRAME_HEADER.length || bytes[at] !== FRAME_MAGIC[0]) return false
-  return bytes.compare(FRAME_MAGIC, 0, FRAME_MAGIC.length, at, at + FRAME_MAGIC.length) === 0
+  return (
+    bytes.readInt32BE(at) === FRAME_MAGIC.readInt32BE(0) &&
+    bytes.readInt32BE(at + 4) === FRAME_MAGIC.readInt32BE(4)
+  )
 }
 
 function announcedBytes(bytes: Buffer, start: number, end: number): number {
