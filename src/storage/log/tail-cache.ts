@@ -37,6 +37,8 @@ export interface TailEntry {
  * value and the number of entries.
  */
 const GAPS_MAX = 1_024
+/** A larger cache could hold all the slabs that `ReceivedBytes` lets requests keep. */
+const SHARING_BYTES_MAX = 32 << 20
 
 /** The newest batches of all partitions. */
 export class TailCache {
@@ -61,6 +63,14 @@ export class TailCache {
   /** True if the cache exceeds its limit, because it had to keep entries that were not written yet. */
   get isOverfull(): boolean {
     return this.#bytes > this.#bytesMax
+  }
+
+  /**
+   * How many times their size new batches may keep of their requests' memory, instead of being copied. The
+   * rest usually has the batches of other partitions. A cache that cannot evict must not hold it.
+   */
+  get keptRatioMax(): number {
+    return this.isOverfull || this.#bytesMax > SHARING_BYTES_MAX ? 2 : 24
   }
 
   /** Length of the cache's list, including the gaps that removed entries have left. */

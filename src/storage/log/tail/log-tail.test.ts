@@ -8,7 +8,7 @@ import { SlabAllocator } from './slab-allocator.ts'
 /**
  * Returns an empty tail, and a function that adds one record: `bytes` times the lowest byte of its offset.
  */
-function openTail(cacheBytes = 64 << 20) {
+function openTail(cacheBytes = 24 << 20) {
   const pool = new BufferPool()
   const cache = new TailCache(cacheBytes)
   const tail: LogTail = new LogTail(
@@ -113,4 +113,11 @@ test('batches that cannot be written do not keep their requests beyond the limit
   const { pool, cache, add } = openTail(1 << 20)
   for (let i = 0; i < 128; i++) add(16 << 10, { request: pool.acquire(256 << 10) })
   expect(cache.bytes).toBeLessThan(4 << 20)
+})
+
+test('a large cache leaves the shared slabs of requests alone', () => {
+  const { pool, add } = openTail(80 << 20)
+  const request = pool.acquire(256 << 10)
+  add(16 << 10, { request })
+  expect(request.isReleased).toBe(true)
 })

@@ -35,8 +35,6 @@ const ENTRY_BYTES_MAX = 16 << 10
 const ENTRY_APPENDS = 16
 /** Batches of this mean size stay in the memory of their requests. Smaller ones are copied side by side. */
 const KEPT_BATCH_BYTES_MIN = 12 << 10
-/** That memory may be this many times as large. The rest of it usually has batches of other partitions. */
-const KEPT_MEMORY_RATIO_MAX = 24
 
 /** The entries of one log in the tail cache, which has the newest batches of all logs. */
 export class LogTail {
@@ -73,8 +71,7 @@ export class LogTail {
    * has them.
    */
   add(flight: Flight, isWritten: boolean): void {
-    // A cache that cannot evict, as with a full disk, must not also hold the rest of the requests.
-    if (!this.#cache.isOverfull && isWorthKeeping(flight)) {
+    if (isWorthKeeping(flight, this.#cache.keptRatioMax)) {
       this.#growing = undefined
       this.#add(flight, flight.parts, flight.refs, isWritten)
       return
@@ -249,7 +246,7 @@ function entryBytesFor(appendBytes: number, previousBytes: number): number {
   return Math.max(appendBytes, Math.min(2 * previousBytes, bytesMax))
 }
 
-function isWorthKeeping({ parts, refs, bytes }: Flight): boolean {
+function isWorthKeeping({ parts, refs, bytes }: Flight, ratioMax: number): boolean {
   if (refs.length < parts.length || bytes < KEPT_BATCH_BYTES_MIN * parts.length) return false
-  return refs.reduce((sum, ref) => sum + ref.buffer.length, 0) <= KEPT_MEMORY_RATIO_MAX * bytes
+  return refs.reduce((sum, ref) => sum + ref.buffer.length, 0) <= ratioMax * bytes
 }
