@@ -12,7 +12,7 @@ export const loads: Record<string, { mode: Mode; shape: Shape }> = {
   batches: { mode: 'produce', shape: { records: 100, bytes: 100 } },
   bulk: { mode: 'produce', shape: { records: 1_000, bytes: 1_000, 'bytes-max': 6e9 } },
   fetch: { mode: 'fetch', shape: { records: 100, bytes: 1_000 } },
-  tail: { mode: 'fetch', shape: { records: 100, bytes: 1_000, tail: 64 * 2 ** 20 } },
+  tail: { mode: 'fetch', shape: { records: 100, bytes: 1_000, tail: 16 * 2 ** 20 } },
   classic: { mode: 'commits', shape: { connections: 20 } },
 }
 
