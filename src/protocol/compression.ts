@@ -162,8 +162,7 @@ const CODECS: readonly Codec[] = [
   },
   {
     // If the data is truncated, Node 22 returns the part that it could decompress. If the data consists of
-    // several frames, Node 22 returns only the first. In both cases the output contains too few records, so
-    // the batch is refused later.
+    // several frames, Node 22 returns only the first. `requirePortable` refuses both.
     name: 'zstd',
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
     compressAsync: (bytes, level) =>
@@ -186,7 +185,10 @@ const CODECS: readonly Codec[] = [
       })
       return decompressZstdTransient(zstdContext, bytes, outputBytesMax)
     },
-    requirePortable: requireWholeZstdFrames,
+    requirePortable(bytes, output) {
+      if (requireWholeZstdFrames(bytes, output) > 1 && !readsAllZstdFrames())
+        throw new KafkaError('INVALID_RECORD', 'zstd: this version of Node can validate only one frame')
+    },
   },
 ]
 
@@ -341,6 +343,11 @@ function refusalOf(
 /** Returns the size of the content, with which a gzip member ends (RFC 1952). */
 function lastMemberBytesOf(bytes: Buffer): number {
   return bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
+}
+
+function readsAllZstdFrames(): boolean {
+  const frameOfOneByte = '28b52ffd200109000061'
+  return zlib().zstdDecompressSync(Buffer.from(frameOfOneByte.repeat(2), 'hex')).length === 2
 }
 
 function gzipOptions(level: number | undefined): Zlib.ZlibOptions {

@@ -127,3 +127,20 @@ test('a zstd match beyond its window repeats its own content, and no other memor
   expect(String(decompress(zstd, frame))).toBe(content)
   expect(frame[5]).toBe(0)
 })
+
+test.each([
+  ['a compressed block of no bytes', '0058 080000 61 050000'],
+  ['less content than it declares', `8058 01000400 ${'020010 61'.repeat(2)} 140000 0000 010000`],
+])('a zstd frame with %s, which only a stream reads, is not accepted from a producer', (_, rest) => {
+  const frame = hex(`28b52ffd ${rest}`)
+  const output = decompress(zstd, frame)
+  expect(() => requirePortable(zstd, frame, output)).toThrow('zstd: ')
+})
+
+test('a second zstd frame is accepted from a producer only if this version of Node has read it', () => {
+  const frames = hex('28b52ffd 0058 090000 61'.repeat(2))
+  const output = decompress(zstd, frames)
+  const check = () => requirePortable(zstd, frames, output)
+  if (output.length === 2) expect(check).not.toThrow()
+  else expect(check).toThrow('only one frame')
+})

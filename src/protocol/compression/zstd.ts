@@ -71,11 +71,18 @@ export function widenZstdWindows(bytes: Buffer, contentBytes: number): boolean {
   return hasChanged
 }
 
-/** Throws unless the bytes end with a frame. Node ignores what follows it, but consumers fail on it. */
-export function requireWholeZstdFrames(bytes: Buffer): void {
-  const end = forEachFrame(bytes, () => {})
-  if (end !== bytes.length)
-    throw new KafkaError('INVALID_RECORD', 'zstd: the input does not end with a frame')
+/** Throws for faults that Node ignores, but on which consumers fail. Returns the number of frames. */
+export function requireWholeZstdFrames(bytes: Buffer, output: Buffer): number {
+  let frames = 0
+  let declaredTotal = 0
+  const end = forEachFrame(bytes, ({ hasInvalidBlock, declaredBytes = 0 }) => {
+    if (hasInvalidBlock) fail('a compressed block has no bytes')
+    declaredTotal += declaredBytes
+    frames++
+  })
+  if (end !== bytes.length) fail('the input does not end with a frame')
+  if (declaredTotal > output.length) fail('the frames declare more content than was read')
+  return frames
 }
 
 /** Returns the position at which no further frame begins. */
@@ -138,7 +145,7 @@ function measureFrame(bytes: Buffer, start: number) {
   }
   // A frame without a window uses its content size as one.
   if (sizeBytes >= 4 && (declaredBytes ?? 0) > contentBytesMax)
-    throw new KafkaError('INVALID_RECORD', 'zstd: a frame declares more content than its blocks can hold')
+    fail('a frame declares more content than its blocks can hold')
   const end = isLast ? at + (descriptor & CHECKSUM ? 4 : 0) : bytes.length + 1
   return {
     end,
@@ -158,4 +165,8 @@ function readContentSize(bytes: Buffer, at: number, width: number): number {
 /** Returns the descriptor of the smallest power of two, from 1 KiB on, that covers some content. */
 function windowFor(contentBytes: number): number {
   return Math.min(Math.max(0, Math.ceil(Math.log2(contentBytes)) - 10) << 3, WINDOW_MAX)
+}
+
+function fail(reason: string): never {
+  throw new KafkaError('INVALID_RECORD', `zstd: ${reason}`)
 }
