@@ -12,6 +12,7 @@
  */
 
 import type * as Zlib from 'node:zlib'
+import { isOneGzipMember, lastGzipMemberBytes } from './compression/gzip.ts'
 import {
   compressLz4,
   compressLz4Async,
@@ -120,11 +121,12 @@ const CODECS: readonly Codec[] = [
     name: 'gzip',
     compress: (bytes, level) => zlib().gzipSync(bytes, gzipOptions(level)),
     compressAsync: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
-    decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, decompressOptions(bytes, outputBytesMax)),
-    decompressAsync: (bytes, outputBytesMax) => {
-      const declared = lastMemberBytesOf(bytes)
+    decompress: (bytes, outputBytesMax) =>
+      gunzipped(bytes, zlib().gunzipSync(bytes, { ...decompressOptions(bytes, outputBytesMax), info: true })),
+    async decompressAsync(bytes, outputBytesMax) {
+      const declared = lastGzipMemberBytes(bytes)
       const options = decompressOptions(bytes, outputBytesMax, Math.max(ASYNC_CHUNK_BYTES_MIN, declared + 1))
-      return settled(done => zlib().gunzip(bytes, options, done))
+      return gunzipped(bytes, await settled(done => zlib().gunzip(bytes, { ...options, info: true }, done)))
     },
     decompressTransient(bytes, outputBytesMax) {
       gzipContext ??= new ZlibContext({
@@ -134,11 +136,10 @@ const CODECS: readonly Codec[] = [
         probe: Buffer.from('1f8b08000000000000032b28ca4f4a05002a6f5ed705000000', 'hex'),
       })
       const output = gzipContext.decompress(bytes, outputBytesMax)
-      return output?.length === lastMemberBytesOf(bytes) ? output : undefined
+      return output && isOneGzipMember(bytes, output.length, hasContent) ? output : undefined
     },
     requirePortable(bytes, output) {
-      // librdkafka reads only the first member.
-      if (output.length !== lastMemberBytesOf(bytes))
+      if (hadTrailingBytes.has(output) || !isOneGzipMember(bytes, output.length, hasContent))
         throw new KafkaError('INVALID_RECORD', 'gzip: a batch must be exactly one member')
     },
   },
@@ -340,9 +341,23 @@ function refusalOf(
   return new LimitError(setting, 'INVALID_RECORD', `${excess}, by ${setting}`)
 }
 
-/** Returns the size of the content, with which a gzip member ends (RFC 1952). */
-function lastMemberBytesOf(bytes: Buffer): number {
-  return bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4)
+/**
+ * The outputs of gzip inputs that have bytes after their last member. Node ignores those, but Go does not.
+ */
+const hadTrailingBytes = new WeakSet<Buffer>()
+
+/** Returns the output of a call with the option `info`, whose result Node's types do not describe. */
+function gunzipped(bytes: Buffer, result: Buffer): Buffer {
+  if (ArrayBuffer.isView(result)) return result // other runtimes may ignore the option
+  const { buffer, engine } = result as { buffer: Buffer; engine: Zlib.Gunzip }
+  if (engine.bytesWritten < bytes.length) hadTrailingBytes.add(buffer)
+  return buffer
+}
+
+/** A kilobyte is more than the tables of a block, and expands to a megabyte at most. */
+function hasContent(blocks: Buffer): boolean {
+  const finishFlush = zlib().constants.Z_SYNC_FLUSH
+  return zlib().inflateRawSync(blocks.subarray(0, 1 << 10), { finishFlush }).length > 0
 }
 
 function readsAllZstdFrames(): boolean {

@@ -186,6 +186,28 @@ test.each([2, 8])(
   },
 )
 
+test.each(Object.entries(sizes))(
+  'gzip: a %s batch cannot hide other bytes around its member',
+  async (_, given) => {
+    const good = buildBatch(given, { compression: 'gzip' })
+    const member = good.subarray(61)
+    const afterEmpty = [compress(Compression.gzip, Buffer.alloc(0)), member]
+    const withForgedEnd = [member, Buffer.alloc(1), member.subarray(-8)]
+    for (const parts of [afterEmpty, withForgedEnd]) {
+      const outcome = await settle(() => validate(withRecords(good, Compression.gzip, Buffer.concat(parts))))
+      expect(Buffer.isBuffer(outcome)).toBe(false)
+      expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+    }
+  },
+)
+
+test('gzip: a record may itself contain gzip members', async () => {
+  const empty = compress(Compression.gzip, Buffer.alloc(0))
+  const plain = buildBatch([{ timestamp: NOW, value: Buffer.concat([empty, empty]) }])
+  const batch = withRecords(plain, Compression.gzip, compress(Compression.gzip, plain.subarray(61), 0))
+  expect(await validate(batch)).toBe(batch)
+})
+
 test('zstd: accepts a skippable frame after the records', async () => {
   const good = buildBatch(sizes.small, { compression: 'zstd' })
   const frames = Buffer.concat([good.subarray(61), Buffer.from('502a4d1801000000ff', 'hex')])
