@@ -374,7 +374,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.tail.cache.bytes': long(25_165_824, {
     min: 0,
-    doc: 'Memory for the newest records of all partitions. Records that are only in the journal may exceed it.',
+    doc: 'Memory for the newest records of all partitions. Records that are only in the journal may exceed it, and many busy partitions raise it to at most 80 MiB.',
   }),
   'loggerhead.telemetry.decompressed.bytes': int(4_194_304, {
     min: 1_048_576,

@@ -37,6 +37,12 @@ export interface TailEntry {
  * value and the number of entries.
  */
 const GAPS_MAX = 1_024
+/**
+ * A small cache gets more room for each log with unwritten entries, until it can hold a journal of the
+ * default size. Otherwise, thousands of busy logs would each be written several times between two
+ * checkpoints.
+ */
+const ALLOWANCE = { bytesPerLog: 64 << 10, factorMax: 4, totalBytesMax: 80 << 20 }
 /** A larger cache could hold all the slabs that `ReceivedBytes` lets requests keep. */
 const SHARING_BYTES_MAX = 32 << 20
 
@@ -49,6 +55,8 @@ export class TailCache {
   #head = 0
   #gaps = 0
   #bytes = 0
+  /** Number of logs with entries that are not written yet. The logs keep it up to date. */
+  unwrittenLogs = 0
   readonly #stores = new Map<BufferRef, number>()
 
   constructor(bytesMax: number) {
@@ -62,7 +70,10 @@ export class TailCache {
 
   /** True if the cache exceeds its limit, because it had to keep entries that were not written yet. */
   get isOverfull(): boolean {
-    return this.#bytes > this.#bytesMax
+    if (this.#bytes <= this.#bytesMax) return false
+    const { bytesPerLog, factorMax, totalBytesMax } = ALLOWANCE
+    const allowed = this.#bytesMax + this.unwrittenLogs * bytesPerLog
+    return this.#bytes > Math.min(allowed, factorMax * this.#bytesMax, totalBytesMax)
   }
 
   /**
@@ -70,7 +81,7 @@ export class TailCache {
    * rest usually has the batches of other partitions. A cache that cannot evict must not hold it.
    */
   get keptRatioMax(): number {
-    return this.isOverfull || this.#bytesMax > SHARING_BYTES_MAX ? 2 : 24
+    return this.isOverfull || Math.max(this.#bytes, this.#bytesMax) > SHARING_BYTES_MAX ? 2 : 24
   }
 
   /** Length of the cache's list, including the gaps that removed entries have left. */

@@ -59,6 +59,15 @@ test('logs that ask to be written at the same time take one thread', async () =>
   await close()
 })
 
+test('many logs with unwritten records get more room, until they are written', async () => {
+  const { logs, appendToAll, cache, close } = await openManyLogs(128 << 10)
+  await appendToAll()
+  expect(cache).toMatchObject({ bytes: 256 << 10, isOverfull: false })
+  for (const log of logs) await log.writeOut()
+  expect(cache).toMatchObject({ unwrittenLogs: 0, isOverfull: true })
+  await close()
+})
+
 test('one sweep writes all logs and empties the tail cache if their records exceed its limit', async () => {
   const { logs, appendToAll, cache, clock, close } = await openManyLogs(0)
   await appendToAll()

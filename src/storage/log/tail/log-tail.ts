@@ -125,7 +125,7 @@ export class LogTail {
     this.#entries.push(entry)
     this.#bytes += entry.bytes
     if (!entry.written) {
-      this.#unwritten.push(entry)
+      if (this.#unwritten.push(entry) === 1) this.#cache.unwrittenLogs++
       this.#unwrittenBytes += entry.bytes
     }
     this.#cache.add(entry)
@@ -225,6 +225,7 @@ export class LogTail {
     for (const entry of run.entries) entry.written = true
     if (this.#unwritten[0] !== run.entries[0]) return // `clear` was called during the write
     this.#unwritten.splice(0, run.entries.length)
+    if (this.#unwritten.length === 0) this.#cache.unwrittenLogs--
     this.#unwrittenBytes -= run.bytes
   }
 
@@ -233,6 +234,7 @@ export class LogTail {
     this.#entries = []
     this.#head = 0
     this.#bytes = 0
+    if (this.#unwritten.length > 0) this.#cache.unwrittenLogs--
     this.#unwritten = []
     this.#unwrittenBytes = 0
   }
