@@ -162,6 +162,18 @@ test('a start after a crash adds the index entries that checkpoints have left ou
   expect(await log.active!.offsetBeforeTimestamp(1_007)).toBe(7)
 })
 
+test('damage among the unindexed batches does not make the later ones look old', async () => {
+  const one = await openOneLog()
+  for (const timestamp of [1_000, 2_000, 3_000]) {
+    await append(one, [{ key: 'k', value: 'v'.repeat(5_000), timestamp }])
+    await one.directory.checkpoint()
+  }
+  const disk = one.disk.crash()
+  disk.flip(one.log.active!.path, 7_000)
+  const { log } = await openOneLog({}, { disk })
+  expect(await log.active!.largestTimestamp()).toEqual({ timestamp: 3_000, offset: 2 })
+})
+
 test('a checkpoint adds to an index, but writes all of one that was deleted', async () => {
   const one = await openOneLog()
   const path = `${FOLDER}/${segmentName(0, '.index')}`

@@ -543,13 +543,19 @@ export class LogSegment {
     let next = indexed === 0 ? this.baseOffset : undefined
     for await (const { buffer, at, position: place } of this.batches(indexed, position)) {
       isWhole &&= baseOffsetOf(buffer, at) === (next ?? baseOffsetOf(buffer, at))
-      isWhole &&= !findCorruption(buffer, at, buffer.length)
       next = lastOffsetOf(buffer, at) + 1
-      isWhole &&= next <= endOffset
-      if (!isWhole) continue
-      // A time index that has missed this batch would get its entries out of order.
-      if (maxTimestampOf(buffer, at) > this.maxTimestamp) this.#times!.truncateTo(next)
-      this.indexBatch(buffer, at, place, this.#environment.indexIntervalBytes)
+      const isIntact = !findCorruption(buffer, at, buffer.length)
+      isWhole &&= isIntact && next <= endOffset
+      const isNewest = isIntact && maxTimestampOf(buffer, at) > this.maxTimestamp
+      if (isWhole) {
+        // A time index that has missed this batch would get its entries out of order.
+        if (isNewest) this.#times!.truncateTo(next)
+        this.indexBatch(buffer, at, place, this.#environment.indexIntervalBytes)
+      } else if (isNewest) {
+        // Retention must know the age of the records after the damage. No checksum covers their offsets.
+        this.maxTimestamp = maxTimestampOf(buffer, at)
+        this.maxTimestampOffset = Math.max(this.#times!.lastOffset, Math.min(next, endOffset) - 1)
+      }
     }
     this.firstTimestamp = maxTimestampOf(await this.read(0, BATCH_HEADER_BYTES), 0)
     this.#bytesSinceEntry = position - this.#offsets!.lastPosition
