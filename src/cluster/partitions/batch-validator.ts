@@ -170,10 +170,12 @@ export class BatchValidator {
   #decompressTransient(batch: Buffer, limits: DecompressionLimits, budget: ProduceBudget | undefined) {
     const codec = codecOf(batch, 0)
     const sent = batch.subarray(BATCH_HEADER_BYTES)
+    const outputBytesMax = transientBytesMaxOf(codec, sent, limits)
+    if (outputBytesMax === 0) return undefined
     const records = decompressTransient(codec, sent, limits)
     const hasTables = codec === Compression.gzip || codec === Compression.zstd
     const inputWork = hasTables ? codecWorkOf(sent) : TRANSIENT_CALL_WORK + sent.length
-    this.#spend(inputWork + (records?.length ?? transientBytesMaxOf(codec, sent, limits)), budget)
+    this.#spend(inputWork + (records?.length ?? outputBytesMax), budget)
     return records
   }
 
