@@ -7,7 +7,7 @@
 ;;
 ;; Invariants:
 ;; - Every byte of an accepted output comes from its own input, never from what an earlier call has left.
-;; - Copies move 16 or 32 bytes at a time, and may write up to 64 bytes after $outEnd. The input lies before
+;; - Copies move 16 to 64 bytes at a time, and may write up to 64 bytes after $outEnd. The input lies before
 ;;   the output, so literals that pass $inEnd are read within the memory, and refused afterwards.
 (module
   (import "host" "memory" (memory 1))
@@ -20,6 +20,13 @@
       (local.set $from (i32.add (local.get $from) (i32.const 32)))
       (local.set $to (i32.add (local.get $to) (i32.const 32)))
       (br_if $next (i32.lt_u (local.get $to) (local.get $end)))))
+
+  ;; Covers most matches without a branch on their length, which the processor could not predict.
+  (func $copy64 (param $from i32) (param $to i32)
+    (v128.store offset=0 (local.get $to) (v128.load offset=0 (local.get $from)))
+    (v128.store offset=16 (local.get $to) (v128.load offset=16 (local.get $from)))
+    (v128.store offset=32 (local.get $to) (v128.load offset=32 (local.get $from)))
+    (v128.store offset=48 (local.get $to) (v128.load offset=48 (local.get $from))))
 
   ;; Fills $to..$end with the $distance bytes before it. A short pattern is doubled until $copy can take it.
   (func $repeat (param $distance i32) (param $to i32) (param $end i32)
@@ -99,6 +106,7 @@
     (param $in i32) (param $inEnd i32) (param $out i32) (param $outEnd i32) (result i32)
     (local $token i32) (local $length i32) (local $distance i32) (local $from i32) (local $match i32)
     (local $state v128) (local $hashed i32) (local $p1 v128) (local $p2 v128) (local $window i32)
+    (local $isLong i32)
     (local.set $window (local.get $out))
     (local.set $state (global.get $lanes))
     (local.set $hashed (global.get $hashedEnd))
@@ -140,14 +148,23 @@
         (local.set $distance (i32.load16_u (local.get $in)))
         (local.set $in (i32.add (local.get $in) (i32.const 2)))
         (local.set $length (i32.and (local.get $token) (i32.const 15)))
-        (if (i32.eq (local.get $length) (i32.const 15))
-          (then (call $longLength (local.get $in) (local.get $inEnd)) (local.set $length) (local.set $in)))
+        ;; The first further byte of a length is added without a branch. 270 is 15 + 255.
+        (local.set $isLong (i32.eq (local.get $length) (i32.const 15)))
+        (local.set $length
+          (i32.add (local.get $length) (i32.mul (local.get $isLong) (i32.load8_u (local.get $in)))))
+        (if (i32.eq (local.get $length) (i32.const 270))
+          (then (call $longLength (local.get $in) (local.get $inEnd)) (local.set $length) (local.set $in))
+          (else (local.set $in (i32.add (local.get $in) (local.get $isLong)))))
         (local.set $match (local.get $out))
         (local.set $out (i32.add (local.get $match) (i32.add (local.get $length) (i32.const 4))))
         (br_if $refuse (i32.gt_u (local.get $out) (local.get $outEnd)))
         ;; A distance of 0 wraps around, and is refused too.
         (br_if $refuse
           (i32.ge_u (i32.sub (local.get $distance) (i32.const 1)) (i32.sub (local.get $match) (local.get $window))))
+        (if (i32.ge_u (local.get $distance) (i32.const 16))
+          (then
+            (call $copy64 (i32.sub (local.get $match) (local.get $distance)) (local.get $match))
+            (br_if $sequence (i32.le_u (local.get $length) (i32.const 60)))))
         (call $repeat (local.get $distance) (local.get $match) (local.get $out))
         (br $sequence)))
     (i32.const 0))
@@ -209,7 +226,9 @@
               (i32.ge_u
                 (i32.sub (local.get $distance) (i32.const 1))
                 (i32.sub (local.get $out) (local.get $window))))
-            (call $repeat (local.get $distance) (local.get $out) (local.get $end))))
+            (if (i32.ge_u (local.get $distance) (i32.const 16))
+              (then (call $copy64 (i32.sub (local.get $out) (local.get $distance)) (local.get $out)))
+              (else (call $repeat (local.get $distance) (local.get $out) (local.get $end))))))
         (local.set $out (local.get $end))
         (br_if $element (i32.lt_u (local.get $in) (local.get $inEnd))))
       (if (i32.eq (local.get $in) (local.get $inEnd)) (then (return (local.get $out)))))
