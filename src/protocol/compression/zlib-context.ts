@@ -14,7 +14,7 @@ type Range = [buffer: Buffer, at: number, length: number]
 interface ZlibStream {
   readonly destroyed: boolean
   destroy(): void
-  on(event: 'error', listener: () => void): ZlibStream
+  on(name: 'error', listener: () => void): ZlibStream
   reset?(): void
   _handle?: { writeSync(flush: number, ...inputAndOutput: [...Range, ...Range]): void }
   /** The room that is left in the output, and the bytes that are left in the input. */
