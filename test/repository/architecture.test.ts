@@ -447,6 +447,8 @@ describe('the world outside is handed in:', () => {
         /^src\/base\/json-logger\.ts$/,
         // A program that uses the package may run on a version of Node that is too old.
         /^src\/node-version\.ts$/,
+        // Node's internals are used only on Node itself.
+        /^src\/base\/runtime\.ts$/,
         // Other processes find a broker in the environment.
         /^src\/(index|global-setup)\.ts$/,
         // A worker prints the errors that its program does not handle.

@@ -6,6 +6,7 @@
  * Bun and Deno have internals of the same names that behave differently. They get ordinary sockets.
  */
 import { Socket, type SocketConstructorOpts } from 'node:net'
+import { runsOnNode } from '../runtime.ts'
 
 const BUFFER_BYTES = 64 << 10
 
@@ -25,8 +26,7 @@ let shared: { readonly buffer: Buffer; readonly field: symbol; readonly callback
 /** Returns the handle of a socket, if it is one of Node's that can read into a given buffer. */
 function handleOf(socket: Socket): Handle | undefined {
   const { _handle: handle } = socket as unknown as Internals
-  const isNode = !('bun' in process.versions || 'deno' in process.versions)
-  return isNode && handle?.useUserBuffer ? (handle as Handle) : undefined
+  return runsOnNode() && handle?.useUserBuffer ? (handle as Handle) : undefined
 }
 
 /** Returns whether a socket has the internals of Node, and not those of Bun or Deno. */

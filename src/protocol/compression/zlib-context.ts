@@ -7,6 +7,8 @@
  *
  * Invariant: a context is used again only after it has consumed a whole input without an error.
  */
+
+import { runsOnNode } from '../../base/runtime.ts'
 import { TRANSIENT_OUTPUT_BYTES } from './transient-sizes.ts'
 
 type Range = [buffer: Buffer, at: number, length: number]
@@ -42,9 +44,7 @@ export class ZlibContext {
 
   constructor(options: ZlibContextOptions) {
     this.#options = options
-    // Bun and Deno have internals of the same names that need not behave the same.
-    const isNode = !('Bun' in globalThis || 'Deno' in globalThis)
-    this.#isUsable = isNode && this.#passesProbe() && this.#passesProbe()
+    this.#isUsable = runsOnNode() && this.#passesProbe() && this.#passesProbe()
   }
 
   /**

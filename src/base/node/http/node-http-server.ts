@@ -9,6 +9,7 @@ import type { Clock } from '../../clock.ts'
 import type { GrpcServer } from '../../grpc/grpc-server.ts'
 import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../../http/http.ts'
 import type { Address, Listener } from '../../network.ts'
+import { runsOnNode } from '../../runtime.ts'
 import { admitSocket } from '../admitted-socket.ts'
 import { bindAddressOf } from '../dns-cache.ts'
 import { NodeClock } from '../node-clock.ts'
@@ -44,7 +45,7 @@ export class NodeHttpServer implements HttpServer {
     this.#limits = limits
     this.#silenceMs = silenceMs
     // Other runtimes have their own HTTP/2.
-    this.#probesHttp2 = !ownsProcess && !process.versions.bun && !process.versions.deno
+    this.#probesHttp2 = !ownsProcess && runsOnNode()
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
