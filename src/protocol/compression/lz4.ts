@@ -76,12 +76,21 @@ function joinFrames(frames: readonly Buffer[]): Buffer {
   return Buffer.concat([WRITTEN_HEADER, ...blocks, END_MARK])
 }
 
+/** The outputs of frames whose blocks were seen to end well while they were measured. */
+const knownPortable = new WeakSet<Buffer>()
+
 export function decompressLz4(bytes: Buffer, outputBytesMax: number): Buffer {
-  return library().decompressFrameSync(checkedFrame(bytes, outputBytesMax))
+  const { frame, isPortable } = checkedFrame(bytes, outputBytesMax)
+  const output = library().decompressFrameSync(frame)
+  if (isPortable) knownPortable.add(output)
+  return output
 }
 
 export async function decompressLz4Async(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
-  return library().decompressFrame(checkedFrame(bytes, outputBytesMax))
+  const { frame, isPortable } = checkedFrame(bytes, outputBytesMax)
+  const output = await library().decompressFrame(frame)
+  if (isPortable) knownPortable.add(output)
+  return output
 }
 
 /** See `Codec.decompressTransient`. Block checksums and matches across blocks are declined. */
@@ -117,13 +126,10 @@ export function hasLinkedLz4Blocks(bytes: Buffer, at: number): boolean {
  * Throws unless each block ends as the reference decoder requires, which Java and librdkafka use: with five
  * literals, and with no match that begins in the last twelve bytes of a full block.
  */
-export function requirePortableLz4(frame: Buffer): void {
-  const matchAtMax = fullBlockBytes(frame) - LAST_MATCH_MARGIN
-  const endsWell = (start: number, end: number, isStored: boolean) => {
-    if (isStored) return true
-    const { lastMatchAt, lastLiterals } = walkBlock(frame, start, end)
-    return lastMatchAt < 0 || (lastLiterals >= LAST_LITERALS_MIN && lastMatchAt <= matchAtMax)
-  }
+export function requirePortableLz4(frame: Buffer, output: Buffer): void {
+  if (knownPortable.has(output)) return
+  const endsWell = (start: number, end: number, isStored: boolean) =>
+    isStored || walkBlock(frame, start, end).endsWell
   if (!forEachBlock(frame, endsWell)) fail('the last match of a block is too close to its end')
 }
 
@@ -144,19 +150,25 @@ function describes(frame: Buffer, content: Buffer, lanes: number): boolean {
 
 /**
  * Checks that the bytes are one complete frame whose content stays within the limit. Returns the frame with
- * the smallest block size that fits.
+ * the smallest block size that fits. `isPortable` is missing if the tokens were not read.
  */
-function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
+function checkedFrame(bytes: Buffer, outputBytesMax: number): { frame: Buffer; isPortable?: boolean } {
   const declared = declaredBlockSize(bytes)
   // Most frames declare the smallest size, and would fit even if every block were full.
   if (declared === SMALLEST_BLOCKS && largestBlock(bytes, fullBlockBytes, outputBytesMax) !== undefined)
-    return bytes
-  const largest = largestBlock(bytes, decompressedBlockBytes, outputBytesMax)
+    return { frame: bytes }
+  let isPortable = true
+  const measure = (frame: Buffer, start: number, end: number) => {
+    const block = walkBlock(frame, start, end)
+    isPortable &&= block.endsWell
+    return block.bytes
+  }
+  const largest = largestBlock(bytes, measure, outputBytesMax)
   if (largest === undefined)
     throw new OutputTooLarge(`lz4 expands to more than the ${outputBytesMax} bytes allowed`)
   let fitting = SMALLEST_BLOCKS
   while (fitting < declared && blockBytesOf(fitting) < largest) fitting += 0x10
-  return fitting === declared ? bytes : withBlockSize(bytes, fitting)
+  return { frame: fitting === declared ? bytes : withBlockSize(bytes, fitting), isPortable }
 }
 
 /** Returns the header's byte for the block size. Throws unless the header is one that we support. */
@@ -175,7 +187,7 @@ function declaredBlockSize(bytes: Buffer): number {
 /** Returns the size of the largest block, or undefined if all blocks together exceed the limit. */
 function largestBlock(
   frame: Buffer,
-  measure: typeof decompressedBlockBytes,
+  measure: (frame: Buffer, start: number, end: number) => number,
   outputBytesMax: number,
 ): number | undefined {
   let largest = 0
@@ -224,10 +236,6 @@ function blockBytesOf(blockSize: number): number {
   return 1 << (8 + 2 * (blockSize >>> 4))
 }
 
-function decompressedBlockBytes(frame: Buffer, start: number, end: number): number {
-  return walkBlock(frame, start, end).bytes
-}
-
 /**
  * Adds up the lengths in a compressed block. Each sequence is a token with two lengths, literals, and the
  * offset of a match. A length of 15 continues in further bytes. The last sequence has no match.
@@ -241,7 +249,11 @@ function walkBlock(frame: Buffer, start: number, end: number) {
     for (let goesOn = literals === 15; goesOn && at < end; goesOn = frame[at++] === 255)
       literals += frame[at]!
     at += literals
-    if (at === end) return { bytes: total + literals, lastMatchAt, lastLiterals: literals }
+    if (at === end) {
+      const hasMargin =
+        literals >= LAST_LITERALS_MIN && lastMatchAt <= fullBlockBytes(frame) - LAST_MATCH_MARGIN
+      return { bytes: total + literals, endsWell: lastMatchAt < 0 || hasMargin }
+    }
     lastMatchAt = total + literals
     at += 2
     let match = token & 15

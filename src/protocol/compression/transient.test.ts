@@ -95,10 +95,11 @@ test.each([
 })
 
 test.each([
-  ['one literal', '06000000 1061 0100 1062'],
-  ['a late match', `0e010000 1f61 0100 ${'ff'.repeat(256)}e3 00 0100 503132333435`],
+  ['one literal', '604082 06000000 1061 0100 1062'],
+  ['one literal, in a frame for larger blocks,', '607073 06000000 1061 0100 1062'],
+  ['a late match', `604082 0e010000 1f61 0100 ${'ff'.repeat(256)}e3 00 0100 503132333435`],
 ])('an LZ4 block that ends with %s can be read, but is not accepted from a producer', (_, block) => {
-  const frame = hex(`04224d18 604082 ${block} 00000000`)
+  const frame = hex(`04224d18 ${block} 00000000`)
   const output = decompress(lz4, frame)
   expect(decompressTransient(lz4, frame)).toBeUndefined()
   expect(() => requirePortable(lz4, frame, output)).toThrow('too close to its end')
