@@ -12,6 +12,7 @@ import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Fetch, FetchPartition } from '../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
+import { requestTopicKeyOf } from '../requests/repeated-partitions.ts'
 
 type Request = RequestOf<typeof Fetch>
 
@@ -170,8 +171,8 @@ class SessionPartitions {
     this.ordered = forgotten.length > 0 ? ordered.filter(kept => this.#find(kept, kept.index)) : ordered
   }
 
-  #find(topic: FetchTopicName, index: number): FetchSessionPartition | undefined {
-    return this.#byTopic.get(fetchTopicKeyOf(topic))?.get(index)
+  #find({ topic, topicId }: FetchTopicName, index: number): FetchSessionPartition | undefined {
+    return this.#byTopic.get(requestTopicKeyOf(topic, topicId))?.get(index)
   }
 
   #add({ topic, topicId }: FetchTopicName, request: FetchPartition): FetchSessionPartition {
@@ -185,7 +186,7 @@ class SessionPartitions {
       hadError: false,
       hadRecords: false,
     }
-    const key = fetchTopicKeyOf(partition)
+    const key = requestTopicKeyOf(topic, topicId)
     const partitions = this.#byTopic.get(key) ?? new Map()
     if (partitions.size === 0) this.#byTopic.set(key, partitions)
     this.bytes += weightOf(key, partitions.size)
@@ -193,8 +194,8 @@ class SessionPartitions {
     return partition
   }
 
-  #remove(topic: FetchTopicName, index: number): void {
-    const key = fetchTopicKeyOf(topic)
+  #remove({ topic, topicId }: FetchTopicName, index: number): void {
+    const key = requestTopicKeyOf(topic, topicId)
     const partitions = this.#byTopic.get(key)
     if (!partitions?.delete(index)) return
     this.bytes -= weightOf(key, partitions.size)
@@ -207,8 +208,3 @@ function weightOf(topicKey: string, siblings: number): number {
 }
 
 type FetchTopicName = Pick<FetchSessionPartition, 'topic' | 'topicId'>
-
-/** Depending on its version, a request identifies a topic by name or by id. */
-export function fetchTopicKeyOf({ topic, topicId }: FetchTopicName): string {
-  return topic || topicId
-}

@@ -27,7 +27,7 @@ import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { requireFewPartitions } from '../admin/partition-count.ts'
 import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
-import { type FetchPlan, fetchTopicKeyOf } from '../fetching/fetch-sessions.ts'
+import type { FetchPlan } from '../fetching/fetch-sessions.ts'
 import {
   errorResult,
   fetchedBytesOf,
@@ -37,6 +37,7 @@ import {
 import { awaitCommits, FOLLOWER_WAIT_MS } from '../fetching/read-replica.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
+import { requestTopicKeyOf } from '../requests/repeated-partitions.ts'
 import { memoryOf } from '../requests/request-context.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -176,7 +177,7 @@ function answerOf(plan: FetchPlan, fetched: readonly PartitionReadResult[]): Res
     partition.hadRecords = bytes > 0
     if (plan.isIncremental && !isNews) continue
     const { topic, topicId } = partition
-    const key = fetchTopicKeyOf(partition)
+    const key = requestTopicKeyOf(topic, topicId)
     const entry = topics.get(key)
     if (entry) entry.partitions.push(result)
     else topics.set(key, { topic, topicId, partitions: [result] })

@@ -43,7 +43,7 @@ import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { handler } from '../dispatch/handler.ts'
 import { requireTopicIdRight, requireTopicRight, requireTransactionRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
-import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
+import { mergeRepeatedPartitions, requestTopicKeyOf } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { admissionError } from '../transactions/admission-error.ts'
 
@@ -116,7 +116,8 @@ function oneBatchOf(earlier: ProducePartition, later: ProducePartition): Produce
 }
 
 function mayRepeat(topics: readonly ProduceTopic[]): boolean {
-  if (topics.length > 1 && hasRepeats(topics, ({ name, topicId }) => name || topicId)) return true
+  if (topics.length > 1 && hasRepeats(topics, ({ name, topicId }) => requestTopicKeyOf(name, topicId)))
+    return true
   return topics.some(repeatsPartition)
 }
 

@@ -42,3 +42,8 @@ export function repeatedIn(names: readonly string[]): Set<string> {
   }
   return repeated
 }
+
+/** Depending on its version, a request identifies a topic by name or by id. */
+export function requestTopicKeyOf(name: string, topicId: string): string {
+  return name || topicId
+}
