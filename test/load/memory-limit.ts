@@ -25,7 +25,7 @@ const IDLE_MIB = 90
  * The sum of the broker's limits: loggerhead.request.memory.bytes, loggerhead.tail.cache.bytes,
  * loggerhead.response.memory.bytes, free buffers and read-ahead.
  */
-const BOUNDS_MIB = 64 + 80 + 64 + 16 + 16
+const BOUNDS_MIB = 64 + 24 + 64 + 64 + 16
 /**
  * Environment variables that the container image also sets. They make the C library return large buffers to
  * the system. Without them, the broker would use twice as much resident memory under this load
