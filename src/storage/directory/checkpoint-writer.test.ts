@@ -151,6 +151,20 @@ test.each([3, 400])(
   },
 )
 
+test.each(['damaged', 'missing'])('a snapshot file that is %s after a crash is restored', async fault => {
+  const one = await openOneLog()
+  for (let id = 0; id < 400; id++) await appendAs(one, id)
+  await one.directory.checkpoint()
+  const disk = one.disk.crash()
+  const path = `${FOLDER}/${segmentName(400, '.snapshot')}`
+  const snapshot = await readWhole(disk, path)
+  if (fault === 'damaged') disk.flip(path, 100)
+  else await disk.remove(path)
+  const { log } = await openOneLog({}, { disk })
+  expect(log.producers.snapshotAt(400)).toEqual(snapshot)
+  expect(await readWhole(disk, path)).toEqual(snapshot)
+})
+
 test('a start after a crash adds the index entries that checkpoints have left out', async () => {
   const one = await openOneLog()
   for (let i = 0; i < 10; i++) {

@@ -166,7 +166,7 @@ export function newReplica(identity: LogIdentity, topic: string): ReplicaCheckpo
   }
 }
 
-/** Returns the snapshot that `snapshotOffset` names, if the entry itself has it. No file is needed then. */
-export function inlineSnapshotOf({ snapshotOffset, inlineSnapshot }: ReplicaCheckpoint): Buffer | undefined {
-  return inlineSnapshot?.offset === snapshotOffset ? Buffer.from(inlineSnapshot.content, 'base64') : undefined
+/** Returns the snapshot that `snapshotOffset` names in base64, if the entry has it in place of a file. */
+export function inlineSnapshotOf({ snapshotOffset, inlineSnapshot }: ReplicaCheckpoint): string | undefined {
+  return inlineSnapshot?.offset === snapshotOffset ? inlineSnapshot.content : undefined
 }

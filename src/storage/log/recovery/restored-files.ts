@@ -89,7 +89,7 @@ export async function readProducers(
   const { snapshotOffset, cleanedTo = 0 } = checkpoint
   const path = `${log.path}/${segmentName(snapshotOffset, '.snapshot')}`
   const inline = inlineSnapshotOf(checkpoint)
-  if (inline) return parseProducerSnapshot(inline, path)
+  if (inline) return parseProducerSnapshot(Buffer.from(inline, 'base64'), path)
   const producers = await readUnlessDamaged(environment.disk, path, parseProducerSnapshot)
   return producers ?? restoreSnapshot(environment, log, snapshotOffset, cleanedTo)
 }
