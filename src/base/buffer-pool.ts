@@ -18,7 +18,7 @@ const CLASS_BYTES_MIN = 4 << 10
 const DOUBLING_BYTES_MAX = 64 << 10
 const CLASS_BYTES_MAX = 16 << 20
 /** An unused buffer also serves requests that it exceeds by up to this factor. */
-const OVERSIZE_MAX = 1.5
+export const POOL_OVERSIZE_MAX = 1.5
 /**
  * Time in milliseconds for which a buffer must be unused before `trim` frees it. It outlasts the pauses of a
  * bursty load, because V8 collects its whole heap several times while a pool fills up.
@@ -62,7 +62,7 @@ export class BufferPool {
   /** Returns a reference to a buffer of at least `bytes` bytes. The buffer may still contain old data. */
   acquire(bytes: number): PooledBufferRef {
     const size = classOf(bytes)
-    const sizeMax = Math.min(Math.max(size, OVERSIZE_MAX * bytes), CLASS_BYTES_MAX)
+    const sizeMax = Math.min(Math.max(size, POOL_OVERSIZE_MAX * bytes), CLASS_BYTES_MAX)
     for (let fitting = size; fitting <= sizeMax; fitting = classOf(fitting + 1)) {
       const list = this.#free.get(fitting)
       if (!list?.buffers.length) continue
@@ -156,17 +156,13 @@ export function ownCopyOf(bytes: Uint8Array): Buffer {
   return copy
 }
 
-/** Returns the length of all parts. Copies them into `target`, one after another, if they fit. */
-export function joinInto(target: Uint8Array, parts: readonly Uint8Array[]): number {
-  let length = 0
-  for (const part of parts) length += part.length
-  if (length > target.length) return length
-  let at = 0
+/** Copies parts to position `at` of `target`, one after another. Returns the position at which they end. */
+export function joinInto(target: Uint8Array, parts: readonly Uint8Array[], at = 0): number {
   for (const part of parts) {
     target.set(part, at)
     at += part.length
   }
-  return length
+  return at
 }
 
 /** Size from which on a buffer of its own costs less than the memory that a slice keeps from being freed. */

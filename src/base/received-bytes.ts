@@ -7,8 +7,8 @@
  */
 import { type BufferPool, type BufferRef, ownCopyOf, type PooledBufferRef } from './buffer-pool.ts'
 
-const SLAB_BYTES = 256 << 10
-const KEPT_SLABS_MAX = 256
+export const REQUEST_SLAB_BYTES = 256 << 10
+export const REQUEST_SLABS_MAX = 256
 
 /** Copies received chunks into reusable slabs. */
 export class ReceivedBytes {
@@ -30,7 +30,7 @@ export class ReceivedBytes {
     const bytes = chunk.length - start
     if (!this.#slab || this.#used + bytes > this.#slab.buffer.length) {
       if (this.#slab) this.#retire(this.#slab)
-      this.#slab = this.#pool.acquire(Math.max(SLAB_BYTES, bytes))
+      this.#slab = this.#pool.acquire(Math.max(REQUEST_SLAB_BYTES, bytes))
       this.#used = 0
     }
     const { buffer } = this.#slab
@@ -42,7 +42,7 @@ export class ReceivedBytes {
 
   /** Returns the frame, or a copy of it if it must not keep a further slab in memory. */
   unpin(frame: Buffer): Buffer {
-    const wouldPin = this.#kept.size >= KEPT_SLABS_MAX && frame.buffer === this.#slab!.buffer.buffer
+    const wouldPin = this.#kept.size >= REQUEST_SLABS_MAX && frame.buffer === this.#slab!.buffer.buffer
     return wouldPin ? ownCopyOf(frame) : frame
   }
 
@@ -59,6 +59,6 @@ export class ReceivedBytes {
   #retire(slab: PooledBufferRef): void {
     slab.release()
     for (const kept of this.#kept) if (kept.isReleased) this.#kept.delete(kept)
-    if (!slab.isReleased && this.#kept.size < KEPT_SLABS_MAX) this.#kept.add(slab)
+    if (!slab.isReleased && this.#kept.size < REQUEST_SLABS_MAX) this.#kept.add(slab)
   }
 }

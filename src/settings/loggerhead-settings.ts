@@ -1,6 +1,8 @@
 /**
  * Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`.
  */
+
+import { DEFAULT_JOURNAL_BYTES } from '../storage/journal/journal-size.ts'
 import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'
@@ -154,7 +156,7 @@ export const loggerheadSettings = {
   'loggerhead.http.tls': boolean(false, {
     doc: 'Whether loggerhead.http.port has TLS, with the certificate of listener.name.http.ssl.* or ssl.*.',
   }),
-  'loggerhead.journal.bytes': long(67_108_864, {
+  'loggerhead.journal.bytes': long(DEFAULT_JOURNAL_BYTES, {
     min: 1_048_576,
     doc: 'Size of the journal in each data directory. A full journal forces a checkpoint.',
   }),

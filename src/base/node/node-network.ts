@@ -245,8 +245,10 @@ class NodeConnection implements Connection {
   #sendDirectly(parts: readonly Uint8Array[]): readonly Uint8Array[] {
     const socket = this.#socket
     if (this.#direct < 0 || socket.writableLength > 0 || !socket.writable) return parts
-    const length = joinInto(joinBuffer, parts)
+    let length = 0
+    for (const part of parts) length += part.length
     if (length > joinBuffer.length) return parts
+    joinInto(joinBuffer, parts)
     try {
       const count = writeSync(this.#direct, joinBuffer, 0, length)
       this.#directBytes += count

@@ -108,15 +108,6 @@ export class Flight {
     return this.#ended.hasEnded
   }
 
-  /** Copies the batches to position `at` of a buffer. Returns the position at which they end. */
-  copyTo(buffer: Buffer, at: number): number {
-    for (const part of this.parts) {
-      buffer.set(part, at)
-      at += part.length
-    }
-    return at
-  }
-
   releaseBatches(): void {
     for (const ref of this.refs) ref.release()
   }

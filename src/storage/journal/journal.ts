@@ -21,7 +21,7 @@
  *   directory is offline until the broker is restarted.
  * - A full disk is not a failure. The appends of the round are rejected, but later rounds may succeed.
  */
-import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
+import { type BufferPool, type BufferRef, joinInto } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
@@ -478,7 +478,7 @@ export class Journal {
         epoch: flight.epoch,
       }
       at = writeEntryHeader(frame, at, source.identity, fields, flight.bytes)
-      at = flight.copyTo(frame, at)
+      at = joinInto(frame, flight.parts, at)
     }
     const header = {
       payloadBytes: round.payloadBytes,

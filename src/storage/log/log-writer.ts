@@ -22,7 +22,7 @@
  * - Landed batches are in the segment's file, or in the tail cache (the newest batches in memory).
  * - If a write fails, its appends and all later ones fail. An append that has landed is never rolled back.
  */
-import type { BufferRef } from '../../base/buffer-pool.ts'
+import { type BufferRef, joinInto } from '../../base/buffer-pool.ts'
 import { hasCode } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { recordCountOf } from '../../protocol/record-batch.ts'
@@ -301,7 +301,7 @@ export class LogWriter implements JournalSource {
     const segment = this.#requireSegment(flight.segment)
     const ref = this.#environment.pool.acquire(flight.bytes)
     try {
-      const bytes = ref.buffer.subarray(0, flight.copyTo(ref.buffer, 0))
+      const bytes = ref.buffer.subarray(0, joinInto(ref.buffer, flight.parts))
       this.#environment.handles.findOpen(segment.path)!.writeNow(flight.position, bytes)
     } finally {
       ref.release()

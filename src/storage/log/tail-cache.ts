@@ -9,7 +9,9 @@
  * - Only entries whose bytes are in the segment's file are dropped. If the oldest entry is not written yet,
  *   the cache asks the entry's log to write it.
  */
-import type { BufferRef } from '../../base/buffer-pool.ts'
+import { type BufferRef, POOL_OVERSIZE_MAX } from '../../base/buffer-pool.ts'
+import { REQUEST_SLAB_BYTES, REQUEST_SLABS_MAX } from '../../base/received-bytes.ts'
+import { DEFAULT_JOURNAL_BYTES } from '../journal/journal-size.ts'
 
 /** An entry of the cache: consecutive batches of one log. */
 export interface TailEntry {
@@ -40,11 +42,15 @@ const GAPS_MAX = 1_024
 /**
  * A small cache gets more room for each log with unwritten entries, until it can hold a journal of the
  * default size. Otherwise, thousands of busy logs would each be written several times between two
- * checkpoints.
+ * checkpoints. The extra quarter is for the unused parts of buffers.
  */
-const ALLOWANCE = { bytesPerLog: 64 << 10, factorMax: 4, totalBytesMax: 80 << 20 }
-/** A larger cache could hold all the slabs that `ReceivedBytes` lets requests keep. */
-const SHARING_BYTES_MAX = 32 << 20
+const ALLOWANCE = { bytesPerLog: 64 << 10, factorMax: 4, totalBytesMax: 1.25 * DEFAULT_JOURNAL_BYTES }
+/** Only a cache of up to this size shares the slabs of requests, so that half of them remain for others. */
+const SHARING_BYTES_MAX = (REQUEST_SLABS_MAX * REQUEST_SLAB_BYTES) / 2
+/** The default `batch.size` of Kafka's producer. */
+const USUAL_BATCH_BYTES = 16 << 10
+/** Lets a usual batch keep a slab, even the largest that the pool hands out. */
+const SHARING_RATIO_MAX = (POOL_OVERSIZE_MAX * REQUEST_SLAB_BYTES) / USUAL_BATCH_BYTES
 
 /** The newest batches of all partitions. */
 export class TailCache {
@@ -81,7 +87,8 @@ export class TailCache {
    * rest usually has the batches of other partitions. A cache that cannot evict must not hold it.
    */
   get keptRatioMax(): number {
-    return this.isOverfull || Math.max(this.#bytes, this.#bytesMax) > SHARING_BYTES_MAX ? 2 : 24
+    const mayShare = !this.isOverfull && Math.max(this.#bytes, this.#bytesMax) <= SHARING_BYTES_MAX
+    return mayShare ? SHARING_RATIO_MAX : 2
   }
 
   /** Length of the cache's list, including the gaps that removed entries have left. */

@@ -11,7 +11,7 @@
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */
 import { invariant } from '../../../base/assert.ts'
-import type { BufferRef } from '../../../base/buffer-pool.ts'
+import { type BufferRef, joinInto } from '../../../base/buffer-pool.ts'
 import type { Flight } from '../../journal/flight.ts'
 import type { TailCache, TailEntry } from '../tail-cache.ts'
 import { SLAB_ENTRY_BYTES_MAX, type SlabAllocator } from './slab-allocator.ts'
@@ -90,7 +90,7 @@ export class LogTail {
     }
     const size = entryBytesFor(flight.bytes, this.#entries.at(-1)?.bytes ?? 0)
     const { ref, start } = this.#slabs.allocate(size)
-    flight.copyTo(ref.buffer, start)
+    joinInto(ref.buffer, flight.parts, start)
     this.#growing = this.#add(flight, [ref.buffer.subarray(start, start + flight.bytes)], [ref], isWritten)
     this.#start = start
     this.#room = size - flight.bytes
@@ -98,7 +98,7 @@ export class LogTail {
 
   #grow(entry: TailEntry, flight: Flight): void {
     const { buffer } = entry.refs[0]!
-    flight.copyTo(buffer, this.#start + entry.bytes)
+    joinInto(buffer, flight.parts, this.#start + entry.bytes)
     entry.bytes += flight.bytes
     entry.endOffset = flight.endOffset
     entry.parts = [buffer.subarray(this.#start, this.#start + entry.bytes)]
