@@ -360,9 +360,12 @@ function hasContent(blocks: Buffer): boolean {
   return zlib().inflateRawSync(blocks.subarray(0, 1 << 10), { finishFlush }).length > 0
 }
 
+let zstdFramesRead: number | undefined
+
 function readsAllZstdFrames(): boolean {
   const frameOfOneByte = '28b52ffd200109000061'
-  return zlib().zstdDecompressSync(Buffer.from(frameOfOneByte.repeat(2), 'hex')).length === 2
+  zstdFramesRead ??= zlib().zstdDecompressSync(Buffer.from(frameOfOneByte.repeat(2), 'hex')).length
+  return zstdFramesRead === 2
 }
 
 function gzipOptions(level: number | undefined): Zlib.ZlibOptions {

@@ -145,3 +145,22 @@ test('a second zstd frame is accepted from a producer only if this version of No
   if (output.length === 2) expect(check).not.toThrow()
   else expect(check).toThrow('only one frame')
 })
+
+test.each([
+  ['less', `8058 01000400 ${'020010 61'.repeat(2)} 140000 0000 010000`],
+  ['more', `8058 01000200 ${'020010 61'.repeat(2)} 010000`],
+])('a zstd frame with %s content than it declares cannot hide behind another frame', (_, rest) => {
+  const frames = hex(`28b52ffd 0058 090000 61 28b52ffd ${rest}`)
+  const output = decompress(zstd, frames)
+  expect(() => requirePortable(zstd, frames, output)).toThrow('empty block')
+})
+
+test('the decoder itself checks the size of a zstd frame whose last block has bytes, but no content', () => {
+  const frame = hex(`28b52ffd 8058 01000400 ${'020010 61'.repeat(2)} 150000 0000`)
+  expect(() => decompress(zstd, frame)).toThrow('corruption')
+})
+
+test('a single zstd frame of the declared size may end with an empty block', () => {
+  const frame = hex('28b52ffd 2001 080000 61 010000')
+  expect(() => requirePortable(zstd, frame, decompress(zstd, frame))).not.toThrow()
+})

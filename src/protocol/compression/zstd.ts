@@ -71,17 +71,25 @@ export function widenZstdWindows(bytes: Buffer, contentBytes: number): boolean {
   return hasChanged
 }
 
-/** Throws for faults that Node ignores, but on which consumers fail. Returns the number of frames. */
+/**
+ * Throws for faults that Node ignores, but on which consumers fail. Returns the number of frames.
+ *
+ * The decoder checks a declared content size unless the last block is empty. The output shows the size of
+ * such a frame only if there is no other one.
+ */
 export function requireWholeZstdFrames(bytes: Buffer, output: Buffer): number {
   let frames = 0
-  let declaredTotal = 0
-  const end = forEachFrame(bytes, ({ hasInvalidBlock, declaredBytes = 0 }) => {
+  let uncheckedBytes: number | undefined
+  const end = forEachFrame(bytes, ({ hasInvalidBlock, endsEmpty, declaredBytes, contentBytesMax }) => {
     if (hasInvalidBlock) fail('a compressed block has no bytes')
-    declaredTotal += declaredBytes
+    const isEmptyAsDeclared = declaredBytes === 0 && contentBytesMax === 0
+    if (endsEmpty && !isEmptyAsDeclared) uncheckedBytes ??= declaredBytes
     frames++
   })
   if (end !== bytes.length) fail('the input does not end with a frame')
-  if (declaredTotal > output.length) fail('the frames declare more content than was read')
+  if (uncheckedBytes === undefined) return frames
+  if (frames > 1) fail('one of several frames declares its size, but ends with an empty block')
+  if (uncheckedBytes !== output.length) fail('the content does not have the declared size')
   return frames
 }
 
@@ -134,12 +142,14 @@ function measureFrame(bytes: Buffer, start: number) {
   let contentBytesMax = 0
   let blocks = 0
   let hasInvalidBlock = false
+  let endsEmpty = false
   let isLast = false
   for (; !isLast && at + 3 <= bytes.length; blocks++) {
     const header = bytes.readUIntLE(at, 3)
     const type = (header >>> 1) & 3
     isLast = (header & 1) === 1
-    hasInvalidBlock ||= type === BlockType.COMPRESSED && header >>> 3 === 0
+    endsEmpty = header >>> 3 === 0
+    hasInvalidBlock ||= type === BlockType.COMPRESSED && endsEmpty
     contentBytesMax += type === BlockType.COMPRESSED ? BLOCK_BYTES_MAX : header >>> 3
     at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
   }
@@ -151,6 +161,7 @@ function measureFrame(bytes: Buffer, start: number) {
     end,
     blocks,
     hasInvalidBlock,
+    endsEmpty,
     declaredBytes,
     contentBytesMax,
     windowAt: hasWindow ? start + WINDOW_AT : undefined,
