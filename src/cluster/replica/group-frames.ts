@@ -7,6 +7,8 @@
  * Invariant: the appends of a group keep their order, and so do all other messages. Raft is safe in any
  * order, but a follower refuses an append that has overtaken another, and both would have to be sent again.
  */
+
+import { type BufferRef, joinInto } from '../../base/buffer-pool.ts'
 import { addToList } from '../../base/collections/maps.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import {
@@ -28,10 +30,17 @@ interface Outgoing extends OutgoingRaftMessage {
   readonly sender: Replica
 }
 
+/**
+ * A link counts only the records that wait, but these may be small parts of their requests' buffers. Further
+ * records are copied while those buffers exceed twice the records by this much.
+ */
+const PINNED_EXCESS_BYTES_MAX = 16 << 20
+
 export class GroupFrames {
   readonly #links: FrameLinks
   readonly #repeatResignation: (replica: Replica) => void
   readonly #gathered = new Map<number, Outgoing[]>()
+  readonly #pinned = new Map<number, PinnedBuffers>()
 
   /**
    * `repeatResignation` is called when appends have left after their leader has resigned. That news may have
@@ -80,14 +89,54 @@ export class GroupFrames {
     if (waiting) for (const [key, appends] of waiting) this.#send(nodeId, appends, key)
   }
 
-  #send(nodeId: number, messages: readonly Outgoing[], stream?: string): void {
+  #send(nodeId: number, originals: readonly Outgoing[], stream?: string): void {
+    if (!this.#pinned.has(nodeId)) this.#pinned.set(nodeId, new PinnedBuffers())
+    const pinned = this.#pinned.get(nodeId)!
+    const messages = pinned.excessBytes > PINNED_EXCESS_BYTES_MAX ? originals.map(unpin) : originals
     const { sender } = messages[0]!
+    let isSent = false
+    let isCounted = false
     const onSent = () => {
+      isSent = true
+      if (isCounted) pinned.count(messages, -1)
       for (const { attachment } of messages) if (attachment) for (const ref of attachment.refs) ref.release()
       if (stream !== undefined && !sender.isLeader) this.#repeatResignation(sender)
     }
     this.#links.send(nodeId, encodeGroups(messages), onSent, stream)
+    isCounted = !isSent
+    if (isCounted) pinned.count(messages, 1)
   }
+}
+
+/** The buffers that the unsent frames for one broker keep in memory. A shared buffer is counted once. */
+class PinnedBuffers {
+  /** By how much the buffers exceed twice their records. The pool's size classes stay below that. */
+  excessBytes = 0
+  readonly #users = new Map<BufferRef, number>()
+
+  count(messages: readonly Outgoing[], change: 1 | -1): void {
+    for (const outgoing of messages) {
+      if (!outgoing.attachment?.refs.length) continue
+      this.excessBytes -= change * 2 * recordBytesOf(outgoing)
+      for (const ref of outgoing.attachment.refs) {
+        const before = this.#users.get(ref) ?? 0
+        const after = before + change
+        if (after === 0) this.#users.delete(ref)
+        else this.#users.set(ref, after)
+        if (before === 0 || after === 0) this.excessBytes += change * ref.buffer.length
+      }
+    }
+  }
+}
+
+/** Returns the message with a copy of its records, and releases their buffers. */
+function unpin(outgoing: Outgoing): Outgoing {
+  const { attachment } = outgoing
+  if (!attachment?.refs.length) return outgoing
+  const copy = Buffer.allocUnsafeSlow(recordBytesOf(outgoing))
+  joinInto(copy, attachment.parts)
+  for (const ref of attachment.refs) ref.release()
+  return { ...outgoing, attachment: { parts: [copy], refs: [] } }
 }
 
 function recordBytesOf({ attachment }: Outgoing): number {
