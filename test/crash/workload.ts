@@ -84,9 +84,7 @@ export class Workload {
    * Waits until every producer has written a batch and every group has committed an offset. This shows that
    * no client remains blocked after a crash.
    *
-   * Also waits until all batches that were sent so far are acknowledged. After two crashes in a row, a broker
-   * knows only the last batch of each producer, as in Kafka. It would refuse an earlier batch that the
-   * producer sends for the third time.
+   * Also waits until all batches that were sent so far are acknowledged.
    */
   async progress(timeoutMs = 30_000): Promise<void> {
     const due = this.#producers.map(({ counts }) => Math.max(counts.sent, counts.acknowledged + 1))

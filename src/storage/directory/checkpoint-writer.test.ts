@@ -151,6 +151,31 @@ test.each([3, 400])(
   },
 )
 
+test.each([
+  [3, 'crash'],
+  [3, 'stop'],
+  [400, 'crash'],
+  [400, 'stop'],
+])('the last five batches of %i producers are still duplicates after each %s', async (count, end) => {
+  let one = await openOneLog()
+  const batches: Buffer[] = []
+  for (let size = 1, baseSequence = 0; size <= 6; baseSequence += size++) {
+    const records = Array.from({ length: size }, () => ({ timestamp: one.clock.wall() - (size % 3) }))
+    for (let producerId = 0; producerId < count; producerId++)
+      batches.push(buildBatch(records, { producerId, producerEpoch: 0, baseSequence }))
+  }
+  await Promise.all(batches.map(batch => one.log.append(batch, one.log.term).flight.committed))
+  const retry = () => batches.slice(count).map(batch => one.log.producers.check(batch, 0))
+  const duplicates = retry()
+  for (let restart = 0; restart < 2; restart++) {
+    await append(one, [{ key: 'k', value: 'v' }])
+    await (end === 'stop' ? one.close() : one.directory.checkpoint())
+    one = await openOneLog({}, { disk: one.disk.crash() })
+    expect(retry()).toEqual(duplicates)
+    expect(() => one.log.producers.check(batches[0]!, 0)).toThrow('begins at 0')
+  }
+})
+
 test.each(['damaged', 'missing'])('a snapshot file that is %s after a crash is restored', async fault => {
   const one = await openOneLog()
   for (let id = 0; id < 400; id++) await appendAs(one, id)

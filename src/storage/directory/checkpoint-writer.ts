@@ -79,7 +79,7 @@ type LogFiles = Required<
     'segment' | 'position' | 'endOffset' | 'startOffset' | 'hasFolder' | 'snapshotOffset' | 'cleanedTo'
   >
 > &
-  Pick<ReplicaCheckpoint, 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot'>
+  Pick<ReplicaCheckpoint, 'known' | 'isUnread' | 'restart' | 'aborted' | 'inlineSnapshot' | 'earlierBatches'>
 
 /** A producer snapshot that the next checkpoint does not need. */
 interface Snapshot {
@@ -370,6 +370,8 @@ export class CheckpointWriter {
     // The log is beginning again. It has no records yet, and its old files are being removed.
     if (restart) return { ...beginningAt(startOffset), hasFolder: log.hasFolder, restart }
     const snapshot = log.producers.producerCount > 0 ? log.producers.snapshotAt(place.endOffset) : undefined
+    const rows = snapshot && log.producers.earlierBatchesAt(place.endOffset)
+    const earlierBatches = rows?.length ? rows : undefined
     await log.sync()
     await this.seal(log)
     // A log without a folder has a segment and a producer if its first append has not landed, or was refused.
@@ -395,7 +397,7 @@ export class CheckpointWriter {
     const aborted = summaries.length > 0 ? summaries : undefined
     const { hasFolder } = log
     const files = { ...place, known, startOffset, hasFolder, snapshotOffset, cleanedTo }
-    return { ...files, inlineSnapshot, aborted, isUnread: undefined, restart: undefined }
+    return { ...files, inlineSnapshot, earlierBatches, aborted, isUnread: undefined, restart: undefined }
   }
 
   /** Returns the snapshot for the log's catalogue entry, or else writes its file. */

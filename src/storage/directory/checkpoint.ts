@@ -146,9 +146,13 @@ export function* describeCheckpoint(bytes: Buffer, file: string): Iterable<strin
   for (const replica of replicas) yield JSON.stringify(replica)
 }
 
+/** An entry must fit into the smallest journal, so only the newest producers keep their earlier batches. */
+const JOURNALED_PRODUCERS_MAX = 500
+
 /** Encodes a replica for a journal entry, in the same format as in the checkpoint. */
 export function formatReplica(replica: ReplicaCheckpoint): Buffer {
-  return Buffer.from(JSON.stringify(toJson(replica)))
+  const earlierBatches = replica.earlierBatches?.slice(-JOURNALED_PRODUCERS_MAX)
+  return Buffer.from(JSON.stringify(toJson({ ...replica, earlierBatches })))
 }
 
 export function parseReplica(bytes: Buffer): ReplicaCheckpoint {

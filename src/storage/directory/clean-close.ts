@@ -11,10 +11,8 @@ const SLOW_STOP_MS = 1_000
  * Writes all records to their segments, and then writes the last checkpoint. If the records take longer than
  * a second, logs a warning that the broker is waiting for the disk.
  *
- * If appends are still in progress, no last checkpoint is written. The clients get no response to these
- * appends, and will send the batches again. A checkpoint knows only the last batch of each producer, so the
- * broker would not recognise the earlier batches as duplicates. Without the checkpoint, the next start reads
- * all these batches as after a crash, and recognises every duplicate.
+ * If appends are still in progress, no last checkpoint is written. The next start reads their batches as
+ * after a crash.
  *
  * If a write fails, for instance because the disk is full, no record is lost. The journal still has the
  * bytes, and the next start writes them to the segments.

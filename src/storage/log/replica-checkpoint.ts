@@ -103,6 +103,8 @@ export interface ReplicaCheckpoint extends LogIdentity, ReplicaHardState {
   snapshotOffset: number
   /** The content of a snapshot in base64, in place of its file. Read it with `inlineSnapshotOf`. */
   inlineSnapshot?: { offset: number; content: string } | undefined
+  /** The batches before those in the snapshot, which producers may also send again. */
+  earlierBatches?: readonly string[] | undefined
   /** The segments that have aborted transactions. Undefined if there are none. */
   aborted?: readonly AbortedSummary[] | undefined
   /**
@@ -144,6 +146,7 @@ export function beginningAt(offset: number) {
     endOffset: offset,
     snapshotOffset: offset,
     inlineSnapshot: undefined,
+    earlierBatches: undefined,
     cleanedTo: 0,
     aborted: undefined,
     known: undefined,

@@ -139,6 +139,24 @@ describe('duplicates', () => {
     expect(errorOf(() => retry(1))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
   })
 
+  test('are found after a load, across markers and the wrap of sequences, but not by outdated rows', () => {
+    const log = new Log()
+    const batches = [2 ** 31 - 2, 2 ** 31 - 1, 0, 1, 2].map(baseSequence => ({ producerId: 1, baseSequence }))
+    for (const batch of batches) {
+      log.produce(batch)
+      log.mark(false)
+    }
+    const { end, producers } = log
+    log.produce({ producerId: 1, baseSequence: 3 })
+    const loaded = new Log()
+    loaded.producers.load(producers.entriesAt(end), end, producers.earlierBatchesAt(end))
+    expect(batches.map(batch => loaded.check(batch))).toMatchObject(
+      [0, 2, 4, 6, 8].map(baseOffset => ({ baseOffset })),
+    )
+    loaded.producers.load(producers.entriesAt(log.end), log.end, producers.earlierBatchesAt(end))
+    expect(errorOf(() => loaded.check(batches[4]!))).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER')
+  })
+
   test('have exactly the sequences of the first copy', () => {
     const log = new Log()
     log.produce({ producerId: 1, baseSequence: 0, count: 10 })

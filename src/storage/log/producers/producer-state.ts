@@ -30,6 +30,7 @@ import {
   producerIdOf,
 } from '../../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../../protocol/record-control.ts'
+import { formatEarlierBatches, parseEarlierBatches } from './earlier-batches.ts'
 import { type EndMarker, findEndMarker } from './end-marker.ts'
 import type { ProducerHolder, ProducerLimit } from './producer-limit.ts'
 import { firstSequenceOf, formatProducerSnapshot, type ProducerEntry } from './producer-snapshot.ts'
@@ -116,9 +117,10 @@ export class ProducerState implements ProducerHolder {
 
   /**
    * Replaces all producers. `entries` has their state at `offset`, and everything below `offset` is
-   * committed. Does not check whether the producers have expired.
+   * committed. Does not check whether the producers have expired. `earlierBatches` is from
+   * `earlierBatchesAt`.
    */
-  load(entries: Iterable<ProducerEntry>, offset: number): void {
+  load(entries: Iterable<ProducerEntry>, offset: number, earlierBatches: readonly string[] = []): void {
     this.#limit.leave(this.#latest.size)
     this.#latest.clear()
     this.#open.clear()
@@ -126,10 +128,12 @@ export class ProducerState implements ProducerHolder {
     this.#pendingAt = 0
     this.#committedOffset = offset
     const open: ProducerEntry[] = []
+    const batchesBefore = parseEarlierBatches(earlierBatches)
     for (const entry of entries) {
       invariant(entry.lastOffset < offset, `producer ${entry.producerId} is beyond ${offset}`)
-      const revision = { ...entry, marker: undefined, previous: undefined }
-      this.#latest.set(entry.producerId, revision)
+      let previous: Revision | undefined
+      for (const batch of batchesBefore(entry).reverse()) previous = { ...batch, marker: undefined, previous }
+      this.#latest.set(entry.producerId, { ...entry, marker: undefined, previous })
       this.#limit.enter(this)
       if (entry.currentTxnFirstOffset >= 0) open.push(entry)
     }
@@ -346,8 +350,12 @@ export class ProducerState implements ProducerHolder {
    * offset.
    */
   entriesAt(offset: number): ProducerEntry[] {
+    return this.#revisionsAt(offset)
+  }
+
+  #revisionsAt(offset: number): Revision[] {
     invariant(offset >= this.#committedOffset, `the producers at ${offset} are no longer known`)
-    const entries: ProducerEntry[] = []
+    const entries: Revision[] = []
     for (const latest of this.#latest.values()) {
       let revision: Revision | undefined = latest
       while (revision && offsetOf(revision) >= offset) revision = revision.previous
@@ -359,6 +367,14 @@ export class ProducerState implements ProducerHolder {
   /** Returns the content of the `.snapshot` file for an offset. */
   snapshotAt(offset: number): Buffer {
     return formatProducerSnapshot(this.entriesAt(offset))
+  }
+
+  /** Returns what that file lacks to find all duplicates: a row for each producer with several batches. */
+  earlierBatchesAt(offset: number): string[] {
+    return this.#revisionsAt(offset).flatMap(revision => {
+      const earlier = earlierBatchesOf(revision)
+      return earlier.length > 0 ? formatEarlierBatches(revision, earlier) : []
+    })
   }
 
   #push(revision: Revision): void {
@@ -440,6 +456,16 @@ function findBatch(latest: Revision, firstSequence: number, lastSequence: number
     left--
   }
   return undefined
+}
+
+/** Returns the batches that `findBatch` finds besides the last one, newest first. */
+function earlierBatchesOf({ previous, producerEpoch, lastOffset }: Revision): Revision[] {
+  const batches: Revision[] = []
+  for (let next = previous; next && batches.length < BATCHES_KEPT - 1; next = next.previous) {
+    if (next.producerEpoch !== producerEpoch) break
+    if (isBatch(next) && next.lastOffset < lastOffset) batches.push(next)
+  }
+  return batches
 }
 
 /**

@@ -368,7 +368,7 @@ class Recovery {
         'it is damaged or missing, and cannot be restored from the log',
       )
     })
-    this.#producers.load(producers, from.endOffset)
+    this.#producers.load(producers, from.endOffset, checkpoint.earlierBatches)
   }
 
   /** Opens the indexes of aborted transactions. The batches from `from` on will be added to them. */
