@@ -7,8 +7,9 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { allocatePages, PAGE_BYTES } from '../aligned-buffer.ts'
 import { describeDisk } from '../disk.contract.ts'
-import { type Disk, LockedError, UnlockableError } from '../disk.ts'
+import { type Disk, hasCode, LockedError, UnlockableError } from '../disk.ts'
 import { MemoryDisk } from '../memory/memory-disk.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withoutFirst } from './node-file.ts'
@@ -49,6 +50,21 @@ describe('with the rules of Windows,', () => {
     expect(existsSync(path)).toBe(false)
     await rm(folder, { recursive: true })
   })
+})
+
+test('a direct write replaces what the page cache has, where it is supported', async ({ skip }) => {
+  const [disk, folder] = [new NodeDisk(), await temporaryFolder()]
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const path = join(folder, 'journal')
+  await writeFile(path, 'a'.repeat(2 * PAGE_BYTES))
+  const options = { mode: 'write', dsync: true, direct: true } as const
+  await expect(new NodeDisk({ platform: 'darwin' }).open(path, options)).rejects.toThrow('EINVAL')
+  const file = await disk
+    .open(path, options)
+    .catch(error => (hasCode(error, 'EINVAL') ? skip() : Promise.reject(error)))
+  await file.write(PAGE_BYTES, [allocatePages(PAGE_BYTES).fill('b')])
+  await file.close()
+  expect(await readFile(path, 'latin1')).toBe('a'.repeat(PAGE_BYTES) + 'b'.repeat(PAGE_BYTES))
 })
 
 test.runIf(process.platform === 'linux')('a folder whose parent takes none is refused at once', async () => {

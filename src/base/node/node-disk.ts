@@ -1,6 +1,8 @@
 /** Implements `Disk` with the files of the operating system, through `node:fs`. */
+
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { CAN_ALIGN_BUFFERS } from '../aligned-buffer.ts'
 import type {
   DirectoryLock,
   Disk,
@@ -20,7 +22,7 @@ import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
 import { TaskThread, ThreadLostError } from './task-thread.ts'
 
-const { O_CREAT, O_DSYNC, O_EXCL, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
+const { O_CREAT, O_DIRECT, O_DSYNC, O_EXCL, O_NONBLOCK = 0, O_RDONLY, O_RDWR, O_TRUNC } = fs.constants
 
 const FLAGS: Record<FileOpenOptions['mode'], number> = {
   // Otherwise a named pipe would hold a thread of the pool until somebody writes to it.
@@ -30,6 +32,9 @@ const FLAGS: Record<FileOpenOptions['mode'], number> = {
   replace: O_RDWR | O_CREAT | O_TRUNC,
   exclusive: O_RDWR | O_CREAT | O_EXCL,
 }
+
+/** ext4 and XFS, as `statfs` names them. They keep the page cache coherent with direct writes. */
+const DIRECT_FILE_SYSTEMS = [0xef53, 0x58465342]
 
 export class NodeDisk implements Disk {
   readonly #syncs: { underWay: number }
@@ -64,10 +69,12 @@ export class NodeDisk implements Disk {
   }
 
   async open(path: string, options: FileOpenOptions): Promise<File> {
+    if (options.direct) await this.#requireDirectWrites(path)
     // On other systems, O_DSYNC does not exist or writes only to the drive's cache. A sync follows each
     // write.
     const hasDsync = this.#platform === 'linux'
-    const flags = FLAGS[options.mode] | (options.dsync && hasDsync ? O_DSYNC : 0)
+    const flags =
+      FLAGS[options.mode] | (options.dsync && hasDsync ? O_DSYNC : 0) | (options.direct ? O_DIRECT : 0)
     const permissions = options.isPublic ? 0o644 : OWNER_ONLY.file
     const descriptor = await this.#retrying(
       () =>
@@ -80,6 +87,14 @@ export class NodeDisk implements Disk {
       ...options,
       syncAfterWrite: options.dsync === true && !hasDsync,
       syncs: this.#syncs,
+    })
+  }
+
+  async #requireDirectWrites(path: string): Promise<void> {
+    const isPossible = this.#platform === 'linux' && CAN_ALIGN_BUFFERS
+    if (isPossible && DIRECT_FILE_SYSTEMS.includes((await fs.promises.statfs(dirname(path))).type)) return
+    throw Object.assign(new Error(`EINVAL: direct writes are not supported, open '${path}'`), {
+      code: 'EINVAL',
     })
   }
 

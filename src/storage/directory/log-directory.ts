@@ -192,7 +192,6 @@ export class LogDirectory {
     })
     this.journal = new Journal({
       files: this.#files,
-      pool,
       clock,
       directoryTag: options.directoryId,
       nextSequence: contents.highestSequence + 1,

@@ -9,18 +9,24 @@
  * In a new folder, the first file is small, so that the broker starts quickly. The next file is created in
  * the background.
  *
- * Invariant: a file gets frames only after the checkpoint lists it with its size. It is listed only when it
- * is durable with its trailer, and is never shortened or removed while it is listed. So a listed file that is
- * missing or shorter is damage, and never the result of a crash.
+ * Nobody reads the journal while the broker runs, so synced frames bypass the page cache if they can.
+ *
+ * Invariants:
+ * - A file gets frames only after the checkpoint lists it with its size. It is listed only when it is durable
+ *   with its trailer, and is never shortened or removed while it is listed. So a listed file that is missing
+ *   or shorter is damage, and never the result of a crash.
+ * - While a write bypasses the page cache, no other write to its file is under way or unsynced. Otherwise the
+ *   operating system could write a cached page over a newer frame.
  */
-import { type Disk, type File, parentOf } from '../../base/disk.ts'
+import { PAGE_BYTES } from '../../base/aligned-buffer.ts'
+import { type Disk, type File, hasCode, parentOf } from '../../base/disk.ts'
 import { alignedTo, SECTOR_BYTES } from '../frame.ts'
+import { FrameBuffer, type FramePlace } from './frame-buffer.ts'
 import { END_MARK, type JournalSizes, TRAILER_BYTES } from './journal-trailer.ts'
 
 /** Name of the journal's folder in a log directory. */
 export const JOURNAL_FOLDER = 'journal'
 const FIRST_FILE_BYTES = 1 << 20
-const PAGE_BYTES = 4 << 10
 /**
  * Linux caches a file in folios as large as the writes that created them, and each later synced write visits
  * all blocks of its folio. With 1 MiB, that was a fifth of a small write's CPU time.
@@ -34,6 +40,8 @@ interface JournalFile {
   plain: File
   /** Handle for synced writes (O_DSYNC). Each write is durable when its promise resolves. */
   dsync: File
+  /** The same with O_DIRECT. Undefined until the journal switches to this file, and if it is not supported. */
+  direct?: File | undefined
   /** Sequence number of the last frame that was written to this file since startup; 0 if there is none. */
   lastSequence: number
 }
@@ -61,13 +69,16 @@ export class JournalFiles {
   readonly #full: JournalFile[] = []
   #current: JournalFile | undefined
   #position = 0
+  readonly #buffer = new FrameBuffer()
   #numberOfFiles = 0
   #nextNumber = 0
   /** Files with unsynced writes. */
   readonly #unsynced = new Set<File>()
   #syncing = Promise.resolve()
   #preparing: Promise<void> | undefined
+  /** Set until the witness is written. */
   #witnessing: Promise<void> | undefined
+  #lastDirectWrite: Promise<void> | undefined
   #advancing: Promise<void> | undefined
   #wakeWaiter: (() => void) | undefined
   #failure: Error | undefined
@@ -157,21 +168,18 @@ export class JournalFiles {
     return this.#position
   }
 
-  /**
-   * End of the page in which the last frame ends. A write fills the page with zeros up to here. Otherwise the
-   * operating system would first read the page from the disk, unless it is in the page cache.
-   */
-  get pageEnd(): number {
-    return Math.min(alignedTo(PAGE_BYTES, this.#position), roomOf(this.#current!))
-  }
-
   /** Where the witness of the current file belongs. Undefined while the journal waits for a file. */
   get witnessPosition(): number | undefined {
     return this.#current && roomOf(this.#current)
   }
 
   writeWitness(witness: Uint8Array): Promise<void> {
-    this.#witnessing = this.dsync.write(this.witnessPosition!, [witness])
+    const file = this.#current!
+    const position = roomOf(file)
+    const write = () => file.dsync.write(position, [witness])
+    this.#witnessing = (this.#lastDirectWrite?.then(write) ?? write()).finally(() => {
+      this.#witnessing = undefined
+    })
     return this.#witnessing
   }
 
@@ -181,9 +189,9 @@ export class JournalFiles {
   }
 
   /** Writes a frame. The next call of `syncUnsynced` makes the frame durable. */
-  async writeUnsynced(at: number, frame: Uint8Array): Promise<void> {
+  async writeUnsynced({ start, pages }: FramePlace): Promise<void> {
     const { plain } = this.#current!
-    await plain.write(at, [frame])
+    await plain.write(start, [pages])
     // The file is added only after the write. A sync that begins during the write removes all files from this
     // set, but may not make the new frame durable.
     this.#unsynced.add(plain)
@@ -193,14 +201,24 @@ export class JournalFiles {
    * Writes a frame synchronously, which blocks the event loop. The next call of `syncUnsynced` makes the
    * frame durable.
    */
-  writeUnsyncedNow(at: number, frame: Uint8Array): void {
+  writeUnsyncedNow({ start, pages }: FramePlace): void {
     const { plain } = this.#current!
-    plain.writeNow(at, frame)
+    plain.writeNow(start, pages)
     this.#unsynced.add(plain)
   }
 
-  get dsync(): File {
-    return this.#current!.dsync
+  /** Writes a frame, and resolves when it is durable. All earlier frames must be durable already. */
+  writeSynced({ start, pages }: FramePlace): Promise<void> {
+    const file = this.#current!
+    const { direct, dsync } = file
+    if (!direct || this.#witnessing || pages.length % PAGE_BYTES !== 0) return dsync.write(start, [pages])
+    this.#lastDirectWrite = direct.write(start, [pages]).catch(async error => {
+      if (!hasCode(error, 'EINVAL')) throw error
+      file.direct = undefined // the disk has larger blocks, for example
+      await direct.close()
+      await dsync.write(start, [pages])
+    })
+    return this.#lastDirectWrite
   }
 
   /** True if at least half of the files are full and wait for a checkpoint. */
@@ -229,13 +247,14 @@ export class JournalFiles {
     return this.#current !== undefined && this.#position + frameBytes <= roomOf(this.#current)
   }
 
-  /** Reserves space for the next frame in the current file, and returns the position of this space. */
-  take(frameBytes: number, sequence: number): number {
-    const at = this.#position
+  /** Reserves space for the next frame in the current file. The memory of the previous frame is reused. */
+  take(frameBytes: number, sequence: number): FramePlace {
+    const file = this.#current!
+    const position = this.#position
     this.#position += frameBytes
-    this.#current!.lastSequence = sequence
-    if (this.#position > this.#current!.sizeBytes / 2) this.#prepareNext()
-    return at
+    file.lastSequence = sequence
+    if (this.#position > file.sizeBytes / 2) this.#prepareNext()
+    return this.#buffer.place(position, frameBytes, roomOf(file))
   }
 
   /**
@@ -269,6 +288,7 @@ export class JournalFiles {
       const fitting = this.#free.findIndex(file => roomOf(file) >= frameBytes)
       if (fitting >= 0) {
         await this.#list([this.#free[fitting]!])
+        await this.#openDirect(this.#free[fitting]!)
         this.#use(this.#free.splice(fitting, 1)[0]!)
         return
       }
@@ -282,6 +302,11 @@ export class JournalFiles {
         })
       }
     }
+  }
+
+  async #openDirect(file: JournalFile): Promise<void> {
+    const options = { mode: 'write', dsync: true, direct: true } as const
+    file.direct ??= await this.#disk.open(file.plain.path, options).catch(() => undefined)
   }
 
   /** Enlarges a free file, because the next frame is larger than every free file. */
@@ -317,7 +342,7 @@ export class JournalFiles {
     await this.#preparing
     await this.#syncing.catch(() => {})
     const files = [...this.#free, ...this.#full, ...(this.#current ? [this.#current] : [])]
-    await Promise.all(files.flatMap(file => [file.plain.close(), file.dsync.close()]))
+    await Promise.all(files.flatMap(file => [file.plain.close(), file.dsync.close(), file.direct?.close()]))
   }
 
   #use(file: JournalFile): void {

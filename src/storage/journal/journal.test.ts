@@ -1,10 +1,14 @@
 /**
  * @module-tag system
  */
+
+import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
 import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/fixtures/one-log.ts'
-import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { forwardingFile } from '../../base/disks/forwarding-disk.ts'
+import { systemError } from '../../base/memory/disk-faults.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { readDirectoryState } from '../directory/directory-state.ts'
@@ -64,15 +68,79 @@ test('counts the time that the disk needs for synced writes', async () => {
   expect(syncSeconds.sum).toBeCloseTo(sum + 0.007, 6)
 })
 
-test('a write ends with a whole page, and fills it with zeros', async () => {
+test('a write consists of whole pages, and fills the last one with zeros', async () => {
   const one = await openOneLog()
   await fill(one, 1, 3_000) // leaves other bytes in the buffer of the frames
   await fill(one, 1, 5_000)
   const spies = Array.from(one.disk.openFiles, file => vi.spyOn(file, 'write'))
   await fill(one, 1, 1)
-  const [position, [frame]] = spies.flatMap(({ mock }) => mock.calls)[0] as [number, [Buffer]]
-  expect((position + frame.length) % 4_096).toBe(0)
-  expect(frame.subarray(512)).toEqual(Buffer.alloc(frame.length - 512))
+  const [position, [pages]] = spies.flatMap(({ mock }) => mock.calls)[0] as [number, [Buffer]]
+  expect([position % 4_096, pages.length]).toEqual([0, 4_096])
+  const rest = pages.subarray(one.directory.journal.counters.bytes - position)
+  expect(rest.length).toBeGreaterThan(0)
+  expect(rest).toEqual(Buffer.alloc(rest.length))
+})
+
+/** Lets `around` run each write to a file of the journal. */
+function interceptWrites(
+  around: (
+    write: () => Promise<void>,
+    call: { path: string; isDirect: boolean; ends: number[] },
+  ) => Promise<void>,
+): MemoryDisk {
+  const disk = new MemoryDisk({ folders: [ROOT] })
+  const open = disk.open.bind(disk)
+  disk.open = async (path, options) => {
+    const file = await open(path, options)
+    if (!path.endsWith('.journal')) return file
+    const isDirect = options.direct === true
+    return forwardingFile(file, {
+      write: (at, parts) =>
+        around(() => file.write(at, parts), { path, isDirect, ends: [at, at + parts[0]!.length] }),
+    })
+  }
+  return disk
+}
+
+test('a direct write has whole pages, and never meets a witness in its file', async () => {
+  const random = new SeededRandom(1)
+  const underWay = new Set<{ path: string; isDirect: boolean }>()
+  let directWrites = 0
+  const disk = interceptWrites(async (write, call) => {
+    const others = [...underWay].filter(({ path }) => path === call.path)
+    expect(others.filter(other => other.isDirect || call.isDirect)).toEqual([])
+    if (call.isDirect) {
+      expect(call.ends.map(end => end % 4_096)).toEqual([0, 0])
+      directWrites++
+    }
+    underWay.add(call)
+    for (let turns = random.below(4); turns > 0; turns--) await setImmediate()
+    await write()
+    underWay.delete(call)
+  })
+  const one = await openOneLog({}, { disk })
+  const { journal } = one.directory
+  for (let round = 0; round < 300; round++) {
+    const witnessed = (round % 2 === 0 ? setImmediate().then(() => setImmediate()) : Promise.resolve()).then(
+      () => journal.witness(),
+    )
+    await Promise.all([fill(one, 1, random.below(3_000)), witnessed])
+  }
+  expect(one.failures).toEqual([])
+  expect(directWrites).toBeGreaterThan(50)
+  expect(await keysOf(await openOneLog({}, { disk: disk.crash() }))).toHaveLength(300)
+})
+
+test('a disk that refuses direct writes gets ordinary synced ones', async () => {
+  let refusals = 0
+  const disk = interceptWrites(async (write, { path, isDirect }) => {
+    if (!isDirect) return write()
+    refusals++
+    throw systemError('EINVAL', 'write', path)
+  })
+  const keys = await fill(await openOneLog({}, { disk }), 20, 10_000)
+  expect(refusals).toBe(1)
+  expect(await keysOf(await openOneLog({}, { disk: disk.crash() }))).toEqual(keys)
 })
 
 test('synced appends never write on the event loop, where a hanging disk would stop all requests', async () => {

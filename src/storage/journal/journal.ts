@@ -21,13 +21,15 @@
  *   directory is offline until the broker is restarted.
  * - A full disk is not a failure. The appends of the round are rejected, but later rounds may succeed.
  */
-import { type BufferPool, type BufferRef, joinInto } from '../../base/buffer-pool.ts'
+
+import { joinInto } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { FRAME_HEADER_BYTES, sealFrame } from '../frame.ts'
 import type { Flight } from './flight.ts'
+import type { FramePlace } from './frame-buffer.ts'
 import {
   ENTRY_HEADER_BYTES,
   type JournalEntryFields,
@@ -68,7 +70,6 @@ const NO_BYTES: Buffer = Buffer.alloc(0)
 
 export interface JournalOptions {
   files: JournalFiles
-  pool: BufferPool
   clock: Clock
   /**
    * First 8 bytes of the log directory's id. Each frame has this tag, and frames with another tag are
@@ -424,18 +425,15 @@ export class Journal {
 
   #writeRound(round: JournalRound, frameBytes: number): void {
     const sequence = this.#nextSequence++
-    const position = this.#files.take(frameBytes, sequence)
-    const writeBytes = this.#files.pageEnd - position
-    const ref = this.#options.pool.acquire(writeBytes)
-    const frame = ref.buffer.subarray(0, writeBytes)
-    this.#fill(round, frame, sequence, position)
+    const place = this.#files.take(frameBytes, sequence)
+    this.#fill(round, place, sequence)
     this.counters.rounds++
     this.counters.bytes += frameBytes
-    const finish = () => this.#finishRound(round, ref, sequence)
+    const finish = () => this.#finishRound(round, sequence)
     // A frame that contains only marks follows a sync, so it is not worth the risk of a disk that hangs.
     if (!round.sync && round.flights.length > 0 && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
-        this.#files.writeUnsyncedNow(position, frame)
+        this.#files.writeUnsyncedNow(place)
       } catch (error) {
         this.#failRound(round, error as Error)
         return
@@ -445,24 +443,22 @@ export class Journal {
     }
     this.#isRunning = true
     this.#writingSince = this.#options.clock.mono()
-    this.#writeFrame(frame, position, sequence, round.sync).then(finish, error =>
-      this.#failRound(round, error),
-    )
+    this.#writeFrame(place, sequence, round.sync).then(finish, error => this.#failRound(round, error))
   }
 
-  #writeFrame(frame: Buffer, position: number, sequence: number, sync: boolean): Promise<void> {
-    if (!sync) return this.#files.writeUnsynced(position, frame)
+  #writeFrame(place: FramePlace, sequence: number, sync: boolean): Promise<void> {
+    if (!sync) return this.#files.writeUnsynced(place)
     this.counters.syncedRounds++
     const hasUnsynced = this.#durableSequence < sequence - 1
-    // A write through `dsync` makes only its own bytes durable. If older frames are not durable yet, all
+    // A synced write makes only its own bytes durable. If older frames are not durable yet, all
     // files must be synced.
     return hasUnsynced
-      ? this.#files.writeUnsynced(position, frame).then(() => this.#files.syncUnsynced())
-      : this.#files.dsync.write(position, [frame])
+      ? this.#files.writeUnsynced(place).then(() => this.#files.syncUnsynced())
+      : this.#files.writeSynced(place)
   }
 
   /** Encodes a round as one frame. Notes come first, because they describe the state before the batches. */
-  #fill(round: JournalRound, frame: Buffer, sequence: number, position: number): void {
+  #fill(round: JournalRound, { frame, position }: FramePlace, sequence: number): void {
     let at = FRAME_HEADER_BYTES
     for (const note of round.notes) {
       at = writeEntryHeader(frame, at, note.identity, note.fields, note.bytes.length)
@@ -489,7 +485,7 @@ export class Journal {
     sealFrame(frame, header, this.#options.directoryTag, position)
   }
 
-  #finishRound(round: JournalRound, ref: BufferRef, sequence: number): void {
+  #finishRound(round: JournalRound, sequence: number): void {
     if (round.sync) {
       const { stalledMs, recentSyncMs } = this
       this.syncSeconds.observe(stalledMs / 1_000)
@@ -501,7 +497,6 @@ export class Journal {
     if (round.sync) this.#durableSequence = sequence
     this.counters.flights += round.flights.length
     for (const { source, flight } of round.flights) source.landed(flight)
-    ref.release()
     for (const note of round.notes) note.done?.resolve()
     if (this.#sources.length > 0 || this.#notes.some(note => note.done)) this.#schedule()
     else this.#wakeIdle()
