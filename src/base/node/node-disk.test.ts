@@ -52,6 +52,26 @@ describe('with the rules of Windows,', () => {
   })
 })
 
+test('a folder is removed file by file, and its links are not followed', async () => {
+  const [folder, other] = [await temporaryFolder(), await temporaryFolder()]
+  onTestFinished(() => rm(other, { recursive: true }))
+  await mkdir(join(folder, 'inner'))
+  for (const path of [`${folder}/a`, `${folder}/b`, `${folder}/inner/c`, `${other}/kept`])
+    await writeFile(path, '')
+  for (const name of ['first', 'second']) await promises.symlink(other, join(folder, name), 'junction')
+  await new NodeDisk().removeDirectory(join(folder, 'first'))
+  const { unlink } = promises
+  const calls: string[] = []
+  using _ = vi.spyOn(promises, 'unlink').mockImplementation(async path => {
+    calls.push('(')
+    await unlink(path)
+    calls.push(')')
+  })
+  await new NodeDisk().removeDirectory(folder)
+  expect(calls.join('')).toBe('()()()')
+  expect([existsSync(folder), existsSync(`${other}/kept`)]).toEqual([false, true])
+})
+
 test('a direct write replaces what the page cache has, where it is supported', async ({ skip }) => {
   const [disk, folder] = [new NodeDisk(), await temporaryFolder()]
   onTestFinished(() => rm(folder, { recursive: true }))

@@ -107,6 +107,7 @@ export class NodeDisk implements Disk {
   }
 
   async removeDirectory(path: string): Promise<void> {
+    await removeFilesIn(path).catch(() => {}) // `rm` tries again, and reports the error
     await this.#retrying(() => fs.promises.rm(path, { recursive: true, force: true }))
   }
 
@@ -188,6 +189,18 @@ export class NodeDisk implements Disk {
         signal,
       )
     }
+  }
+}
+
+/**
+ * Removes the files below a folder, one at a time. Node's `rm` queues all of them in the thread pool at once,
+ * where every write of the broker would wait behind them.
+ */
+async function removeFilesIn(folder: string): Promise<void> {
+  if (!(await fs.promises.lstat(folder)).isDirectory()) return
+  for (const entry of await fs.promises.readdir(folder, { withFileTypes: true })) {
+    const path = `${folder}/${entry.name}`
+    await (entry.isFile() ? fs.promises.unlink(path) : removeFilesIn(path))
   }
 }
 

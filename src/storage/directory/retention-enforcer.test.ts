@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { strictTasks } from '../../../test/support/fakes/strict-tasks.ts'
 import {
   append,
@@ -86,6 +86,23 @@ test('removes files after file.delete.delay.ms, or at once when the disk is near
   await keeper.run({ urgent: true })
   expect(one.log.startOffset).toBe(4)
   expect(await deleted()).toBe(0)
+})
+
+test('removes one file at a time, so that the disk has threads left for appends', async () => {
+  const one = await openHourly({ retentionMs: HOUR, fileDeleteDelayMs: 60_000 })
+  const keeper = keeperOf(one)
+  await keeper.run()
+  await one.log.moveStart(one.log.startOffset + 1)
+  await keeper.run()
+  const slowDisk = Promise.withResolvers<void>()
+  const remove = vi.spyOn(one.disk, 'remove').mockReturnValue(slowDisk.promise)
+  await one.clock.advance(60_000)
+  expect(remove).toHaveBeenCalledOnce()
+  slowDisk.resolve()
+  await one.clock.settle()
+  expect(remove).toHaveBeenCalledTimes(
+    (await one.disk.list(FOLDER)).filter(name => name.endsWith('.deleted')).length,
+  )
 })
 
 test('runs at its interval, and stops when it is closed', async () => {

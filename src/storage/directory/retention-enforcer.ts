@@ -11,11 +11,13 @@
  *
  * If the broker stops before step 3 ends, the first round after the next start deletes the remaining files.
  */
+
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { hasCode, removeIfExists } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { LogSegment } from '../log/log-segment.ts'
 import { markSegmentsDeleted, removeDeletedSegments, segmentsBelowStart } from '../log/log-start.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -50,6 +52,8 @@ export class RetentionEnforcer {
   readonly #options: RetentionOptions
   readonly #firstSeen = new WeakMap<LogSegment, number>()
   readonly #removals = new Set<{ timer: Timer; paths: readonly string[] }>()
+  /** Logs take turns, because a large file occupies a thread that the journal may need. */
+  readonly #removing = new Semaphore(1)
   readonly #swept = new WeakSet<PartitionLog>()
   #task: BackgroundTask | undefined
   /** When the next round begins, on the monotonic clock. */
@@ -223,7 +227,10 @@ export class RetentionEnforcer {
    */
   async #removeFiles(paths: readonly string[]): Promise<void> {
     const [directory] = this.#options.directories
-    for (const path of paths) await removeIfExists(directory!.environment.disk, path).catch(() => {})
+    await this.#removing.run(async () => {
+      for (const path of paths)
+        if (!this.#isClosed) await removeIfExists(directory!.environment.disk, path).catch(() => {})
+    })
   }
 
   #firstSeenOf(segment: LogSegment): number {
