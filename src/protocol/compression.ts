@@ -12,7 +12,7 @@
  */
 
 import type * as Zlib from 'node:zlib'
-import { isOneGzipMember, lastGzipMemberBytes } from './compression/gzip.ts'
+import { hasLongGzipText, isOneGzipMember, lastGzipMemberBytes } from './compression/gzip.ts'
 import {
   compressLz4,
   compressLz4Async,
@@ -136,11 +136,14 @@ const CODECS: readonly Codec[] = [
         probe: Buffer.from('1f8b08000000000000032b28ca4f4a05002a6f5ed705000000', 'hex'),
       })
       const output = gzipContext.decompress(bytes, outputBytesMax)
-      return output && isOneGzipMember(bytes, output.length, hasContent) ? output : undefined
+      if (!output || hasLongGzipText(bytes)) return undefined
+      return isOneGzipMember(bytes, output.length, hasContent) ? output : undefined
     },
     requirePortable(bytes, output) {
       if (hadTrailingBytes.has(output) || !isOneGzipMember(bytes, output.length, hasContent))
         throw new KafkaError('INVALID_RECORD', 'gzip: a batch must be exactly one member')
+      if (hasLongGzipText(bytes))
+        throw new KafkaError('INVALID_RECORD', 'gzip: the name or comment is too long')
     },
   },
   {

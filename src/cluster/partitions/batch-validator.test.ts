@@ -201,6 +201,35 @@ test.each(Object.entries(sizes))(
   },
 )
 
+test.each([
+  ['name', 8],
+  ['comment', 16],
+])('gzip: refuses a %s that is too long for Go', async (_, flag) => {
+  for (const given of Object.values(sizes)) {
+    const good = buildBatch(given, { compression: 'gzip' })
+    const withText = (length: number) => {
+      const text = Buffer.from(`${'a'.repeat(length)}\0`)
+      const member = Buffer.concat([good.subarray(61, 71), text, good.subarray(71)])
+      member[3] = flag
+      return settle(() => validate(withRecords(good, Compression.gzip, member)))
+    }
+    expect(Buffer.isBuffer(await withText(511))).toBe(true)
+    const outcome = await withText(512)
+    expect(Buffer.isBuffer(outcome)).toBe(false)
+    expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
+  }
+})
+
+test('lz4: refuses a last token with a match length, which Go cannot read', async () => {
+  const plain = buildBatch([{ timestamp: NOW, value: Buffer.from('a') }])
+  const withToken = (token: string) => {
+    const frame = Buffer.from(`04224d1860408209000000${token}${plain.toString('hex', 61)}00000000`, 'hex')
+    return settle(() => validate(withRecords(plain, Compression.lz4, frame)))
+  }
+  expect(Buffer.isBuffer(await withToken('80'))).toBe(true)
+  expect(await withToken('81')).toMatchObject({ error: 'INVALID_RECORD' })
+})
+
 test('gzip: a record may itself contain gzip members', async () => {
   const empty = compress(Compression.gzip, Buffer.alloc(0))
   const plain = buildBatch([{ timestamp: NOW, value: Buffer.concat([empty, empty]) }])

@@ -136,6 +136,7 @@
             (br_if $refuse (i32.gt_u (local.get $in) (local.get $inEnd)))
             (br_if $refuse (i32.gt_u (local.get $out) (local.get $outEnd)))
             ;; The rules of `requirePortableLz4`.
+            (br_if $refuse (i32.and (local.get $token) (i32.const 15)))
             (if (local.get $match)
               (then
                 (br_if $refuse (i32.lt_u (local.get $length) (i32.const 5)))

@@ -124,13 +124,14 @@ export function hasLinkedLz4Blocks(bytes: Buffer, at: number): boolean {
 
 /**
  * Throws unless each block ends as the reference decoder requires, which Java and librdkafka use: with five
- * literals, and with no match that begins in the last twelve bytes of a full block.
+ * literals, and with no match that begins in the last twelve bytes of a full block. Go also requires that the
+ * last token has no match length.
  */
 export function requirePortableLz4(frame: Buffer, output: Buffer): void {
   if (knownPortable.has(output)) return
   const endsWell = (start: number, end: number, isStored: boolean) =>
     isStored || walkBlock(frame, start, end).endsWell
-  if (!forEachBlock(frame, endsWell)) fail('the last match of a block is too close to its end')
+  if (!forEachBlock(frame, endsWell)) fail('the last match of a block is cut off, or too close to its end')
 }
 
 /** Returns whether the checksums and the content size of a frame are right. */
@@ -252,7 +253,7 @@ function walkBlock(frame: Buffer, start: number, end: number) {
     if (at === end) {
       const hasMargin =
         literals >= LAST_LITERALS_MIN && lastMatchAt <= fullBlockBytes(frame) - LAST_MATCH_MARGIN
-      return { bytes: total + literals, endsWell: lastMatchAt < 0 || hasMargin }
+      return { bytes: total + literals, endsWell: (token & 15) === 0 && (lastMatchAt < 0 || hasMargin) }
     }
     lastMatchAt = total + literals
     at += 2
