@@ -52,6 +52,16 @@ export function verdict(finding: Finding): Verdict {
   return meets(finding, finding.must) ? 'pass' : 'fail'
 }
 
+/** Tells whether the rounds disagree: at least a third of them meet the goal, and a third miss it. */
+export function isUndecided(finding: Finding): boolean {
+  const { ours, theirs, limit = [] } = finding
+  const misses = ours.filter((value, round) => {
+    const only = (samples: readonly number[]) => samples.slice(round, round + 1)
+    return verdict({ ...finding, ours: [value], theirs: only(theirs), limit: only(limit) }) === 'fail'
+  }).length
+  return 3 * Math.min(misses, ours.length - misses) >= ours.length
+}
+
 export function meetsAim(finding: Finding): boolean {
   if (finding.must?.aim === undefined) return false
   const { of, aim, atLeast } = finding.must

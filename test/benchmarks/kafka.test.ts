@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { type Finding, meetsAim, verdict } from '../../benchmarks/finding.ts'
+import { type Finding, isUndecided, meetsAim, verdict } from '../../benchmarks/finding.ts'
 import { pagesOf, readResults, withResult } from '../../benchmarks/kafka/pages.ts'
 import type { Result } from '../../benchmarks/kafka/report.ts'
 import { isWarm, orderOf, type Slice } from '../../benchmarks/kafka/turns.ts'
@@ -33,6 +33,17 @@ test('a broker is not warm while it gets faster or cheaper, or while its compile
     { compilerShare: 0.2 },
   ])
     expect(isWarm([calm, { ...calm, ...change }, calm])).toBe(false)
+})
+
+test('rounds are undecided if they disagree, whether their median meets the goal or not', () => {
+  const withMisses = (misses: number): Finding => ({
+    what: 'CPU time',
+    unit: 'µs',
+    ours: Array(6).fill(1).fill(3, 0, misses),
+    theirs: Array(6).fill(2),
+    must: { of: 'ratio', atMost: 1 },
+  })
+  expect([0, 1, 2, 3, 4, 5, 6].filter(misses => isUndecided(withMisses(misses)))).toEqual([2, 3, 4])
 })
 
 test('six rounds have all orders of three sides', () => {

@@ -28,7 +28,11 @@ class Librdkafka:
         self.consumer = Consumer({"bootstrap.servers": address, "group.id": topic, "auto.offset.reset": "earliest"})
 
     def send(self, key, value):
-        self.producer.produce(self.topic, value, key)
+        try:
+            self.producer.produce(self.topic, value, key)
+        except BufferError:  # delivered records stay in the queue until a poll
+            self.producer.poll(1)
+            self.send(key, value)
 
     def poll(self):
         # With a timeout, consume() would wait until it has all the records that it may return.

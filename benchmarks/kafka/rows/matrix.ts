@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path'
 import type { Broker } from '../../brokers.ts'
-import { median } from '../../finding.ts'
+import { isUndecided, median } from '../../finding.ts'
 import { load } from '../../load.ts'
 import { type Bench, contenders } from '../bench.ts'
 import { Application } from '../matrix/application.ts'
 import { type Cell, cells, mainCells, variations, waitsForSyncs } from '../matrix/cells.ts'
-import { type CellMeasurements, type CellSides, cellFindings } from '../matrix/goals.ts'
+import { type CellMeasurements, type CellSides, cellFindings, Quantity } from '../matrix/goals.ts'
 import { startSecured } from '../matrix/secure-listener.ts'
 import { Session, type TurnUsage } from '../matrix/session.ts'
 import { inTurn, warmUp } from '../turns.ts'
@@ -49,17 +49,37 @@ async function syncP99Ms({ options: { folder, seconds } }: Bench): Promise<numbe
   return median([await probe(), await probe(), await probe()])
 }
 
+/** Measures three times as many rounds if the first ones leave a goal undecided. All of them count. */
+async function untilDecided<Sides extends Record<string, unknown[]>>(
+  rounds: (roundsFactor: number) => Promise<Sides>,
+  measurementsOf: (turns: Sides) => CellMeasurements,
+  quantities: readonly string[] = [Quantity.throughput, Quantity.cpu],
+): Promise<Sides> {
+  const turns = await rounds(1)
+  const findings = cellFindings(measurementsOf(turns)).filter(({ what }) => quantities.includes(what))
+  if (findings.some(isUndecided))
+    for (const [side, more] of Object.entries(await rounds(2))) turns[side]!.push(...more)
+  return turns
+}
+
 async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<CellMeasurements> {
   await warm(atFullSpeed)
   await sessions.syncing?.run(bench.options.seconds)
   // A sync of the whole disk would disturb the latencies that follow it.
-  const turnsAt = (rate: number, sides: Pair<Session>) =>
-    inTurn(bench, sides, (session: Session, seconds) => session.run(seconds / 2, rate), { settles: !rate })
-  const full: CellSides<TurnUsage[]> = await turnsAt(0, sessions)
+  const turnsAt = (rate: number, sides: Pair<Session>) => (roundsFactor: number) =>
+    inTurn(bench, sides, (session: Session, seconds) => session.run(seconds / 2, rate), {
+      roundsFactor,
+      settles: !rate,
+    })
+  const full: CellSides<TurnUsage[]> = await untilDecided(turnsAt(0, sessions), full => ({ full }))
   const rate = steadyRate(full.ours, full.kafka, ...(waitsForSyncs.includes(cell.id) ? [full.syncing!] : []))
   const allSustain = Object.values(full).every(turns => rate <= SUSTAINED_SHARE_MAX * speedOf(turns))
-  const turns = await turnsAt(rate, allSustain ? sessions : { ours: sessions.ours, kafka: sessions.kafka })
-  return { full, steady: { rate, turns, syncMs: await syncP99Ms(bench) } }
+  const sides = allSustain ? sessions : { ours: sessions.ours, kafka: sessions.kafka }
+  const steady = { rate, syncMs: await syncP99Ms(bench) }
+  const turns = await untilDecided(turnsAt(rate, sides), turns => ({ steady: { ...steady, turns } }), [
+    Quantity.p99,
+  ])
+  return { full, steady: { ...steady, turns } }
 }
 
 async function readBacklog({ bench, brokers, sessions, warm }: Stage): Promise<CellMeasurements> {
@@ -70,11 +90,19 @@ async function readBacklog({ bench, brokers, sessions, warm }: Stage): Promise<C
   const server = await bench.bare({ kind: 'node-backlog', file })
   const reads = { ours: () => ours.reread(), kafka: () => kafka.reread(), bare: () => ours.reread(server) }
   await reads.bare()
-  const { bare, ...full } = await inTurn(bench, reads, (read: () => Promise<TurnUsage>) => read())
-  return { full, bareMicrosecondsPerRecord: bare.map(turn => turn.cpuMicrosecondsPerRecord) }
+  const rounds = (roundsFactor: number) =>
+    inTurn(bench, reads, (read: () => Promise<TurnUsage>) => read(), { roundsFactor })
+  const measurementsOf = ({ bare, ...full }: Record<keyof typeof reads, TurnUsage[]>) => ({
+    full,
+    bareMicrosecondsPerRecord: bare.map(turn => turn.cpuMicrosecondsPerRecord),
+  })
+  return measurementsOf(await untilDecided(rounds, measurementsOf))
 }
 
-/** Loads both brokers at once and without a pause, so that all their work in the background counts. */
+/**
+ * Loads each broker without a pause, so that all its work in the background counts. They run one after the
+ * other, because the syncs of one would otherwise wait while the disk writes the dirty pages of the other.
+ */
 async function runLong({ bench, cell, brokers, sessions, warm }: Stage): Promise<CellMeasurements> {
   const { folder, scale } = bench.options
   await warm(atFullSpeed)
@@ -88,10 +116,10 @@ async function runLong({ bench, cell, brokers, sessions, warm }: Stage): Promise
     if (scale === 1 && (await session.startOffsets()).includes(0))
       throw new Error(`void: retention has not deleted a segment of every partition of ${broker.kind}`)
     await session.close()
-    return [turn]
+    return turn
   }
-  const [ours, kafka] = await Promise.all([runOn(brokers.ours), runOn(brokers.kafka)])
-  return { steady: { turns: { ours, kafka }, rate, syncMs } }
+  const turns = await inTurn(bench, brokers, runOn, { roundsFactor: 1 / bench.options.rounds })
+  return { steady: { turns, rate, syncMs } }
 }
 
 let current: Application | undefined
@@ -132,7 +160,7 @@ async function openStage(bench: Bench, cell: Cell, application: Application): Pr
         cpuMicrosecondsPerRequest: usage.cpuMicrosecondsPerRecord,
       }
     }
-    await warmUp(bench, brokers, slice, WARM_UP_SHARE[newcomer])
+    await warmUp(bench, brokers, slice, WARM_UP_SHARE[newcomer] * cell.nodes)
   }
   return { bench, cell, brokers, sessions, warm }
 }
