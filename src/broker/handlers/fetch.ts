@@ -107,7 +107,9 @@ async function fetchAll(
     releaseAll(fetched, context)
     const isFollowing = request.rackId !== '' && awaitCommits(waitable.keys(), context.broker)
     const waitMs = isFollowing ? Math.min(remainingMs, FOLLOWER_WAIT_MS) : remainingMs
-    const why = await waitForAppend(waitable, waitMs, context.session, clock, loads)
+    // The first record ends a wait that lacks memory, and shortens one for the bucket.
+    const missingBytes = isCut || isCold ? 1 : bytesMin - filledBytes
+    const why = await waitForAppend(waitable, waitMs, context.session, clock, loads, missingBytes)
     // One append may wake thousands of fetches.
     if (!resources.scheduler.hasTime(clock.mono()))
       await resources.scheduler.nextTurn(flowOf(Fetch.name, context.session))

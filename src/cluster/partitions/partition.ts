@@ -102,7 +102,7 @@ export class Partition {
    * its place in the order.
    */
   readonly #appends = new Semaphore(1)
-  readonly #watchers = new Set<() => void>()
+  readonly #watchers = new Set<(partition: Partition) => void>()
   readonly #verifier = new TransactionVerifier()
   readonly #postponed: PostponedBatches
   readonly replica: Replica
@@ -645,17 +645,17 @@ export class Partition {
   }
 
   /** Calls `notify` after each advance of the high watermark, until `unwatch` is called. */
-  watch(notify: () => void): void {
+  watch(notify: (partition: Partition) => void): void {
     this.#watchers.add(notify)
   }
 
-  unwatch(notify: () => void): void {
+  unwatch(notify: (partition: Partition) => void): void {
     this.#watchers.delete(notify)
   }
 
   #watchLog(): void {
     this.log.onAdvance = () => {
-      for (const notify of this.#watchers) notify()
+      for (const notify of this.#watchers) notify(this)
     }
   }
 
