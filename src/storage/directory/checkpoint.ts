@@ -146,13 +146,9 @@ export function* describeCheckpoint(bytes: Buffer, file: string): Iterable<strin
   for (const replica of replicas) yield JSON.stringify(replica)
 }
 
-/** An entry must fit into the smallest journal, so only the newest producers keep their earlier batches. */
-const JOURNALED_PRODUCERS_MAX = 500
-
 /** Encodes a replica for a journal entry, in the same format as in the checkpoint. */
 export function formatReplica(replica: ReplicaCheckpoint): Buffer {
-  const earlierBatches = replica.earlierBatches?.slice(-JOURNALED_PRODUCERS_MAX)
-  return Buffer.from(JSON.stringify(toJson({ ...replica, earlierBatches })))
+  return Buffer.from(JSON.stringify(toJson(replica)))
 }
 
 export function parseReplica(bytes: Buffer): ReplicaCheckpoint {

@@ -9,6 +9,9 @@
  */
 import { firstSequenceOf, type ProducerEntry } from './producer-snapshot.ts'
 
+/** The rows of a log are built in one turn of the event loop, and must fit into the smallest journal. */
+export const EARLIER_BATCH_ROWS_MAX = 500
+
 /** `earlier` has the newest batch first. The row ends at a gap in the sequences. */
 export function formatEarlierBatches(last: ProducerEntry, earlier: readonly ProducerEntry[]): string {
   const numbers = [last.producerId, last.lastOffset]

@@ -418,3 +418,16 @@ describe('the memory of producers', () => {
     expect(log.limit.count).toBe(0)
   })
 })
+
+test.each([600, 900])(
+  'of %i producers, the 500 that have written last store their earlier batches',
+  count => {
+    const log = new Log()
+    for (let producerId = 1; producerId <= count; producerId++)
+      for (const baseSequence of [0, 1]) log.produce({ producerId, baseSequence })
+    log.produce({ producerId: 1, baseSequence: 2 })
+    const rows = log.producers.earlierBatchesAt(log.end)
+    expect(rows).toHaveLength(500)
+    expect(rows.at(-1)).toMatch(/^1 /)
+  },
+)

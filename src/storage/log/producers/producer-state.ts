@@ -30,7 +30,7 @@ import {
   producerIdOf,
 } from '../../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../../protocol/record-control.ts'
-import { formatEarlierBatches, parseEarlierBatches } from './earlier-batches.ts'
+import { EARLIER_BATCH_ROWS_MAX, formatEarlierBatches, parseEarlierBatches } from './earlier-batches.ts'
 import { type EndMarker, findEndMarker } from './end-marker.ts'
 import type { ProducerHolder, ProducerLimit } from './producer-limit.ts'
 import { firstSequenceOf, formatProducerSnapshot, type ProducerEntry } from './producer-snapshot.ts'
@@ -369,12 +369,14 @@ export class ProducerState implements ProducerHolder {
     return formatProducerSnapshot(this.entriesAt(offset))
   }
 
-  /** Returns what that file lacks to find all duplicates: a row for each producer with several batches. */
+  /** Returns what that file lacks to find duplicates: rows for the producers that have written last. */
   earlierBatchesAt(offset: number): string[] {
-    return this.#revisionsAt(offset).flatMap(revision => {
-      const earlier = earlierBatchesOf(revision)
-      return earlier.length > 0 ? formatEarlierBatches(revision, earlier) : []
-    })
+    return this.#revisionsAt(offset)
+      .slice(-EARLIER_BATCH_ROWS_MAX)
+      .flatMap(revision => {
+        const earlier = earlierBatchesOf(revision)
+        return earlier.length > 0 ? formatEarlierBatches(revision, earlier) : []
+      })
   }
 
   #push(revision: Revision): void {
