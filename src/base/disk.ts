@@ -61,8 +61,8 @@ export interface FileOpenOptions {
   dsync?: boolean
   /**
    * Whether writes bypass the page cache (O_DIRECT). They must consist of whole pages from `allocatePages`,
-   * and must not run at the same time as other writes to the file. If the system does not support this, `open`
-   * or `write` rejects with code EINVAL.
+   * and must not run at the same time as other writes to the file. If the system does not support this,
+   * `open` or `write` rejects with code EINVAL.
    */
   direct?: boolean
   /** Whether other users may read a new file, as far as its folder and the umask let them. Default: no. */

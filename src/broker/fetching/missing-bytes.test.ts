@@ -9,9 +9,17 @@ const MAX_WAIT_MS = 20_000
 
 /** Creates a topic with two partitions. `wait` resolves when a fetch of 10,000 bytes waits for both. */
 async function prepare(cluster: SimulatedCluster) {
-  await cluster.createTopic('t', [[1, 2, 3], [1]])
+  await cluster.createTopic('t', [
+    [1, 2, 3],
+    [1, 2, 3],
+  ])
   const { clock } = cluster.client
-  const partition = cluster.brokers.get(1)!.context.cluster.partitions.find('t', 0)!
+  const find = (index: number) => cluster.brokers.get(1)!.context.cluster.partitions.find('t', index)!
+  const partition = find(0)
+  const append = async (bytes: number, index = 0) => {
+    await find(index).appendOwn(buildBatch([{ value: 'x'.repeat(bytes), timestamp: clock.wall() }]))
+    await cluster.until(() => find(index).highWatermark === find(index).log.endOffset)
+  }
   const wait = async () => {
     const watch = vi.spyOn(partition, 'watch')
     const partitions = [0, 1].map(partition => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 << 20 }))
@@ -30,16 +38,16 @@ async function prepare(cluster: SimulatedCluster) {
       return responses[0]!.partitions
     }
   }
-  return { partition, wait }
+  return { partition, wait, append }
 }
 
 test.each([4, 40])('a fetch reads once more when %i appends have reached its minBytes', appends =>
   SimulatedCluster.play(async cluster => {
-    const { partition, wait } = await prepare(cluster)
+    const { partition, wait, append } = await prepare(cluster)
     const results = await wait()
     const reads = vi.spyOn(partition, 'tryRead')
-    for (let i = 1; i < appends; i++) await cluster.produce('t', ['x'.repeat(4_000 / appends)], i % 2)
-    await cluster.produce('t', ['x'.repeat(8_000)])
+    for (let i = 1; i < appends; i++) await append(4_000 / appends, i % 2)
+    await append(8_000)
     expect((await results()).flatMap(({ records }) => valuesOf(records))).toHaveLength(appends)
     expect(reads).toHaveBeenCalledOnce()
   }),
@@ -60,11 +68,11 @@ test('the small marker of an older transaction ends the wait', () =>
 
 test('the count goes on in a new segment', () =>
   SimulatedCluster.play(async cluster => {
-    const { partition, wait } = await prepare(cluster)
+    const { partition, wait, append } = await prepare(cluster)
     const results = await wait()
-    await cluster.produce('t', ['x'.repeat(4_000)])
+    await append(4_000)
     await partition.log.rollEarly()
-    await cluster.produce('t', ['x'.repeat(7_000)])
+    await append(7_000)
     expect(valuesOf((await results())[0]!.records)).toHaveLength(2)
   }))
 

@@ -5,7 +5,8 @@
  *     │ earlier frames │ frame …       │ … frame │ zeros │
  *     └──────────── page ──────────────┴────── page ─────┘
  *
- * A direct write requires that. For a part of a page, any other write would first read the page from the disk.
+ * A direct write requires that. For a part of a page, any other write would first read the page from the
+ * disk.
  *
  * Invariant: each frame begins a file, or begins where the previous one has ended.
  */

@@ -40,7 +40,9 @@ interface JournalFile {
   plain: File
   /** Handle for synced writes (O_DSYNC). Each write is durable when its promise resolves. */
   dsync: File
-  /** The same with O_DIRECT. Undefined until the journal switches to this file, and if it is not supported. */
+  /**
+   * The same with O_DIRECT. Undefined until the journal switches to this file, and if it is not supported.
+   */
   direct?: File | undefined
   /** Sequence number of the last frame that was written to this file since startup; 0 if there is none. */
   lastSequence: number
