@@ -125,8 +125,9 @@ export class NodeDisk implements Disk {
 
   async exists(path: string): Promise<boolean> {
     try {
-      await fs.promises.stat(path)
-      return true
+      // An idle broker polls for missing files, and an error is expensive. Older versions of Node throw
+      // anyway.
+      return (await fs.promises.stat(path, { throwIfNoEntry: false })) !== undefined
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException
       if (code === 'ENOENT' || code === 'ENOTDIR') return false
