@@ -13,8 +13,10 @@ type NativeCrc = (bytes: Uint8Array, seed: number) => number
 
 /** The polynomial 0x1EDC6F41, with its bits in reverse order. */
 const POLYNOMIAL = 0x82f63b78
-/** The four bytes, as a little-endian number, whose checksum is 0. */
-const ZERO_SUM_WORD = 0x9be09bab
+/** The polynomial 1, in the same order. */
+const ONE = 1 << 31
+/** `crc32cCombine` has a table for the lengths of up to this many bits. */
+const SHIFT_BITS = 14
 
 /**
  * Smallest input, in bytes, for which the native module is faster than the lookup tables. In a measurement,
@@ -34,6 +36,8 @@ const tables = buildTables()
 
 let native: NativeCrc | null | undefined
 let bytesBeforeNative = 0
+/** Entry n is x^(8n), the factor by which n further bytes change a checksum. Built on first use. */
+let shifts: Int32Array | undefined
 
 /**
  * Returns the checksum of the bytes from `start` up to, but not including, `end`. If the data comes in parts,
@@ -70,12 +74,35 @@ export function crc32cByTable(bytes: Uint8Array, start: number, end: number, see
   return ~crc >>> 0
 }
 
-/**
- * Returns the four bytes, as a little-endian number, after which a running checksum is 0 again. What follows
- * them is then summed as if it were the beginning.
- */
-export function crc32cRestart(crc: number): number {
-  return (crc ^ ZERO_SUM_WORD) >>> 0
+/** Returns the checksum of two adjacent parts from their own checksums, without reading them. */
+export function crc32cCombine(first: number, second: number, secondBytes: number): number {
+  shifts ??= buildShifts()
+  let shifted = multiply(shifts[secondBytes & ((1 << SHIFT_BITS) - 1)]!, first | 0)
+  let factor = shifts[1 << SHIFT_BITS]!
+  for (let rest = secondBytes >>> SHIFT_BITS; rest > 0; rest >>>= 1) {
+    if (rest & 1) shifted = multiply(factor, shifted)
+    factor = multiply(factor, factor)
+  }
+  return (shifted ^ second) >>> 0
+}
+
+/** Multiplies two polynomials modulo `POLYNOMIAL`, without a branch on their bits. */
+function multiply(a: number, b: number): number {
+  let product = 0
+  for (let bit = 0; bit < 32; bit++) {
+    product ^= b & (a >> 31)
+    a <<= 1
+    b = (b >>> 1) ^ (POLYNOMIAL & ((b << 31) >> 31))
+  }
+  return product
+}
+
+function buildShifts(): Int32Array {
+  const built = new Int32Array((1 << SHIFT_BITS) + 1)
+  built[0] = ONE
+  for (let at = 1; at < built.length; at++)
+    built[at] = tables[built[at - 1]! & 0xff]! ^ (built[at - 1]! >>> 8)
+  return built
 }
 
 function buildTables(): Int32Array {

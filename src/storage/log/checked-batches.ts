@@ -17,7 +17,6 @@
  */
 
 import { CorruptionError } from '../../base/disk.ts'
-import { verifiedEndOf } from '../../protocol/batch-checksums.ts'
 import {
   BATCH_HEADER_BYTES,
   baseOffsetOf,
@@ -29,13 +28,12 @@ import {
   leaderEpochOf,
   magicOf,
 } from '../../protocol/record-batch.ts'
+import { findIntactBatches, type WholeBatches } from './intact-batches.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 import type { LogSegment } from './log-segment.ts'
 
 /** Number of bytes per read during the search for a batch. */
 const PROBE_BYTES = 16 << 10
-/** Checksums are verified for this many bytes at once, which stay in the processor's cache meanwhile. */
-const WINDOW_BYTES = 192 << 10
 
 /**
  * Returns the position of the batch that contains the offset. If compaction has removed this batch, returns
@@ -118,23 +116,18 @@ export function checkBatches(
   mayHaveGaps: boolean,
   fileEnd: number,
   first: number,
-): { bytes: number; nextOffset: number } {
-  let verifiedEnd = 0
-  let windowEnd = 0
-  let next = first
+): WholeBatches {
+  const intact = findIntactBatches(epochs, buffer, mayHaveGaps, first)
+  let next = intact?.nextOffset ?? first
+  let at = intact?.bytes ?? 0
   let epoch = -1
   let epochEnd = -1
-  let at = 0
   for (; at + BATCH_HEADER_BYTES <= buffer.length; at += batchBytesOf(buffer, at)) {
     const place = position + at
     requireBatch(segment, buffer, at, place, fileEnd)
     if (at + batchBytesOf(buffer, at) > buffer.length) break
     if (next >= 0) requireNext(segment, buffer, at, place, next, mayHaveGaps)
-    if (at >= windowEnd) {
-      windowEnd = at + WINDOW_BYTES
-      verifiedEnd = at + verifiedEndOf(buffer.subarray(at, windowEnd))
-    }
-    if (at >= verifiedEnd && computeCrc(buffer, at) !== crcOf(buffer, at)) {
+    if (computeCrc(buffer, at) !== crcOf(buffer, at)) {
       throw new CorruptionError(segment.path, place, 'the checksum of a record batch is wrong')
     }
     const lastOffset = lastOffsetOf(buffer, at)

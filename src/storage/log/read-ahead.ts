@@ -8,7 +8,9 @@
  *   would be dropped before its reader returns, and be read twice.
  * - Some readers stop, and never ask for the next piece. So no piece is kept for more than a few sweeps.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
+import type { WholeBatches } from './intact-batches.ts'
 
 const PIECES_MAX = 64
 const BYTES_MAX = 16 << 20
@@ -18,8 +20,7 @@ const SWEEPS_MAX = 4
 export interface FilePiece {
   buffer: Buffer
   ref: BufferRef
-  /** The end of the whole batches in `buffer`. */
-  whole: { bytes: number; nextOffset: number }
+  whole: WholeBatches
 }
 
 interface Ahead {
