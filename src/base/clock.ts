@@ -26,6 +26,17 @@ export interface Clock {
   soon(run: () => void): void
 }
 
+/** Node rounds times down, so a timer may fire this much before it is due. */
+const EARLY_MS_MAX = 2
+
+/**
+ * Returns the delay until the next multiple of a period. Periodic work that uses it shares its wake-ups,
+ * which are most of the CPU time of an idle broker.
+ */
+export function alignedDelay(clock: Pick<Clock, 'mono'>, periodMs: number): number {
+  return Math.ceil(periodMs + EARLY_MS_MAX - ((clock.mono() + EARLY_MS_MAX) % periodMs))
+}
+
 /**
  * Resolves or rejects as `work` does. Rejects with `lateError()` if that takes longer than `limitMs`
  * milliseconds; the work itself goes on. The tag describes the purpose of the timer.

@@ -5,7 +5,7 @@
  * The lock is lost if another process has locked the folder, or if the folder was moved away. If the program
  * kept writing to its open files, these writes would be missing after the next start.
  */
-import type { Clock, Timer } from './clock.ts'
+import { alignedDelay, type Clock, type Timer } from './clock.ts'
 import { type DirectoryLock, hasCode, LockedError, type WriteGuard } from './disk.ts'
 
 /**
@@ -86,6 +86,10 @@ export class LockMonitor implements WriteGuard {
       if (!this.#isStopped) this.onChecked()
       this.#schedule()
     }
-    this.#timer = this.#clock.after(PERIOD_MS, () => void this.check().then(checked), 'lock-watch')
+    this.#timer = this.#clock.after(
+      alignedDelay(this.#clock, PERIOD_MS),
+      () => void this.check().then(checked),
+      'lock-watch',
+    )
   }
 }

@@ -5,7 +5,7 @@
  * A timer measures how late it fires. If the event loop was blocked for less than the timer's period, this
  * might go unnoticed.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import { alignedDelay, type Clock, type Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 
 const PERIOD_MS = 100
@@ -30,9 +30,10 @@ export class LoopMonitor {
 
   start(): void {
     const { clock } = this.#options
-    const due = clock.mono() + PERIOD_MS
+    const delayMs = alignedDelay(clock, PERIOD_MS)
+    const due = clock.mono() + delayMs
     this.#timer = clock.after(
-      PERIOD_MS,
+      delayMs,
       () => {
         this.#look(clock.mono() - due)
         this.start()

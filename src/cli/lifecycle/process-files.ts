@@ -9,7 +9,7 @@
  * Invariant: only the lock says whether a process runs. Both files may be left over from an earlier process,
  * so they are never synced, and a reader compares the process id with that of the lock's holder.
  */
-import type { Clock } from '../../base/clock.ts'
+import { alignedDelay, type Clock } from '../../base/clock.ts'
 import { type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'
 import type { Address } from '../../base/network.ts'
 
@@ -83,6 +83,6 @@ export async function watchForStop(
     if (await disk.exists(`${folder}/${REQUEST_FILE}`).catch(() => false)) stop()
     else lookLater()
   }
-  const lookLater = () => void clock.after(POLL_MS, () => void look(), 'stop-request')
+  const lookLater = () => void clock.after(alignedDelay(clock, POLL_MS), () => void look(), 'stop-request')
   lookLater()
 }

@@ -13,7 +13,7 @@
  * another directory. A replica that the metadata does not know is kept, but nobody can use it. If a new topic
  * gets the same name, the folder of the unknown replica is renamed.
  */
-import type { Timer } from '../../base/clock.ts'
+import { alignedDelay, type Timer } from '../../base/clock.ts'
 import type { CorruptionError, Disk } from '../../base/disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
@@ -716,7 +716,8 @@ export class LogDirectory {
       this.#background.add(this.#sweepOnce())
       this.#scheduleSweep()
     }
-    this.#sweepTimer = this.#options.clock.after(SWEEP_MS, sweep, 'log-sweep')
+    const { clock } = this.#options
+    this.#sweepTimer = clock.after(alignedDelay(clock, SWEEP_MS), sweep, 'log-sweep')
   }
 
   async #sweepOnce(): Promise<void> {
