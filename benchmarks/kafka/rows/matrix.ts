@@ -82,20 +82,19 @@ async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<Cel
   return { full, steady: { ...steady, turns } }
 }
 
-async function readBacklog({ bench, brokers, sessions, warm }: Stage): Promise<CellMeasurements> {
+async function readBacklog({ bench, brokers, sessions }: Stage): Promise<CellMeasurements> {
   const { ours, kafka } = sessions
   for (const session of [ours, kafka]) await session.send(BACKLOG_RECORDS * bench.options.scale)
-  await warm(session => session.reread())
   const file = join(brokers.ours.nodes[0]!.place.dataFolder, ours.topic)
   const server = await bench.bare({ kind: 'node-backlog', file })
   const reads = { ours: () => ours.reread(), kafka: () => kafka.reread(), bare: () => ours.reread(server) }
-  await reads.bare()
   const rounds = (roundsFactor: number) =>
     inTurn(bench, reads, (read: () => Promise<TurnUsage>) => read(), { roundsFactor })
   const measurementsOf = ({ bare, ...full }: Record<keyof typeof reads, TurnUsage[]>) => ({
     full,
     bareMicrosecondsPerRecord: bare.map(turn => turn.cpuMicrosecondsPerRecord),
   })
+  await rounds(1.5) // the warm-up, which is long because a turn has only 25 requests
   return measurementsOf(await untilDecided(rounds, measurementsOf))
 }
 
