@@ -40,7 +40,7 @@ const headlines: readonly [label: string, row: string, what: string][] = [
     'failover',
     'from the kill to the next acknowledgement',
   ],
-  ['Start after `kill -9` with 10 GB of data', 'recovery', 'start'],
+  ['Start after `kill -9` with 10 GB in 100 partitions', 'recovery', 'start'],
 ]
 
 export function readResults(): Result[] {

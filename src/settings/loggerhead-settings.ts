@@ -85,7 +85,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.decompressed.batch.ratio': int(1000, {
     min: 1,
-    doc: 'Maximum ratio of decompressed to compressed size, beyond the first MiB.',
+    doc: 'Maximum ratio of decompressed to compressed size, for batches that decompress to over 1 MiB.',
   }),
   'loggerhead.dev': boolean(false, {
     doc: 'Development mode: acks do not wait for syncs (in a cluster, only with --nodes or createCluster), and groups start and rebalance immediately, unless set otherwise. The console can inject faults. The event bus listens, and webhooks may call private addresses.',
