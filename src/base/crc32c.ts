@@ -86,22 +86,32 @@ export function crc32cCombine(first: number, second: number, secondBytes: number
   return (shifted ^ second) >>> 0
 }
 
-/** Multiplies two polynomials modulo `POLYNOMIAL`, without a branch on their bits. */
+/** Multiplies two polynomials modulo `POLYNOMIAL`: the four bytes of `a` side by side, without branches. */
 function multiply(a: number, b: number): number {
-  let product = 0
-  for (let bit = 0; bit < 32; bit++) {
-    product ^= b & (a >> 31)
+  let byte0 = 0
+  let byte1 = 0
+  let byte2 = 0
+  let byte3 = 0
+  for (let bit = 0; bit < 8; bit++) {
+    byte0 ^= b & (a >> 31)
+    byte1 ^= b & ((a << 8) >> 31)
+    byte2 ^= b & ((a << 16) >> 31)
+    byte3 ^= b & ((a << 24) >> 31)
     a <<= 1
     b = (b >>> 1) ^ (POLYNOMIAL & ((b << 31) >> 31))
   }
-  return product
+  return byte0 ^ shiftByte(byte1 ^ shiftByte(byte2 ^ shiftByte(byte3)))
+}
+
+/** Multiplies a polynomial by x^8. */
+function shiftByte(polynomial: number): number {
+  return tables[polynomial & 0xff]! ^ (polynomial >>> 8)
 }
 
 function buildShifts(): Int32Array {
   const built = new Int32Array((1 << SHIFT_BITS) + 1)
   built[0] = ONE
-  for (let at = 1; at < built.length; at++)
-    built[at] = tables[built[at - 1]! & 0xff]! ^ (built[at - 1]! >>> 8)
+  for (let at = 1; at < built.length; at++) built[at] = shiftByte(built[at - 1]!)
   return built
 }
 

@@ -12,7 +12,8 @@ const SLOW_STOP_MS = 1_000
  * a second, logs a warning that the broker is waiting for the disk.
  *
  * If appends are still in progress, no last checkpoint is written. The next start reads their batches as
- * after a crash. It then recognizes the retries of all producers, of which a checkpoint covers only the newest.
+ * after a crash. It then recognizes the retries of all producers, of which a checkpoint covers only the
+ * newest.
  *
  * If a write fails, for instance because the disk is full, no record is lost. The journal still has the
  * bytes, and the next start writes them to the segments.

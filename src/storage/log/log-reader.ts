@@ -332,15 +332,13 @@ async function readChecked(
   length: number,
   { fileEnd, first }: PieceBounds,
 ): Promise<FilePiece> {
-  const mayHaveGaps = await segment.mayHaveGaps()
-  const piece = await segment.readPooled(position, length)
+  const { buffer, ref, mayHaveGaps } = await segment.readPooled(position, length)
   try {
-    if (piece.buffer.length < length)
-      throw new CorruptionError(segment.path, position, 'the file is cut short')
-    const whole = checkBatches(log.epochs, segment, piece.buffer, position, mayHaveGaps, fileEnd, first)
-    return { buffer: piece.buffer, ref: piece.ref, whole }
+    if (buffer.length < length) throw new CorruptionError(segment.path, position, 'the file is cut short')
+    const whole = checkBatches(log.epochs, segment, buffer, position, mayHaveGaps, fileEnd, first)
+    return { buffer, ref, whole }
   } catch (error) {
-    piece.ref.release()
+    ref.release()
     throw error
   }
 }

@@ -284,32 +284,28 @@ export class LogSegment {
   }
 
   /** Reads bytes into pooled memory. The caller must release the returned reference. */
-  async readPooled(position: number, length: number): Promise<{ buffer: Buffer; ref: BufferRef }> {
-    const range = await this.#rangeToRead(position, length)
+  async readPooled(
+    position: number,
+    length: number,
+  ): Promise<{ buffer: Buffer; ref: BufferRef; mayHaveGaps: boolean }> {
+    const guard = await this.#findGuard()
+    const range = rangeToRead(guard, position, length)
     const ref = this.#environment.pool.acquire(range.end - range.start)
     try {
-      const buffer = await this.#readInto(ref.buffer.subarray(0, range.end - range.start), range.start)
-      return { buffer: buffer.subarray(position - range.start, position - range.start + length), ref }
+      const buffer = await this.#readInto(ref.buffer.subarray(0, range.end - range.start), range.start, guard)
+      const at = position - range.start
+      return { buffer: buffer.subarray(at, at + length), ref, mayHaveGaps: guard !== undefined }
     } catch (error) {
       ref.release()
       throw error
     }
   }
 
-  /**
-   * Returns the range of bytes that must be read. If the segment has a guard (a file with a checksum for each
-   * block), the range is extended to whole blocks, because only whole blocks can be checked.
-   */
-  async #rangeToRead(position: number, length: number): Promise<{ start: number; end: number }> {
-    const guard = await this.#findGuard()
-    return guard ? guard.rangeAround(position, length) : { start: position, end: position + length }
-  }
-
-  async #readInto(buffer: Buffer, position: number): Promise<Buffer> {
+  async #readInto(buffer: Buffer, position: number, guard: SegmentGuard | undefined): Promise<Buffer> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
     const bytes = await this.#environment.handles.read(this.path, position, buffer)
     const read = bytes === buffer.length ? buffer : buffer.subarray(0, bytes)
-    const damage = (await this.#findGuard())?.findDamage(position, read)
+    const damage = guard?.findDamage(position, read)
     if (damage !== undefined) throw new CorruptionError(this.path, damage, 'a block does not match its guard')
     return read
   }
@@ -355,8 +351,9 @@ export class LogSegment {
   /** Reads up to `length` bytes from the file. Returns fewer bytes if the rest is not written yet. */
   async read(position: number, length: number): Promise<Buffer> {
     const wanted = Math.max(0, Math.min(length, this.sizeBytes - position))
-    const { start, end } = await this.#rangeToRead(position, wanted)
-    const buffer = await this.#readInto(Buffer.allocUnsafeSlow(end - start), start)
+    const guard = await this.#findGuard()
+    const { start, end } = rangeToRead(guard, position, wanted)
+    const buffer = await this.#readInto(Buffer.allocUnsafeSlow(end - start), start, guard)
     return buffer.subarray(position - start, position - start + wanted)
   }
 
@@ -693,4 +690,9 @@ async function writeIndexFile(disk: Disk, path: string, bytes: Buffer, keptBytes
   } finally {
     await file.close()
   }
+}
+
+/** With a guard, the range is extended to whole blocks, because only those can be checked. */
+function rangeToRead(guard: SegmentGuard | undefined, position: number, length: number) {
+  return guard ? guard.rangeAround(position, length) : { start: position, end: position + length }
 }
