@@ -100,5 +100,8 @@ export const cells: readonly Cell[] = [...variations, ...clientCells, tenMinutes
 /** The cells of the default run. They are also shown beside Kafka with `flush.messages=1`. */
 export const mainCells: readonly string[] = ['app-lz4', 'app-none', 'app-zstd', 'java-lz4', 'kafkajs-none']
 
-/** The cells that a profile shows to wait for syncs. Kafka with `flush.messages=1` judges them. */
-export const waitsForSyncs: readonly string[] = []
+/**
+ * The cells that wait for syncs, as docs/internals/performance-notes.md shows. Kafka with `flush.messages=1`
+ * judges them.
+ */
+export const waitsForSyncs: readonly string[] = ['app-none', 'app-transactions', 'franz-go-none', 'java-none']
