@@ -82,3 +82,23 @@ test('the deletion of the topic ends the wait', () =>
     await cluster.deleteTopic('t')
     expect((await results())[0]!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_ID)
   }))
+
+test('the deletion of the requested records ends the wait', () =>
+  SimulatedCluster.play(async cluster => {
+    const { partition, wait, append } = await prepare(cluster)
+    await append(100)
+    const results = await wait()
+    await partition.deleteRecordsBefore(1)
+    await append(100, 1)
+    expect((await results())[0]!.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+  }))
+
+test('a small append ends the wait after the log start has passed the requested records', () =>
+  SimulatedCluster.play(async cluster => {
+    const { partition, wait, append } = await prepare(cluster)
+    await append(100)
+    const results = await wait()
+    await partition.log.moveStart(1)
+    await append(100)
+    expect((await results())[0]!.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+  }))

@@ -23,6 +23,7 @@ export class MissingBytes {
     // A change without new bytes is a lost leadership, for example.
     if (segment !== end.segment || position <= end.position) return true
     if (partition.lastStableOffset > end.blockedAt) return true
+    if (partition.logStartOffset !== end.logStartOffset) return true
     this.#bytes -= position - end.position
     end.position = position
     return this.#bytes <= 0
@@ -32,11 +33,14 @@ export class MissingBytes {
 interface PartitionEnd {
   readonly segment: number
   position: number
+  /** If it moves, the fetch may be out of range. */
+  readonly logStartOffset: number
   /** Where an open transaction hides records that are older than the count. Infinity if there is none. */
   readonly blockedAt: number
 }
 
-function endOf({ log, lastStableOffset }: Partition): PartitionEnd {
+function endOf({ log, logStartOffset, lastStableOffset }: Partition): PartitionEnd {
   const { segment, position, endOffset } = log.committedPlace
-  return { segment, position, blockedAt: lastStableOffset < endOffset ? lastStableOffset : Infinity }
+  const blockedAt = lastStableOffset < endOffset ? lastStableOffset : Infinity
+  return { segment, position, logStartOffset, blockedAt }
 }

@@ -616,6 +616,7 @@ export class Partition {
 
   async #moveStart(target: number): Promise<number> {
     const moved = await this.log.moveStart(target)
+    this.log.onAdvance() // a waiting fetch may be out of range now
     if (this.replica.isReplicated) await this.replica.followers?.whenDeletedBelow(moved)
     return moved
   }
