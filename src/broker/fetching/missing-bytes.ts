@@ -2,7 +2,8 @@
  * Counts down the bytes that a waiting fetch still needs for its `minBytes`. Without this, each append would
  * make it read all its partitions again.
  *
- * Invariant: the count may end too early, which costs only a read, but never too late.
+ * Invariant: the count may end too early, which costs only a read, but never too late. An error that no
+ * append reveals, such as a revoked right, is found by the read at the end of the wait.
  */
 import type { Partition } from '../../cluster/partitions/partition.ts'
 
