@@ -39,9 +39,9 @@ interface JournalFile {
   /** Handle for writes that become durable only with a later sync. */
   plain: File
   /** Handle for synced writes (O_DSYNC). Each write is durable when its promise resolves. */
-  dsync: File
+  dsync: File | undefined
   /**
-   * The same with O_DIRECT. Undefined until the journal switches to this file, and if it is not supported.
+   * The same with O_DIRECT. If it is supported, it replaces `dsync` when the journal switches to the file.
    */
   direct?: File | undefined
   /** Sequence number of the last frame that was written to this file since startup; 0 if there is none. */
@@ -151,7 +151,7 @@ export class JournalFiles {
 
   async #remove(file: JournalFile): Promise<void> {
     await file.plain.close()
-    await file.dsync.close()
+    await file.dsync?.close()
     await this.#disk.remove(`${this.#folder}/${file.name}`)
   }
 
@@ -178,7 +178,7 @@ export class JournalFiles {
   writeWitness(witness: Uint8Array): Promise<void> {
     const file = this.#current!
     const position = roomOf(file)
-    const write = () => file.dsync.write(position, [witness])
+    const write = () => writeThroughCache(file, position, witness)
     this.#witnessing = (this.#lastDirectWrite?.then(write) ?? write()).finally(() => {
       this.#witnessing = undefined
     })
@@ -212,13 +212,14 @@ export class JournalFiles {
   /** Writes a frame, and resolves when it is durable. All earlier frames must be durable already. */
   writeSynced({ start, pages }: FramePlace): Promise<void> {
     const file = this.#current!
-    const { direct, dsync } = file
-    if (!direct || this.#witnessing || pages.length % PAGE_BYTES !== 0) return dsync.write(start, [pages])
+    const { direct } = file
+    if (!direct || this.#witnessing || pages.length % PAGE_BYTES !== 0)
+      return writeThroughCache(file, start, pages)
     this.#lastDirectWrite = direct.write(start, [pages]).catch(async error => {
       if (!hasCode(error, 'EINVAL')) throw error
       file.direct = undefined // the disk has larger blocks, for example
       await direct.close()
-      await dsync.write(start, [pages])
+      await writeThroughCache(file, start, pages)
     })
     return this.#lastDirectWrite
   }
@@ -309,6 +310,10 @@ export class JournalFiles {
   async #openDirect(file: JournalFile): Promise<void> {
     const options = { mode: 'write', dsync: true, direct: true } as const
     file.direct ??= await this.#disk.open(file.plain.path, options).catch(() => undefined)
+    if (!file.direct) return
+    const { dsync } = file
+    file.dsync = undefined
+    await dsync?.close()
   }
 
   /** Enlarges a free file, because the next frame is larger than every free file. */
@@ -344,7 +349,7 @@ export class JournalFiles {
     await this.#preparing
     await this.#syncing.catch(() => {})
     const files = [...this.#free, ...this.#full, ...(this.#current ? [this.#current] : [])]
-    await Promise.all(files.flatMap(file => [file.plain.close(), file.dsync.close(), file.direct?.close()]))
+    await Promise.all(files.flatMap(file => [file.plain.close(), file.dsync?.close(), file.direct?.close()]))
   }
 
   #use(file: JournalFile): void {
@@ -384,6 +389,15 @@ export class JournalFiles {
       throw error
     }
   }
+}
+
+/** Makes a durable write that need not consist of whole pages. */
+function writeThroughCache(
+  { dsync, plain }: JournalFile,
+  position: number,
+  bytes: Uint8Array,
+): Promise<void> {
+  return dsync ? dsync.write(position, [bytes]) : plain.write(position, [bytes]).then(() => plain.sync())
 }
 
 /** Returns how many bytes of a file are for frames. */
