@@ -431,3 +431,12 @@ test.each([600, 900])(
     expect(rows.at(-1)).toMatch(/^1 /)
   },
 )
+
+test('producers with a single batch do not displace the earlier batches of another', () => {
+  const log = new Log()
+  for (const baseSequence of [0, 1]) log.produce({ producerId: 1, baseSequence })
+  for (let producerId = 2; producerId <= 600; producerId++) log.produce({ producerId })
+  const { end, producers } = log
+  producers.load(producers.entriesAt(end), end, producers.earlierBatchesAt(end))
+  expect(log.check({ producerId: 1, baseSequence: 0 })).toMatchObject({ kind: 'duplicate', baseOffset: 0 })
+})

@@ -369,14 +369,15 @@ export class ProducerState implements ProducerHolder {
     return formatProducerSnapshot(this.entriesAt(offset))
   }
 
-  /** Returns what that file lacks to find duplicates: rows for the producers that have written last. */
+  /** Returns what that file lacks to find duplicates: rows for the latest producers with several batches. */
   earlierBatchesAt(offset: number): string[] {
-    return this.#revisionsAt(offset)
-      .slice(-EARLIER_BATCH_ROWS_MAX)
-      .flatMap(revision => {
-        const earlier = earlierBatchesOf(revision)
-        return earlier.length > 0 ? formatEarlierBatches(revision, earlier) : []
-      })
+    const rows: string[] = []
+    for (const revision of this.#revisionsAt(offset).reverse()) {
+      if (rows.length === EARLIER_BATCH_ROWS_MAX) break
+      const earlier = earlierBatchesOf(revision)
+      if (earlier.length > 0) rows.push(formatEarlierBatches(revision, earlier))
+    }
+    return rows.reverse()
   }
 
   #push(revision: Revision): void {
