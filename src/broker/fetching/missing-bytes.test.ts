@@ -1,11 +1,18 @@
 import { expect, test, vi } from 'vitest'
+import { aclOf, grant } from '../../../test/support/fixtures/console-users.ts'
 import { valuesOf } from '../../../test/support/fixtures/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
 const MAX_WAIT_MS = 20_000
+const WITH_ACLS = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'allow.everyone.if.no.acl.found': true,
+} as const
 
 /** Creates a topic with two partitions. `wait` resolves when a fetch of 10,000 bytes waits for both. */
 async function prepare(cluster: SimulatedCluster) {
@@ -83,22 +90,39 @@ test('the deletion of the topic ends the wait', () =>
     expect((await results())[0]!.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_ID)
   }))
 
-test('the deletion of the requested records ends the wait', () =>
+test.each([
+  ['DeleteRecords', (partition: Partition) => partition.deleteRecordsBefore(1)],
+  ['the log itself', (partition: Partition) => partition.log.moveStart(1)],
+])('the wait ends when %s deletes the requested records', (_, deleteRecords) =>
   SimulatedCluster.play(async cluster => {
     const { partition, wait, append } = await prepare(cluster)
     await append(100)
     const results = await wait()
-    await partition.deleteRecordsBefore(1)
-    await append(100, 1)
+    await deleteRecords(partition)
     expect((await results())[0]!.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
-  }))
+  }),
+)
 
-test('a small append ends the wait after the log start has passed the requested records', () =>
+test('a fetch gets no records if its ACL is revoked while it waits', () =>
   SimulatedCluster.play(async cluster => {
-    const { partition, wait, append } = await prepare(cluster)
+    const { wait, append } = await prepare(cluster)
+    await grant(cluster.client, { ANONYMOUS: ['READ TOPIC t', 'DESCRIBE TOPIC t'] })
     await append(100)
     const results = await wait()
-    await partition.log.moveStart(1)
-    await append(100)
-    expect((await results())[0]!.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
-  }))
+    const { resourceType, patternType, operation, permission } = aclOf('ANONYMOUS', 'READ TOPIC t')
+    const filter = {
+      resourceTypeFilter: resourceType,
+      resourceNameFilter: 't',
+      patternTypeFilter: patternType,
+      principalFilter: null,
+      hostFilter: null,
+      operation,
+      permissionType: permission,
+    }
+    await cluster.ask(2, DeleteAcls, { filters: [filter] }) // the fetch occupies the connection to broker 1
+    await cluster.pause(1_000)
+    await append(10_000)
+    const { errorCode, records } = (await results())[0]!
+    expect(errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    expect(valuesOf(records)).toEqual([])
+  }, WITH_ACLS))

@@ -21,10 +21,9 @@ export class MissingBytes {
   mayBeEnough(partition: Partition): boolean {
     const end = this.#ends.get(partition)!
     const { segment, position } = partition.log.committedPlace
-    // A change without new bytes is a lost leadership, for example.
+    // A change without new bytes is a lost leadership or a new log start, for example.
     if (segment !== end.segment || position <= end.position) return true
     if (partition.lastStableOffset > end.blockedAt) return true
-    if (partition.logStartOffset !== end.logStartOffset) return true
     this.#bytes -= position - end.position
     end.position = position
     return this.#bytes <= 0
@@ -34,14 +33,12 @@ export class MissingBytes {
 interface PartitionEnd {
   readonly segment: number
   position: number
-  /** If it moves, the fetch may be out of range. */
-  readonly logStartOffset: number
   /** Where an open transaction hides records that are older than the count. Infinity if there is none. */
   readonly blockedAt: number
 }
 
-function endOf({ log, logStartOffset, lastStableOffset }: Partition): PartitionEnd {
+function endOf({ log, lastStableOffset }: Partition): PartitionEnd {
   const { segment, position, endOffset } = log.committedPlace
   const blockedAt = lastStableOffset < endOffset ? lastStableOffset : Infinity
-  return { segment, position, logStartOffset, blockedAt }
+  return { segment, position, blockedAt }
 }

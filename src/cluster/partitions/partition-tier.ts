@@ -194,6 +194,7 @@ export class PartitionTier {
   async moveStart(startOffset: number): Promise<void> {
     const { record } = this
     if (startOffset > record.startOffset) await this.propose(record, { ...record, startOffset })
+    this.partition.log.onAdvance() // a waiting fetch may be out of range, even if the log keeps its start
   }
 
   /**

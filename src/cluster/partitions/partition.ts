@@ -616,7 +616,6 @@ export class Partition {
 
   async #moveStart(target: number): Promise<number> {
     const moved = await this.log.moveStart(target)
-    this.log.onAdvance() // a waiting fetch may be out of range now
     if (this.replica.isReplicated) await this.replica.followers?.whenDeletedBelow(moved)
     return moved
   }
@@ -645,7 +644,7 @@ export class Partition {
     return this.log.producers.entriesAt(this.log.committedEnd)
   }
 
-  /** Calls `notify` after each advance of the high watermark, until `unwatch` is called. */
+  /** Calls `notify` after each advance of the high watermark or the log start, until `unwatch` is called. */
   watch(notify: (partition: Partition) => void): void {
     this.#watchers.add(notify)
   }

@@ -68,7 +68,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * it is everything that has landed.
    */
   onLanded: (() => void) | undefined
-  /** Called after batches were committed. */
+  /** Called after batches were committed, or the log start has moved. */
   onAdvance: () => void = ignore
   /**
    * Called when a segment that gets no more appends is entirely committed. Its index files can then be
@@ -576,7 +576,10 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     // The log may have begun again at a lower offset in the meantime.
     const before = this.#durableStart
     this.#durableStart = Math.min(Math.max(before, place.offset), this.#startOffset)
-    if (this.#durableStart > before) this.onStartMoved()
+    if (this.#durableStart > before) {
+      this.onStartMoved()
+      this.onAdvance() // a waiting fetch may be out of range now
+    }
     return place.offset // a later call may have moved the log start further, but not durably yet
   }
 
