@@ -146,6 +146,23 @@ export class PooledBufferRef implements BufferRef {
   }
 }
 
+/** The size of the buffers that some users keep in memory. A shared buffer is counted once. */
+export class BufferUsage {
+  bytes = 0
+  readonly #users = new Map<BufferRef, number>()
+
+  /** Adds or removes one user of each buffer. */
+  count(refs: readonly BufferRef[], change: 1 | -1): void {
+    for (const ref of refs) {
+      const before = this.#users.get(ref) ?? 0
+      const after = before + change
+      if (after === 0) this.#users.delete(ref)
+      else this.#users.set(ref, after)
+      if (before === 0 || after === 0) this.bytes += change * ref.buffer.length
+    }
+  }
+}
+
 /**
  * Copies bytes into a buffer with its own memory. To keep a small buffer for a long time, keep a copy: Node's
  * small buffers are slices of a shared pool, and each slice keeps the whole pool in memory.

@@ -8,7 +8,7 @@
  * order, but a follower refuses an append that has overtaken another, and both would have to be sent again.
  */
 
-import { type BufferRef, joinInto } from '../../base/buffer-pool.ts'
+import { BufferUsage, joinInto } from '../../base/buffer-pool.ts'
 import { addToList } from '../../base/collections/maps.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import {
@@ -108,23 +108,21 @@ export class GroupFrames {
   }
 }
 
-/** The buffers that the unsent frames for one broker keep in memory. A shared buffer is counted once. */
+/** The buffers that the unsent frames for one broker keep in memory. */
 class PinnedBuffers {
+  readonly #buffers = new BufferUsage()
+  #recordBytes = 0
+
   /** By how much the buffers exceed twice their records. The pool's size classes stay below that. */
-  excessBytes = 0
-  readonly #users = new Map<BufferRef, number>()
+  get excessBytes(): number {
+    return this.#buffers.bytes - 2 * this.#recordBytes
+  }
 
   count(messages: readonly Outgoing[], change: 1 | -1): void {
     for (const outgoing of messages) {
       if (!outgoing.attachment?.refs.length) continue
-      this.excessBytes -= change * 2 * recordBytesOf(outgoing)
-      for (const ref of outgoing.attachment.refs) {
-        const before = this.#users.get(ref) ?? 0
-        const after = before + change
-        if (after === 0) this.#users.delete(ref)
-        else this.#users.set(ref, after)
-        if (before === 0 || after === 0) this.excessBytes += change * ref.buffer.length
-      }
+      this.#recordBytes += change * recordBytesOf(outgoing)
+      this.#buffers.count(outgoing.attachment.refs, change)
     }
   }
 }

@@ -9,7 +9,7 @@
  * - Only entries whose bytes are in the segment's file are dropped. If the oldest entry is not written yet,
  *   the cache asks the entry's log to write it.
  */
-import { type BufferRef, POOL_OVERSIZE_MAX } from '../../base/buffer-pool.ts'
+import { type BufferRef, BufferUsage, POOL_OVERSIZE_MAX } from '../../base/buffer-pool.ts'
 import { REQUEST_SLAB_BYTES, REQUEST_SLABS_MAX } from '../../base/received-bytes.ts'
 import { DEFAULT_JOURNAL_BYTES } from '../journal/journal-size.ts'
 
@@ -60,10 +60,9 @@ export class TailCache {
   /** Index of the oldest entry in `#entries`. Before this index, the array has only gaps. */
   #head = 0
   #gaps = 0
-  #bytes = 0
   /** Number of logs with entries that are not written yet. The logs keep it up to date. */
   unwrittenLogs = 0
-  readonly #stores = new Map<BufferRef, number>()
+  readonly #buffers = new BufferUsage()
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -71,15 +70,15 @@ export class TailCache {
 
   /** Size of all buffers that the entries use, in bytes. */
   get bytes(): number {
-    return this.#bytes
+    return this.#buffers.bytes
   }
 
   /** True if the cache exceeds its limit, because it had to keep entries that were not written yet. */
   get isOverfull(): boolean {
-    if (this.#bytes <= this.#bytesMax) return false
+    if (this.bytes <= this.#bytesMax) return false
     const { bytesPerLog, factorMax, totalBytesMax } = ALLOWANCE
     const allowed = this.#bytesMax + this.unwrittenLogs * bytesPerLog
-    return this.#bytes > Math.min(allowed, factorMax * this.#bytesMax, totalBytesMax)
+    return this.bytes > Math.min(allowed, factorMax * this.#bytesMax, totalBytesMax)
   }
 
   /**
@@ -87,7 +86,7 @@ export class TailCache {
    * rest usually has the batches of other partitions. A cache that cannot evict must not hold it.
    */
   get keptRatioMax(): number {
-    const mayShare = !this.isOverfull && Math.max(this.#bytes, this.#bytesMax) <= SHARING_BYTES_MAX
+    const mayShare = !this.isOverfull && Math.max(this.bytes, this.#bytesMax) <= SHARING_BYTES_MAX
     return mayShare ? SHARING_RATIO_MAX : 2
   }
 
@@ -101,11 +100,7 @@ export class TailCache {
    * reference when the entry is removed.
    */
   add(entry: TailEntry): void {
-    for (const ref of entry.refs) {
-      const users = this.#stores.get(ref)
-      if (users === undefined) this.#bytes += ref.buffer.length
-      this.#stores.set(ref, (users ?? 0) + 1)
-    }
+    this.#buffers.count(entry.refs, 1)
     entry.place = this.#entries.push(entry) - 1
     if (this.isOverfull) this.evict()
   }
@@ -155,16 +150,8 @@ export class TailCache {
   }
 
   #free(entry: TailEntry): void {
-    for (const ref of entry.refs) {
-      const users = this.#stores.get(ref)! - 1
-      if (users > 0) {
-        this.#stores.set(ref, users)
-      } else {
-        this.#stores.delete(ref)
-        this.#bytes -= ref.buffer.length
-      }
-      ref.release()
-    }
+    this.#buffers.count(entry.refs, -1)
+    for (const ref of entry.refs) ref.release()
     entry.parts = []
     entry.refs = []
   }
