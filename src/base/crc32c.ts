@@ -32,7 +32,8 @@ const NATIVE_BYTES_MIN = 144
 export const NATIVE_AFTER_BYTES = 256 << 10
 
 /** Eight tables of 256 entries each. Table k has the checksum of each byte value followed by k zero bytes. */
-const tables = buildTables()
+const tables = new Int32Array(8 * 256)
+fillTables()
 
 let native: NativeCrc | null | undefined
 let bytesBeforeNative = 0
@@ -115,18 +116,13 @@ function buildShifts(): Int32Array {
   return built
 }
 
-function buildTables(): Int32Array {
-  const built = new Int32Array(8 * 256)
+function fillTables(): void {
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
-    built[byte] = crc
+    tables[byte] = crc
   }
-  for (let at = 256; at < built.length; at++) {
-    const before = built[at - 256]!
-    built[at] = built[before & 0xff]! ^ (before >>> 8)
-  }
-  return built
+  for (let at = 256; at < tables.length; at++) tables[at] = shiftByte(tables[at - 256]!)
 }
 
 /**
