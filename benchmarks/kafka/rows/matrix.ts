@@ -49,14 +49,19 @@ async function syncP99Ms({ options: { folder, seconds } }: Bench): Promise<numbe
   return median([await probe(), await probe(), await probe()])
 }
 
+function findingsOf(cell: Cell, measurements: CellMeasurements) {
+  return cellFindings({ ...measurements, waitsForSyncs: waitsForSyncs.includes(cell.id) })
+}
+
 /** Measures three times as many rounds if the first ones leave a goal undecided. All of them count. */
 async function untilDecided<Sides extends Record<string, unknown[]>>(
+  cell: Cell,
   rounds: (roundsFactor: number) => Promise<Sides>,
   measurementsOf: (turns: Sides) => CellMeasurements,
   quantities: readonly string[] = [Quantity.throughput, Quantity.cpu],
 ): Promise<Sides> {
   const turns = await rounds(1)
-  const findings = cellFindings(measurementsOf(turns)).filter(({ what }) => quantities.includes(what))
+  const findings = findingsOf(cell, measurementsOf(turns)).filter(({ what }) => quantities.includes(what))
   if (findings.some(isUndecided))
     for (const [side, more] of Object.entries(await rounds(2))) turns[side]!.push(...more)
   return turns
@@ -71,18 +76,18 @@ async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<Cel
       roundsFactor,
       settles: !rate,
     })
-  const full: CellSides<TurnUsage[]> = await untilDecided(turnsAt(0, sessions), full => ({ full }))
+  const full: CellSides<TurnUsage[]> = await untilDecided(cell, turnsAt(0, sessions), full => ({ full }))
   const rate = steadyRate(full.ours, full.kafka, ...(waitsForSyncs.includes(cell.id) ? [full.syncing!] : []))
   const allSustain = Object.values(full).every(turns => rate <= SUSTAINED_SHARE_MAX * speedOf(turns))
   const sides = allSustain ? sessions : { ours: sessions.ours, kafka: sessions.kafka }
   const steady = { rate, syncMs: await syncP99Ms(bench) }
-  const turns = await untilDecided(turnsAt(rate, sides), turns => ({ steady: { ...steady, turns } }), [
+  const turns = await untilDecided(cell, turnsAt(rate, sides), turns => ({ steady: { ...steady, turns } }), [
     Quantity.p99,
   ])
   return { full, steady: { ...steady, turns } }
 }
 
-async function readBacklog({ bench, brokers, sessions }: Stage): Promise<CellMeasurements> {
+async function readBacklog({ bench, cell, brokers, sessions }: Stage): Promise<CellMeasurements> {
   const { ours, kafka } = sessions
   for (const session of [ours, kafka]) await session.send(BACKLOG_RECORDS * bench.options.scale)
   const file = join(brokers.ours.nodes[0]!.place.dataFolder, ours.topic)
@@ -95,7 +100,7 @@ async function readBacklog({ bench, brokers, sessions }: Stage): Promise<CellMea
     bareMicrosecondsPerRecord: bare.map(turn => turn.cpuMicrosecondsPerRecord),
   })
   await rounds(1.5) // the warm-up, which is long because a turn has only 25 requests
-  return measurementsOf(await untilDecided(rounds, measurementsOf))
+  return measurementsOf(await untilDecided(cell, rounds, measurementsOf))
 }
 
 /**
@@ -177,7 +182,7 @@ const rowOf = (cell: Cell): Row => ({
       const stage = await openStage(bench, cell, application)
       const measurements = await methods[cell.kind ?? 'usual'](stage)
       for (const session of Object.values(stage.sessions)) await session.close()
-      return cellFindings({ ...measurements, waitsForSyncs: waitsForSyncs.includes(cell.id) })
+      return findingsOf(cell, measurements)
     } catch (error) {
       // Its open sessions would look for their brokers during the next rows.
       await application[Symbol.asyncDispose]()
