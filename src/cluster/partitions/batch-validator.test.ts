@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
 import { batchOfHeaders, countWalkedItems } from '../../../test/support/fixtures/dense-batches.ts'
@@ -114,6 +114,29 @@ test('validates small batches at once, and large ones in another thread', () => 
   const zeros = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
   expect(zeros.length).toBeLessThan(1_000)
   expect(validate(zeros)).toBeInstanceOf(Promise)
+})
+
+test.each(['snappy', 'lz4', 'zstd'] as const)(
+  '%s: a medium batch is validated at once unless its topic must compress it',
+  compression => {
+    const batch = buildBatch(sizes.medium, { compression })
+    expect(validate(batch, { codec: Compression[compression] }) === batch).toBe(true)
+    expect(validate(batch, { checkRecords: () => undefined }) === batch).toBe(true)
+    expect(validate(batch, { codec: Compression.none })).toBeInstanceOf(Buffer)
+  },
+)
+
+test.each([10, 40])("the time of a topic's check ends the turn for %i small batches", async count => {
+  const clock = new ManualClock()
+  const checkRecords = vi.fn(() => undefined)
+  vi.spyOn(clock, 'mono').mockImplementation(() => 3 * checkRecords.mock.calls.length)
+  const validator = new BatchValidator(clock)
+  const batch = buildBatch(sizes.small)
+  const all = Array.from({ length: count }, () =>
+    validator.validate(batch, { ...PLAIN_RULES, checkRecords }, DECOMPRESSION_LIMITS, NOW),
+  )
+  expect(checkRecords).toHaveBeenCalledTimes(3)
+  for (const valid of all) expect(await valid).toBe(batch)
 })
 
 test.each(compressions)(
@@ -289,6 +312,18 @@ test('refuses a batch that is too large in the codec of the topic', async () => 
   const batch = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
   const rules = { codec: Compression.none, batchBytesMax: 100_000 }
   expect(await settle(() => validate(batch, rules))).toMatchObject({ error: 'MESSAGE_TOO_LARGE' })
+})
+
+test('refuses such a batch before it copies the records', async () => {
+  const batch = buildBatch(sizes.large, { compression: 'zstd' })
+  const { length } = buildBatch(sizes.large)
+  const convert = (batchBytesMax: number) => validate(batch, { codec: Compression.none, batchBytesMax })
+  const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow')
+  onTestFinished(() => allocate.mockRestore())
+  await expect(convert(length - 1)).rejects.toMatchObject({ error: 'MESSAGE_TOO_LARGE' })
+  expect(allocate).not.toHaveBeenCalledWith(length)
+  await convert(length)
+  expect(allocate).toHaveBeenCalledWith(length)
 })
 
 function withCount(batch: Buffer, count: number): Buffer {

@@ -13,7 +13,7 @@
  * - Memory that compression has multiplied is bounded for the whole broker.
  */
 
-import { freeNow } from '../../base/buffer-pool.ts'
+import { freeNow, lastingCopyOf } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -64,6 +64,8 @@ export type CheckRecords = (records: Buffer, count: number) => Promise<void> | u
 
 /** Work after which further batches of a turn are deferred: 5 to 10 ms. See `workOf` for the unit. */
 const TURN_WORK_MAX = 4 << 20
+/** Converts measured time to work. */
+const WORK_PER_MS = TURN_WORK_MAX / 8
 /** Work of setting up a codec, and of each byte that it reads. */
 const CODEC_CALL_WORK = 8 << 10
 const CODEC_BYTE_WORK = 4
@@ -138,14 +140,17 @@ export class BatchValidator {
     const codec = codecOf(batch, 0)
     const isProcessed = needsProcessing(batch, rules)
     if (isProcessed && !this.#held.tryAcquire(0)) return undefined
+    const isConverted = isProcessed && mustConvert(batch, rules)
+    if (isConverted && !compressesQuickly(batch, rules)) return undefined
     let decompressed: Buffer | undefined
     if (codec !== Compression.none) {
-      // A topic's check or conversion may keep the records beyond this call.
-      if (!isProcessed) decompressed = this.#decompressTransient(batch, limits, budget)
+      decompressed = this.#decompressTransient(batch, limits, budget)
+      // A topic's check may keep the records beyond this call. A quick conversion does not.
+      if (decompressed && rules.checkRecords) decompressed = lastingCopyOf(decompressed)
       decompressed ??= this.#decompressIfSmall(batch, limits, budget)
       if (!decompressed) return undefined
     }
-    if (mustConvert(batch, rules)) {
+    if (isConverted) {
       if (!compressesQuickly(decompressed ?? batch, rules)) return undefined
       this.#spend(codecWorkOf(decompressed ?? batch), budget)
     }
@@ -161,10 +166,22 @@ export class BatchValidator {
     if (!isValid) return undefined
     updateMaxTimestamp(batch, walk.largestTimestamp)
     if (decompressed) updateWindows(batch, decompressed)
-    if (!isProcessed) return batch
-    const accepted = accept(batch, decompressed ?? batch.subarray(BATCH_HEADER_BYTES), rules)
-    if (decompressed && isPromise(accepted)) this.hold(decompressed.length, accepted)
-    return accepted
+    return isProcessed ? this.#process(batch, decompressed, rules) : batch
+  }
+
+  /**
+   * The cost of a check or of compression depends on the content far more than on the size, so it is
+   * measured. It counts only for the turn: a busy machine must not use up the budget of a request.
+   */
+  #process(batch: Buffer, decompressed: Buffer | undefined, rules: StorageRules): Buffer | Promise<Buffer> {
+    const beganMs = this.#clock.mono()
+    try {
+      const accepted = accept(batch, decompressed ?? batch.subarray(BATCH_HEADER_BYTES), rules)
+      if (decompressed && isPromise(accepted)) this.hold(decompressed.length, accepted)
+      return accepted
+    } finally {
+      this.#spend(Math.round((this.#clock.mono() - beganMs) * WORK_PER_MS), undefined)
+    }
   }
 
   #decompressTransient(batch: Buffer, limits: DecompressionLimits, budget: ProduceBudget | undefined) {
@@ -285,7 +302,10 @@ function accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | P
 /** Compresses the records with the topic's codec or else the producer's, and returns the new batch. */
 function convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
   const { codec = codecOf(batch, 0), compressionLevel: level } = rules
-  const finish = (compressed: Buffer) => requireFits(withRecords(batch, codec, compressed), rules)
+  const finish = (compressed: Buffer) => {
+    requireFits(BATCH_HEADER_BYTES + compressed.length, rules)
+    return withRecords(batch, codec, compressed)
+  }
   return compressesQuickly(records, rules)
     ? finish(compress(codec, records, level))
     : compressAsync(codec, records, level).then(finish)
@@ -336,11 +356,11 @@ function updateWindows(batch: Buffer, records: Buffer): void {
   if (widenZstdWindows(batch.subarray(BATCH_HEADER_BYTES), records.length)) stampCrc(batch, 0)
 }
 
-function requireFits(batch: Buffer, { batchBytesMax }: BatchRules): Buffer {
-  if (batch.length <= batchBytesMax) return batch
+function requireFits(batchBytes: number, { batchBytesMax }: BatchRules): void {
+  if (batchBytes <= batchBytesMax) return
   throw new LimitError(
     'message.max.bytes',
     'MESSAGE_TOO_LARGE',
-    `the batch has ${batch.length} bytes in the topic's compression, more than max.message.bytes=${batchBytesMax}`,
+    `the batch has ${batchBytes} bytes in the topic's compression, more than max.message.bytes=${batchBytesMax}`,
   )
 }
