@@ -20,7 +20,7 @@ const browser = files.filter(path => path.startsWith('test/browser/'))
  * Files that need a process of their own, because they measure the process or check when a module is loaded.
  */
 const isolated = [
-  ...having(/\b(?:memoryUsage|getActiveResourcesInfo|instant-crypto)\b/),
+  ...having(/\b(?:memoryUsage|getActiveResourcesInfo|instant-crypto|syncBuiltinESMExports)\b/),
   'src/base/crc32c.test.ts',
   'src/base/metrics.test.ts',
   'src/broker/metrics/broker-metrics.test.ts',

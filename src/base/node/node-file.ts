@@ -7,6 +7,7 @@
  *   operating system may already have assigned its number to another file.
  * - After a failed sync, every later sync rejects with the same error. After a failed write to a file with
  *   `dsync`, every later write and sync rejects with the same error.
+ * - Syncs and synced writes that overlap fail together.
  *
  * Hot path: this file uses the functions of `node:fs` with callbacks, because the functions with promises
  * take about 15 % longer.
@@ -32,6 +33,8 @@ export class NodeFile implements File {
   #underWay = 0
   #closed = false
   #whenIdle: (() => void) | undefined
+  /** The syncs and synced writes under way. */
+  readonly #flushes = new Set<Promise<void>>()
   #syncFailure: Error | undefined
 
   constructor(path: string, descriptor: number, options: NodeFileOptions) {
@@ -78,12 +81,9 @@ export class NodeFile implements File {
   async write(position: number, parts: readonly Uint8Array[]): Promise<void> {
     const { dsync, syncAfterWrite } = this.#options
     if (dsync && this.#syncFailure) throw this.#syncFailure
-    try {
-      await (parts.length === 1 ? this.#writeOne(position, parts[0]!) : this.#writeMany(position, parts))
-    } catch (error) {
-      if (dsync) this.#syncFailure ??= error as Error
-      throw error
-    }
+    const written =
+      parts.length === 1 ? this.#writeOne(position, parts[0]!) : this.#writeMany(position, parts)
+    await (dsync ? this.#confirm(written) : written)
     if (syncAfterWrite) await this.sync()
   }
 
@@ -102,18 +102,25 @@ export class NodeFile implements File {
     if (this.#syncFailure) throw this.#syncFailure
     const { syncs } = this.#options
     syncs.underWay++
+    const synced = this.#run<void>('fdatasync', (resolve, reject) => {
+      fs.fdatasync(this.#descriptor, error => (error ? reject(error) : resolve()))
+    })
+    await this.#confirm(synced).finally(() => syncs.underWay--)
+  }
+
+  /**
+   * Linux reports a failed writeback once for each descriptor, to whichever call asks first. So the success
+   * of a flush counts only when the flushes that overlap it have succeeded too.
+   */
+  async #confirm(flush: Promise<void>): Promise<void> {
+    this.#flushes.add(flush)
     try {
-      await this.#run<void>('fdatasync', (resolve, reject) => {
-        fs.fdatasync(this.#descriptor, error => (error ? reject(error) : resolve()))
-      })
+      await flush
     } catch (error) {
       this.#syncFailure ??= error as Error
-      throw error
-    } finally {
-      syncs.underWay--
     }
-    // Another sync of this file may have failed at the same time. The operating system reports each error to
-    // only one of the calls, so this sync must reject as well.
+    this.#flushes.delete(flush)
+    if (this.#flushes.size > 0 && !this.#syncFailure) await Promise.allSettled(this.#flushes)
     if (this.#syncFailure) throw this.#syncFailure
   }
 
