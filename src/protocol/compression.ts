@@ -37,7 +37,12 @@ import {
   TRANSIENT_RATIO_MAX,
 } from './compression/transient-sizes.ts'
 import { ZlibContext } from './compression/zlib-context.ts'
-import { decompressZstdTransient, requireWholeZstdFrames, withFittingWindows } from './compression/zstd.ts'
+import {
+  decompressZstdTransient,
+  requireWholeZstdFrames,
+  strictZstdChunkBytes,
+  withFittingWindows,
+} from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -51,6 +56,8 @@ export interface DecompressionLimits {
    * record batches.
    */
   readonly setting?: string
+  /** Also limits the output of each zstd block, as consumers do. Stored batches may exceed that. */
+  readonly limitsBlocks?: boolean
 }
 
 const BYTES_SETTING = 'loggerhead.decompressed.batch.bytes'
@@ -95,8 +102,8 @@ interface Codec {
   readonly name: CompressionName
   compress(bytes: Buffer, level: number | undefined): Buffer
   compressAsync(bytes: Buffer, level: number | undefined): Promise<Buffer>
-  decompress(bytes: Buffer, outputBytesMax: number): Buffer
-  decompressAsync(bytes: Buffer, outputBytesMax: number): Promise<Buffer>
+  decompress(bytes: Buffer, outputBytesMax: number, limits: DecompressionLimits): Buffer
+  decompressAsync(bytes: Buffer, outputBytesMax: number, limits: DecompressionLimits): Promise<Buffer>
   /**
    * Decompresses into shared memory. May decline any input, by returning undefined or with a
    * `KafkaError`, but accepts none that `decompress` or `requirePortable` refuses.
@@ -171,13 +178,17 @@ const CODECS: readonly Codec[] = [
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
     compressAsync: (bytes, level) =>
       settled(done => zlib().zstdCompress(bytes, zstdOptions(bytes, level), done)),
-    decompress: (bytes, outputBytesMax) =>
+    decompress: (bytes, outputBytesMax, limits) =>
       zlib().zstdDecompressSync(
         withFittingWindows(bytes, outputBytesMax),
-        decompressOptions(bytes, outputBytesMax),
+        withBlockLimit(decompressOptions(bytes, outputBytesMax), bytes, limits),
       ),
-    decompressAsync: (bytes, outputBytesMax) => {
-      const options = decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN)
+    decompressAsync: (bytes, outputBytesMax, limits) => {
+      const options = withBlockLimit(
+        decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN),
+        bytes,
+        limits,
+      )
       return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
     },
     decompressTransient(bytes, outputBytesMax) {
@@ -220,7 +231,7 @@ export function decompress(
 ): Buffer {
   const { name, decompress: run } = requireCodec(codec)
   try {
-    return run(bytes, outputBytesMaxOf(bytes, limits))
+    return run(bytes, outputBytesMaxOf(bytes, limits), limits)
   } catch (error) {
     throw refusalOf(error, name, bytes, limits)
   }
@@ -240,7 +251,7 @@ export function decompressIfSmall(
   if (limits.outputBytesMax <= SMALL_OUTPUT_BYTES) return decompress(codec, bytes, limits)
   const { name, decompress: run } = requireCodec(codec)
   try {
-    return run(bytes, SMALL_OUTPUT_BYTES)
+    return run(bytes, SMALL_OUTPUT_BYTES, limits)
   } catch (error) {
     const refusal = refusalOf(error, name, bytes, limits)
     if (refusal instanceof LimitError) return undefined
@@ -291,7 +302,7 @@ export async function decompressAsync(
   if (small) return small
   const { name, decompressAsync: run } = requireCodec(codec)
   try {
-    return await run(bytes, outputBytesMaxOf(bytes, limits))
+    return await run(bytes, outputBytesMaxOf(bytes, limits), limits)
   } catch (error) {
     throw refusalOf(error, name, bytes, limits)
   }
@@ -400,6 +411,11 @@ interface DecompressOptions {
 function decompressOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin = 1024): DecompressOptions {
   const chunkSize = Math.min(Math.max(chunkBytesMin, bytes.length * 4), 1024 * 1024)
   return { maxOutputLength: outputBytesMax, chunkSize }
+}
+
+function withBlockLimit(options: DecompressOptions, bytes: Buffer, limits: DecompressionLimits) {
+  if (!limits.limitsBlocks) return options
+  return { ...options, chunkSize: strictZstdChunkBytes(bytes, options.chunkSize) }
 }
 
 function settled(run: (done: (error: Error | null, output: Buffer) => void) => void): Promise<Buffer> {

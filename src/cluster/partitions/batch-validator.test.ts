@@ -6,6 +6,14 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
 import { batchOfHeaders, countWalkedItems } from '../../../test/support/fixtures/dense-batches.ts'
+import {
+  compressedZstdBlock,
+  EXACT_STREAM,
+  huffmanBlock,
+  ONE_BIT_TREE,
+  rawZstdBlock,
+  zstdFrameOf,
+} from '../../../test/support/fixtures/zstd-blocks.ts'
 import { SeededRandom } from '../../base/random.ts'
 import {
   Compression,
@@ -341,3 +349,52 @@ async function settle(run: () => unknown): Promise<unknown> {
     return error
   }
 }
+
+describe.each([
+  ['in shared memory', 0, {}],
+  ["for a topic's check", 0, { checkRecords: () => undefined }],
+  ['in steps', 200, {}],
+])('zstd blocks that are validated %s:', (_, paddingBlocks, rules) => {
+  /** Returns a batch of one record, whose value ends with the content of some blocks. */
+  function batchWith(blocks: string, contentBytes: number): Buffer {
+    const value = Buffer.alloc(paddingBlocks * 500 + contentBytes)
+    const plain = buildBatch([{ timestamp: NOW, key: Buffer.alloc(60_000), value }])
+    const head = rawZstdBlock(plain.subarray(61, -value.length - 1))
+    const padding = rawZstdBlock(Buffer.alloc(500)).repeat(paddingBlocks)
+    const frame = zstdFrameOf(head + padding + blocks + rawZstdBlock(plain.subarray(-1)), plain.length - 61)
+    return withRecords(plain, Compression.zstd, frame)
+  }
+  const streams = Array<string>(4).fill(EXACT_STREAM)
+  const withLastByte = (stream: number, byte: string, tree = ONE_BIT_TREE) =>
+    huffmanBlock(512, tree, streams.with(stream, EXACT_STREAM.slice(0, -2) + byte))
+  const intact = withLastByte(0, '01')
+
+  test('accepts Huffman streams that end with their last literal', async () => {
+    const batch = batchWith(
+      intact + huffmanBlock(512, '', streams) + huffmanBlock(128, '', [EXACT_STREAM]),
+      1_152,
+    )
+    expect(await validate(batch, rules)).toBe(batch)
+  })
+
+  test.each([
+    ['a spare bit in the first stream', withLastByte(0, '02'), 512],
+    ['a spare bit in the second stream', withLastByte(1, '02'), 512],
+    ['a spare bit in the third stream', withLastByte(2, '02'), 512],
+    ['a spare bit in the fourth stream', withLastByte(3, '02'), 512],
+    ['a stream that lacks bits', withLastByte(1, ''), 512],
+    ['a stream without an end mark', withLastByte(2, '00'), 512],
+    ['a spare bit in a block that reuses a tree', intact + withLastByte(0, '02', ''), 1_024],
+    ['weights that end within a symbol', huffmanBlock(19, '05 f039b25805', ['bcf62f03']), 19],
+    ['a code of 12 bits', huffmanBlock(1, '8b cba987654321', ['03']), 1],
+    ['an FSE table of one symbol', compressedZstdBlock('00 01 94 f003 00 00 20'), 3],
+    ['an FSE table in the last three bytes', compressedZstdBlock('00 01 58 00 00 103f 20'), 3],
+    ['a block that expands beyond 128 KiB', compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078],
+  ])("refuses %s, as Go's decoder does, but reads it once stored", async (_, blocks, contentBytes) => {
+    const batch = batchWith(blocks, contentBytes)
+    expect(readRecords(batch)).toHaveLength(1)
+    const outcome = await settle(() => validate(batch, rules))
+    expect(Buffer.isBuffer(outcome)).toBe(false)
+    expect(outcome).toMatchObject({ error: 'INVALID_RECORD', message: expect.stringContaining('zstd: ') })
+  })
+})

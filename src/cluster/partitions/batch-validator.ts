@@ -18,7 +18,7 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
-import { widenZstdWindows } from '../../protocol/compression/zstd.ts'
+import { checkZstdBlocks, widenZstdWindows } from '../../protocol/compression/zstd.ts'
 import {
   Compression,
   compress,
@@ -164,6 +164,8 @@ export class BatchValidator {
       this.#spend(workOf(0, walk.items + (isValid ? 0 : STEP_HEADERS)), budget)
     }
     if (!isValid) return undefined
+    // What was quick to decompress is quick to check, and needs no pause.
+    if (codec === Compression.zstd) for (const _ of checkZstdBlocks(batch.subarray(BATCH_HEADER_BYTES)));
     updateMaxTimestamp(batch, walk.largestTimestamp)
     if (decompressed) updateWindows(batch, decompressed)
     return isProcessed ? this.#process(batch, decompressed, rules) : batch
@@ -200,7 +202,7 @@ export class BatchValidator {
     if (batch.length > SMALL_INPUT_BYTES) return undefined
     let records: Buffer | undefined
     try {
-      records = decompressIfSmall(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), limits)
+      records = decompressIfSmall(codecOf(batch, 0), batch.subarray(BATCH_HEADER_BYTES), strict(limits))
       if (records) requireConsumable(batch, records)
       return records
     } finally {
@@ -273,6 +275,8 @@ async function validateInSteps(
     requireConsumable(batch, records)
     walk.open(batch, 0, records)
     while (!walk.step(rules, nowMs)) await decompressor.pause()
+    if (codecOf(batch, 0) === Compression.zstd)
+      for (const _ of checkZstdBlocks(sent)) await decompressor.pause()
     updateMaxTimestamp(batch, walk.largestTimestamp)
     updateWindows(batch, records)
     if (needsProcessing(batch, rules)) return accept(batch, records, rules)
@@ -281,12 +285,16 @@ async function validateInSteps(
     return batch
   }
   try {
-    return await decompressor.decompress(codecOf(batch, 0), sent, check, limits, budget)
+    return await decompressor.decompress(codecOf(batch, 0), sent, check, strict(limits), budget)
   } finally {
     // The stack of an error refers to the walk, and may be kept until the response is sent.
     walk.close()
     if (budget) budget.spent += workOf(decompressedBytes, walk.items)
   }
+}
+
+function strict(limits: DecompressionLimits): DecompressionLimits {
+  return { ...limits, limitsBlocks: true }
 }
 
 function requireConsumable(batch: Buffer, records: Buffer): void {

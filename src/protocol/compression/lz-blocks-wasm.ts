@@ -1,4 +1,4 @@
-/** The assembled form of `lz-blocks.wat`, in base64. Written by `npm run unit -- lz-blocks -u`. */
+/** The assembled form of `lz-blocks.wat`, in base64. Written by `npm run unit -- wasm-modules -u`. */
 export const LZ_BLOCKS_WASM = `
 AGFzbQEAAAABGQRgAX8AYAF/AX9gAn9/An9/YAR/f39/AX8CEAEEaG9zdAZtZW1vcnkCAAEDBgUAAQIDAwZFBHsB/QwAAAAAAAAA
 AAAAAAAAAAAAC38BQQALewH9DLF5N56xeTeesXk3nrF5N54LewH9DHfK64V3yuuFd8rrhXfK64ULByYECWJlZ2luSGFzaAAAB2Vu

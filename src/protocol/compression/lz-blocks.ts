@@ -10,10 +10,11 @@
  */
 import { LZ_BLOCKS_WASM } from './lz-blocks-wasm.ts'
 import { TRANSIENT_INPUT_BYTES, TRANSIENT_OUTPUT_BYTES } from './transient-sizes.ts'
+import { instantiateWasm, WASM_PAGE_BYTES } from './wasm-modules.ts'
 
-const PAGE_BYTES = 64 << 10
 /** The address of the output. The input is at address 0, so its positions are also its addresses. */
-export const LZ_OUTPUT_AT = TRANSIENT_INPUT_BYTES + PAGE_BYTES
+export const LZ_OUTPUT_AT = TRANSIENT_INPUT_BYTES + WASM_PAGE_BYTES
+const MEMORY_BYTES = LZ_OUTPUT_AT + TRANSIENT_OUTPUT_BYTES + WASM_PAGE_BYTES
 export const NO_HASH = 1 << 29
 
 /** Each decoder returns the end of its output, or 0 if the block is malformed or would pass `outEnd`. */
@@ -27,30 +28,11 @@ export interface LzBlockDecoders {
   endHash(end: number): number
 }
 
-/** The types of Node do not declare WebAssembly. */
-declare const WebAssembly: {
-  Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer }
-  Module: new (code: Uint8Array) => object
-  Instance: new (module: object, imports: object) => { exports: Omit<LzBlockDecoders, 'memory'> }
-}
-
 let decoders: LzBlockDecoders | null | undefined
 
 /** Copies the input into the decoders' memory. Returns null if this process cannot run WebAssembly. */
 export function lzDecodersFor(input: Buffer): LzBlockDecoders | null {
-  if (decoders === undefined) decoders = instantiate()
+  if (decoders === undefined) decoders = instantiateWasm<LzBlockDecoders>(LZ_BLOCKS_WASM, MEMORY_BYTES)
   decoders?.memory.set(input)
   return decoders
-}
-
-function instantiate(): LzBlockDecoders | null {
-  try {
-    const pages = (LZ_OUTPUT_AT + TRANSIENT_OUTPUT_BYTES) / PAGE_BYTES + 1
-    const memory = new WebAssembly.Memory({ initial: pages, maximum: pages })
-    const module = new WebAssembly.Module(Buffer.from(LZ_BLOCKS_WASM, 'base64'))
-    const { exports } = new WebAssembly.Instance(module, { host: { memory } })
-    return { memory: Buffer.from(memory.buffer), ...exports }
-  } catch {
-    return null // `--jitless`, or a limit on the address space
-  }
 }

@@ -1,5 +1,5 @@
 ;; Decodes LZ4 and Snappy blocks within one fixed memory. `lz-blocks.ts` is its only caller.
-;; After a change: npm run unit -- lz-blocks -u
+;; After a change: npm run unit -- wasm-modules -u
 ;;
 ;; Both formats alternate between literals, which are copied from the input, and matches, which repeat earlier
 ;; output. All parameters are addresses. A decoder returns the end of its output, or 0 if the block is

@@ -12,9 +12,14 @@
  * one that reaches just beyond it would copy memory that other batches have left behind.
  */
 
-import { KafkaError } from '../errors.ts'
 import { TRANSIENT_BLOCKS_MAX } from './transient-sizes.ts'
 import type { ZlibContext } from './zlib-context.ts'
+import {
+  refuseZstd,
+  requirePortableZstdBlock,
+  saveHuffmanTable,
+  ZSTD_BLOCK_BYTES_MAX,
+} from './zstd-entropy.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE_MAGIC = 0x184d2a5
@@ -23,12 +28,16 @@ const SINGLE_SEGMENT = 0x20
 const CHECKSUM = 0x04
 const DICTIONARY_ID_BYTES = [0, 1, 2, 4]
 const BlockType = { RUN: 1, COMPRESSED: 2 } as const
-const BLOCK_BYTES_MAX = 128 << 10
 /** Windows up to 8 MiB are common, and the allocator reuses their memory at no measurable cost. */
 const CHEAP_WINDOW = 0x68
 /** Windows above 128 MiB stay as they are and are refused, because consumers could not decode them either. */
 const WINDOW_MAX = 0x88
 const CHUNK_BYTES_MAX = 2 << 20
+/** Bytes of blocks that are checked in one step. With a literal in each bit, they take about 4 ms. */
+const STEP_BYTES = 256 << 10
+/** The header and the tables of a block take as long as this many of such bytes. */
+const HEADER_BYTES = 4
+const TABLES_BYTES = 256
 
 type ZstdFrame = ReturnType<typeof measureFrame>
 
@@ -56,6 +65,18 @@ function fittingWindowOf(bytes: Buffer, frame: ZstdFrame, outputBytesMax: number
 }
 
 /**
+ * Returns a size for the chunks of the output with which the decoder refuses a block that expands beyond
+ * 128 KiB. It skips that check if the declared content of a frame fits into one chunk.
+ */
+export function strictZstdChunkBytes(bytes: Buffer, chunkBytesMax: number): number {
+  let chunkBytes = chunkBytesMax
+  forEachFrame(bytes, ({ declaredBytes = 0 }) => {
+    if (declaredBytes > ZSTD_BLOCK_BYTES_MAX) chunkBytes = Math.min(chunkBytes, declaredBytes - 1)
+  })
+  return chunkBytes
+}
+
+/**
  * Widens windows in place until they cover `contentBytes`, and returns whether it did. Consumers then read
  * what the broker has validated, even if a match reaches beyond the window that its producer declared.
  */
@@ -80,17 +101,47 @@ export function widenZstdWindows(bytes: Buffer, contentBytes: number): boolean {
 export function requireWholeZstdFrames(bytes: Buffer, output: Buffer): number {
   let frames = 0
   let uncheckedBytes: number | undefined
-  const end = forEachFrame(bytes, ({ hasInvalidBlock, endsEmpty, declaredBytes, contentBytesMax }) => {
-    if (hasInvalidBlock) fail('a compressed block has no bytes')
+  const end = forEachFrame(bytes, frame => {
+    const { hasInvalidBlock, endsEmpty, declaredBytes, contentBytesMax, windowAt } = frame
+    // The decoder ignores the window if the declared content fits into one chunk.
+    if (windowAt !== undefined && bytes[windowAt]! > WINDOW_MAX) refuseZstd('the window exceeds 128 MiB')
+    if (hasInvalidBlock) refuseZstd('a compressed block has no bytes')
     const isEmptyAsDeclared = declaredBytes === 0 && contentBytesMax === 0
     if (endsEmpty && !isEmptyAsDeclared) uncheckedBytes ??= declaredBytes
     frames++
   })
-  if (end !== bytes.length) fail('the input does not end with a frame')
+  if (end !== bytes.length) refuseZstd('the input does not end with a frame')
   if (uncheckedBytes === undefined) return frames
-  if (frames > 1) fail('one of several frames declares its size, but ends with an empty block')
-  if (uncheckedBytes !== output.length) fail('the content does not have the declared size')
+  if (frames > 1) refuseZstd('one of several frames declares its size, but ends with an empty block')
+  if (uncheckedBytes !== output.length) refuseZstd('the content does not have the declared size')
   return frames
+}
+
+/**
+ * Throws for faults within blocks that libzstd ignores, but on which consumers fail. The frames must be
+ * whole, and must have been decompressed. Yields wherever the caller should pause.
+ */
+export function* checkZstdBlocks(bytes: Buffer): Generator<void> {
+  const firstBlocks: number[] = []
+  forEachFrame(bytes, frame => firstBlocks.push(frame.blocksAt))
+  let stepBytes = 0
+  for (let at of firstBlocks) {
+    for (let isLast = false; !isLast; ) {
+      const header = bytes.readUIntLE(at, 3)
+      const type = (header >>> 1) & 3
+      const start = at + 3
+      isLast = (header & 1) === 1
+      at = start + (type === BlockType.RUN ? 1 : header >>> 3)
+      if (stepBytes >= STEP_BYTES) {
+        const restoreTable = saveHuffmanTable()
+        yield
+        restoreTable()
+        stepBytes = 0
+      }
+      if (type === BlockType.COMPRESSED) requirePortableZstdBlock(bytes, start, at)
+      stepBytes += type === BlockType.COMPRESSED ? TABLES_BYTES + at - start : HEADER_BYTES
+    }
+  }
 }
 
 /** Returns the position at which no further frame begins. */
@@ -150,16 +201,17 @@ function measureFrame(bytes: Buffer, start: number) {
     isLast = (header & 1) === 1
     endsEmpty = header >>> 3 === 0
     hasInvalidBlock ||= type === BlockType.COMPRESSED && endsEmpty
-    contentBytesMax += type === BlockType.COMPRESSED ? BLOCK_BYTES_MAX : header >>> 3
+    contentBytesMax += type === BlockType.COMPRESSED ? ZSTD_BLOCK_BYTES_MAX : header >>> 3
     at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
   }
   // A frame without a window uses its content size as one.
   if (sizeBytes >= 4 && (declaredBytes ?? 0) > contentBytesMax)
-    fail('a frame declares more content than its blocks can hold')
+    refuseZstd('a frame declares more content than its blocks can hold')
   const end = isLast ? at + (descriptor & CHECKSUM ? 4 : 0) : bytes.length + 1
   return {
     end,
     blocks,
+    blocksAt: sizeAt + sizeBytes,
     hasInvalidBlock,
     endsEmpty,
     declaredBytes,
@@ -176,8 +228,4 @@ function readContentSize(bytes: Buffer, at: number, width: number): number {
 /** Returns the descriptor of the smallest power of two, from 1 KiB on, that covers some content. */
 function windowFor(contentBytes: number): number {
   return Math.min(Math.max(0, Math.ceil(Math.log2(contentBytes)) - 10) << 3, WINDOW_MAX)
-}
-
-function fail(reason: string): never {
-  throw new KafkaError('INVALID_RECORD', `zstd: ${reason}`)
 }

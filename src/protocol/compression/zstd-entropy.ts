@@ -1,0 +1,46 @@
+/**
+ * Runs `zstd-entropy.wat`, which finds faults in zstd blocks that libzstd overlooks, but on which the decoder
+ * of Go clients fails. Above all, libzstd does not check that a Huffman stream ends with its last literal.
+ *
+ * A process that cannot run WebAssembly accepts these faults, as Kafka does (decision 0120).
+ */
+
+import { KafkaError } from '../errors.ts'
+import { instantiateWasm, type WasmInstance } from './wasm-modules.ts'
+import { ZSTD_ENTROPY_WASM } from './zstd-entropy-wasm.ts'
+
+export const ZSTD_BLOCK_BYTES_MAX = 128 << 10
+const HUFFMAN_TABLE_BYTES = 2 << 10
+const BLOCK_AT = 48 << 10
+const FAULTS = [
+  'a stream of Huffman codes or weights does not end with its last symbol',
+  'a Huffman code has more than 11 bits',
+  'an FSE table is too short, or has too few or too many symbols',
+]
+
+let checker: WasmInstance<{ checkBlock(start: number, end: number): void }> | null | undefined
+
+/**
+ * Throws INVALID_RECORD for such a fault in a compressed block that libzstd has accepted. Pass the blocks of
+ * a frame in their order, because each may reuse the last Huffman table.
+ */
+export function requirePortableZstdBlock(bytes: Buffer, start: number, end: number): void {
+  if (checker === undefined) {
+    const refuse = (fault: number) => refuseZstd(FAULTS[fault]!)
+    checker = instantiateWasm(ZSTD_ENTROPY_WASM, BLOCK_AT + ZSTD_BLOCK_BYTES_MAX + 8, { refuse })
+  }
+  if (!checker) return
+  bytes.copy(checker.memory, BLOCK_AT, start, end)
+  checker.checkBlock(BLOCK_AT, BLOCK_AT + end - start)
+}
+
+/** Returns a function that restores the shared Huffman table, for a caller that pauses between two blocks. */
+export function saveHuffmanTable(): () => void {
+  const saved = Buffer.alloc(HUFFMAN_TABLE_BYTES)
+  checker?.memory.copy(saved)
+  return () => checker?.memory.set(saved)
+}
+
+export function refuseZstd(reason: string): never {
+  throw new KafkaError('INVALID_RECORD', `zstd: ${reason}`)
+}
