@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
-import { crc32c, crc32cByTable, crc32cCombine, NATIVE_AFTER_BYTES } from './crc32c.ts'
+import { crc32c, crc32cByTable, crc32cResetWord, NATIVE_AFTER_BYTES } from './crc32c.ts'
 import { SeededRandom } from './random.ts'
 
 const isNativeLoaded = () =>
@@ -44,11 +44,8 @@ test('continues over parts of different sizes', () => {
   }
 })
 
-test.each([0, 1, 4_000, 16_383, 16_384, 50_000, 1_000_003])(
-  'combines a checksum with that of %i further bytes',
-  length => {
-    const bytes = Buffer.alloc(10 + length, 'some bytes that repeat')
-    const sumOf = (start: number, end = bytes.length) => crc32cByTable(bytes, start, end)
-    expect(crc32cCombine(sumOf(0, 10), sumOf(10), length)).toBe(sumOf(0))
-  },
-)
+test.each([0, 1, 4_000])('the reset word makes a checksum forget the %i bytes before it', length => {
+  const bytes = Buffer.alloc(length + 20, 'some bytes that repeat')
+  bytes.writeInt32LE(crc32cResetWord(crc32cByTable(bytes, 0, length)), length)
+  expect(crc32cByTable(bytes, 0, bytes.length)).toBe(crc32cByTable(bytes, length + 4, bytes.length))
+})

@@ -10,13 +10,12 @@
 import { lazyLibrary } from './lazy-library.ts'
 
 type NativeCrc = (bytes: Uint8Array, seed: number) => number
+type NativeChecksums = Record<'crc32' | 'crc32c', NativeCrc>
 
 /** The polynomial 0x1EDC6F41, with its bits in reverse order. */
 const POLYNOMIAL = 0x82f63b78
-/** The polynomial 1, in the same order. */
-const ONE = 1 << 31
-/** `crc32cCombine` has a table for the lengths of up to this many bits. */
-const SHIFT_BITS = 14
+/** The four bytes, as a little-endian number, whose checksum is 0. */
+const ZERO_PREIMAGE = 0x9be09bab
 
 /**
  * Smallest input, in bytes, for which the native module is faster than the lookup tables. In a measurement,
@@ -32,13 +31,10 @@ const NATIVE_BYTES_MIN = 144
 export const NATIVE_AFTER_BYTES = 256 << 10
 
 /** Eight tables of 256 entries each. Table k has the checksum of each byte value followed by k zero bytes. */
-const tables = new Int32Array(8 * 256)
-fillTables()
+const tables = buildTables()
 
-let native: NativeCrc | null | undefined
+let native: NativeChecksums | null | undefined
 let bytesBeforeNative = 0
-/** Entry n is x^(8n), the factor by which n further bytes change a checksum. Built on first use. */
-let shifts: Int32Array | undefined
 
 /**
  * Returns the checksum of the bytes from `start` up to, but not including, `end`. If the data comes in parts,
@@ -49,10 +45,10 @@ export function crc32c(bytes: Uint8Array, start: number, end: number, seed = 0):
   if (native === undefined) {
     bytesBeforeNative += end - start
     if (bytesBeforeNative < NATIVE_AFTER_BYTES) return crc32cByTable(bytes, start, end, seed)
-    native = loadNative()
+    native = loadNativeChecksums()
   }
   if (native === null) return crc32cByTable(bytes, start, end, seed)
-  return native(bytes.subarray(start, end), seed)
+  return native.crc32c(bytes.subarray(start, end), seed)
 }
 
 /** Returns the same checksum as `crc32c`, but never uses the native module. */
@@ -75,64 +71,37 @@ export function crc32cByTable(bytes: Uint8Array, start: number, end: number, see
   return ~crc >>> 0
 }
 
-/** Returns the checksum of two adjacent parts from their own checksums, without reading them. */
-export function crc32cCombine(first: number, second: number, secondBytes: number): number {
-  shifts ??= buildShifts()
-  let shifted = multiply(shifts[secondBytes & ((1 << SHIFT_BITS) - 1)]!, first | 0)
-  let factor = shifts[1 << SHIFT_BITS]!
-  for (let rest = secondBytes >>> SHIFT_BITS; rest > 0; rest >>>= 1) {
-    if (rest & 1) shifted = multiply(factor, shifted)
-    factor = multiply(factor, factor)
-  }
-  return (shifted ^ second) >>> 0
+/**
+ * Returns the four bytes, as a little-endian int32, that reset a checksum: if they follow data with the
+ * checksum `crc`, the checksum of the whole is that of the bytes after them.
+ */
+export function crc32cResetWord(crc: number): number {
+  return crc ^ ZERO_PREIMAGE
 }
 
-/** Multiplies two polynomials modulo `POLYNOMIAL`: the four bytes of `a` side by side, without branches. */
-function multiply(a: number, b: number): number {
-  let byte0 = 0
-  let byte1 = 0
-  let byte2 = 0
-  let byte3 = 0
-  for (let bit = 0; bit < 8; bit++) {
-    byte0 ^= b & (a >> 31)
-    byte1 ^= b & ((a << 8) >> 31)
-    byte2 ^= b & ((a << 16) >> 31)
-    byte3 ^= b & ((a << 24) >> 31)
-    a <<= 1
-    b = (b >>> 1) ^ (POLYNOMIAL & ((b << 31) >> 31))
-  }
-  return byte0 ^ shiftByte(byte1 ^ shiftByte(byte2 ^ shiftByte(byte3)))
-}
-
-/** Multiplies a polynomial by x^8. */
-function shiftByte(polynomial: number): number {
-  return tables[polynomial & 0xff]! ^ (polynomial >>> 8)
-}
-
-function buildShifts(): Int32Array {
-  const built = new Int32Array((1 << SHIFT_BITS) + 1)
-  built[0] = ONE
-  for (let at = 1; at < built.length; at++) built[at] = shiftByte(built[at - 1]!)
-  return built
-}
-
-function fillTables(): void {
+function buildTables(): Int32Array {
+  const built = new Int32Array(8 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
-    tables[byte] = crc
+    built[byte] = crc
   }
-  for (let at = 256; at < tables.length; at++) tables[at] = shiftByte(tables[at - 256]!)
+  for (let at = 256; at < built.length; at++) {
+    const before = built[at - 256]!
+    built[at] = built[before & 0xff]! ^ (before >>> 8)
+  }
+  return built
 }
 
 /**
- * Loads `@node-rs/crc32`. Measure before you update it: 1.10.8 takes five times as long as 1.10.7
- * (docs/internals/performance-notes.md).
+ * Returns `@node-rs/crc32`, or null if it does not load here. Measure before you update it: 1.10.8 takes five
+ * times as long as 1.10.7 (docs/internals/performance-notes.md).
  */
-function loadNative(): NativeCrc | null {
+export function loadNativeChecksums(): NativeChecksums | null {
   try {
-    return lazyLibrary<{ crc32c: NativeCrc }>('@node-rs/crc32')().crc32c
+    if (native === undefined) native = lazyLibrary<NativeChecksums>('@node-rs/crc32')()
   } catch {
-    return null
+    native = null
   }
+  return native
 }

@@ -58,15 +58,25 @@ export class FileHandles {
     try {
       return await run(await handle.file)
     } finally {
-      handle.users--
-      if (handle.users === 0 && handle.closeWhenIdle) await closeQuietly(handle)
+      if (--handle.users === 0 && handle.closeWhenIdle) await closeQuietly(handle)
     }
   }
 
-  /** Reads from a file when it is this call's turn. Returns the number of bytes, as `File.read` does. */
-  read(path: string, position: number, into: Uint8Array): Promise<number> {
+  /**
+   * Reads from a file when it is this call's turn. Returns the number of bytes, as `File.read` does.
+   *
+   * Hot path: does without `use` and `Semaphore.run`, for the reason given in `log-reader.ts`.
+   */
+  async read(path: string, position: number, into: Uint8Array): Promise<number> {
     const permits = Math.max(into.length, READ_BYTES_MIN)
-    return this.use(path, 'read', file => this.#reads.run(() => file.read(position, into), permits))
+    const handle = this.#acquire(path, 'read')
+    await this.#reads.acquire(permits)
+    try {
+      return await (handle.opened ?? (await handle.file)).read(position, into)
+    } finally {
+      this.#reads.release(permits)
+      if (--handle.users === 0 && handle.closeWhenIdle) await closeQuietly(handle)
+    }
   }
 
   /**

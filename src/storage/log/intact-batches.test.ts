@@ -26,7 +26,7 @@ test('accepts all whole batches', () => {
   })
 })
 
-test('accepts no batch in which any bit is flipped', () => {
+test('accepts no batch in which any bit is flipped, and leaves the bytes as they were', () => {
   const buffer = Buffer.from(whole)
   let at = 0
   for (const { length } of batches) {
@@ -37,6 +37,7 @@ test('accepts no batch in which any bit is flipped', () => {
     }
     at += length
   }
+  expect(buffer).toEqual(Buffer.concat(batches))
 })
 
 test('the same damage in two batches does not cancel out', () => {
@@ -50,7 +51,16 @@ test('does not accept batches that keep their epoch after it has ended', () => {
 
 test('offsets may be missing only after compaction, and never go back', () => {
   const withGap = [batchAt(0), batchAt(5)]
-  expect(find(Buffer.concat(withGap))).toBeUndefined()
+  expect(find(Buffer.concat(withGap))?.nextOffset).toBe(FIRST + 1)
   expect(findIntactBatches(epochs, Buffer.concat(withGap), true, FIRST)?.nextOffset).toBe(FIRST + 6)
-  expect(findIntactBatches(epochs, Buffer.concat(withGap.toReversed()), true, FIRST)).toBeUndefined()
+  expect(findIntactBatches(epochs, Buffer.concat(withGap.toReversed()), true, FIRST)?.bytes).toBe(
+    withGap[1]!.length,
+  )
+})
+
+test('of very many batches, accepts the first ones and changes none', () => {
+  const many = Buffer.concat(Array.from({ length: 17_000 }, (_, index) => batchAt(index, 0)))
+  const buffer = Buffer.from(many)
+  expect(find(buffer)?.nextOffset).toBe(FIRST + 16_384)
+  expect(buffer.equals(many)).toBe(true)
 })

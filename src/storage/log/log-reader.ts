@@ -12,7 +12,8 @@
  *   damaged batch. If the first batch is damaged, the read reports this to the log, and throws.
  *
  * Hot path: every fetch at the end of a log runs this code. Functions take separate arguments instead of an
- * object, so that no object is allocated for a call.
+ * object, so that no object is allocated for a call. A read from a file passes few async functions, because
+ * each piece pushes their code out of the processor's cache.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, isSystemError } from '../../base/disk.ts'
@@ -186,13 +187,15 @@ async function readSegments(
     const { baseOffset } = segment
     const entries = baseOffset > offset ? log.tailFrom(baseOffset) : undefined
     if (entries) return readTail(entries, baseOffset, bytesMax, limit, needsOne)
-    const slice = await readSegment(log, segment, offset, bytesMax, limit, needsOne).catch(error => {
+    try {
+      const slice = await readSegment(log, segment, offset, bytesMax, limit, needsOne)
+      if (slice.nextOffset > offset || slice.bytes > 0 || slice.isBlocked) return slice
+    } catch (error) {
       // If the log has begun again, the file and the epochs of a retired segment no longer match.
       if (segment.isDeleted) throw new SegmentGoneError(segment.path)
       log.damagedSegments.report(error, segment)
       throw error
-    })
-    if (slice.nextOffset > offset || slice.bytes > 0 || slice.isBlocked) return slice
+    }
     // Compaction has removed all records of this segment from `offset` on. The next record is in a later
     // segment.
   }
@@ -211,7 +214,7 @@ function segmentsFrom(log: ReadableLog, offset: number): LogSegment[] {
   return segments.slice(low)
 }
 
-type FileSlice = LogSlice & { isBlocked?: boolean }
+type FileSlice = LogSlice & { isBlocked: boolean }
 
 async function readSegment(
   log: ReadableLog,
@@ -222,14 +225,15 @@ async function readSegment(
   needsOne: boolean,
 ): Promise<FileSlice> {
   const fileEnd = log.readableEnd(segment)
-  const slice: FileSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset }
+  const slice: FileSlice = { parts: [], refs: [], bytes: 0, nextOffset: offset, isBlocked: false }
   if (fileEnd === 0 && segment.baseOffset > offset) return atEnd(segment, fileEnd, segment.baseOffset, slice)
   const expected = segment.findNext(offset)
   const known = offset === segment.baseOffset && fileEnd >= BATCH_HEADER_BYTES ? 0 : expected
   const position = known ?? (await findBatch(segment, fileEnd, offset))
   if (position === undefined || position + BATCH_HEADER_BYTES > fileEnd)
     return atEnd(segment, fileEnd, offset, slice)
-  const length = await lengthToRead(segment, position, fileEnd, bytesMax)
+  if (position + Math.max(bytesMax, PROBE_BYTES) < fileEnd) await segment.loadOffsetIndex()
+  const length = lengthToRead(segment, position, fileEnd, bytesMax)
   const first = known === undefined ? -1 : offset
   const piece = await readPiece(log, segment, position, length, { fileEnd, first }, needsOne)
   slice.refs.push(piece.ref)
@@ -238,9 +242,10 @@ async function readSegment(
   if (slice.nextOffset === offset) return slice
   segment.cacheNextPosition(slice.nextOffset, next)
   // This reader has continued where an earlier read ended. It will probably also need the next piece of the
-  // file, which is therefore read in advance.
-  if (expected !== undefined && next + BATCH_HEADER_BYTES < fileEnd) {
-    const more = await lengthToRead(segment, next, fileEnd, bytesMax)
+  // file, which is therefore read in advance. A response does this only for its first partition: a second set
+  // of pieces would push the first out of the processor's cache before it is sent.
+  if (needsOne && expected !== undefined && next + BATCH_HEADER_BYTES < fileEnd) {
+    const more = lengthToRead(segment, next, fileEnd, bytesMax)
     log.readAhead.begin(segment, next, more, () =>
       readChecked(log, segment, next, more, { fileEnd, first: slice.nextOffset }),
     )
@@ -259,7 +264,9 @@ function addPiece(
 ): number {
   const fits = bytes > 0 && bytes <= bytesMax && nextOffset <= limit && lastOffsetOf(buffer, 0) >= offset
   if (!fits) return addBatches(slice, buffer, offset, bytesMax, limit, needsOne)
-  Object.assign(slice, { parts: [buffer.subarray(0, bytes)], bytes, nextOffset })
+  slice.parts.push(bytes === buffer.length ? buffer : buffer.subarray(0, bytes))
+  slice.bytes = bytes
+  slice.nextOffset = nextOffset
   return bytes
 }
 
@@ -288,6 +295,9 @@ interface PieceBounds {
 /**
  * Returns a piece of a file after its batches were checked. If `needsOne` is set, the piece has at least one
  * whole batch, even if it then exceeds `length`.
+ *
+ * If a batch is damaged, the piece ends before it. The reader thus gets all good batches before the damage.
+ * Its next read begins at the damaged batch, and throws.
  */
 async function readPiece(
   log: ReadableLog,
@@ -297,32 +307,19 @@ async function readPiece(
   bounds: PieceBounds,
   needsOne: boolean,
 ): Promise<FilePiece> {
-  const ahead = await log.readAhead.take(segment, position, length)?.catch(() => undefined)
-  const piece = ahead ?? (await readUpToDamage(log, segment, position, length, bounds))
+  const ahead = log.readAhead.take(segment, position, length)
+  let piece = ahead && (await ahead.catch(() => undefined))
+  try {
+    piece ??= await readChecked(log, segment, position, length, bounds)
+  } catch (error) {
+    if (!(error instanceof CorruptionError) || error.position <= position) throw error
+    piece = await readChecked(log, segment, position, error.position - position, bounds)
+  }
   const { buffer, ref } = piece
   const firstBytes = buffer.length >= BATCH_HEADER_BYTES ? batchBytesOf(buffer, 0) : 0
   if (!needsOne || firstBytes <= buffer.length) return piece
   ref.release()
   return readChecked(log, segment, position, firstBytes, bounds)
-}
-
-/**
- * Reads a piece of a file. If a batch is damaged, the piece ends before this batch. The reader thus gets all
- * good batches before the damage. Its next read begins at the damaged batch, and throws.
- */
-async function readUpToDamage(
-  log: ReadableLog,
-  segment: LogSegment,
-  position: number,
-  length: number,
-  bounds: PieceBounds,
-): Promise<FilePiece> {
-  try {
-    return await readChecked(log, segment, position, length, bounds)
-  } catch (error) {
-    if (!(error instanceof CorruptionError) || error.position <= position) throw error
-    return readChecked(log, segment, position, error.position - position, bounds)
-  }
 }
 
 async function readChecked(
@@ -348,14 +345,9 @@ async function readChecked(
  * read ends before this batch. Without this rule, most reads would end in the middle of a batch, and the next
  * read would have to read this batch again.
  */
-async function lengthToRead(
-  segment: LogSegment,
-  position: number,
-  fileEnd: number,
-  bytesMax: number,
-): Promise<number> {
+function lengthToRead(segment: LogSegment, position: number, fileEnd: number, bytesMax: number): number {
   const wanted = Math.min(Math.max(bytesMax, PROBE_BYTES), fileEnd - position)
   if (position + wanted === fileEnd) return wanted
-  const indexed = await segment.indexedPositionIn(position, position + wanted)
+  const indexed = segment.indexedPositionIn(position, position + wanted)
   return indexed !== undefined && indexed - position > wanted / 2 ? indexed - position : wanted
 }

@@ -176,17 +176,21 @@ export class LogSegment {
    * where the first batch begins.
    */
   async entryBefore(offset: number): Promise<{ offset: number | undefined; position: number }> {
-    if (!this.#offsets) await this.#load()
+    await this.loadOffsetIndex()
     return this.#offsets!.floor(offset) ?? { offset: undefined, position: 0 }
   }
 
   /**
    * Returns the highest position in the index that is above `from` and not above `until`, or undefined if
-   * there is none.
+   * there is none. Requires `loadOffsetIndex`.
    */
-  async indexedPositionIn(from: number, until: number): Promise<number | undefined> {
-    if (!this.#offsets) await this.#load()
+  indexedPositionIn(from: number, until: number): number | undefined {
     return this.#offsets!.lastPositionIn(from, until)
+  }
+
+  /** Returns a promise unless the index is in memory already. */
+  loadOffsetIndex(): Promise<void> | undefined {
+    return this.#offsets ? undefined : this.#load()
   }
 
   /**
@@ -292,7 +296,8 @@ export class LogSegment {
     const range = rangeToRead(guard, position, length)
     const ref = this.#environment.pool.acquire(range.end - range.start)
     try {
-      const buffer = await this.#readInto(ref.buffer.subarray(0, range.end - range.start), range.start, guard)
+      const room = ref.buffer.subarray(0, range.end - range.start)
+      const buffer = this.#guarded(room, await this.#readInto(room, range.start), range.start, guard)
       const at = position - range.start
       return { buffer: buffer.subarray(at, at + length), ref, mayHaveGaps: guard !== undefined }
     } catch (error) {
@@ -301,9 +306,13 @@ export class LogSegment {
     }
   }
 
-  async #readInto(buffer: Buffer, position: number, guard: SegmentGuard | undefined): Promise<Buffer> {
+  #readInto(buffer: Buffer, position: number): Promise<number> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
-    const bytes = await this.#environment.handles.read(this.path, position, buffer)
+    return this.#environment.handles.read(this.path, position, buffer)
+  }
+
+  /** Returns the first `bytes` of a buffer that was read at `position`, if they match the guard. */
+  #guarded(buffer: Buffer, bytes: number, position: number, guard: SegmentGuard | undefined): Buffer {
     const read = bytes === buffer.length ? buffer : buffer.subarray(0, bytes)
     const damage = guard?.findDamage(position, read)
     if (damage !== undefined) throw new CorruptionError(this.path, damage, 'a block does not match its guard')
@@ -314,7 +323,7 @@ export class LogSegment {
    * Returns the segment's guard (a file with checksums), or undefined if it has none. Loads the file only
    * once, because it never changes: compaction creates a new segment.
    */
-  async #findGuard(): Promise<SegmentGuard | undefined> {
+  #findGuard(): Promise<SegmentGuard | undefined> | undefined {
     if (this.endOffset === undefined) return undefined
     this.#guard ??= loadGuard(this.#environment, this).catch(error => {
       this.#guard = undefined
@@ -353,7 +362,8 @@ export class LogSegment {
     const wanted = Math.max(0, Math.min(length, this.sizeBytes - position))
     const guard = await this.#findGuard()
     const { start, end } = rangeToRead(guard, position, wanted)
-    const buffer = await this.#readInto(Buffer.allocUnsafeSlow(end - start), start, guard)
+    const room = Buffer.allocUnsafeSlow(end - start)
+    const buffer = this.#guarded(room, await this.#readInto(room, start), start, guard)
     return buffer.subarray(position - start, position - start + wanted)
   }
 
