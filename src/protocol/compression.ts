@@ -12,7 +12,12 @@
  */
 
 import type * as Zlib from 'node:zlib'
-import { hasLongGzipText, isOneGzipMember, lastGzipMemberBytes } from './compression/gzip.ts'
+import {
+  decompressGzipTransient,
+  hasLongGzipText,
+  isOneGzipMember,
+  lastGzipMemberBytes,
+} from './compression/gzip.ts'
 import {
   compressLz4,
   compressLz4Async,
@@ -137,14 +142,12 @@ const CODECS: readonly Codec[] = [
     },
     decompressTransient(bytes, outputBytesMax) {
       gzipContext ??= new ZlibContext({
-        open: () => zlib().createGunzip(),
+        open: () => zlib().createInflateRaw(),
         finish: zlib().constants.Z_FINISH,
         needsReset: true,
-        probe: Buffer.from('1f8b08000000000000032b28ca4f4a05002a6f5ed705000000', 'hex'),
+        probe: Buffer.from('2b28ca4f4a0500', 'hex'),
       })
-      const output = gzipContext.decompress(bytes, outputBytesMax)
-      if (!output || hasLongGzipText(bytes)) return undefined
-      return isOneGzipMember(bytes, output.length, hasContent) ? output : undefined
+      return decompressGzipTransient(gzipContext, bytes, outputBytesMax)
     },
     requirePortable(bytes, output) {
       if (hadTrailingBytes.has(output) || !isOneGzipMember(bytes, output.length, hasContent))
