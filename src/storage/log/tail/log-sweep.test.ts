@@ -39,8 +39,20 @@ test('logs take turns to write their segments, two at a time', async () => {
   expect(skipped).toHaveLength(72)
   await appendToAll()
   await clock.advance(500)
-  await vi.waitUntil(() => written().length >= 128, { interval: 1 })
-  expect(skipped.filter(log => log.unwrittenBytes > 0)).toHaveLength(0)
+  await vi.waitUntil(() => written().length >= 72, { interval: 1 })
+  expect(written().map(log => log.folder)).toEqual(skipped.map(log => log.folder))
+  await close()
+})
+
+test('a log with steady traffic is written to its segment every five seconds', async () => {
+  const { log, clock, close } = await openOneLog({}, { cacheBytes: 1 << 20 })
+  const writtenAt: number[] = []
+  for (let ms = 500; ms <= 11_000; ms += 500) {
+    await log.append(buildBatch([{ key: 'k' }]), log.term).flight.committed
+    await clock.advance(500)
+    if (log.unwrittenBytes === 0) writtenAt.push(ms)
+  }
+  expect(writtenAt).toEqual([500, 5_500, 10_500])
   await close()
 })
 

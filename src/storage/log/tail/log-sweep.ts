@@ -16,6 +16,8 @@ import type { TailCache } from '../tail-cache.ts'
 const CONCURRENT_LOGS = 2
 /** With thousands of busy partitions, each is written less often, and in larger pieces. */
 const LOGS_PER_RUN = 128
+/** A small write costs as much as a produce request, so a log with steady traffic skips most runs. */
+const RUNS_BETWEEN_WRITES = 10
 /** A write needs several turns of the event loop, and the turns of a busy broker are long. */
 const CONCURRENT_LOGS_URGENT = 64
 
@@ -25,6 +27,9 @@ export class LogSweep {
   /** Continues after the last log that had its turn. It also finds the logs that were added since. */
   #cursor: Iterator<PartitionLog>
   #isWriting = false
+  #run = 0
+  /** The first run in which a log may have its next turn. */
+  readonly #nextRuns = new WeakMap<PartitionLog, number>()
 
   constructor(logs: ReadonlyMap<string, PartitionLog>, cache: TailCache) {
     this.#logs = logs
@@ -36,6 +41,7 @@ export class LogSweep {
   async writeOut(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
+    this.#run++
     await forEachConcurrently(CONCURRENT_LOGS, this.#nextLogs(), async log => {
       if (!this.#cache.isOverfull) await this.#write(log)
     })
@@ -45,7 +51,8 @@ export class LogSweep {
   }
 
   async #write(log: PartitionLog): Promise<void> {
-    if (needsWrite(log)) await log.writeOut().catch(() => {})
+    const rest = () => this.#nextRuns.set(log, this.#run + RUNS_BETWEEN_WRITES)
+    if (needsWrite(log)) await log.writeOut().then(rest, () => {})
     this.#cache.evict()
   }
 
@@ -66,7 +73,8 @@ export class LogSweep {
         this.#cursor = this.#logs.values()
         next = this.#cursor.next()
       }
-      if (needsWrite(next.value)) logs.push(next.value)
+      const log: PartitionLog = next.value
+      if (needsWrite(log) && this.#run >= (this.#nextRuns.get(log) ?? 0)) logs.push(log)
     }
     return logs
   }
