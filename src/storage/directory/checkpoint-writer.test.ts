@@ -232,6 +232,20 @@ test('a checkpoint adds to an index, but writes all of one that was deleted', as
   expect([first, second, third].map(({ length }) => length / 8)).toEqual([3, 7, 11])
 })
 
+test('writes the indexes after thousands of tiny batches, so that a start need not read them', async () => {
+  const one = await openOneLog()
+  const { log } = one
+  const indexBytesAfter = async (length: number) => {
+    const appendOne = () => log.append(buildBatch([{ key: 'k' }]), log.term).flight.committed
+    await Promise.all(Array.from({ length }, appendOne))
+    await one.directory.checkpoint()
+    return (await readWhole(one.disk, log.active!.file('.index'))).length
+  }
+  await indexBytesAfter(1)
+  expect(await indexBytesAfter(1_000)).toBe(0)
+  expect(await indexBytesAfter(7_500)).toBeGreaterThan(0)
+})
+
 /**
  * Appends to many logs in turn, while each sync of a log takes `syncMs`. Returns the longest time of an
  * append, and the largest number of these syncs that ran at once.

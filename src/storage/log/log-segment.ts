@@ -39,6 +39,8 @@ const RELATIVE_OFFSET_MAX = 2 ** 31 - 1
 
 /** Number of bytes that a rebuild of the indexes checks in one turn of the event loop. */
 const REBUILD_BYTES = 256 << 10
+/** Indexing a batch at a start takes at least as long as reading this many bytes. */
+const BATCH_COST_BYTES = 1 << 10
 
 /** Thrown by a read if compaction has replaced the segment, or retention has removed it. */
 export class SegmentGoneError extends Error {
@@ -91,6 +93,7 @@ export class LogSegment {
   #bytesSinceEntry = 0
   /** Size of the segment when this process last synced its indexes. -Infinity if the files may not fit it. */
   #indexedBytes = -Infinity
+  #unindexedBatches = 0
   /** The index that was synced then, and the sizes of both files. */
   #indexFiles: { of: OffsetIndex; offsetBytes: number; timeBytes: number } | undefined
   #truncations = 0
@@ -168,6 +171,7 @@ export class LogSegment {
       this.#bytesSinceEntry = 0
     }
     this.#bytesSinceEntry += bytes
+    this.#unindexedBatches++
     this.sizeBytes = Math.max(this.sizeBytes, position + bytes)
   }
 
@@ -408,6 +412,7 @@ export class LogSegment {
     const files = { of: this.#offsets, offsetBytes: offsets.length, timeBytes: times.length }
     const { disk } = this.#environment
     this.#indexedBytes = -Infinity
+    this.#unindexedBatches = 0
     // The time index is first. A start looks for later times only after the last entry of the offset index.
     await writeIndexFile(disk, this.file('.timeindex') + stage, times, kept?.timeBytes)
     await writeIndexFile(disk, this.file('.index') + stage, offsets, kept?.offsetBytes)
@@ -416,9 +421,13 @@ export class LogSegment {
     this.#indexFiles = files
   }
 
-  /** Number of bytes that the index files do not cover. Infinity unless the files certainly fit the rest. */
+  /**
+   * Number of bytes that the index files do not cover; tiny batches count with what they cost. Infinity
+   * unless the files certainly fit the rest.
+   */
   get unindexedBytes(): number {
-    return this.#indexDamage ? Infinity : this.sizeBytes - this.#indexedBytes
+    if (this.#indexDamage) return Infinity
+    return Math.max(this.sizeBytes - this.#indexedBytes, this.#unindexedBatches * BATCH_COST_BYTES)
   }
 
   /** Removes index files that would otherwise seem to cover all batches at the next start. */
