@@ -34,7 +34,7 @@ export class NodeFile implements File {
   #closed = false
   #whenIdle: (() => void) | undefined
   /** The syncs and synced writes under way. */
-  readonly #flushes = new Set<Promise<void>>()
+  readonly #flushes: Promise<void>[] = []
   #syncFailure: Error | undefined
 
   constructor(path: string, descriptor: number, options: NodeFileOptions) {
@@ -78,13 +78,13 @@ export class NodeFile implements File {
     })
   }
 
-  async write(position: number, parts: readonly Uint8Array[]): Promise<void> {
+  write(position: number, parts: readonly Uint8Array[]): Promise<void> {
     const { dsync, syncAfterWrite } = this.#options
-    if (dsync && this.#syncFailure) throw this.#syncFailure
+    if (dsync && this.#syncFailure) return Promise.reject(this.#syncFailure)
     const written =
       parts.length === 1 ? this.#writeOne(position, parts[0]!) : this.#writeMany(position, parts)
-    await (dsync ? this.#confirm(written) : written)
-    if (syncAfterWrite) await this.sync()
+    if (!dsync) return written
+    return syncAfterWrite ? this.#confirm(written).then(() => this.sync()) : this.#confirm(written)
   }
 
   writeNow(position: number, bytes: Uint8Array): void {
@@ -113,14 +113,14 @@ export class NodeFile implements File {
    * of a flush counts only when the flushes that overlap it have succeeded too.
    */
   async #confirm(flush: Promise<void>): Promise<void> {
-    this.#flushes.add(flush)
+    this.#flushes.push(flush)
     try {
       await flush
     } catch (error) {
       this.#syncFailure ??= error as Error
     }
-    this.#flushes.delete(flush)
-    if (this.#flushes.size > 0 && !this.#syncFailure) await Promise.allSettled(this.#flushes)
+    this.#flushes.splice(this.#flushes.indexOf(flush), 1)
+    if (this.#flushes.length > 0 && !this.#syncFailure) await Promise.allSettled(this.#flushes)
     if (this.#syncFailure) throw this.#syncFailure
   }
 
