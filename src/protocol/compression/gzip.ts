@@ -27,10 +27,10 @@ export function decompressGzipTransient(
   outputBytesMax: number,
 ): Buffer | undefined {
   const trailerAt = bytes.length - TRAILER_BYTES
-  if (trailerAt < HEADER_BYTES || bytes.readUInt32BE(0) !== PLAIN_HEADER) return undefined
+  const crc32 = loadNativeChecksums()?.crc32
+  if (!crc32 || trailerAt < HEADER_BYTES || bytes.readUInt32BE(0) !== PLAIN_HEADER) return undefined
   const content = inflater.decompress(bytes.subarray(HEADER_BYTES, trailerAt), outputBytesMax)
   if (content?.length !== lastGzipMemberBytes(bytes)) return undefined
-  const { crc32 } = loadNativeChecksums() ?? process.getBuiltinModule('node:zlib')
   return crc32(content, 0) === bytes.readUInt32LE(trailerAt) ? content : undefined
 }
 
