@@ -206,6 +206,19 @@ test(
     }),
 )
 
+test('a waiting fetch is out of range as soon as the start moves in the bucket', SYSTEM, () =>
+  TierFixture.play(async fixture => {
+    await fixture.createTopic('orders')
+    await archive(fixture, [['a', 'b']])
+    const waiting = fetch(fixture, [0], { minBytes: 1 << 20, maxWaitMs: 5_000 })
+    await fixture.cluster.pause(100)
+    await fixture.leader('orders').deleteRecordsBefore(1)
+    const { errors, tookMs } = await waiting
+    expect(errors).toEqual([ErrorCode.OFFSET_OUT_OF_RANGE])
+    expect(tookMs).toBeLessThan(400)
+  }),
+)
+
 test('a read goes on in the bucket if local retention deletes its segment meanwhile', SYSTEM, () =>
   TierFixture.play(async fixture => {
     await fixture.createTopic('orders', { 'local.retention.ms': -1 })
