@@ -82,7 +82,7 @@ export function findIntactBatches(
     replaced[saved + 4] = checksum
     view.setInt32(at, crc32cResetWord(expected), true)
     view.setInt32(at + 4, 0)
-    view.setFloat64(at + BATCH_LENGTH_AT, 0, true)
+    view.setFloat64(at + BATCH_LENGTH_AT, 0, true) // also the epoch
     view.setInt32(at + CRC_AT, LINK_END, true)
     expected = checksum
     saved += LINK_WORDS
