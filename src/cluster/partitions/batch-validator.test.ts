@@ -390,7 +390,10 @@ describe.each([
     ['an FSE table of one symbol', compressedZstdBlock('00 01 94 f003 00 00 20'), 3],
     ['an FSE table in the last three bytes', compressedZstdBlock('00 01 58 00 00 103f 20'), 3],
     ['a block that expands beyond 128 KiB', compressedZstdBlock('00 02 54 00 00 34 0000000001'), 131_078],
-  ])("refuses %s, as Go's decoder does, but reads it once stored", async (_, blocks, contentBytes) => {
+    ['a count of no sequences in two bytes', compressedZstdBlock('00 8000'), 0],
+    ['a compressed block of two bytes', compressedZstdBlock('00 00'), 0],
+    ['a compressed block of 128 KiB', compressedZstdBlock(`ccff1f ${'61'.repeat(131_068)} 00`), 131_068],
+  ])('refuses %s, as some consumers do, but reads it once stored', async (_, blocks, contentBytes) => {
     const batch = batchWith(blocks, contentBytes)
     expect(readRecords(batch)).toHaveLength(1)
     const outcome = await settle(() => validate(batch, rules))

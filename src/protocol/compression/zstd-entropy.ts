@@ -1,6 +1,7 @@
 /**
  * Runs `zstd-entropy.wat`, which finds faults in zstd blocks that libzstd overlooks, but on which the decoder
  * of Go clients fails. Above all, libzstd does not check that a Huffman stream ends with its last literal.
+ * Also finds the blocks that older versions of libzstd refuse, such as the one in librdkafka 2.3.
  *
  * A process that cannot run WebAssembly accepts these faults, as Kafka does (decision 0120).
  */
@@ -10,12 +11,14 @@ import { instantiateWasm, type WasmInstance } from './wasm-modules.ts'
 import { ZSTD_ENTROPY_WASM } from './zstd-entropy-wasm.ts'
 
 export const ZSTD_BLOCK_BYTES_MAX = 128 << 10
+const BLOCK_BYTES_MIN = 3
 const HUFFMAN_TABLE_BYTES = 2 << 10
 const BLOCK_AT = 48 << 10
 const FAULTS = [
   'a stream of Huffman codes or weights does not end with its last symbol',
   'a Huffman code has more than 11 bits',
   'an FSE table is too short, or has too few or too many symbols',
+  'a count of no sequences takes two bytes',
 ]
 
 let checker: WasmInstance<{ checkBlock(start: number, end: number): void }> | null | undefined
@@ -25,6 +28,8 @@ let checker: WasmInstance<{ checkBlock(start: number, end: number): void }> | nu
  * a frame in their order, because each may reuse the last Huffman table.
  */
 export function requirePortableZstdBlock(bytes: Buffer, start: number, end: number): void {
+  if (end - start < BLOCK_BYTES_MIN || end - start >= ZSTD_BLOCK_BYTES_MAX)
+    refuseZstd(`a compressed block has ${end - start} bytes`)
   if (checker === undefined) {
     const refuse = (fault: number) => refuseZstd(FAULTS[fault]!)
     checker = instantiateWasm(ZSTD_ENTROPY_WASM, BLOCK_AT + ZSTD_BLOCK_BYTES_MAX + 8, { refuse })

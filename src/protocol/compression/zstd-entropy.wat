@@ -22,6 +22,7 @@
   (global $INEXACT_STREAM i32 (i32.const 0))
   (global $LONG_CODE i32 (i32.const 1))
   (global $UNUSUAL_TABLE i32 (i32.const 2))
+  (global $LONG_ZERO_COUNT i32 (i32.const 3))
 
   (func (export "checkBlock") (param $at i32) (param $end i32)
     (call $checkSequenceTables (call $checkLiterals (local.get $at)) (local.get $end)))
@@ -299,6 +300,9 @@
   ;; Reads the header of the sequences section (§3.1.1.3.2.1). libzstd checks its stream exactly.
   (func $checkSequenceTables (param $at i32) (param $end i32)
     (local $count i32) (local $modes i32)
+    ;; Older versions of libzstd expect tables after the bytes 80 00.
+    (if (i32.eq (i32.load16_u (local.get $at)) (i32.const 0x80))
+      (then (call $refuse (global.get $LONG_ZERO_COUNT))))
     (local.set $count (i32.load8_u (local.get $at)))
     (local.set $at (i32.add (local.get $at) (i32.ge_u (local.get $count) (i32.const 128))))
     (local.set $at (i32.add (local.get $at) (i32.eq (local.get $count) (i32.const 255))))
