@@ -44,6 +44,7 @@ import {
 import { ZlibContext } from './compression/zlib-context.ts'
 import {
   decompressZstdTransient,
+  requireFewZstdBlocks,
   requireWholeZstdFrames,
   strictZstdChunkBytes,
   withFittingWindows,
@@ -61,7 +62,7 @@ export interface DecompressionLimits {
    * record batches.
    */
   readonly setting?: string
-  /** Also limits the output of each zstd block, as consumers do. Stored batches may exceed that. */
+  /** Also limits the number of zstd blocks, and the output of each. Stored batches may exceed both. */
   readonly limitsBlocks?: boolean
 }
 
@@ -181,11 +182,10 @@ const CODECS: readonly Codec[] = [
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
     compressAsync: (bytes, level) =>
       settled(done => zlib().zstdCompress(bytes, zstdOptions(bytes, level), done)),
-    decompress: (bytes, outputBytesMax, limits) =>
-      zlib().zstdDecompressSync(
-        withFittingWindows(bytes, outputBytesMax),
-        withBlockLimit(decompressOptions(bytes, outputBytesMax), bytes, limits),
-      ),
+    decompress: (bytes, outputBytesMax, limits) => {
+      const options = withBlockLimit(decompressOptions(bytes, outputBytesMax), bytes, limits)
+      return zlib().zstdDecompressSync(withFittingWindows(bytes, outputBytesMax), options)
+    },
     decompressAsync: (bytes, outputBytesMax, limits) => {
       const options = withBlockLimit(
         decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN),
@@ -418,6 +418,7 @@ function decompressOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin 
 
 function withBlockLimit(options: DecompressOptions, bytes: Buffer, limits: DecompressionLimits) {
   if (!limits.limitsBlocks) return options
+  requireFewZstdBlocks(bytes)
   return { ...options, chunkSize: strictZstdChunkBytes(bytes, options.chunkSize) }
 }
 

@@ -2,7 +2,14 @@
 import { createRequire } from 'node:module'
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../../base/random.ts'
-import { Compression, compress, decompress, decompressTransient, requirePortable } from '../compression.ts'
+import {
+  Compression,
+  compress,
+  DECOMPRESSION_LIMITS,
+  decompress,
+  decompressTransient,
+  requirePortable,
+} from '../compression.ts'
 
 const require = createRequire(import.meta.url)
 const { gzip, snappy, lz4, zstd } = Compression
@@ -163,4 +170,16 @@ test('the decoder itself checks the size of a zstd frame whose last block has by
 test('a single zstd frame of the declared size may end with an empty block', () => {
   const frame = hex('28b52ffd 2001 080000 61 010000')
   expect(() => requirePortable(zstd, frame, decompress(zstd, frame))).not.toThrow()
+})
+
+test.each([
+  ['blocks', '28b52ffd 0058', '000000', '090000 61'],
+  ['frames', '28b52ffd 0058 090000 61', '28b52ffd 0058 010000', ''],
+  ['skippable frames', '28b52ffd 0058 090000 61', '502a4d18 00000000', ''],
+])('more than 32,768 zstd %s can be read, but are not accepted from a producer', (_, head, part, end) => {
+  const inputOf = (count: number) => hex(head + part.repeat(count - 1) + end)
+  const limits = { ...DECOMPRESSION_LIMITS, limitsBlocks: true }
+  expect(String(decompress(zstd, inputOf(32_768), limits))).toBe('a')
+  expect(() => decompress(zstd, inputOf(32_769), limits)).toThrow('at most 32768 blocks')
+  expect(String(decompress(zstd, inputOf(32_769)))).toBe('a')
 })

@@ -38,8 +38,15 @@ const STEP_BYTES = 256 << 10
 /** The header and the tables of a block take as long as this many of such bytes. */
 const HEADER_BYTES = 4
 const TABLES_BYTES = 256
+/** Enough for 32 MiB in the smallest window. Clients write blocks of 64 or 128 KiB. */
+const PRODUCED_BLOCKS_MAX = 32 << 10
 
 type ZstdFrame = ReturnType<typeof measureFrame>
+
+/** Throws unless the headers are few enough to be read in one turn, as the other functions here do. */
+export function requireFewZstdBlocks(bytes: Buffer): void {
+  forEachFrame(bytes, () => {}, PRODUCED_BLOCKS_MAX)
+}
 
 /** Returns `bytes`, or a copy in which each frame's window covers its content, and is not far larger. */
 export function withFittingWindows(bytes: Buffer, outputBytesMax: number): Buffer {
@@ -145,16 +152,21 @@ export function* checkZstdBlocks(bytes: Buffer): Generator<void> {
 }
 
 /** Returns the position at which no further frame begins. */
-function forEachFrame(bytes: Buffer, visit: (frame: ZstdFrame) => void): number {
+function forEachFrame(bytes: Buffer, visit: (frame: ZstdFrame) => void, blocksMax = Infinity): number {
   let at = 0
+  let blocks = 0
   while (at + 8 <= bytes.length) {
     const magic = bytes.readUInt32LE(at)
     if (magic === MAGIC) {
-      const frame = measureFrame(bytes, at)
+      const frame = measureFrame(bytes, at, blocksMax - blocks)
+      blocks += frame.blocks
       visit(frame)
       at = frame.end
-    } else if (magic >>> 4 === SKIPPABLE_MAGIC) at += 8 + bytes.readUInt32LE(at + 4)
-    else break
+    } else if (magic >>> 4 === SKIPPABLE_MAGIC) {
+      at += 8 + bytes.readUInt32LE(at + 4)
+      blocks++
+    } else break
+    if (blocks > blocksMax) refuseZstd(`a batch may have at most ${blocksMax} blocks`)
   }
   return at
 }
@@ -166,7 +178,7 @@ export function decompressZstdTransient(
   outputBytesMax: number,
 ): Buffer | undefined {
   if (bytes.length < 8 || bytes.readUInt32LE(0) !== MAGIC) return undefined
-  const frame = measureFrame(bytes, 0)
+  const frame = measureFrame(bytes, 0, TRANSIENT_BLOCKS_MAX)
   const { end, blocks, hasInvalidBlock, declaredBytes } = frame
   // Node 22 reports no error for a frame that is cut off, and would take the next input for its rest.
   if (end !== bytes.length || blocks > TRANSIENT_BLOCKS_MAX) return undefined
@@ -181,8 +193,11 @@ export function decompressZstdTransient(
   return declaredBytes === undefined || declaredBytes === content?.length ? content : undefined
 }
 
-/** Reads the headers of a frame and of its blocks. If it is cut off, its `end` is beyond the bytes. */
-function measureFrame(bytes: Buffer, start: number) {
+/**
+ * Reads the headers of a frame and of its blocks, until these exceed `blocksMax`. If that is before the last
+ * one, or if the frame is cut off, its `end` is beyond the bytes.
+ */
+function measureFrame(bytes: Buffer, start: number, blocksMax: number) {
   const descriptor = bytes[start + 4]!
   const hasWindow = !(descriptor & SINGLE_SEGMENT)
   const sizeAt = start + WINDOW_AT + (hasWindow ? 1 : 0) + DICTIONARY_ID_BYTES[descriptor & 3]!
@@ -195,7 +210,7 @@ function measureFrame(bytes: Buffer, start: number) {
   let hasInvalidBlock = false
   let endsEmpty = false
   let isLast = false
-  for (; !isLast && at + 3 <= bytes.length; blocks++) {
+  for (; !isLast && at + 3 <= bytes.length && blocks <= blocksMax; blocks++) {
     const header = bytes.readUIntLE(at, 3)
     const type = (header >>> 1) & 3
     isLast = (header & 1) === 1
@@ -205,7 +220,7 @@ function measureFrame(bytes: Buffer, start: number) {
     at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
   }
   // A frame without a window uses its content size as one.
-  if (sizeBytes >= 4 && (declaredBytes ?? 0) > contentBytesMax)
+  if (sizeBytes >= 4 && blocks <= blocksMax && (declaredBytes ?? 0) > contentBytesMax)
     refuseZstd('a frame declares more content than its blocks can hold')
   const end = isLast ? at + (descriptor & CHECKSUM ? 4 : 0) : bytes.length + 1
   return {
