@@ -246,6 +246,19 @@ test('writes the indexes after thousands of tiny batches, so that a start need n
   expect(await indexBytesAfter(7_500)).toBeGreaterThan(0)
 })
 
+test('a start after a crash needs as many writes for 200 journaled appends as for 2', async () => {
+  const writesAfter = async (appends: number) => {
+    const one = await openOneLog()
+    for (let i = 0; i < appends; i++) await append(one, [{ key: `${i}`, value: 'v' }])
+    const disk = one.disk.crash()
+    let writes = 0
+    disk.fail({ on: 'write', path: one.log.active!.path, times: Infinity, wait: async () => void writes++ })
+    expect((await openOneLog({}, { disk })).log.endOffset).toBe(appends)
+    return writes
+  }
+  expect(await writesAfter(200)).toBe(await writesAfter(2))
+})
+
 /**
  * Appends to many logs in turn, while each sync of a log takes `syncMs`. Returns the longest time of an
  * append, and the largest number of these syncs that ran at once.

@@ -8,6 +8,13 @@ import { makePartitionFolder } from '../partition-metadata.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import { segmentName } from '../segment-names.ts'
 
+/** Contiguous bytes of a segment. */
+interface Extent {
+  segment: number
+  position: number
+  parts: Buffer[]
+}
+
 /** The journal's entries about the batches of one log. */
 export class JournaledTail {
   readonly #environment: LogEnvironment
@@ -35,13 +42,25 @@ export class JournaledTail {
 
   /** Writes the journaled batches to their positions in the segments. */
   async writeAgain(): Promise<void> {
+    for (const { segment, position, parts } of this.#extents())
+      await this.#environment.handles.use(this.#pathOf(segment), 'create', file =>
+        file.write(position, parts),
+      )
+  }
+
+  /** Joins adjacent entries, because a write for each of them would take most of the start. */
+  #extents(): Extent[] {
+    const extents: Extent[] = []
+    let end = 0
     for (const { kind, segment, position, offset, bytes } of this.#entries) {
       // Batches up to the checkpoint's end offset are already durable in the segments.
       if (kind !== JournalEntryKind.BATCHES || offset <= this.#checkpoint.endOffset) continue
-      await this.#environment.handles.use(this.#pathOf(segment), 'create', file =>
-        file.write(position, [bytes]),
-      )
+      const last = extents.at(-1)
+      if (last?.segment === segment && position === end) last.parts.push(bytes)
+      else extents.push({ segment, position, parts: [bytes] })
+      end = position + bytes.length
     }
+    return extents
   }
 
   /**
