@@ -361,12 +361,17 @@ export class LogSegment {
     return this.#next.get(offset)
   }
 
-  /** Reads up to `length` bytes from the file. Returns fewer bytes if the rest is not written yet. */
-  async read(position: number, length: number): Promise<Buffer> {
+  /**
+   * Reads up to `length` bytes from the file, into `scratch` if they fit. Returns fewer bytes if the rest is
+   * not written yet.
+   */
+  async read(position: number, length: number, scratch?: Buffer): Promise<Buffer> {
     const wanted = Math.max(0, Math.min(length, this.sizeBytes - position))
     const guard = await this.#findGuard()
     const { start, end } = rangeToRead(guard, position, wanted)
-    const room = Buffer.allocUnsafeSlow(end - start)
+    const bytes = end - start
+    const room =
+      scratch && bytes <= scratch.length ? scratch.subarray(0, bytes) : Buffer.allocUnsafeSlow(bytes)
     const buffer = this.#guarded(room, await this.#readInto(room, start), start, guard)
     return buffer.subarray(position - start, position - start + wanted)
   }
@@ -464,15 +469,19 @@ export class LogSegment {
     this.#bytesSinceEntry = sizeBytes - (this.#offsets?.lastPosition ?? 0)
   }
 
-  /** Yields every batch of the file. Throws a CorruptionError at the first bytes that are not a batch. */
+  /**
+   * Yields every batch of the file. Throws a CorruptionError at the first bytes that are not a batch. With
+   * `scratch`, a batch is valid only until the next one is requested.
+   */
   async *batches(
     from = 0,
     until = this.sizeBytes,
     chunkBytes = 1 << 20,
+    scratch?: Buffer,
   ): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
     let position = from
     while (position < until) {
-      let chunk = await this.read(position, Math.min(chunkBytes, until - position))
+      let chunk = await this.read(position, Math.min(chunkBytes, until - position), scratch)
       if (chunk.length >= BATCH_HEADER_BYTES) {
         const first = batchBytesOf(chunk, 0)
         if (first > chunk.length && position + first <= until) chunk = await this.read(position, first)
@@ -492,13 +501,19 @@ export class LogSegment {
     }
   }
 
+  /** Reads into one buffer, because new memory for each chunk would cost more than the checksums. */
+  #batchesToIndex(from: number, until: number) {
+    const scratch = Buffer.allocUnsafeSlow(Math.max(0, Math.min(REBUILD_BYTES, until - from)))
+    return this.batches(from, until, REBUILD_BYTES, scratch)
+  }
+
   /** Rebuilds both indexes from the batches before `end`, or from all of them. */
   async rebuildIndexes(end?: SegmentEnd): Promise<void> {
     const { position: until = this.sizeBytes, endOffset = this.endOffset } = end ?? {}
     const limit = Math.min(endOffset ?? Number.MAX_SAFE_INTEGER, this.baseOffset + RELATIVE_OFFSET_MAX + 1)
     const fresh = LogSegment.create(this.#environment, this.#folder, this.baseOffset)
     let offset = this.baseOffset
-    for await (const { buffer, at, position } of this.batches(0, until, REBUILD_BYTES)) {
+    for await (const { buffer, at, position } of this.#batchesToIndex(0, until)) {
       const damage = findCorruption(buffer, at, buffer.length)
       if (damage) throw new CorruptionError(this.path, position, damage)
       if (baseOffsetOf(buffer, at) < offset)
@@ -557,7 +572,7 @@ export class LogSegment {
     this.#bytesSinceEntry = 0
     let isWhole = true
     let next = indexed === 0 ? this.baseOffset : undefined
-    for await (const { buffer, at, position: place } of this.batches(indexed, position)) {
+    for await (const { buffer, at, position: place } of this.#batchesToIndex(indexed, position)) {
       isWhole &&= baseOffsetOf(buffer, at) === (next ?? baseOffsetOf(buffer, at))
       next = lastOffsetOf(buffer, at) + 1
       const isIntact = !findCorruption(buffer, at, buffer.length)

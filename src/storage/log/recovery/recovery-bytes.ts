@@ -69,8 +69,10 @@ export function findLaterBatch(bytes: Buffer, endOffset: number): number | undef
  * again.
  */
 export async function rewriteFileRange(file: File, from: number, to: number): Promise<void> {
+  if (from >= to) return
+  const scratch = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, to - from))
   for (let position = from; position < to; position += CHUNK_BYTES) {
-    const bytes = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, to - position))
+    const bytes = scratch.subarray(0, to - position)
     const length = await file.read(position, bytes)
     await file.write(position, [bytes.subarray(0, length)])
   }
