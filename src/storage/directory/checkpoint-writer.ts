@@ -30,8 +30,8 @@ const LOGS_AT_ONCE = 4
 const SYNCING_BYTES_MAX = 1 << 20
 /**
  * Number of logs that an urgent checkpoint processes at the same time. A checkpoint is urgent if the
- * directory is being closed, if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments, or if it has
- * `URGENT_LOGS_MIN` logs. It becomes urgent when appends fill the journal faster than it advances.
+ * directory is being opened or closed, if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments, or
+ * if it has `URGENT_LOGS_MIN` logs. It becomes urgent when appends fill the journal faster than it advances.
  *
  * Each log takes about a dozen small steps, and each step waits for the large writes that are in progress.
  * With only 4 logs at the same time, a checkpoint of 100 logs took longer than writing the data itself. Each
@@ -225,7 +225,9 @@ export class CheckpointWriter {
     const all = [...this.#logs()]
     this.#logCount = all.length
     const logs = all.filter(isDue)
-    const isUrgent = isClean || this.#directBytes >= DIRECT_BYTES_BETWEEN || logs.length >= URGENT_LOGS_MIN
+    const isStartOrStop = isClean || !this.#newest
+    const isUrgent =
+      isStartOrStop || this.#directBytes >= DIRECT_BYTES_BETWEEN || logs.length >= URGENT_LOGS_MIN
     this.#directBytes = 0
     const obsolete: Snapshot[] = []
     await this.#forEachLog(logs, isUrgent, log => this.#checkpointLog(log, obsolete, isClean))
