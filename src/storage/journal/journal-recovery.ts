@@ -5,11 +5,16 @@
  * frames are therefore sorted by their sequence number. The journal ends at the first missing sequence
  * number. `../frame.ts` and `journal-trailer.ts` describe how to distinguish a torn write from damage.
  */
+
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import { type FrameHeader, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { identityKey, type JournalEntry, journalEntriesOf, paddedFrameBytes } from './journal-entry.ts'
 import { listJournalFiles } from './journal-files.ts'
 import { findLostEnd, type JournalSizes } from './journal-trailer.ts'
+
+/** The journal bypasses the page cache, so a start waits for the disk. It checks other files meanwhile. */
+const FILES_AT_ONCE = 3
 
 export interface JournalContents {
   /** Entries of each replica, oldest first. The keys of the map come from `identityKey`. */
@@ -67,7 +72,7 @@ export async function readJournal(
   const missing = Object.keys(journalFiles).filter(name => !names.includes(name))
   const damages = missing.map(name => new CorruptionError(`${folder}/${name}`, 0, 'it is missing'))
   const intact: Record<string, number> = {}
-  for (const name of names) {
+  await forEachConcurrently(FILES_AT_ONCE, names, async name => {
     const file = `${folder}/${name}`
     const buffer = await readWhole(disk, file)
     requireKnownVersion(buffer, file)
@@ -75,11 +80,11 @@ export async function readJournal(
       if ((isMoving ? header.sequence : newestOf(header)) > afterSequence)
         frames.push({ header, file, buffer, position: at })
     const sizeBytes = journalFiles[name]
-    if (sizeBytes === undefined) continue
+    if (sizeBytes === undefined) return
     const damage = findLostEnd(file, buffer, sizeBytes)
     if (damage) damages.push(damage)
     else intact[name] = sizeBytes
-  }
+  })
   // A witness comes directly after the newest frame that it knows.
   frames.sort(({ header: a }, { header: b }) => newestOf(a) - newestOf(b) || b.sequence - a.sequence)
   const contents = collect(frames, afterSequence, folder, isCopy)
