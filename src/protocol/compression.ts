@@ -42,13 +42,7 @@ import {
   TRANSIENT_RATIO_MAX,
 } from './compression/transient-sizes.ts'
 import { ZlibContext } from './compression/zlib-context.ts'
-import {
-  decompressZstdTransient,
-  requireFewZstdBlocks,
-  requireWholeZstdFrames,
-  strictZstdChunkBytes,
-  withFittingWindows,
-} from './compression/zstd.ts'
+import { decompressZstdTransient, prepareZstdInput, requireWholeZstdFrames } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -182,17 +176,11 @@ const CODECS: readonly Codec[] = [
     compress: (bytes, level) => zlib().zstdCompressSync(bytes, zstdOptions(bytes, level)),
     compressAsync: (bytes, level) =>
       settled(done => zlib().zstdCompress(bytes, zstdOptions(bytes, level), done)),
-    decompress: (bytes, outputBytesMax, limits) => {
-      const options = withBlockLimit(decompressOptions(bytes, outputBytesMax), bytes, limits)
-      return zlib().zstdDecompressSync(withFittingWindows(bytes, outputBytesMax), options)
-    },
+    decompress: (bytes, outputBytesMax, limits) =>
+      zlib().zstdDecompressSync(...zstdArguments(bytes, decompressOptions(bytes, outputBytesMax), limits)),
     decompressAsync: (bytes, outputBytesMax, limits) => {
-      const options = withBlockLimit(
-        decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN),
-        bytes,
-        limits,
-      )
-      return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
+      const options = decompressOptions(bytes, outputBytesMax, ASYNC_CHUNK_BYTES_MIN)
+      return settled(done => zlib().zstdDecompress(...zstdArguments(bytes, options, limits), done))
     },
     decompressTransient(bytes, outputBytesMax) {
       zstdContext ??= new ZlibContext({
@@ -416,10 +404,9 @@ function decompressOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin 
   return { maxOutputLength: outputBytesMax, chunkSize }
 }
 
-function withBlockLimit(options: DecompressOptions, bytes: Buffer, limits: DecompressionLimits) {
-  if (!limits.limitsBlocks) return options
-  requireFewZstdBlocks(bytes)
-  return { ...options, chunkSize: strictZstdChunkBytes(bytes, options.chunkSize) }
+function zstdArguments(bytes: Buffer, options: DecompressOptions, limits: DecompressionLimits) {
+  const { input, chunkBytesMax } = prepareZstdInput(bytes, options.maxOutputLength, limits.limitsBlocks)
+  return [input, { ...options, chunkSize: Math.min(options.chunkSize, chunkBytesMax) }] as const
 }
 
 function settled(run: (done: (error: Error | null, output: Buffer) => void) => void): Promise<Buffer> {

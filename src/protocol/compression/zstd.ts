@@ -43,21 +43,32 @@ const PRODUCED_BLOCKS_MAX = 32 << 10
 
 type ZstdFrame = ReturnType<typeof measureFrame>
 
-/** Throws unless the headers are few enough to be read in one turn, as the other functions here do. */
-export function requireFewZstdBlocks(bytes: Buffer): void {
-  forEachFrame(bytes, () => {}, PRODUCED_BLOCKS_MAX)
-}
-
-/** Returns `bytes`, or a copy in which each frame's window covers its content, and is not far larger. */
-export function withFittingWindows(bytes: Buffer, outputBytesMax: number): Buffer {
-  let fitted = bytes
-  forEachFrame(bytes, frame => {
+/**
+ * Returns what to give the decoder. `input` is `bytes`, or a copy in which each frame's window covers its
+ * content, and is not far larger.
+ *
+ * With `limitsBlocks`, throws unless the headers are few enough to be read in one turn. The decoder must then
+ * also refuse a block that expands beyond 128 KiB. It skips that check if the declared content of a frame
+ * fits into one chunk of output, which `chunkBytesMax` prevents.
+ */
+export function prepareZstdInput(
+  bytes: Buffer,
+  outputBytesMax: number,
+  limitsBlocks = false,
+): { input: Buffer; chunkBytesMax: number } {
+  let input = bytes
+  let chunkBytesMax = Infinity
+  const prepare = (frame: ZstdFrame) => {
+    const { declaredBytes = 0 } = frame
+    if (limitsBlocks && declaredBytes > ZSTD_BLOCK_BYTES_MAX)
+      chunkBytesMax = Math.min(chunkBytesMax, declaredBytes - 1)
     const window = fittingWindowOf(bytes, frame, outputBytesMax)
     if (window === undefined) return
-    if (fitted === bytes) fitted = Buffer.from(bytes)
-    fitted[frame.windowAt!] = window
-  })
-  return fitted
+    if (input === bytes) input = Buffer.from(bytes)
+    input[frame.windowAt!] = window
+  }
+  forEachFrame(bytes, prepare, limitsBlocks ? PRODUCED_BLOCKS_MAX : Infinity)
+  return { input, chunkBytesMax }
 }
 
 /** Returns the descriptor that must replace a frame's window, if any. */
@@ -69,18 +80,6 @@ function fittingWindowOf(bytes: Buffer, frame: ZstdFrame, outputBytesMax: number
   const cheap = Math.max(needed, CHEAP_WINDOW)
   if (declared < needed) return needed
   return declared > cheap && declared <= WINDOW_MAX ? cheap : undefined
-}
-
-/**
- * Returns a size for the chunks of the output with which the decoder refuses a block that expands beyond
- * 128 KiB. It skips that check if the declared content of a frame fits into one chunk.
- */
-export function strictZstdChunkBytes(bytes: Buffer, chunkBytesMax: number): number {
-  let chunkBytes = chunkBytesMax
-  forEachFrame(bytes, ({ declaredBytes = 0 }) => {
-    if (declaredBytes > ZSTD_BLOCK_BYTES_MAX) chunkBytes = Math.min(chunkBytes, declaredBytes - 1)
-  })
-  return chunkBytes
 }
 
 /**
@@ -134,19 +133,17 @@ export function* checkZstdBlocks(bytes: Buffer): Generator<void> {
   let stepBytes = 0
   for (let at of firstBlocks) {
     for (let isLast = false; !isLast; ) {
-      const header = bytes.readUIntLE(at, 3)
-      const type = (header >>> 1) & 3
-      const start = at + 3
-      isLast = (header & 1) === 1
-      at = start + (type === BlockType.RUN ? 1 : header >>> 3)
+      const block = readBlockHeader(bytes, at)
+      isLast = block.isLast
+      at = block.end
       if (stepBytes >= STEP_BYTES) {
         const restoreTable = saveHuffmanTable()
         yield
         restoreTable()
         stepBytes = 0
       }
-      if (type === BlockType.COMPRESSED) requirePortableZstdBlock(bytes, start, at)
-      stepBytes += type === BlockType.COMPRESSED ? TABLES_BYTES + at - start : HEADER_BYTES
+      if (block.isCompressed) requirePortableZstdBlock(bytes, at - block.size, at)
+      stepBytes += block.isCompressed ? TABLES_BYTES + block.size : HEADER_BYTES
     }
   }
 }
@@ -211,13 +208,12 @@ function measureFrame(bytes: Buffer, start: number, blocksMax: number) {
   let endsEmpty = false
   let isLast = false
   for (; !isLast && at + 3 <= bytes.length && blocks <= blocksMax; blocks++) {
-    const header = bytes.readUIntLE(at, 3)
-    const type = (header >>> 1) & 3
-    isLast = (header & 1) === 1
-    endsEmpty = header >>> 3 === 0
-    hasInvalidBlock ||= type === BlockType.COMPRESSED && endsEmpty
-    contentBytesMax += type === BlockType.COMPRESSED ? ZSTD_BLOCK_BYTES_MAX : header >>> 3
-    at += 3 + (type === BlockType.RUN ? 1 : header >>> 3)
+    const block = readBlockHeader(bytes, at)
+    isLast = block.isLast
+    endsEmpty = block.size === 0
+    hasInvalidBlock ||= block.isCompressed && endsEmpty
+    contentBytesMax += block.isCompressed ? ZSTD_BLOCK_BYTES_MAX : block.size
+    at = block.end
   }
   // A frame without a window uses its content size as one.
   if (sizeBytes >= 4 && blocks <= blocksMax && (declaredBytes ?? 0) > contentBytesMax)
@@ -233,6 +229,15 @@ function measureFrame(bytes: Buffer, start: number, blocksMax: number) {
     contentBytesMax,
     windowAt: hasWindow ? start + WINDOW_AT : undefined,
   }
+}
+
+/** The `size` of a run is that of its content. It is stored as one byte. */
+function readBlockHeader(bytes: Buffer, at: number) {
+  const header = bytes.readUIntLE(at, 3)
+  const type = (header >>> 1) & 3
+  const size = header >>> 3
+  const end = at + 3 + (type === BlockType.RUN ? 1 : size)
+  return { isLast: (header & 1) === 1, isCompressed: type === BlockType.COMPRESSED, size, end }
 }
 
 function readContentSize(bytes: Buffer, at: number, width: number): number {
