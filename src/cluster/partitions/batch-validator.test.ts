@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+import { execFileSync } from 'node:child_process'
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
@@ -350,6 +351,23 @@ async function settle(run: () => unknown): Promise<unknown> {
   }
 }
 
+/** Uses another process, because the checker is loaded once. `--jitless` could not load TypeScript. */
+function validateWithoutWebAssembly(batch: Buffer, checksRecords: boolean): Buffer {
+  const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url))
+  const script = `
+    import { buffer } from 'node:stream/consumers'
+    import { ManualClock } from ${urlOf('../../../test/support/fakes/manual-clock.ts')}
+    import { PLAIN_RULES } from ${urlOf('../../../test/support/fakes/partition-rules.ts')}
+    import { DECOMPRESSION_LIMITS } from ${urlOf('../../protocol/compression.ts')}
+    import { BatchValidator } from ${urlOf('./batch-validator.ts')}
+    delete globalThis.WebAssembly
+    const rules = { ...PLAIN_RULES, checkRecords: ${checksRecords} ? () => {} : undefined }
+    const batch = await buffer(process.stdin)
+    const validator = new BatchValidator(new ManualClock())
+    process.stdout.write(await validator.validate(batch, rules, DECOMPRESSION_LIMITS, ${NOW}))`
+  return execFileSync(process.execPath, ['--input-type=module', '--eval', script], { input: batch })
+}
+
 describe.each([
   ['in shared memory', 0, {}],
   ["for a topic's check", 0, { checkRecords: () => undefined }],
@@ -375,6 +393,14 @@ describe.each([
       1_152,
     )
     expect(await validate(batch, rules)).toBe(batch)
+  })
+
+  test('recompresses a batch if WebAssembly is not there to check its streams', async () => {
+    const batch = batchWith(withLastByte(0, '02'), 512)
+    const stored = validateWithoutWebAssembly(batch, 'checkRecords' in rules)
+    expect(readRecords(stored)).toEqual(readRecords(batch))
+    expect(codecOf(stored, 0)).toBe(Compression.zstd)
+    expect(await validate(stored)).toBe(stored)
   })
 
   test.each([

@@ -19,6 +19,7 @@ import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
 import { checkZstdBlocks, widenZstdWindows } from '../../protocol/compression/zstd.ts'
+import { canCheckZstdBlocks } from '../../protocol/compression/zstd-entropy.ts'
 import {
   Compression,
   compress,
@@ -343,7 +344,10 @@ export function mayGrow(batch: Buffer, rules: StorageRules): boolean {
 }
 
 function mustConvert(batch: Buffer, { codec }: StorageRules): boolean {
-  return (codec !== undefined && codec !== codecOf(batch, 0)) || hasLinkedBlocks(batch)
+  const sentCodec = codecOf(batch, 0)
+  if (codec !== undefined && codec !== sentCodec) return true
+  // Blocks that nobody has checked might stop consumers. Those that the broker writes do not.
+  return sentCodec === Compression.zstd ? !canCheckZstdBlocks() : hasLinkedBlocks(batch)
 }
 
 /** Linked blocks stop Java's consumers (KIP-57). Many LZ4 libraries write them, so they are recompressed. */

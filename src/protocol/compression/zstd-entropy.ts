@@ -3,7 +3,7 @@
  * of Go clients fails. Above all, libzstd does not check that a Huffman stream ends with its last literal.
  * Also finds the blocks that older versions of libzstd refuse, such as the one in librdkafka 2.3.
  *
- * A process that cannot run WebAssembly accepts these faults, as Kafka does (decision 0120).
+ * A broker that cannot run WebAssembly recompresses produced batches instead (decision 0120).
  */
 
 import { KafkaError } from '../errors.ts'
@@ -21,7 +21,20 @@ const FAULTS = [
   'a count of no sequences takes two bytes',
 ]
 
-let checker: WasmInstance<{ checkBlock(start: number, end: number): void }> | null | undefined
+let loaded: WasmInstance<{ checkBlock(start: number, end: number): void }> | null | undefined
+
+function loadChecker() {
+  if (loaded === undefined) {
+    const refuse = (fault: number) => refuseZstd(FAULTS[fault]!)
+    loaded = instantiateWasm(ZSTD_ENTROPY_WASM, BLOCK_AT + ZSTD_BLOCK_BYTES_MAX + 8, { refuse })
+  }
+  return loaded
+}
+
+/** If this returns false, `requirePortableZstdBlock` checks only the size of a block. */
+export function canCheckZstdBlocks(): boolean {
+  return loadChecker() !== null
+}
 
 /**
  * Throws INVALID_RECORD for such a fault in a compressed block that libzstd has accepted. Pass the blocks of
@@ -30,10 +43,7 @@ let checker: WasmInstance<{ checkBlock(start: number, end: number): void }> | nu
 export function requirePortableZstdBlock(bytes: Buffer, start: number, end: number): void {
   if (end - start < BLOCK_BYTES_MIN || end - start >= ZSTD_BLOCK_BYTES_MAX)
     refuseZstd(`a compressed block has ${end - start} bytes`)
-  if (checker === undefined) {
-    const refuse = (fault: number) => refuseZstd(FAULTS[fault]!)
-    checker = instantiateWasm(ZSTD_ENTROPY_WASM, BLOCK_AT + ZSTD_BLOCK_BYTES_MAX + 8, { refuse })
-  }
+  const checker = loadChecker()
   if (!checker) return
   bytes.copy(checker.memory, BLOCK_AT, start, end)
   checker.checkBlock(BLOCK_AT, BLOCK_AT + end - start)
@@ -42,8 +52,8 @@ export function requirePortableZstdBlock(bytes: Buffer, start: number, end: numb
 /** Returns a function that restores the shared Huffman table, for a caller that pauses between two blocks. */
 export function saveHuffmanTable(): () => void {
   const saved = Buffer.alloc(HUFFMAN_TABLE_BYTES)
-  checker?.memory.copy(saved)
-  return () => checker?.memory.set(saved)
+  loaded?.memory.copy(saved)
+  return () => loaded?.memory.set(saved)
 }
 
 export function refuseZstd(reason: string): never {
