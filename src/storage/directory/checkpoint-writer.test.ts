@@ -307,3 +307,26 @@ test('a slow checkpoint speeds up before the journal is full', async () => {
 test('a checkpoint that keeps up with the appends syncs only four logs at once', async () => {
   expect((await appendBesideCheckpoints(100, 1, 4)).syncsMax).toBe(4)
 })
+
+test('a start after a crash indexes fewer logs at once where file descriptors are scarce', async () => {
+  const crashed = await openOneLog()
+  for (let partition = 1; partition <= 40; partition++) {
+    const identity = { ...crashed.log.identity, partition }
+    const log = await crashed.directory.openLog(identity, 'events', crashed.log.settings)
+    await crashed.directory.beginTerm(log)
+    for (let i = 0; i < 3; i++) await append({ ...crashed, log }, [{ key: 'k', value: 'x'.repeat(5_000) }])
+  }
+  const writesAtOnce = async (openFilesMax: number) => {
+    const disk = crashed.disk.crash()
+    let [writes, writesMax] = [0, 0]
+    const wait = async () => {
+      writesMax = Math.max(writesMax, ++writes)
+      await new Promise(resolve => setImmediate(resolve))
+      writes--
+    }
+    disk.fail({ on: 'write', path: '.timeindex', times: Infinity, wait })
+    await openOneLog({}, { disk, openFilesMax, partitions: 41 })
+    return writesMax
+  }
+  expect(await writesAtOnce(48)).toBe(6)
+})

@@ -38,6 +38,8 @@ const SYNCING_BYTES_MAX = 1 << 20
  * step also takes a turn of the event loop, and turns are long during a flood.
  */
 const LOGS_AT_ONCE_URGENT = 32
+/** Each log opens several files beside the cached ones, so a low `ulimit -n` allows fewer logs at once. */
+const OPEN_FILES_PER_LOG = 8
 const URGENT_LOGS_MIN = 1_000
 /** A checkpoint of fewer logs is too short, and has too few steps, to set the pace of appends. */
 const PACED_LOGS_MIN = 64
@@ -95,6 +97,7 @@ export class CheckpointWriter {
   readonly #journal: Journal
   readonly #logs: () => Iterable<PartitionLog>
   readonly #catalogue: ReplicaCatalogue
+  readonly #logsAtOnceMax: number
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
   /** Held while the checkpoint file is replaced. */
@@ -119,6 +122,7 @@ export class CheckpointWriter {
     journal: Journal,
     logs: () => Iterable<PartitionLog>,
     catalogue: ReplicaCatalogue,
+    openFilesMax: number,
   ) {
     this.#disk = disk
     this.#logger = logger
@@ -127,6 +131,8 @@ export class CheckpointWriter {
     this.#journal = journal
     this.#logs = logs
     this.#catalogue = catalogue
+    const affordable = Math.floor(openFilesMax / OPEN_FILES_PER_LOG)
+    this.#logsAtOnceMax = Math.max(LOGS_AT_ONCE, Math.min(LOGS_AT_ONCE_URGENT, affordable))
   }
 
   /**
@@ -256,14 +262,14 @@ export class CheckpointWriter {
     isUrgent: boolean,
     work: (log: PartitionLog) => Promise<void>,
   ): Promise<void> {
-    const slots = new Semaphore(LOGS_AT_ONCE_URGENT)
+    const slots = new Semaphore(this.#logsAtOnceMax)
     const bytesPerLog = (this.#journal.capacityBytes - this.#journal.freeBytes + 1) / (logs.length || 1)
     const atOnce = Math.min(LOGS_AT_ONCE, Math.ceil(SYNCING_BYTES_MAX / bytesPerLog))
-    let withheld = isUrgent ? 0 : LOGS_AT_ONCE_URGENT - atOnce
+    let withheld = isUrgent ? 0 : this.#logsAtOnceMax - atOnce
     slots.tryAcquire(withheld)
     const advance = this.#paceAppends(logs.length)
     const failures: Error[] = []
-    await forEachConcurrently(LOGS_AT_ONCE_URGENT, logs, async log => {
+    await forEachConcurrently(this.#logsAtOnceMax, logs, async log => {
       await slots.run(() => work(log)).catch(error => void failures.push(error))
       const { isBehind } = advance()
       if (!isBehind) return

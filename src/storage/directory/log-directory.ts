@@ -243,6 +243,7 @@ export class LogDirectory {
       this.journal,
       () => this.#logs.values(),
       this.#catalogue,
+      this.#environment.handles.max,
     )
   }
 
