@@ -104,8 +104,9 @@ async function overfillFollower(cluster: SimulatedCluster) {
   await cluster.pause(35_000)
   expect([partitionOn(full).replica.id, inSync()]).toEqual([id, 2])
   const { sizeBytes } = partitionOn(full).log
-  const expectRecovery = async () => {
+  const expectRecovery = async (afterCopy?: () => Promise<void>) => {
     await cluster.until(() => partitionOn(full)?.log.sizeBytes < sizeBytes && inSync() === 3, 120_000)
+    await afterCopy?.()
     await cluster.pause(2_000)
     const recordsOn = (nodeId: number) => recordsOf(cluster.brokers.get(nodeId)!, '__volume.x')
     const [copy, original] = await Promise.all([recordsOn(full), recordsOn(leader)])
@@ -131,9 +132,10 @@ test('deleting every third part frees a follower that has fallen behind, despite
 
 test('a full follower is copied again as soon as the rest of the log fits', () =>
   playExports(async ({ cluster }) => {
-    const { client, expectRecovery } = await overfillFollower(cluster)
+    const { client, full, leaveFree, expectRecovery } = await overfillFollower(cluster)
     await client.remove([0, 20, 40, 60, 80])
-    await expectRecovery()
+    // The copy fills the disk again, so the follower would miss the client's next renewal.
+    await expectRecovery(() => leaveFree(full, 2 << 20))
   }, THREE_BROKERS))
 
 test('a full follower is not deleted while it has the last good copy of a record', () =>
