@@ -38,6 +38,8 @@ export interface Cell {
   eventBytes: number
   nodes: number
   topicSettings?: Settings
+  /** Set if requests are so few that compilers take minutes to reach their code. */
+  warmsSlowly?: boolean
   /** Set if the cell needs brokers of its own, or another method. */
   kind?: 'secure' | 'only-reads' | 'long'
 }
@@ -79,7 +81,12 @@ export const variations = [
   variation('groups', 'Five groups', { groups: 5 }),
   variation('transactions', 'Transactions, read_committed', { hasTransactions: true }),
   variation('compacted', 'A compacted topic', {}, { topicSettings: { 'cleanup.policy': 'compact' } }),
-  variation('large-records', 'Records of 500 kB', { batchBytes: 1e6, unreadMax: 48 }, { eventBytes: 5e5 }),
+  variation(
+    'large-records',
+    'Records of 500 kB',
+    { batchBytes: 1e6, unreadMax: 48 },
+    { eventBytes: 5e5, warmsSlowly: true },
+  ),
   variation('headers', '30 headers in each record', { headers: 30 }),
   variation('behind', 'A consumer far behind', {}, { kind: 'only-reads' }),
   variation('tls', 'TLS, SASL and ACLs', {}, { kind: 'secure' }),
