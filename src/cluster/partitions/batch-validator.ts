@@ -373,6 +373,6 @@ function requireFits(batchBytes: number, { batchBytesMax }: BatchRules): void {
   throw new LimitError(
     'message.max.bytes',
     'MESSAGE_TOO_LARGE',
-    `the batch has ${batchBytes} bytes once it is recompressed, more than max.message.bytes=${batchBytesMax}`,
+    `the batch has ${batchBytes} bytes after recompression, more than max.message.bytes=${batchBytesMax}`,
   )
 }
