@@ -361,17 +361,12 @@ export class LogSegment {
     return this.#next.get(offset)
   }
 
-  /**
-   * Reads up to `length` bytes from the file, into `scratch` if they fit. Returns fewer bytes if the rest is
-   * not written yet.
-   */
-  async read(position: number, length: number, scratch?: Buffer): Promise<Buffer> {
+  /** Reads up to `length` bytes from the file. Returns fewer bytes if the rest is not written yet. */
+  async read(position: number, length: number): Promise<Buffer> {
     const wanted = Math.max(0, Math.min(length, this.sizeBytes - position))
     const guard = await this.#findGuard()
     const { start, end } = rangeToRead(guard, position, wanted)
-    const bytes = end - start
-    const room =
-      scratch && bytes <= scratch.length ? scratch.subarray(0, bytes) : Buffer.allocUnsafeSlow(bytes)
+    const room = Buffer.allocUnsafeSlow(end - start)
     const buffer = this.#guarded(room, await this.#readInto(room, start), start, guard)
     return buffer.subarray(position - start, position - start + wanted)
   }
@@ -470,41 +465,44 @@ export class LogSegment {
   }
 
   /**
-   * Yields every batch of the file. Throws a CorruptionError at the first bytes that are not a batch. With
-   * `scratch`, a batch is valid only until the next one is requested.
+   * Yields every batch of the file. Throws a CorruptionError at the first bytes that are not a batch. A batch
+   * is in pooled memory, and is valid only until the next one is requested or the loop ends.
    */
   async *batches(
     from = 0,
     until = this.sizeBytes,
     chunkBytes = 1 << 20,
-    scratch?: Buffer,
   ): AsyncGenerator<{ buffer: Buffer; at: number; position: number }> {
+    const end = Math.min(until, this.sizeBytes)
     let position = from
     while (position < until) {
-      let chunk = await this.read(position, Math.min(chunkBytes, until - position), scratch)
-      if (chunk.length >= BATCH_HEADER_BYTES) {
-        const first = batchBytesOf(chunk, 0)
-        if (first > chunk.length && position + first <= until) chunk = await this.read(position, first)
-      }
+      const { buffer, ref } = await this.#readChunk(position, end, chunkBytes)
       let at = 0
-      while (at + BATCH_HEADER_BYTES <= chunk.length) {
-        const bytes = batchBytesOf(chunk, at)
-        if (bytes < BATCH_HEADER_BYTES || magicOf(chunk, at) !== 2 || !hasPlausibleOffset(chunk, at)) {
-          throw new CorruptionError(this.path, position + at, 'no record batch begins here')
+      try {
+        while (at + BATCH_HEADER_BYTES <= buffer.length) {
+          const bytes = batchBytesOf(buffer, at)
+          if (bytes < BATCH_HEADER_BYTES || magicOf(buffer, at) !== 2 || !hasPlausibleOffset(buffer, at)) {
+            throw new CorruptionError(this.path, position + at, 'no record batch begins here')
+          }
+          if (at + bytes > buffer.length) break
+          yield { buffer, at, position: position + at }
+          at += bytes
         }
-        if (at + bytes > chunk.length) break
-        yield { buffer: chunk, at, position: position + at }
-        at += bytes
+      } finally {
+        ref.release()
       }
       if (at === 0) throw new CorruptionError(this.path, position, 'a record batch is cut short')
       position += at
     }
   }
 
-  /** Reads into one buffer, because new memory for each chunk would cost more than the checksums. */
-  #batchesToIndex(from: number, until: number) {
-    const scratch = Buffer.allocUnsafeSlow(Math.max(0, Math.min(REBUILD_BYTES, until - from)))
-    return this.batches(from, until, REBUILD_BYTES, scratch)
+  /** Reads up to `chunkBytes` before `end`, or the first batch if that is larger. */
+  async #readChunk(position: number, end: number, chunkBytes: number) {
+    const chunk = await this.readPooled(position, Math.max(0, Math.min(chunkBytes, end - position)))
+    const firstBytes = chunk.buffer.length < BATCH_HEADER_BYTES ? 0 : batchBytesOf(chunk.buffer, 0)
+    if (firstBytes <= chunk.buffer.length || position + firstBytes > end) return chunk
+    chunk.ref.release()
+    return this.readPooled(position, firstBytes)
   }
 
   /** Rebuilds both indexes from the batches before `end`, or from all of them. */
@@ -513,7 +511,7 @@ export class LogSegment {
     const limit = Math.min(endOffset ?? Number.MAX_SAFE_INTEGER, this.baseOffset + RELATIVE_OFFSET_MAX + 1)
     const fresh = LogSegment.create(this.#environment, this.#folder, this.baseOffset)
     let offset = this.baseOffset
-    for await (const { buffer, at, position } of this.#batchesToIndex(0, until)) {
+    for await (const { buffer, at, position } of this.batches(0, until, REBUILD_BYTES)) {
       const damage = findCorruption(buffer, at, buffer.length)
       if (damage) throw new CorruptionError(this.path, position, damage)
       if (baseOffsetOf(buffer, at) < offset)
@@ -572,7 +570,7 @@ export class LogSegment {
     this.#bytesSinceEntry = 0
     let isWhole = true
     let next = indexed === 0 ? this.baseOffset : undefined
-    for await (const { buffer, at, position: place } of this.#batchesToIndex(indexed, position)) {
+    for await (const { buffer, at, position: place } of this.batches(indexed, position, REBUILD_BYTES)) {
       isWhole &&= baseOffsetOf(buffer, at) === (next ?? baseOffsetOf(buffer, at))
       next = lastOffsetOf(buffer, at) + 1
       const isIntact = !findCorruption(buffer, at, buffer.length)

@@ -9,6 +9,7 @@
  * - Every batch is checked before it is copied, and keeps its offsets.
  * - After a crash or a full disk, the log has either the old segments or the new one; see `cleaner-swap`.
  */
+import { lastingCopyOf } from '../../../base/buffer-pool.ts'
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findCorruption } from '../../../protocol/record-batch-check.ts'
@@ -335,8 +336,9 @@ class CleanedWriter {
     this.#guard = guard
   }
 
+  /** Copies the batch, because its memory is reused when the next one is read. */
   async add(batch: Buffer): Promise<void> {
-    this.#parts.push(batch)
+    this.#parts.push(lastingCopyOf(batch))
     this.#bytes += batch.length
     this.end += batch.length
     if (this.#bytes >= WRITE_BYTES) await this.flush()
