@@ -13,6 +13,7 @@
  * - `npm run bench -- volumes` compares volumes with nbdkit.
  * - `npm run bench -- files` compares file systems with NFS-Ganesha.
  * - `npm run bench -- console` measures the console against its budgets.
+ * - `npm run bench -- isolation` measures a Kafka producer beside each service.
  * - `npm run bench -- scale` measures large clusters.
  * - `npm run bench -- gossip` measures how fast gossip spreads.
  * - `npm run bench -- commits` compares the checkout with an older commit.
@@ -29,6 +30,7 @@ try {
   else if (process.argv[2] === 'volumes') await import('./exports/volumes.ts')
   else if (process.argv[2] === 'files') await import('./exports/files.ts')
   else if (process.argv[2] === 'console') await import('./console/run.ts')
+  else if (process.argv[2] === 'isolation') await import('./isolation/run.ts')
   else if (process.argv[2] === 'gossip') await import('./gossip.ts')
   else if (process.argv[2] === 'scale') await import('./scale/run.ts')
   else if (process.argv[2] === 'commits') await import('./commits.ts')

@@ -39,7 +39,7 @@ const usageOf = <B>({
   scale = 1,
 }: Group<B>) => `npm run bench -- ${name} [options]
   --rows a,b     ${Object.keys(rows).join(', ')}
-  --peers a,b    ${peers.join(', ')}; or none
+  --peers a,b    ${[...peers, 'none'].join(', ')}
   --rounds N     runs of each side (3)
   --seconds N    seconds of a run (2)
   --scale N      factor for all sizes (${scale})
@@ -52,7 +52,7 @@ export async function runGroup<B extends AsyncDisposable>(group: Group<B>): Prom
     args: process.argv.slice(3),
     options: {
       rows: { type: 'string', default: Object.keys(group.rows).join(',') },
-      peers: { type: 'string', default: group.peers.join(',') },
+      peers: { type: 'string', default: group.peers.join(',') || 'none' },
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       scale: { type: 'string' },

@@ -1,14 +1,14 @@
 /** The rows of the benchmark of the console, with their goals. Each row has a broker of its own. */
 import { join } from 'node:path'
 import { weighAssets } from '../../test/browser/browser.ts'
-import { runOrThrow, sleep } from '../../test/support/harness/process.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import { prepareBroker } from '../brokers.ts'
 import type { Finding, Must } from '../finding.ts'
 import { packageIn } from '../install.ts'
 import { load } from '../load.ts'
 import { settleDisk } from '../machine.ts'
 import { compareIdle, inTurn } from '../rounds.ts'
-import { NEEDLE, Stage } from './stage.ts'
+import { Stage, searchWithKcat, WHOLE_SCAN } from './stage.ts'
 
 export interface Bench {
   /** The folder in which the package is installed. */
@@ -105,30 +105,18 @@ const newest: Row = async ({ folder, rounds, scaled }) => {
   ]
 }
 
-const WHOLE_SCAN = { topic: 'haystack', from: 'oldest', text: NEEDLE }
-
-const search: Row = async bench => {
-  const { folder, rounds, scaled } = bench
+const search: Row = async ({ folder, rounds, scaled }) => {
   await using stage = await Stage.start(folder)
   await stage.fill('haystack', 10, scaled(1e9))
-  // Without a short wait, kcat would idle for half a second at the end of the partitions.
-  const kcat = `kcat -C -b ${stage.broker.address} -t haystack -e -q -X fetch.wait.max.ms=10 | grep -c ${NEEDLE}`
-  const sides = [
-    () => stage.search(WHOLE_SCAN, 1),
-    () => runOrThrow('sh', ['-c', kcat], { timeoutMs: 300_000 }),
-  ]
+  const sides = [() => stage.search(WHOLE_SCAN, 1), () => searchWithKcat(stage.broker)]
   await sides[0]!()
   const speeds = await inTurn(sides, rounds, async side => scaled(1e9) / 1e3 / (await msOf(side)))
-  const p99s = await p99sBeside(stage, bench, async signal => {
-    while (!signal.aborted) await stage.search(WHOLE_SCAN, 1, signal)
-  })
   return [
     finding(`text search through ${scaled(1e9) / 1e9} GB, against kcat and grep`, 'MB/s', speeds, {
       of: 'ratio',
       atLeast: 1,
       aim: 3,
     }),
-    finding('p99 of producers during that search, against none', 'ms', p99s, factor(2, 1.2)),
   ]
 }
 

@@ -7,12 +7,19 @@ import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { launchChromium, openTab } from '../../test/browser/browser.ts'
-import { freePort } from '../../test/support/harness/process.ts'
+import { freePort, runOrThrow } from '../../test/support/harness/process.ts'
 import { type Broker, prepareBroker } from '../brokers.ts'
 import { load } from '../load.ts'
 
 /** The generator writes only letters, so only the record that `fill` adds has this text. */
-export const NEEDLE = 'needle-4711'
+const NEEDLE = 'needle-4711'
+export const WHOLE_SCAN = { topic: 'haystack', from: 'oldest', text: NEEDLE }
+
+/** Does the work of `WHOLE_SCAN`. Without a short wait, kcat would idle at the end of the partitions. */
+export function searchWithKcat({ address }: Broker): Promise<unknown> {
+  const kcat = `kcat -C -b ${address} -t ${WHOLE_SCAN.topic} -e -q -X fetch.wait.max.ms=10`
+  return runOrThrow('sh', ['-c', `${kcat} | grep -c ${NEEDLE}`], { timeoutMs: 300_000 })
+}
 
 const PATIENCE_MS = 120_000
 const AT_ONCE = 100
@@ -31,7 +38,7 @@ export class Stage implements AsyncDisposable {
   readonly #client: KafkaClient
   #browser: Browser | undefined
 
-  private constructor(broker: Broker, url: string) {
+  constructor(broker: Broker, url: string) {
     this.broker = broker
     this.url = url
     const bootstrap = [parseAddress(broker.address)!]
@@ -85,10 +92,8 @@ export class Stage implements AsyncDisposable {
   }
 
   /** Runs a search to its end. Throws unless it finds this number of records. */
-  async search(input: object, expected: number, signal?: AbortSignal): Promise<void> {
-    const lines = (
-      await (await this.post('records/record-search', JSON.stringify(input), signal)).text()
-    ).split('\n')
+  async search(input: object, expected: number): Promise<void> {
+    const lines = (await (await this.post('records/search', JSON.stringify(input))).text()).split('\n')
     const found = lines.filter(line => line.startsWith('{"record"')).length
     if (found !== expected)
       throw new Error(`void: ${found} records instead of ${expected}, and then ${lines.at(-2)}`)

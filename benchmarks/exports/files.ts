@@ -4,58 +4,18 @@
  * Invariant: a goal applies only to a peer that promises the same. Loggerhead syncs each call before it
  * answers. Ganesha syncs data for a COMMIT, but names only in a folder with the attribute "dirsync".
  */
+
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
-import { startGanesha } from '../../compat-tests/exports/ganesha.ts'
 import { runOrThrow } from '../../test/support/harness/process.ts'
 import { Bench } from '../blobs/bench.ts'
 import { runGroup } from '../blobs/command.ts'
-import { MissingTool, type Place, prepareOurs, type Server } from '../blobs/servers.ts'
 import { figure } from '../figure-text.ts'
 import { atLeast } from '../rounds.ts'
-import { ask, compareCopies, measure, PATIENCE, printSpeed, requireFile } from './clients.ts'
-
-interface FileServer extends Server {
-  /** Returns the URL of the export, or of a path in it. */
-  url(path?: string): string
-}
+import { compareCopies, measure, PATIENCE, printSpeed, requireFile } from './clients.ts'
+import { type FileServer, loggerhead, peers, skip } from './file-servers.ts'
 
 type FileBench = Bench<FileServer, keyof typeof peers>
-
-const urlOf = (path: string, nfsPort: number, mountPort = nfsPort) =>
-  `nfs://127.0.0.1${path}?nfsport=${nfsPort}&mountport=${mountPort}`
-
-async function loggerhead(place: Place, nodes: number, hasTurnMeter = false) {
-  const settingsFor = (port: number) => ({ 'loggerhead.files.listeners': `nfs://127.0.0.1:${port}` })
-  const ours = await prepareOurs(place, nodes, hasTurnMeter, settingsFor)
-  const launch = async () => {
-    await ours.broker.start()
-    await ask(ours, 'PUT', '/files/bench', { rules: [{ range: '127.0.0.1', trustsRoot: true }] })
-  }
-  return { ...ours, launch, url: (path = '') => urlOf(`/bench${path}`, ours.ports[0]!) }
-}
-
-const skip = (advice: string) => (error: Error) =>
-  Promise.reject(new MissingTool(`${advice}: ${error.message}`))
-
-const ganesha = (name: string, syncsNames: boolean) => async (): Promise<FileServer> => {
-  const server = await startGanesha().catch(skip('Ganesha needs Debian and root'))
-  return {
-    name,
-    ports: [server.nfsPort],
-    pids: () => [server.pid],
-    async launch() {
-      if (syncsNames) await runOrThrow('chattr', ['+D', server.path]).catch(skip('TMPDIR must be on ext4'))
-    },
-    remove: server.stop,
-    url: (path = '') => urlOf(server.path + path, server.nfsPort, server.mountPort),
-  }
-}
-
-const peers = {
-  ganesha: ganesha('Ganesha', false),
-  'ganesha-synced': ganesha('Ganesha that syncs names', true),
-}
 
 /** Compiles nfs-load.c, and returns a function that runs it. */
 async function buildClient({ options }: FileBench) {

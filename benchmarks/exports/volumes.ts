@@ -4,13 +4,11 @@
  * Invariant: both sides of a row promise the same. Loggerhead syncs each write before it answers. So does the
  * peer `nbdkit-synced`. The plain nbdkit syncs only for a FLUSH, so it gets only reads, and copies with one.
  */
-import { globSync } from 'node:fs'
-import { join } from 'node:path'
-import { run, runOrThrow, until } from '../../test/support/harness/process.ts'
+
+import { runOrThrow, until } from '../../test/support/harness/process.ts'
 import { Bench } from '../blobs/bench.ts'
 import { runGroup } from '../blobs/command.ts'
 import {
-  compareProducer,
   diskBytes,
   findLeader,
   longestTurn,
@@ -20,62 +18,12 @@ import {
   sampleDuring,
   upTo,
 } from '../blobs/meters.ts'
-import { type Place, peer, portsFor, prepareOurs, type Server } from '../blobs/servers.ts'
 import { printFinding } from '../figure-text.ts'
 import { atLeast } from '../rounds.ts'
-import { ask, compareCopies, measure, PATIENCE, printSpeed, randomFile, requireFile } from './clients.ts'
-
-interface VolumeServer extends Server {
-  /** Creates an empty volume, and returns the name under which a client may write it. */
-  create(name: string, bytes: number): Promise<string>
-}
+import { ask, compareCopies, measure, PATIENCE, printSpeed, randomFile } from './clients.ts'
+import { copyIn, loggerhead, newVolume, peers, serve, type VolumeServer } from './volume-servers.ts'
 
 type VolumeBench = Bench<VolumeServer, keyof typeof peers>
-
-async function loggerhead(place: Place, nodes: number, hasTurnMeter = false) {
-  const settingsFor = (port: number) => ({ 'loggerhead.volumes.listeners': `nbd://127.0.0.1:${port}` })
-  const ours = await prepareOurs(place, nodes, hasTurnMeter, settingsFor)
-  const create = (name: string, size: number) =>
-    ask(ours, 'PUT', `/volumes/${name}`, { size }).then(() => `${name}/bench`)
-  return { ...ours, create, launch: async () => void (await ours.broker.start()) }
-}
-
-const nbdkit = (title: string, isSynced: boolean) =>
-  peer(title, async folder => {
-    const root = await requireFile('/usr/bin/nbdkit', 'nbdkit')
-    const part = (name: string) => (root ? globSync(`${root}/**/nbdkit-${name}-*.so`)[0]! : name)
-    const ports = await portsFor(1)
-    const flags = ['--foreground', '--ipaddr=127.0.0.1', `--port=${ports[0]}`, '--threads=32']
-    const plugin = [part('file'), `dir=${folder}`]
-    const served = isSynced ? [`--filter=${part('fua')}`, ...plugin, 'fuamode=force'] : plugin
-    const isUp = async () => (await run('nbdinfo', ['--list', `nbd://127.0.0.1:${ports[0]}`])).code === 0
-    return {
-      ports,
-      commands: [['nbdkit', ...flags, ...served]],
-      configure: async () => void (await until('nbdkit to listen', isUp)),
-      create: (name: string, bytes: number) =>
-        runOrThrow('truncate', ['-s', `${bytes}`, join(folder, name)]).then(() => name),
-    }
-  })
-
-const peers = {
-  nbdkit: nbdkit('nbdkit', false),
-  'nbdkit-synced': nbdkit('nbdkit that syncs each write', true),
-}
-
-async function serve(server: VolumeServer): Promise<void> {
-  await requireFile('/usr/bin/fio', 'fio')
-  await requireFile('/usr/bin/nbdcopy', 'libnbd-bin')
-  await server.launch()
-}
-
-let volumes = 0
-
-/** Creates a volume of whole MiB, and returns its name and its URL. */
-async function newVolume(server: VolumeServer, megabytes: number) {
-  const [name, bytes] = [`v${++volumes}`, Math.ceil((megabytes * 1e6) / 2 ** 20) * 2 ** 20]
-  return { name, bytes, url: `nbd://127.0.0.1:${server.ports[0]}/${await server.create(name, bytes)}` }
-}
 
 /** Creates a volume, and writes random bytes to all of it. */
 async function fullVolume(server: VolumeServer, megabytes: number) {
@@ -126,8 +74,6 @@ async function read(bench: VolumeBench): Promise<void> {
   const atDepth = await prepareFio(bench, 'nbdkit', 'randread')
   printSpeed(bench, 'random reads of 4 KiB × 32', 'reads', await atDepth(32), atLeast(0.4))
 }
-
-const copyIn = (file: string, url: string) => runOrThrow('nbdcopy', ['--flush', file, url], PATIENCE)
 
 async function copy(bench: VolumeBench): Promise<void> {
   await compareCopies(bench, await bench.start(['nbdkit']), bench.scaled(2_000), {
@@ -215,22 +161,9 @@ async function memory(bench: VolumeBench): Promise<void> {
   printFinding({ what, unit: 'peak MiB against that for 5 MB', ours: [large.peak], theirs: [small.peak] })
 }
 
-async function producer(bench: VolumeBench): Promise<void> {
-  const [server, megabytes] = [await bench.ours(1, true), bench.scaled(200)]
-  const file = await randomFile(bench.options, megabytes)
-  await compareProducer(bench.options, server, async seconds => {
-    const began = performance.now()
-    for (let copies = 1; ; copies++) {
-      await copyIn(file, (await newVolume(server, megabytes)).url)
-      const spent = (performance.now() - began) / 1_000
-      if (spent >= seconds) return (copies * megabytes) / spent
-    }
-  })
-}
-
 await runGroup<VolumeBench>({
   name: 'volumes',
-  rows: { write, read, copy, overwrite, snapshot, failover, memory, producer },
+  rows: { write, read, copy, overwrite, snapshot, failover, memory },
   peers: Object.keys(peers),
   diskBytes: 20e9,
   scale: 0.25,

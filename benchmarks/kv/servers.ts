@@ -36,6 +36,17 @@ export interface KvReport {
 /** Options of the load generator. */
 export type LoadOptions = Readonly<Record<string, string | number>>
 
+/** Runs the load generator. Throws if a request has failed. */
+export async function generateKvLoad(server: string, mode: string, options: LoadOptions): Promise<KvReport> {
+  const flags = Object.entries(options).map(([name, value]) => `-${name}=${value}`)
+  const program = await goProgram('load', loadPrograms)
+  const { code, stdout, stderr } = await run(program, [mode, ...flags], { timeoutMs: 900_000 })
+  // The lines before the last one are warnings of etcd's client.
+  const reason = stderr.trim().split('\n').at(-1) || `exit ${code}`
+  if (code !== 0) throw new Error(`${server}, ${mode}: ${reason}`)
+  return JSON.parse(stdout) as KvReport
+}
+
 export class KvServers {
   readonly name: string
   readonly #folder: string
@@ -49,20 +60,13 @@ export class KvServers {
     this.#processes = processes
   }
 
-  /** Runs the load generator. Throws if a request has failed. */
-  async load(mode: string, options: LoadOptions): Promise<KvReport> {
+  load(mode: string, options: LoadOptions): Promise<KvReport> {
     const all = {
       endpoints: this.#endpoints.join(','),
       pids: this.#processes.map(({ pid }) => pid).join(','),
       ...options,
     }
-    const flags = Object.entries(all).map(([name, value]) => `-${name}=${value}`)
-    const program = await goProgram('load', loadPrograms)
-    const { code, stdout, stderr } = await run(program, [mode, ...flags], { timeoutMs: 900_000 })
-    // The lines before the last one are warnings of etcd's client.
-    const reason = stderr.trim().split('\n').at(-1) || `exit ${code}`
-    if (code !== 0) throw new Error(`${this.name}, ${mode}: ${reason}`)
-    return JSON.parse(stdout) as KvReport
+    return generateKvLoad(this.name, mode, all)
   }
 
   /** Resolves when the servers take writes. */

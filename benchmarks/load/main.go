@@ -2,7 +2,7 @@
 // frames, and reads Fetch responses without decoding records. The figures therefore show the speed of the
 // broker, not of the load generator. load works with any Kafka broker, needs only Linux and Go's standard
 // library, and prints one line of JSON. It also shows what the machine allows without a broker (disk.go,
-// bare-writes.go, bare-reads.go), and loads a schema registry (http.go).
+// bare-writes.go, bare-reads.go), loads a schema registry (http.go), and paces other clients (relay.go).
 //
 //	load MODE [flags]
 package main
@@ -28,6 +28,7 @@ var modes = map[string]func(options) (report, error){
 	"group":        runGroup,
 	"commits":      runCommits,
 	"http":         runHTTP,
+	"relay":        runRelay,
 	"usage":        runUsage,
 	"disk":         runDisk,
 	"syncs":        runSyncs,

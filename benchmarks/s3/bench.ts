@@ -30,7 +30,7 @@ export class Bench extends blobs.Bench<Server, PeerName> {
 }
 
 /** Starts a server, waits until each node takes objects, and makes sure that it checks signatures. */
-async function serve(server: Server): Promise<void> {
+export async function serve(server: Server): Promise<void> {
   await server.launch()
   await generate(server, 'ready', { endpoints: `127.0.0.1:${server.ports[0]}`, folder: 'first' })
   // SeaweedFS takes one object, and then holds all others until it has run for 15 s.

@@ -1,17 +1,9 @@
-/** The rows that need no peer: a killed leader, memory, disk space, and the producers beside an upload. */
+/** The rows that need no peer: a killed leader, memory and disk space. */
 import { sleep } from '../../test/support/harness/process.ts'
-import {
-  compareProducer,
-  diskBytes,
-  findLeader,
-  peakMiB,
-  print,
-  sampleDuring,
-  upTo,
-} from '../blobs/meters.ts'
+import { diskBytes, findLeader, peakMiB, print, sampleDuring, upTo } from '../blobs/meters.ts'
 import { figure, printFinding } from '../figure-text.ts'
 import { inTurn } from '../rounds.ts'
-import type { Bench, Row } from './bench.ts'
+import type { Row } from './bench.ts'
 import { endpointsOf, generate } from './servers.ts'
 
 export const failover: Row = async bench => {
@@ -63,14 +55,4 @@ export const overwrite: Row = async bench => {
   const waited = () => (performance.now() - deletedAt) / 1_000
   while (waited() < waitSeconds && (await share()) > 0.01) await sleep(500)
   print(`${figure(waited())} s after deleting it`, '% of its bytes on disk', [100 * (await share())], upTo(5))
-}
-
-export async function producer(bench: Bench, nodes: number): Promise<void> {
-  const server = await bench.ours(nodes, true)
-  const bytes = bench.scaled(256 << 20)
-  let runs = 0
-  await compareProducer(bench.options, server, async seconds => {
-    const { requestsPerSecond } = await generate(server, 'put', { bytes, folder: `run-${++runs}`, seconds })
-    return (requestsPerSecond * bytes) / 1e6
-  })
 }

@@ -27,6 +27,7 @@ var (
 	pids         = flag.String("pids", "", "processes of the servers, separated by commas")
 	clients      = flag.Int("clients", 100, "number of clients, each with a connection of its own")
 	seconds      = flag.Float64("seconds", 5, "length of the measurement")
+	rate         = flag.Float64("rate", 0, "requests per second of all clients together; 0 is no limit")
 	keys         = flag.Int("keys", 10_000, "number of keys")
 	bytes        = flag.Int("bytes", 100, "length of a value")
 	reads        = flag.Int("reads", 80, "share of reads in percent (mixed)")

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -23,17 +24,16 @@ func measure(ctx context.Context, clients []*clientv3.Client, send request) repo
 	begin := time.Now().Add(length / 5)
 	end := begin.Add(length)
 	times := make([][]time.Duration, len(clients))
+	pace := newPace()
 	var group sync.WaitGroup
 	for i, client := range clients {
 		group.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(i), 1))
-			for now := time.Now(); now.Before(end); {
+			for now := pace(); now.Before(end); now = pace() {
 				send(ctx, client, random)
-				after := time.Now()
 				if now.After(begin) {
-					times[i] = append(times[i], after.Sub(now))
+					times[i] = append(times[i], time.Since(now))
 				}
-				now = after
 			}
 		})
 	}
@@ -43,6 +43,18 @@ func measure(ctx context.Context, clients []*clientv3.Client, send request) repo
 	after := usageOf(*pids)
 	group.Wait()
 	return summarize(slices.Concat(times...), length, before, after)
+}
+
+// newPace returns a function that waits until the next request is due, and returns the time.
+func newPace() func() time.Time {
+	var requests atomic.Int64
+	begin := time.Now()
+	return func() time.Time {
+		if *rate > 0 {
+			time.Sleep(time.Duration(float64(requests.Add(1)) / *rate * float64(time.Second)) - time.Since(begin))
+		}
+		return time.Now()
+	}
 }
 
 func summarize(times []time.Duration, length time.Duration, before, after usage) report {
