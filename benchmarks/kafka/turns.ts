@@ -44,13 +44,13 @@ const warmedBefore = new WeakSet<Broker>()
 
 /**
  * Repeats a load on each broker until the broker is warm, and notes how long that took. `share` shortens the
- * time that the options allow.
+ * time that the options allow. Each broker gets at least `secondsMin`, even if that is longer.
  */
 export async function warmUp(
   bench: Bench,
   servers: Readonly<Record<string, Server>>,
   run: Run<Broker, Speed>,
-  share = 1,
+  { share = 1, secondsMin = 0 } = {},
 ): Promise<void> {
   // Kafka is first. V8 drops optimized code when it is idle for a minute, and a JVM does not.
   for (const side of ['kafka', 'ours']) {
@@ -59,10 +59,10 @@ export async function warmUp(
     const isNewJvm = broker.kind === 'kafka' && !warmedBefore.has(broker)
     warmedBefore.add(broker)
     const secondsMax = share * bench.options.warmUpSecondsMax * (isNewJvm ? FIRST_WARM_UP.factor : 1)
-    const secondsMin = isNewJvm ? FIRST_WARM_UP.secondsMin : 0
+    const secondsDue = Math.max(secondsMin, isNewJvm ? Math.min(FIRST_WARM_UP.secondsMin, secondsMax) : 0)
     const slices: Slice[] = []
     let total = 0
-    while (total < secondsMax && (total < secondsMin || !isWarm(slices))) {
+    while (total < secondsDue || (total < secondsMax && !isWarm(slices))) {
       const [before, began] = [await load('usage', broker), performance.now()]
       const speed = await run(broker, Math.min(SLICE_SECONDS, secondsMax))
       const seconds = (performance.now() - began) / 1_000

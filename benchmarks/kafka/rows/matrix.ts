@@ -21,8 +21,8 @@ const STEADY_SHARE = 0.4
 const SUSTAINED_SHARE_MAX = 0.8
 /** The shares of `--warm-up` for the first cell of a broker, for that of a client, and for any other. */
 const WARM_UP_SHARE = { broker: 0.6, client: 0.25, cell: 0.1 }
-/** In a cell that warms slowly, each broker gets this many further turns of half of `--warm-up`. */
-const SLOW_WARM_UP_TURNS = 6
+/** In a cell that warms slowly, each broker gets at least this multiple of `--warm-up`. */
+const SLOW_WARM_UP_FACTOR = 3
 const BACKLOG_RECORDS = 2e6
 const LONG_SECONDS = 600
 
@@ -71,9 +71,6 @@ async function untilDecided<Sides extends Record<string, unknown[]>>(
 
 async function writeAndRead({ bench, cell, sessions, warm }: Stage): Promise<CellMeasurements> {
   await warm(atFullSpeed)
-  for (let turn = 0; cell.warmsSlowly && turn < SLOW_WARM_UP_TURNS; turn++)
-    for (const session of [sessions.kafka, sessions.ours])
-      await session.run(bench.options.warmUpSecondsMax / 2)
   await sessions.syncing?.run(bench.options.seconds)
   // A sync of the whole disk would disturb the latencies that follow it.
   const turnsAt = (rate: number, sides: Pair<Session>) => (roundsFactor: number) =>
@@ -169,7 +166,10 @@ async function openStage(bench: Bench, cell: Cell, application: Application): Pr
         cpuMicrosecondsPerRequest: usage.cpuMicrosecondsPerRecord,
       }
     }
-    await warmUp(bench, brokers, slice, WARM_UP_SHARE[newcomer] * cell.nodes)
+    await warmUp(bench, brokers, slice, {
+      share: WARM_UP_SHARE[newcomer] * cell.nodes,
+      secondsMin: cell.warmsSlowly ? SLOW_WARM_UP_FACTOR * bench.options.warmUpSecondsMax : 0,
+    })
   }
   return { bench, cell, brokers, sessions, warm }
 }
