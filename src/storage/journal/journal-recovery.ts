@@ -72,9 +72,8 @@ export async function readJournal(
   const missing = Object.keys(journalFiles).filter(name => !names.includes(name))
   const damages = missing.map(name => new CorruptionError(`${folder}/${name}`, 0, 'it is missing'))
   const intact: Record<string, number> = {}
-  await forEachConcurrently(FILES_AT_ONCE, names, async name => {
+  const check = (name: string, buffer: Buffer) => {
     const file = `${folder}/${name}`
-    const buffer = await readWhole(disk, file)
     requireKnownVersion(buffer, file)
     for (const { header, at } of framesIn(buffer, { alignment: SECTOR_BYTES, owner: directoryTag }))
       if ((isMoving ? header.sequence : newestOf(header)) > afterSequence)
@@ -84,6 +83,16 @@ export async function readJournal(
     const damage = findLostEnd(file, buffer, sizeBytes)
     if (damage) damages.push(damage)
     else intact[name] = sizeBytes
+  }
+  // Files are checked in the order of their names, so that the same damage always gives the same error.
+  let checked = Promise.resolve()
+  await forEachConcurrently(FILES_AT_ONCE, names, name => {
+    const [earlier, reading] = [checked, readWhole(disk, `${folder}/${name}`)]
+    checked = Promise.allSettled([reading]).then(async () => {
+      await earlier
+      check(name, await reading)
+    })
+    return checked
   })
   // A witness comes directly after the newest frame that it knows.
   frames.sort(({ header: a }, { header: b }) => newestOf(a) - newestOf(b) || b.sequence - a.sequence)

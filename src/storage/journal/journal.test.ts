@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
 import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/fixtures/one-log.ts'
+import { replaceFile } from '../../base/disk.ts'
 import { forwardingFile } from '../../base/disks/forwarding-disk.ts'
 import { systemError } from '../../base/memory/disk-faults.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
@@ -236,4 +237,17 @@ test('an empty or missing folder is an empty journal', async () => {
       highestSequence: 5,
     })
   }
+})
+
+test.each([
+  ['are cut short', 'x'],
+  ['have an unknown version', 'LHJ9'],
+])('of several files that %s, the first is named even if it is read last', async (_, content) => {
+  const disk = new MemoryDisk({ folders: [ROOT] })
+  const journalFiles = { '00000000.journal': 4096, '00000001.journal': 4096 }
+  for (const name of Object.keys(journalFiles))
+    await replaceFile(disk, `${ROOT}/${name}`, Buffer.from(content))
+  disk.fail({ on: 'read', path: '00000000.journal', wait: () => setImmediate() })
+  const reading = readJournal(disk, ROOT, TAG, { sequence: 0, journalFiles })
+  expect(await reading.then(({ damage }) => String(damage), String)).toContain('00000000.journal')
 })
