@@ -330,3 +330,22 @@ test('a start after a crash indexes fewer logs at once where file descriptors ar
   }
   expect(await writesAtOnce(48)).toBe(6)
 })
+
+test('logs that begin a new segment together do not all open their index files at once', async () => {
+  const opened = await openOneLog({}, { openFilesMax: 48, partitions: 40 })
+  const logs = [...opened.directory.logs]
+  for (const log of logs) {
+    if (log !== opened.log) await opened.directory.beginTerm(log)
+    await append({ ...opened, log }, [{ key: 'k', value: 'v' }])
+  }
+  let [writes, writesMax] = [0, 0]
+  const wait = async () => {
+    writesMax = Math.max(writesMax, ++writes)
+    await new Promise(resolve => setImmediate(resolve))
+    writes--
+  }
+  opened.disk.fail({ on: 'write', path: '.timeindex', times: Infinity, wait })
+  for (const log of logs) log.roll()
+  await expect.poll(() => logs.flatMap(log => log.unsealed).length).toBe(0)
+  expect(writesMax).toBe(6)
+})

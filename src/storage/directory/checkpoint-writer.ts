@@ -98,6 +98,8 @@ export class CheckpointWriter {
   readonly #logs: () => Iterable<PartitionLog>
   readonly #catalogue: ReplicaCatalogue
   readonly #logsAtOnceMax: number
+  /** `segment.ms` can finish a segment of every log at the same moment, and sealing one opens files. */
+  readonly #seals: Semaphore
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
   /** Held while the checkpoint file is replaced. */
@@ -133,6 +135,7 @@ export class CheckpointWriter {
     this.#catalogue = catalogue
     const affordable = Math.floor(openFilesMax / OPEN_FILES_PER_LOG)
     this.#logsAtOnceMax = Math.max(LOGS_AT_ONCE, Math.min(LOGS_AT_ONCE_URGENT, affordable))
+    this.#seals = new Semaphore(this.#logsAtOnceMax)
   }
 
   /**
@@ -305,7 +308,9 @@ export class CheckpointWriter {
    * acknowledged.
    */
   seal(log: PartitionLog): Promise<void> {
-    return this.#inTurn(log, () => this.#sealLanded(log))
+    return this.#inTurn(log, async () => {
+      if (log.unsealed.length > 0) await this.#seals.run(() => this.#sealLanded(log))
+    })
   }
 
   /**
