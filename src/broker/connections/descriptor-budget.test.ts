@@ -25,6 +25,11 @@ test('segment files get at most half of all descriptors, divided among the direc
   expect(openFilesMaxOf(1_000, undefined, 3)).toBe(1_000)
   expect(openFilesMaxOf(1_000, 1_048_576, 1)).toBe(1_000)
   expect(openFilesMaxOf(1_000, 256, 1)).toBe(128)
-  expect(openFilesMaxOf(1_000, 256, 4)).toBe(32)
+  expect(openFilesMaxOf(1_000, 512, 4)).toBe(64)
   expect(openFilesMaxOf(1_000, 4, 4)).toBe(1)
+})
+
+test('under a low limit, segment files leave enough descriptors for journals and recovery', () => {
+  expect(openFilesMaxOf(1_000, 96, 1)).toBe(16)
+  expect(openFilesMaxOf(1_000, 256, 4)).toBe(26)
 })

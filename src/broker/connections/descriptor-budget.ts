@@ -24,6 +24,10 @@ export interface DescriptorBudgetOptions {
 
 /** Roughly what an idle broker has open: listeners, journals, and the descriptors of its event loops. */
 const IDLE_DESCRIPTORS = 40
+/** A start recovers this many logs at once, and each opens a file beside its segments. */
+const RECOVERY_DESCRIPTORS = 16
+/** A busy journal has eight files, and opens each in three ways. */
+const JOURNAL_DESCRIPTORS = 24
 const SERVICES_SHARE = 0.6
 /** The part that one service may take of what the other services leave. */
 const SINGLE_SERVICE_SHARE = 0.9
@@ -93,7 +97,9 @@ export function openFilesMaxOf(
   directories: number,
 ): number {
   if (descriptorsMax === undefined) return wanted
-  return Math.max(1, Math.min(wanted, Math.floor(descriptorsMax / 2 / directories)))
+  const needed = IDLE_DESCRIPTORS + RECOVERY_DESCRIPTORS + JOURNAL_DESCRIPTORS * directories
+  const available = Math.min(descriptorsMax / 2, descriptorsMax - needed)
+  return Math.max(1, Math.min(wanted, Math.floor(available / directories)))
 }
 
 /**
