@@ -19,6 +19,7 @@ const OPEN_FILES_MAX = 1_000
 const READING_BYTES_MAX = 1 << 20
 /** A smaller read counts with this size, so that reads take at most four threads. */
 const READ_BYTES_MIN = READING_BYTES_MAX / 4
+const WRITERS_MIN = 4
 
 interface Handle {
   path: string
@@ -33,6 +34,11 @@ interface Handle {
 export class FileHandles {
   readonly #disk: Disk
   readonly max: number
+  /**
+   * Bounds the descriptors that writers use at once, as one request can append to thousands of logs. A task
+   * makes a folder, or writes or syncs a segment, and never waits for another task.
+   */
+  readonly writers: Semaphore
   readonly #handles = new Map<string, Handle>()
   /** The files that are being replaced, with promises for the end of that. They never reject. */
   readonly #replacing = new Map<string, Promise<unknown>>()
@@ -43,6 +49,7 @@ export class FileHandles {
   constructor(disk: Disk, max = OPEN_FILES_MAX) {
     this.#disk = disk
     this.max = max
+    this.writers = new Semaphore(Math.max(WRITERS_MIN, Math.floor(max / 4)))
   }
 
   get open(): number {

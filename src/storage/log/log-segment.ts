@@ -371,7 +371,11 @@ export class LogSegment {
     return buffer.subarray(position - start, position - start + wanted)
   }
 
-  async sync(): Promise<void> {
+  sync(): Promise<void> {
+    return this.#environment.handles.writers.run(() => this.#sync())
+  }
+
+  async #sync(): Promise<void> {
     if (this.isDeleted) return
     await this.#environment.handles.use(this.path, 'create', file => file.sync())
     if (this.#isNamed) return

@@ -87,3 +87,22 @@ test('a refused append stays gone after a crash, even if another one arrives dur
   await expect(Promise.all([send(one, 'a', 'v'), send(one, 'b')])).rejects.toThrow(/full/)
   expect(await keysOf(await openOneLog({}, { disk: one.disk.crash() }))).toEqual([])
 })
+
+test.each([
+  ['write', 'partition.metadata'],
+  ['write', '.log'],
+  ['sync', '.log'],
+] as const)('large appends to many logs %s only a few %s files at once', async (on, path) => {
+  const opened = await openOneLog({}, { openFilesMax: 24, partitions: 40, directBytes: 1_000 })
+  const logs = [...opened.directory.logs]
+  for (const log of logs.slice(1)) await opened.directory.beginTerm(log)
+  let [calls, callsMax] = [0, 0]
+  const wait = async () => {
+    callsMax = Math.max(callsMax, ++calls)
+    await new Promise(resolve => setImmediate(resolve))
+    calls--
+  }
+  opened.disk.fail({ on, path, times: Infinity, wait })
+  await Promise.all(logs.map(log => append({ ...opened, log }, [{ key: 'k', value: 'v'.repeat(140_000) }])))
+  expect(callsMax).toBe(6)
+})

@@ -283,7 +283,8 @@ export class LogWriter implements JournalSource {
       if (flight.sync) return false
       const { path } = this.#requireSegment(flight.segment)
       if (handles.findOpen(path)) continue
-      handles.use(path, 'create', async () => {}).catch(() => {}) // the next call finds the file open
+      // The next call finds the file open. Above the maximum, no open file could be closed in exchange.
+      if (handles.open <= handles.max) handles.use(path, 'create', async () => {}).catch(() => {})
       return false
     }
     for (let i = 0; i < flights.length; i++) {
@@ -317,7 +318,7 @@ export class LogWriter implements JournalSource {
     try {
       await this.#log.makeFolder()
       for (const flight of flights) {
-        await this.#writeFlight(flight)
+        await this.#environment.handles.writers.run(() => this.#writeFlight(flight))
         if (flight.sync && this.#unsynced.hasJournaled) await this.writeOut()
         done++
         if (this.#written.push(flight) === 1) this.#landing = this.#landWritten()

@@ -668,7 +668,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   async #makeFolderOnce(): Promise<void> {
-    await makePartitionFolder(this.#environment.disk, this.path, this.identity.topicId)
+    const { disk, handles } = this.#environment
+    await handles.writers.run(() => makePartitionFolder(disk, this.path, this.identity.topicId))
     this.#hasFolder = true
   }
 
