@@ -79,6 +79,14 @@ export interface EngineEntry {
   value: Buffer
 }
 
+/** An entry as two ranges of the engine's own memory. */
+export type BorrowedEntry = Readonly<
+  EngineEntry & Record<'keyStart' | 'keyEnd' | 'valueStart' | 'valueEnd', number>
+>
+
+/** The entry is valid only during the call. A visitor neither throws nor uses the engine. */
+export type EntryVisitor = (entry: BorrowedEntry) => void
+
 /**
  * The entries of a range, in order. They can be read only once, either with a `for await` loop or with calls
  * of `take`. The loop closes the scan when it ends, even if the caller leaves the loop early.
@@ -90,6 +98,8 @@ export interface EngineScan extends AsyncIterable<EngineEntry> {
    * while it passes a long stretch of deleted entries.
    */
   take(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]>
+  /** Works like `take`, but may spare the copies. Returns the number of entries that `visitor` has seen. */
+  visit(max: number, visitor: EntryVisitor): number | Promise<number>
   /**
    * Ends the scan. Until then, the engine keeps replaced and deleted entries that the scan may need. May be
    * called more than once.

@@ -8,7 +8,13 @@
  *   the scan's resources.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import type { EngineEntry, EngineScan } from '../engine.ts'
+import {
+  type BorrowedEntry,
+  type EngineEntry,
+  type EngineScan,
+  type EntryVisitor,
+  NO_VALUE,
+} from '../engine.ts'
 
 /**
  * Number of entries that a `for await` loop fetches at a time. With a larger number, each entry takes less
@@ -21,6 +27,23 @@ const CHUNK_ENTRIES = 128
  * hundred large values would fill the memory, and nobody else would be served while they are copied.
  */
 export const FETCH_BYTES = 1 << 20
+
+/** In the result of a fetch, stands for an entry that the visitor has seen already. */
+export const VISITED_ENTRY: EngineEntry = { key: NO_VALUE, value: NO_VALUE }
+
+export function borrowedEntryOf(key: Buffer, value: Buffer): BorrowedEntry {
+  return { key, keyStart: 0, keyEnd: key.length, value, valueStart: 0, valueEnd: value.length }
+}
+
+/** Shows the result of `take` to a visitor, and returns its length. */
+export function visitTaken(
+  taken: ReturnType<EngineScan['take']>,
+  visitor: EntryVisitor,
+): number | Promise<number> {
+  if (isPromise(taken)) return taken.then(entries => visitTaken(entries, visitor))
+  for (const entry of taken) if (entry !== VISITED_ENTRY) visitor(borrowedEntryOf(entry.key, entry.value))
+  return taken.length
+}
 
 /**
  * The base class of the scans of all engines. A subclass fetches the entries, and releases the resources that
@@ -38,21 +61,32 @@ export abstract class ChunkedScan implements EngineScan {
 
   /**
    * Returns the next entries, at most `max`, and no more after `FETCH_BYTES`. Returns an empty array only at
-   * the end of the range.
+   * the end of the range. It may show the first ones to `visitor` instead of copying them.
    */
-  protected abstract fetch(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]>
+  protected abstract fetch(
+    max: number,
+    visitor?: EntryVisitor,
+  ): readonly EngineEntry[] | Promise<readonly EngineEntry[]>
 
   /** Releases the resources of the scan, such as its snapshot. */
   protected abstract release(): void
 
   take(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
+    return this.#take(max)
+  }
+
+  visit(max: number, visitor: EntryVisitor): number | Promise<number> {
+    return visitTaken(this.#take(max, visitor), visitor)
+  }
+
+  #take(max: number, visitor?: EntryVisitor): ReturnType<EngineScan['take']> {
     const count = Math.min(max, this.#left)
     if (this.#isClosed) return []
     if (count <= 0) {
       if (this.#left <= 0) this.close()
       return []
     }
-    const entries = this.fetch(count)
+    const entries = this.fetch(count, visitor)
     return isPromise(entries) ? this.#waitFor(entries) : this.#count(entries)
   }
 

@@ -10,6 +10,7 @@ import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.t
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
+import type { EntryVisitor } from '../engine.ts'
 import {
   type EngineEntry,
   type EngineOperation,
@@ -145,6 +146,23 @@ export function describeEngine(
       const closed = engine.scan({})
       closed.close()
       expect(await closed.take(1)).toEqual([])
+    })
+
+    test('shows a visitor the entries that a scan returns, in the same order', async () => {
+      const keyOf = (i: number) => `k${String(i).padStart(3, '0')}`
+      await engine.write(
+        Array.from({ length: 300 }, (_, i) => putText(keyOf(i), `${i}`.repeat(i % 50 ? 1 : 9_000))),
+      )
+      for (let version = 0; version < 40; version++) await engine.write([putText(keyOf(31), `${version}`)])
+      await engine.write([{ type: 'deleteRange', from: Buffer.from(keyOf(60)), to: Buffer.from(keyOf(90)) }])
+      const range = { from: Buffer.from(keyOf(10)), to: Buffer.from(keyOf(290)) }
+      for (const options of [{}, { limit: 99 }, { reverse: true }, { keysOnly: true }]) {
+        const seen: string[] = []
+        const visitor: EntryVisitor = ({ key, keyStart, keyEnd, value, valueStart, valueEnd }) =>
+          seen.push(`${key.subarray(keyStart, keyEnd)}=${value.subarray(valueStart, valueEnd)}`)
+        for (const scan = engine.scan(range, options); (await scan.visit(7, visitor)) > 0; );
+        expect(seen).toEqual(await texts(engine.scan(range, options)))
+      }
     })
 
     test('returns only a few large entries at a time', async () => {

@@ -14,6 +14,7 @@ import type {
   KeyValueEngine,
   ScanOptions,
 } from '../engine.ts'
+import { visitTaken } from './chunked-scan.ts'
 import { prefixRange } from './prefix-range.ts'
 
 export function prefixedEngine(whole: KeyValueEngine, prefix: Buffer): KeyValueEngine {
@@ -32,6 +33,9 @@ export function prefixedEngine(whole: KeyValueEngine, prefix: Buffer): KeyValueE
         take(max) {
           const taken = scan.take(max)
           return isPromise(taken) ? taken.then(entries => entries.map(inner)) : taken.map(inner)
+        },
+        visit(max, visitor) {
+          return visitTaken(this.take(max), visitor)
         },
         close: () => scan.close(),
         async *[Symbol.asyncIterator]() {

@@ -16,9 +16,21 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import { type Clock, nextTurn } from '../../base/clock.ts'
-import { ChunkedScan, FETCH_BYTES } from '../engine/chunked-scan.ts'
-import { compareKeys, compareRanges, isSameKey, successorOf } from '../engine/key-order.ts'
-import { type EngineEntry, type EngineRange, NO_VALUE, type ScanOptions } from '../engine.ts'
+import { ChunkedScan, FETCH_BYTES, VISITED_ENTRY } from '../engine/chunked-scan.ts'
+import {
+  commonPrefixLength,
+  compareKeys,
+  compareRanges,
+  isSameKey,
+  successorOf,
+} from '../engine/key-order.ts'
+import {
+  type EngineEntry,
+  type EngineRange,
+  type EntryVisitor,
+  NO_VALUE,
+  type ScanOptions,
+} from '../engine.ts'
 import type { EmptyRanges } from './empty-ranges.ts'
 import { MergingCursor } from './merging-cursor.ts'
 import { copyInto, DELETE, type LsmCursor, type PendingLoad, PUT_POINTER } from './table/cursor.ts'
@@ -61,9 +73,13 @@ export class LsmScan extends ChunkedScan {
   readonly #to: Buffer | undefined
   readonly #isReverse: boolean
   readonly #keysOnly: boolean
+  /** Number of bytes with which all keys of the range begin. `#key` lacks them. */
+  readonly #prefixBytes: number
   #isPlaced = false
+  /** Undefined from the first copied entry of a fetch on, which later ones must not overtake. */
+  #visitor: EntryVisitor | undefined
   #key: Buffer = Buffer.allocUnsafeSlow(64)
-  /** Length in bytes of the key of the previous entry; −1 if there is no previous entry. */
+  /** Length in bytes of what `#key` has of the previous entry; −1 if there is no previous entry. */
   #keyLength = -1
   /** In a reverse scan, the newest visible version of the current key that was found so far. */
   #candidate: EngineEntry | undefined
@@ -95,17 +111,27 @@ export class LsmScan extends ChunkedScan {
     for (const { deleted } of source.runs) if (deleted) this.#deleted.push(deleted)
     this.#from = from && Buffer.from(from)
     this.#to = to && Buffer.from(to)
+    this.#prefixBytes = from && to ? commonPrefixLength(from, to) : 0
     this.#isReverse = reverse
     this.#keysOnly = keysOnly
   }
 
-  protected fetch(max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
+  protected fetch(
+    max: number,
+    visitor?: EntryVisitor,
+  ): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
     const entries: EngineEntry[] = []
     this.#valueBytes = 0
+    this.#visitor = this.#keysOnly ? undefined : visitor
     if (this.#isPlaced) return this.#fill(entries, max)
     this.#isPlaced = true
     const pending = this.#merged.seek(this.#isReverse ? this.#to : this.#from)
-    return pending ? pending.then(() => this.#fill(entries, max)) : this.#fill(entries, max)
+    return pending ? pending.then(() => this.#begin(entries, max)) : this.#begin(entries, max)
+  }
+
+  #begin(entries: EngineEntry[], max: number): readonly EngineEntry[] | Promise<readonly EngineEntry[]> {
+    if (this.#prefixBytes > 0) this.#merged.dropRuns(run => this.#isBeyond(run))
+    return this.#fill(entries, max)
   }
 
   protected release(): void {
@@ -140,9 +166,18 @@ export class LsmScan extends ChunkedScan {
   #visit(current: LsmCursor, entries: EngineEntry[]): void {
     if (current.sequence > this.#source.sequence || !this.#trackKey(current)) return
     if (current.kind === DELETE) return
-    const key = current.copyKey()
-    if (this.#deleted.length > 0 && this.#isCovered(key, current.sequence)) return
-    this.#add(this.#entryOf(key, current), this.#isPointing(current), entries)
+    const key = this.#deleted.length > 0 ? current.copyKey() : undefined
+    if (key && this.#isCovered(key, current.sequence)) return
+    if (this.#visitor && current.kind !== PUT_POINTER) this.#lend(current, this.#visitor, entries)
+    else this.#add(this.#entryOf(key ?? current.copyKey(), current), this.#isPointing(current), entries)
+  }
+
+  #lend(current: LsmCursor, visitor: EntryVisitor, entries: EngineEntry[]): void {
+    if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(current.copyKey())
+    this.#steps = 0
+    this.#valueBytes += current.valueEnd - current.valueStart
+    entries.push(VISITED_ENTRY)
+    visitor(current)
   }
 
   #visitBackwards(current: LsmCursor, entries: EngineEntry[]): void {
@@ -241,6 +276,7 @@ export class LsmScan extends ChunkedScan {
   #add(entry: EngineEntry, isPointing: boolean, entries: EngineEntry[]): void {
     if (this.#steps >= STEPS_PER_SKIP) this.#endSkipping(entry.key)
     this.#steps = 0
+    this.#visitor = undefined
     entries.push(entry)
     this.#valueBytes += isPointing ? decodePointer(entry.value, 0).length : entry.value.length
     if (isPointing) this.#withPointers.push(entry)
@@ -265,6 +301,7 @@ export class LsmScan extends ChunkedScan {
    * entry.
    */
   #trackKey({ key, keyStart, keyEnd }: LsmCursor): boolean {
+    keyStart += this.#prefixBytes
     const length = keyEnd - keyStart
     if (length === this.#keyLength && isSameKey(this.#key, 0, length, key, keyStart, keyEnd)) return false
     if (length > this.#key.length) this.#key = Buffer.allocUnsafeSlow(length * 2)

@@ -42,6 +42,13 @@ export class MergingCursor {
     )
   }
 
+  /** Ends the runs that have no more wanted entries, so that no other entry is compared with theirs. */
+  dropRuns(isDone: (run: LsmCursor) => boolean): void {
+    if (!this.#second) return
+    for (const run of this.#runs) if (run.isValid && isDone(run)) run.isValid = false
+    this.#choose()
+  }
+
   #seekRuns(runs: readonly LsmCursor[], bound: Buffer | undefined): PendingLoad {
     const waits: Promise<void>[] = []
     for (const run of runs) {

@@ -26,6 +26,7 @@ import type {
   EngineOperation,
   EngineRange,
   EngineSnapshot,
+  EntryVisitor,
   KeyValueEngine,
   ScanOptions,
 } from '../engine.ts'
@@ -43,6 +44,7 @@ const FORMATS = { groups: ' 2', transactions: '', shares: '', blobs: '' } as con
 const APPLIED = 'a'.charCodeAt(0)
 const NOTHING = Buffer.alloc(0)
 const SCAN_ENTRIES = 128
+const VISIT_ENTRIES = 512
 
 /** The internal topic, or the kind of topics, to which the partition belongs. */
 export type StateKind = keyof typeof SECTIONS
@@ -165,6 +167,31 @@ export class PartitionState {
       }
     } catch (error) {
       this.#refuse(error)
+    } finally {
+      scan.close()
+    }
+  }
+
+  /** Shows the first entries of a range to a visitor, at most `limit`. Returns their number. */
+  async visit(
+    range: Required<EngineRange>,
+    { limit, visit, pause }: { limit: number; visit: EntryVisitor; pause: () => Promise<void> | undefined },
+    source: Source = this.#engine,
+  ): Promise<number> {
+    this.#requireOpen()
+    const scan = source.scan(range, { limit })
+    try {
+      for (let total = 0; ; ) {
+        const visited = scan.visit(VISIT_ENTRIES, visit)
+        const count = isPromise(visited) ? await visited : visited
+        this.#requireOpen()
+        if (count === 0) return total
+        total += count
+        if (count === VISIT_ENTRIES && total < limit) await pause()
+        this.#requireOpen()
+      }
+    } catch (error) {
+      return this.#refuse(error)
     } finally {
       scan.close()
     }
