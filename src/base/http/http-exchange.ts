@@ -154,7 +154,7 @@ export interface BodySink {
   readonly signal: AbortSignal
   readonly budget: TurnBudget
   /** Sends a part. Resolves when the client is ready for more, or has gone. */
-  write(part: string | Buffer): Promise<void>
+  write(part: string | Buffer, onSent?: () => void): Promise<void>
   /** Runs `work` when there is memory for its pieces. Does nothing if nobody reads. */
   withRoom(work: () => Promise<void>): Promise<void>
   /** Ends the response so that the client gets an error, and aborts the signal. */
@@ -179,13 +179,13 @@ export async function streamBody(
   }
   const length = reply.headers['content-length']
   const measured = length === undefined ? undefined : measuredWriter(sink, Number(length), fail)
-  const send = async (part: string | Buffer) => {
-    if (!signal.aborted) await (measured ?? sink).write(part)
+  const send = async (part: string | Buffer, onSent?: () => void) => {
+    if (!signal.aborted) await (measured ?? sink).write(part, onSent)
     return budget.pause()
   }
-  const write: WritePart = async part => {
+  const write: WritePart = async (part, onSent) => {
     if (typeof part === 'string') return send(part)
-    if (!(Symbol.asyncIterator in part)) return send(bufferOf(part))
+    if (!(Symbol.asyncIterator in part)) return send(bufferOf(part), onSent)
     await sink.withRoom(async () => {
       // Dozens of responses may get their room in one turn, and the first piece is often the costliest.
       await budget.yield()
@@ -213,13 +213,13 @@ function measuredWriter(sink: BodySink, length: number, fail: (error: Error) => 
   let written = 0
   let last = NOTHING
   return {
-    async write(part: string | Buffer): Promise<void> {
+    async write(part: string | Buffer, onSent?: () => void): Promise<void> {
       const bytes = bufferOf(part)
       written += bytes.length
       if (written > length) return fail(lengthError(written, length))
-      if (written < length || bytes.length === 0) return sink.write(bytes)
-      last = bytes.subarray(-1)
-      return sink.write(bytes.subarray(0, -1))
+      if (written < length || bytes.length === 0) return sink.write(bytes, onSent)
+      last = Buffer.of(bytes.at(-1)!)
+      return sink.write(bytes.subarray(0, -1), onSent)
     },
     end: async () => (written === length ? sink.write(last) : fail(lengthError(written, length))),
   }

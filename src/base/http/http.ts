@@ -59,8 +59,14 @@ export interface HttpBody extends AsyncIterable<Buffer> {
  * in pieces of at most a megabyte: the server asks for them only when it has room, and as fast as the client
  * reads. Bytes are not copied, so they must not change afterwards. A loop that awaits each part does not
  * block the event loop.
+ *
+ * If `onSent` is called, the memory of the part may be used again. Only HTTP/1.1 over a socket calls it, and
+ * only for bytes that the operating system has taken.
  */
-export type WritePart = (part: string | Uint8Array | AsyncIterable<string | Uint8Array>) => Promise<void>
+export type WritePart = (
+  part: string | Uint8Array | AsyncIterable<string | Uint8Array>,
+  onSent?: () => void,
+) => Promise<void>
 
 /**
  * A response. If its status or a header is invalid, the client gets status 500 instead.

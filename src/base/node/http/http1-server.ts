@@ -319,14 +319,15 @@ function sinkOf(
   budget: TurnBudget,
   gone: AbortController,
 ): BodySink {
-  const writeChunk = (chunk: string | Buffer) =>
+  const writeChunk = (chunk: string | Buffer, onSent?: () => void) =>
     new Promise<void>(resolve => {
       if (response.destroyed || response.writableEnded) return resolve()
-      const framed = response.chunkedEncoding ? sharedChunkOf(chunk) : undefined
+      const framed = response.chunkedEncoding && !onSent ? sharedChunkOf(chunk) : undefined
       const target = framed ? response.req.socket : response
+      const onWritten = onSent && ((error?: Error | null) => error || response.destroyed || onSent())
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
-      if (target.write(framed ?? chunk)) return framed ? resolve() : afterTick(resolve)
+      if (target.write(framed ?? chunk, onWritten)) return framed ? resolve() : afterTick(resolve)
       const stall = new StallMonitor()
       const check = () => {
         stall.check(true, 0)
@@ -341,17 +342,22 @@ function sinkOf(
       }
       target.on('drain', goOn).on('close', goOn)
     })
-  const writeSlices = async (bytes: Buffer) => {
+  const writeSlices = async (bytes: Buffer, onSent?: () => void) => {
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) {
       if (at > 0) await budget.pause()
-      await writeChunk(bytes.subarray(at, at + SLICE_BYTES))
+      await writeChunk(
+        bytes.subarray(at, at + SLICE_BYTES),
+        at + SLICE_BYTES < bytes.length ? undefined : onSent,
+      )
     }
   }
   return {
     signal: gone.signal,
     budget,
-    write: part =>
-      typeof part === 'string' || part.length <= SLICE_BYTES ? writeChunk(part) : writeSlices(part),
+    write: (part, onSent) =>
+      typeof part === 'string' || part.length <= SLICE_BYTES
+        ? writeChunk(part, onSent)
+        : writeSlices(part, onSent),
     async withRoom(work) {
       if (!(await account.take(2 * STREAMING_BYTES, gone.signal))) return
       await work().finally(() => account.add(-2 * STREAMING_BYTES))

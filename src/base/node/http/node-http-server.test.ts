@@ -132,6 +132,21 @@ test('each part of an answer has a chunk of its own', async () => {
   expect(chunks).toBe('4\r\none\n\r\n4\r\ntwo\n\r\n6\r\nthree\n\r\n0\r\n\r\n')
 })
 
+test.each([false, true])('a slow client gets parts that change once they are sent (TLS: %s)', async isTls => {
+  const parts = Array.from({ length: 60 }, (_, at) => Buffer.alloc(at % 3 ? 300_000 : 100, at + 1))
+  const whole = Buffer.concat(parts)
+  const body = async (write: WritePart) => {
+    for (const part of parts) await write(part, () => part.fill(0))
+  }
+  const handler = async () => ({ status: 200, headers: { 'content-length': `${whole.length}` }, body })
+  const { open } = await serve({ handler }, undefined, isTls ? TLS : undefined)
+  const socket = isTls ? connectTls({ socket: open(), rejectUnauthorized: false }) : open()
+  socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
+  await expect.poll(() => parts[1]![0]).toBe(0)
+  expect((await buffer(socket)).subarray(-whole.length).equals(whole)).toBe(true)
+  expect(parts.filter(part => part[0] !== 0)).toHaveLength(0)
+})
+
 test.each([
   [200, '0'],
   [204, null],
