@@ -2,7 +2,7 @@
  * Implements `TcpClient` on a `Connection`.
  *
  * Hot path: bytes that arrive are copied straight into the buffer of the read that waits. The others wait in
- * a pooled buffer. All that is sent in one turn of the event loop becomes one write.
+ * a pooled buffer. All that is sent in one turn of the event loop becomes one write, unless it is large.
  *
  * Invariants:
  * - An idle connection holds no buffer, and is never closed.
@@ -26,6 +26,8 @@ import { ProtocolViolation, type TcpClient } from '../services/tcp-client.ts'
 /** Number of unread bytes from which the connection pauses. Below it, a close is noticed at once. */
 const UNREAD_BYTES_MAX = 64 << 10
 const SMALL_BYTES_MAX = 64 << 10
+/** So many bytes are written at once, while they are still in the processor's cache. */
+const FLUSH_BYTES = 128 << 10
 /** Size of the smallest buffer of a pool. */
 const COUNTED_BYTES_MIN = 4 << 10
 /** Time without traffic until TCP sends probes. Node closes the connection after ten more seconds. */
@@ -72,7 +74,9 @@ export class TcpConnection implements TcpClient {
   #end = 0
   #receivedBytes = 0
   #isPaused = false
-  #batch: { readonly parts: Uint8Array[]; readonly sent: PromiseWithResolvers<void> } | undefined
+  #batch:
+    | { readonly parts: Uint8Array[]; bytes: number; readonly sent: PromiseWithResolvers<void> }
+    | undefined
   #onSecured: (() => void) | undefined
   /** Set when the handler has ended. */
   #linger: Timer | undefined
@@ -119,11 +123,16 @@ export class TcpConnection implements TcpClient {
 
   send(parts: readonly Uint8Array[]): Promise<void> {
     if (!this.#batch) {
-      this.#batch = { parts: [], sent: this.#newWait() }
+      this.#batch = { parts: [], bytes: 0, sent: this.#newWait() }
       this.#clock.soon(() => this.#flush())
     }
-    for (const part of parts) this.#batch.parts.push(part)
-    return this.#batch.sent.promise
+    const batch = this.#batch
+    for (const part of parts) {
+      batch.parts.push(part)
+      batch.bytes += part.length
+    }
+    if (batch.bytes >= FLUSH_BYTES) this.#flush()
+    return batch.sent.promise
   }
 
   async allocate(bytes: number): ReturnType<TcpClient['allocate']> {
