@@ -2,54 +2,68 @@
  * The index of a blob log on one replica: for each key, where its record is in the log. It can be rebuilt
  * from the log at any time. Its entries in the `PartitionState`:
  *
- *     k key            offset (6) │ size of the record (4) │ value, unless it is data
+ *     k key            offset (6) │ size of the record (4) │ value, or for data the hint of `data-reader`
  *     l offset (6)     live bytes of the stretch that starts there (6)
  *     e                leader epoch of the last applied offset (4)
+ *
+ * The entry of a data record may lack its hint, as those of earlier versions do.
  *
  * Invariant: entries, counters and the applied offset change in one batch of the engine.
  */
 
 import { assert } from '../base/assert.ts'
-import type { TurnBudget } from '../base/clock.ts'
-import { CorruptionError } from '../base/disk.ts'
-import type { Semaphore } from '../base/semaphore.ts'
+import { isPromise } from '../base/built-ins.ts'
+import { crc32c } from '../base/crc32c.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
-import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { isTransactionMarker, type LoggedRecord } from '../protocol/logged-entry.ts'
-import { readCommittedRecords } from '../state-machines/committed-records.ts'
+import { batchBytesOf, lastOffsetOf } from '../protocol/record-batch.ts'
 import type { CommittedPart } from '../state-machines/replicated-log.ts'
+import { borrowedEntryOf } from '../storage/engine/chunked-scan.ts'
+import { compareKeys, compareRanges, successorOf } from '../storage/engine/key-order.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
-import { type EngineOperation, type EngineRange, type EngineSnapshot, NO_VALUE } from '../storage/engine.ts'
+import {
+  type BorrowedEntry,
+  type EngineOperation,
+  type EngineRange,
+  type EngineSnapshot,
+  type EntryVisitor,
+  NO_VALUE,
+} from '../storage/engine.ts'
+import { copyOfRange } from '../storage/lsm/table/cursor.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
-import type { BlobEntry, BlobView } from './blob-log.ts'
+import type { BlobEntry, BlobQueryView, BlockRead, KeyVisitor } from './blob-log.ts'
+import {
+  allowsHints,
+  DataPointer,
+  type DataReaderOptions,
+  HINT_BYTES,
+  readValues,
+  type TakeValue,
+  writeHint,
+} from './data-reader.ts'
 import { LiveBytes } from './live-bytes.ts'
 
 const [KEY, LIVE, EPOCH] = Buffer.from('kle') as unknown as [number, number, number]
 const POINTER_BYTES = 10
 /** The usual size of a record in its batch, beyond its key and value. */
 const RECORD_OVERHEAD_BYTES = 12
-/** A read takes this much more than the record, so that it usually gets the whole batch at once. */
-const BATCH_SPARE_BYTES = 1_024
-const RECORD_SPARE_BYTES = 96
-/** Data records whose offsets differ by no more than this are read together. */
-const RUN_GAP_MAX = 4
+/** From this number of keys on, one scan costs less than a lookup for each. */
+const SCAN_KEYS_MIN = 8
 
-const offsetOf = (entry: Buffer) => entry.readUIntBE(0, 6)
-const sizeOf = (entry: Buffer) => entry.readUInt32BE(6)
+const offsetOf = (entry: Buffer, at = 0) => entry.readUIntBE(at, 6)
+const sizeOf = (entry: Buffer, at = 0) => entry.readUInt32BE(at + 6)
+const valueBytesOf = ({ value, valueStart, keyEnd }: BorrowedEntry, keyAt: number) =>
+  sizeOf(value, valueStart) - (keyEnd - keyAt) - RECORD_OVERHEAD_BYTES
 
 /** Returns the size with which a record counts in `LiveBytes`. */
 export function liveBytesOf(key: Buffer, value: Buffer): number {
   return key.length + value.length + RECORD_OVERHEAD_BYTES
 }
 
-export interface BlobIndexOptions {
+export interface BlobIndexOptions extends DataReaderOptions {
   readonly state: PartitionState
-  readonly partition: Partition
   readonly isData: (key: Buffer) => boolean
-  /** Bounds the reads of all blob logs. Each holds whole batches, however few bytes its caller wants. */
-  readonly readSlots: Semaphore
-  readonly turnBudget: TurnBudget
 }
 
 export class BlobIndex {
@@ -100,10 +114,15 @@ export class BlobIndex {
     return this.#options.state.sync()
   }
 
-  async apply({ entries, end }: CommittedPart): Promise<void> {
+  async apply({ entries, end, batches = [] }: CommittedPart): Promise<void> {
     assert(end > this.applied, 'a part is applied once')
     const { state, partition, turnBudget } = this.#options
-    const change: Change = { operations: [], entries: new Map(), liveBytes: new Map() }
+    const change: Change = {
+      operations: [],
+      entries: new Map(),
+      liveBytes: new Map(),
+      batchOf: batchFinder(batches),
+    }
     for (const [i, record] of entries.entries()) {
       if (isTransactionMarker(record)) continue
       if (record.key[0] === 0 && record.key.equals(LOSS_RECORD.key)) partition.lossOffset = record.offset
@@ -145,11 +164,13 @@ export class BlobIndex {
       return
     }
     const size = liveBytesOf(record.key, record.value)
-    const kept = this.#options.isData(record.key) ? NO_VALUE : record.value
-    const value = Buffer.allocUnsafe(POINTER_BYTES + kept.length)
+    const isData = this.#options.isData(record.key)
+    const batch = isData ? change.batchOf(record.offset) : undefined
+    const value = Buffer.allocUnsafe(POINTER_BYTES + (batch ? HINT_BYTES : isData ? 0 : record.value.length))
     value.writeUIntBE(record.offset, 0, 6)
     value.writeUInt32BE(size, 6)
-    value.set(kept, POINTER_BYTES)
+    if (batch) writeHint(value, POINTER_BYTES, record, batch)
+    else if (!isData) value.set(record.value, POINTER_BYTES)
     change.entries.set(name, value)
     change.operations.push({ type: 'put', key, value })
     count(this.#stretchOf(record.offset), size)
@@ -167,14 +188,47 @@ interface Change {
   readonly operations: EngineOperation[]
   readonly entries: Map<string, Buffer | undefined>
   readonly liveBytes: Map<number, number>
+  readonly batchOf: ReturnType<typeof batchFinder>
 }
 
-/** The place of a data record in the log, and that of its key in a list. */
-interface Pointer extends Record<'index' | 'offset' | 'size', number> {
-  readonly key: Buffer
+/** Returns a function that takes ascending offsets, and returns the batch of each if that allows hints. */
+function batchFinder(buffers: readonly Buffer[]): (offset: number) => Buffer | undefined {
+  let [index, at, lastOffset] = [0, 0, -1]
+  let found: Buffer | undefined
+  return offset => {
+    while (offset > lastOffset && index < buffers.length) {
+      const buffer = buffers[index]!
+      const batch = buffer.subarray(at, at + batchBytesOf(buffer, at))
+      lastOffset = lastOffsetOf(batch, 0)
+      found = allowsHints(batch, offset) ? batch : undefined
+      at += batch.length
+      if (at === buffer.length) [index, at] = [index + 1, 0]
+    }
+    return found
+  }
 }
 
-export class IndexView implements BlobView {
+function pointerOf(entry: BorrowedEntry, keyAt: number, place: number): DataPointer {
+  const { key, keyEnd, value, valueStart } = entry
+  const pointer = new DataPointer(
+    offsetOf(value, valueStart),
+    keyEnd - keyAt,
+    valueBytesOf(entry, keyAt),
+    place,
+  )
+  if (valueStart + POINTER_BYTES < entry.valueEnd) pointer.readHint(value, valueStart + POINTER_BYTES)
+  else pointer.checksum = crc32c(key, keyAt, keyEnd) | 0
+  return pointer
+}
+
+function inlineValueOf({ value, valueStart, valueEnd }: BorrowedEntry): Buffer {
+  return copyOfRange(value, valueStart + POINTER_BYTES, valueEnd)
+}
+
+/** Gets an entry of the index, and the position at which the record's key begins in its key. */
+type IndexVisitor = (entry: BorrowedEntry, keyAt: number) => void
+
+export class IndexView implements BlobQueryView {
   readonly #options: BlobIndexOptions
   readonly #snapshot: EngineSnapshot | undefined
   #isReleased = false
@@ -184,30 +238,75 @@ export class IndexView implements BlobView {
     this.#snapshot = snapshot
   }
 
-  async get(key: Buffer): Promise<Buffer | undefined> {
-    if (!this.#options.isData(key)) return (await this.#entryOf(key))?.subarray(POINTER_BYTES)
-    let copy: Buffer | undefined
-    await this.getEach([key], value => {
-      copy = Buffer.from(value)
-    })
-    return copy
+  async get(key: Buffer, into?: Buffer): Promise<Buffer | undefined> {
+    const found = this.#entryOf(key)
+    const entry = isPromise(found) ? await found : found
+    if (!entry || !this.#options.isData(key)) return entry?.subarray(POINTER_BYTES)
+    let kept: Buffer | undefined
+    const keep: TakeValue = (bytes, start, end) => {
+      if (bytes === into) kept = into.subarray(start, end)
+      else if (into && end - start <= into.length) kept = into.subarray(0, bytes.copy(into, 0, start, end))
+      else kept = copyOfRange(bytes, start, end)
+    }
+    await this.#readValues([pointerOf(borrowedEntryOf(key, entry), 0, 0)], keep, into)
+    return kept
   }
 
   async getEach(keys: readonly Buffer[], take: (value: Buffer, index: number) => void): Promise<void> {
-    const pointers: Pointer[] = []
-    for (const [index, key] of keys.entries()) {
-      const entry = await this.#entryOf(key)
-      if (entry) pointers.push({ key, index, offset: offsetOf(entry), size: sizeOf(entry) })
+    const pointers: DataPointer[] = []
+    const values: { value: Buffer; index: number }[] = []
+    let index = 0
+    const add: IndexVisitor = (entry, keyAt) => {
+      if (this.#options.isData(keys[index]!)) pointers.push(pointerOf(entry, keyAt, index))
+      else values.push({ value: inlineValueOf(entry), index })
     }
-    const runs: Pointer[][] = []
-    for (const pointer of pointers.sort((a, b) => a.offset - b.offset)) {
-      const run = runs.at(-1)
-      if (run && pointer.offset - run.at(-1)!.offset <= RUN_GAP_MAX) run.push(pointer)
-      else runs.push([pointer])
+    const match: IndexVisitor = (entry, keyAt) => {
+      for (let order = -1; order < 0; ) {
+        order = compareRanges(keys[index]!, 0, keys[index]!.length, entry.key, keyAt, entry.keyEnd)
+        if (order === 0) add(entry, keyAt)
+        if (order <= 0) index++
+      }
     }
-    // After a failure too, no read may call `take` when the caller has its memory back.
-    const outcomes = await Promise.allSettled(runs.map(run => this.#readRun(run, take)))
-    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+    // If other keys are between them, the scan ends early, and the rest is looked up.
+    if (keys.length >= SCAN_KEYS_MIN && isAscending(keys))
+      await this.#visit({ from: keys[0]!, to: successorOf(keys.at(-1)!) }, keys.length, match)
+    for (; index < keys.length; index++) await this.#visitKey(keys[index]!, add)
+    for (const found of values) take(found.value, found.index)
+    await this.#readValues(pointers, (bytes, start, end, place) => take(bytes.subarray(start, end), place))
+  }
+
+  async readBlocks({ first, last, placeOf, length, into }: BlockRead): Promise<Buffer> {
+    const memory = into ?? Buffer.allocUnsafe(length)
+    const pointers: DataPointer[] = []
+    const add: IndexVisitor = (entry, keyAt) => {
+      const valueBytes = valueBytesOf(entry, keyAt)
+      const place = placeOf(entry.key, keyAt, valueBytes)
+      if (place !== undefined && Math.max(0, place) < Math.min(length, place + valueBytes))
+        pointers.push(pointerOf(entry, keyAt, place))
+    }
+    if (compareKeys(first, last) === 0) await this.#visitKey(first, add)
+    else await this.#visit({ from: first, to: successorOf(last) }, Infinity, add)
+    const move: TakeValue = (bytes, start, end, place) =>
+      bytes.copy(
+        memory,
+        Math.max(0, place),
+        start - Math.min(0, place),
+        Math.min(end, start + length - place),
+      )
+    await this.#readValues(pointers, move, into)
+    // The rest of the memory has other records, or the bytes of another client.
+    let filled = 0
+    for (const { place, valueBytes } of pointers) {
+      if (filled < place) memory.fill(0, filled, place)
+      filled = place + valueBytes
+    }
+    if (filled < length) memory.fill(0, filled, length)
+    return memory.length === length ? memory : memory.subarray(0, length)
+  }
+
+  async visitKeys(range: Required<EngineRange>, limit: number, visitor: KeyVisitor<void>): Promise<number> {
+    await this.#options.turnBudget.pause()
+    return this.#visit(range, limit, (entry, keyAt) => visitor(entry.key, keyAt, valueBytesOf(entry, keyAt)))
   }
 
   async has(key: Buffer): Promise<boolean> {
@@ -234,17 +333,17 @@ export class IndexView implements BlobView {
   }
 
   async scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]> {
-    const { state, turnBudget } = this.#options
+    const { turnBudget, isData } = this.#options
     await turnBudget.pause()
-    this.#requireOpen()
-    const [from, to] = [state.key(KEY, range.from), state.key(KEY, range.to)]
-    const prefixBytes = from.length - range.from.length
     const found: BlobEntry[] = []
-    for await (const entries of state.scan({ from, to }, { limit }, this.#snapshot))
-      for (const { key, value } of entries) {
-        const valueBytes = sizeOf(value) - (key.length - prefixBytes) - RECORD_OVERHEAD_BYTES
-        found.push({ key: key.subarray(prefixBytes), value: value.subarray(POINTER_BYTES), valueBytes })
-      }
+    await this.#visit(range, limit, (entry, keyAt) => {
+      const key = copyOfRange(entry.key, keyAt, entry.keyEnd)
+      found.push({
+        key,
+        value: isData(key) ? NO_VALUE : inlineValueOf(entry),
+        valueBytes: valueBytesOf(entry, keyAt),
+      })
+    })
     return found
   }
 
@@ -260,36 +359,37 @@ export class IndexView implements BlobView {
     return state.get(state.key(KEY, key), this.#snapshot)
   }
 
-  /** Reads records that are near each other, in the order of their offsets. */
-  async #readRun(run: readonly Pointer[], take: (value: Buffer, index: number) => void): Promise<void> {
-    const { partition, readSlots } = this.#options
-    const bytes = run.reduce((sum, { size }) => sum + size + RECORD_SPARE_BYTES, BATCH_SPARE_BYTES)
-    let done = 0
-    const waiting = readSlots.acquire()
-    if (waiting) await waiting
-    try {
-      for await (const { entries, end } of readCommittedRecords(partition, run[0]!.offset, bytes)) {
-        for (const { offset, key, value } of entries as LoggedRecord[])
-          while (run[done]?.offset === offset && value && key.equals(run[done]!.key))
-            take(value, run[done++]!.index)
-        if (done === run.length) return
-        if (run[done]!.offset < end) break
-      }
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    } finally {
-      readSlots.release()
-    }
+  #visitKey(key: Buffer, visitor: IndexVisitor): Promise<void> | void {
+    const show = (entry: Buffer | undefined) => entry && visitor(borrowedEntryOf(key, entry), 0)
+    const found = this.#entryOf(key)
+    return isPromise(found) ? found.then(show) : show(found)
+  }
+
+  #visit(range: Required<EngineRange>, limit: number, visitor: IndexVisitor): Promise<number> {
+    const { state, turnBudget } = this.#options
     this.#requireOpen()
-    throw new KafkaError(
-      'CORRUPT_MESSAGE',
-      `${partition.log.folder} cannot read its record at offset ${run[done]!.offset}`,
-    )
+    const keys = { from: state.key(KEY, range.from), to: state.key(KEY, range.to) }
+    const prefixBytes = keys.from.length - range.from.length
+    const visit: EntryVisitor = entry => visitor(entry, entry.keyStart + prefixBytes)
+    return state.visit(keys, { limit, visit, pause: () => turnBudget.pause() }, this.#snapshot)
+  }
+
+  #readValues(pointers: DataPointer[], take: TakeValue, memory?: Buffer): Promise<void> | undefined {
+    if (pointers.length === 0) return undefined
+    return readValues(this.#options, pointers, take, memory).catch(error => {
+      // The records of a view that has ended may have been collected, which is no damage.
+      this.#requireOpen()
+      throw error
+    })
   }
 
   #requireOpen(): void {
     if (this.#isReleased) throw new KafkaError('REQUEST_TIMED_OUT', 'the view has ended')
   }
+}
+
+function isAscending(keys: readonly Buffer[]): boolean {
+  return keys.every((key, index) => index === 0 || compareKeys(keys[index - 1]!, key) < 0)
 }
 
 function uint(value: number, length: number): Buffer {

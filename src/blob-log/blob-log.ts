@@ -19,17 +19,43 @@ import type { EngineEntry, EngineRange } from '../storage/engine.ts'
 
 /** The records of a blob log at one moment. Keys are ordered as unsigned bytes. */
 export interface BlobView {
-  /** Returns the value of a key. That of a data record comes from the log. The caller must not change it. */
-  get(key: Buffer): Promise<Buffer | undefined>
   /**
-   * Calls `take` with the values of those data keys that have one, in any order. A value is valid only during
-   * the call. Records that were written together cost one read of the log, and no copy.
+   * Returns the value of a key, which the caller must not change. That of a data record comes from the log,
+   * and may be a slice of `into`. A few spare kilobytes there save a copy.
+   */
+  get(key: Buffer, into?: Buffer): Promise<Buffer | undefined>
+  /**
+   * Calls `take` with the values of those keys that have one, in any order. A value is valid only during the
+   * call. Adjacent keys in ascending order cost one scan, and records that were written together one read.
    */
   getEach(keys: readonly Buffer[], take: (value: Buffer, index: number) => void): Promise<void>
   /** Returns whether a key has a value, and reads no data. */
   has(key: Buffer): Promise<boolean>
   /** Returns the first entries of a range, at most `limit`. The value of a data record is empty here. */
   scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]>
+}
+
+/** The view of a query. Its own methods allocate no buffer for a record, because a volume has millions. */
+export interface BlobQueryView extends BlobView {
+  /** Returns bytes that consist of the values of data records, and of zeros where there is none. */
+  readBlocks(read: BlockRead): Promise<Buffer>
+  /** Shows the first keys of a range to a visitor, at most `limit`. Returns their number. */
+  visitKeys(range: Required<EngineRange>, limit: number, visitor: KeyVisitor<void>): Promise<number>
+}
+
+/** Gets a key that begins at `keyAt`, in bytes that are valid only during the call. It must not throw. */
+export type KeyVisitor<Result> = (bytes: Buffer, keyAt: number, valueBytes: number) => Result
+
+/** The data records from the key `first` to the key `last`, both included. */
+export interface BlockRead extends Record<'first' | 'last', Buffer> {
+  /**
+   * Returns the position of a value in the result, or undefined to skip it. Positions ascend with the keys,
+   * and values do not overlap. What is outside of the result is cut off.
+   */
+  readonly placeOf: KeyVisitor<number | undefined>
+  readonly length: number
+  /** Memory that begins with the result. With room for the records' keys and headers too, it saves a copy. */
+  readonly into?: Buffer | undefined
 }
 
 export interface BlobEntry extends EngineEntry {
@@ -97,7 +123,7 @@ export interface BlobMachine {
   readonly idempotent: ReadonlySet<string>
   /** The commands that their caller fences and repeats if their outcome is unknown. They need none either. */
   readonly fenced?: ReadonlySet<string>
-  readonly queries: Operations<BlobView>
+  readonly queries: Operations<BlobQueryView>
   /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
   readonly listings?: ReadonlySet<string>
   /** The commands and queries that touch no content, and so still run in a log that lacks records. */

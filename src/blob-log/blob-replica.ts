@@ -17,7 +17,7 @@ import type { ReplayHandle } from '../state-machines/replicated-log.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
 import { BlobGarbageCollector, type BlobGarbageCollectorOptions } from './blob-garbage-collector.ts'
 import { BlobIndex, type IndexView } from './blob-index.ts'
-import type { BlobMachine, BlobTransaction, BlobUsage, BlobView } from './blob-log.ts'
+import type { BlobMachine, BlobQueryView, BlobTransaction, BlobUsage } from './blob-log.ts'
 import { CommandRunner, type CommandRunnerOptions } from './command-runner.ts'
 import { OpenViews } from './open-views.ts'
 import { type CommandTicket, forgetReceipts } from './receipts.ts'
@@ -114,7 +114,11 @@ export class BlobReplica {
   /** Answers one query. */
   async read(name: string, input: unknown, signal?: AbortSignal): Promise<unknown> {
     const reader = await this.openReader()
-    return reader.read(name, input, signal).finally(reader.close)
+    try {
+      return await reader.read(name, input, signal)
+    } finally {
+      reader.close()
+    }
   }
 
   /** The caller has closed the log. */
@@ -133,7 +137,7 @@ export class BlobReplica {
       const run = async () => {
         if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has gone')
         this.#requireWhole(name)
-        return find<BlobView>(this.#machine.queries, name)(view, input as never)
+        return find<BlobQueryView>(this.#machine.queries, name)(view, input as never)
       }
       return this.#machine.listings?.has(name) ? this.#runListing(run) : run()
     }

@@ -20,6 +20,19 @@ export async function readJson<Value>(view: BlobView, key: Buffer): Promise<Valu
   return value && parseJsonValue<Value>(value)
 }
 
+/**
+ * Returns a function that reads one key, and parses its value only if that differs from the last one. It is
+ * for a header that every request reads, and whose object nobody changes.
+ */
+export function memoizedJsonReader<Value>(key: Buffer): (view: BlobView) => Promise<Value | undefined> {
+  let last: { readonly bytes: Buffer; readonly value: Value } | undefined
+  return async view => {
+    const bytes = await view.get(key)
+    if (bytes && !last?.bytes.equals(bytes)) last = { bytes, value: parseJsonValue<Value>(bytes) }
+    return bytes && last!.value
+  }
+}
+
 export function putJson(transaction: BlobTransaction, key: Buffer, value: unknown): void {
   transaction.put(key, Buffer.from(JSON.stringify(value)))
 }

@@ -84,7 +84,7 @@ function zigzag(value: number): number {
   return value >= 0 ? value * 2 : -value * 2 - 1
 }
 
-function varintBytes(value: number): number {
+export function varintBytes(value: number): number {
   let count = 1
   for (let rest = zigzag(value); rest >= 0x80; rest = Math.floor(rest / 0x80)) count++
   return count

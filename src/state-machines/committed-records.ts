@@ -45,7 +45,7 @@ export async function* readCommittedRecords(
     }
     offset = slice.nextOffset
     try {
-      yield { start, end: offset, entries }
+      yield { start, end: offset, entries, batches: slice.parts }
     } finally {
       for (const ref of slice.refs) ref.release()
     }

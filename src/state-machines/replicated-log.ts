@@ -10,6 +10,8 @@ import type { KeyedRecord, LoggedEntry, LoggedRecord } from '../protocol/logged-
 
 /** The committed entries from one offset to another. Their buffers are valid until the next part is read. */
 export interface CommittedPart {
+  /** The buffers of whole batches from which the entries were read, if the log has batches. */
+  readonly batches?: readonly Buffer[]
   readonly start: number
   readonly end: number
   readonly entries: readonly LoggedEntry[]

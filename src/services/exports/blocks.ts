@@ -1,5 +1,7 @@
 /** Maps ranges of bytes to blocks of one size. Volumes and files store each block as a record. */
-import type { BlobView } from '../../blob-log/blob-log.ts'
+
+/** A smaller read gains little from spare memory, and its buffer would be twice as large. */
+const SPARE_FROM_BYTES = 128 << 10
 
 /** Returns the numbers of the blocks that a range touches, as the first one and the one after the last. */
 export function blocksOf(offset: number, length: number, blockBytes: number): [first: number, end: number] {
@@ -7,20 +9,7 @@ export function blocksOf(offset: number, length: number, blockBytes: number): [f
   return [first, length > 0 ? Math.ceil((offset + length) / blockBytes) : first]
 }
 
-/** A stored block: its key, and the offset of its first byte in the volume or file. */
-export interface StoredBlock {
-  readonly key: Buffer
-  readonly offset: number
-}
-
-/** Fills `data` with the bytes from `offset` on. Bytes that no block has are zeros. */
-export function readBlocks(view: BlobView, blocks: readonly StoredBlock[], offset: number, data: Buffer) {
-  data.fill(0)
-  return view.getEach(
-    blocks.map(({ key }) => key),
-    (bytes, index) => {
-      const at = blocks[index]!.offset - offset
-      if (-at < bytes.length) bytes.copy(data, Math.max(0, at), Math.max(0, -at))
-    },
-  )
+/** Returns the size of the memory in which `readBlocks` can put so many bytes together in place. */
+export function readMemoryBytesOf(length: number): number {
+  return length < SPARE_FROM_BYTES ? length : length + (length >> 7)
 }

@@ -1,5 +1,6 @@
 /** Connects the parts of the object store. */
 
+import { BufferPool } from '../../base/buffer-pool.ts'
 import { OwnerQuota } from '../../base/owner-quota.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { runLeaderJob, sweepJob } from '../../blob-log/leader-job.ts'
@@ -17,6 +18,9 @@ import { abandonedBlobJob, bucketDeletionJob, lifecycleJob, untilClosed } from '
 import { openRelays } from './store/relay.ts'
 import { bucketLogs } from './topics.ts'
 
+/** The memory for chunks that is kept between downloads. */
+const DOWNLOAD_POOL_BYTES = 8 << 20
+
 export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
@@ -26,6 +30,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
     buckets,
     blobWriter: new BlobWriter(host.random),
     downloads: new OwnerQuota(),
+    downloadBuffers: new BufferPool(DOWNLOAD_POOL_BYTES),
     xmlParser: new Semaphore(1),
   }
   const server = new S3Server(context)

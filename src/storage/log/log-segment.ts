@@ -26,7 +26,7 @@ import type { SegmentTimes } from '../journal/flight.ts'
 import type { SegmentGuard } from './guard.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import type { LogSettings } from './log-settings.ts'
-import { OffsetIndex } from './offset-index.ts'
+import { type IndexInterval, OffsetIndex } from './offset-index.ts'
 import { loadGuard, writeGuard } from './segment-guard.ts'
 import { SEGMENT_SUFFIXES, type SegmentStage, type SegmentSuffix, segmentName } from './segment-names.ts'
 import { readLastEntry, TimeIndex } from './time-index.ts'
@@ -146,6 +146,11 @@ export class LogSegment {
   /** Returns the first indexed offset from `offset` on. Undefined if the index in memory has none. */
   indexedOffsetFrom(offset: number): number | undefined {
     return this.#offsets?.ceiling(offset)
+  }
+
+  /** Returns where the batch with this last offset is, if the index is in memory. */
+  findInterval(lastOffset: number): IndexInterval | undefined {
+    return this.#offsets?.intervalOf(lastOffset)
   }
 
   get indexBytes(): number {
@@ -301,7 +306,7 @@ export class LogSegment {
     const ref = this.#environment.pool.acquire(range.end - range.start)
     try {
       const room = ref.buffer.subarray(0, range.end - range.start)
-      const buffer = this.#guarded(room, await this.#readInto(room, range.start), range.start, guard)
+      const buffer = this.#guarded(room, await this.readUnchecked(room, range.start), range.start, guard)
       const at = position - range.start
       return { buffer: buffer.subarray(at, at + length), ref, mayHaveGaps: guard !== undefined }
     } catch (error) {
@@ -310,7 +315,8 @@ export class LogSegment {
     }
   }
 
-  #readInto(buffer: Buffer, position: number): Promise<number> {
+  /** Reads bytes without comparing them with the guard. The caller needs a checksum of its own. */
+  readUnchecked(buffer: Buffer, position: number): Promise<number> {
     if (this.isDeleted) throw new SegmentGoneError(this.path)
     return this.#environment.handles.read(this.path, position, buffer)
   }
@@ -367,7 +373,7 @@ export class LogSegment {
     const guard = await this.#findGuard()
     const { start, end } = rangeToRead(guard, position, wanted)
     const room = Buffer.allocUnsafeSlow(end - start)
-    const buffer = this.#guarded(room, await this.#readInto(room, start), start, guard)
+    const buffer = this.#guarded(room, await this.readUnchecked(room, start), start, guard)
     return buffer.subarray(position - start, position - start + wanted)
   }
 

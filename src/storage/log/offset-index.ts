@@ -29,6 +29,15 @@ export interface OffsetIndexSource {
   file: string
 }
 
+/** The batches from one entry of the index up to the next one. */
+export interface IndexInterval {
+  /** Last offset of the batch at `start`. Undefined in the first interval. */
+  readonly offset: number | undefined
+  readonly start: number
+  /** Undefined in the last interval. */
+  readonly end: number | undefined
+}
+
 /** The offset index of one segment, in memory. */
 export class OffsetIndex {
   readonly baseOffset: number
@@ -116,6 +125,16 @@ export class OffsetIndex {
     return {
       offset: this.baseOffset + this.#bytes.readInt32BE(slot * ENTRY_BYTES),
       position: this.#positionAt(slot),
+    }
+  }
+
+  /** Returns the interval between two entries that has the batch with this last offset. */
+  intervalOf(lastOffset: number): IndexInterval {
+    const slot = this.#slotOf(lastOffset)
+    return {
+      offset: slot < 0 ? undefined : this.baseOffset + this.#bytes.readInt32BE(slot * ENTRY_BYTES),
+      start: slot < 0 ? 0 : this.#positionAt(slot),
+      end: slot + 1 < this.entryCount ? this.#positionAt(slot + 1) : undefined,
     }
   }
 

@@ -2,7 +2,13 @@
  * Runs the commands and queries of a state machine on a sorted map, and counts their work. It is as strict
  * as a blob log: a scan does not see the command's own changes, and arguments pass through JSON.
  */
-import type { BlobLog, BlobMachine, BlobTransaction, BlobView } from '../../../src/blob-log/blob-log.ts'
+import type {
+  BlobLog,
+  BlobMachine,
+  BlobQueryView,
+  BlobTransaction,
+  BlobView,
+} from '../../../src/blob-log/blob-log.ts'
 
 export class MemoryBlobLog<Machine extends BlobMachine> {
   /** The keys as Latin-1, which has the order of their bytes. */
@@ -15,7 +21,25 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
   #work = { calls: 0, entries: 0, records: 0 }
   readonly values = new Map<string, Buffer>()
 
-  readonly #view: BlobView = {
+  readonly #view: BlobQueryView = {
+    readBlocks: async ({ first, last, placeOf, length }) => {
+      const data = Buffer.alloc(length)
+      await this.#view.visitKeys(
+        { from: first, to: Buffer.of(...last, 0) },
+        Infinity,
+        (key, at, valueBytes) => {
+          const place = placeOf(key, at, valueBytes)
+          if (place !== undefined && -place < valueBytes)
+            this.values.get(key.toString('latin1'))!.copy(data, Math.max(0, place), Math.max(0, -place))
+        },
+      )
+      return data
+    },
+    visitKeys: async (range, limit, visitor) => {
+      const entries = await this.#view.scan(range, limit)
+      for (const { key, valueBytes } of entries) visitor(key, 0, valueBytes)
+      return entries.length
+    },
     get: async key => this.#find(key),
     getEach: eachOf(key => this.#find(key)),
     has: async key => this.#find(key) !== undefined,
@@ -109,7 +133,7 @@ function sent(value: unknown): unknown {
   if (value === undefined) return undefined
   if (typeof value !== 'object') return value
   if (Array.isArray(value)) return JSON.parse(JSON.stringify(value))
-  const { data, ...rest } = value as { data?: Buffer }
+  const { data, into: _, ...rest } = value as { data?: Buffer; into?: Buffer }
   return { ...JSON.parse(JSON.stringify(rest)), ...(data && { data }) }
 }
 

@@ -5,6 +5,8 @@
  * Invariant: a write is committed before its answer. So no client ever has to send its data again, and the
  * verifier never changes.
  */
+
+import { readMemoryBytesOf } from '../../exports/blocks.ts'
 import {
   FILE_BLOCK_BYTES,
   FILE_BYTES_MAX,
@@ -50,7 +52,7 @@ export const nfsProcedures: OncRpcHandlers<Omit<typeof NFS.procedures, 'NULL'>, 
   },
   async READ({ offset, count }, target) {
     const length = Math.min(count, TRANSFER_BYTES_MAX)
-    const into = await target.call.reserve(length)
+    const into = await target.call.reserve(readMemoryBytesOf(length))
     const { attributes, data, isEnd } = await target.read('read', {
       inode: target.inode,
       offset,
@@ -160,17 +162,14 @@ async function list(
     withAttributes,
   })
   const entries = []
-  for (const { attributes, ...entry } of found.entries) {
-    const bytes = ENTRY_BYTES + padded(entry.name.length)
+  for (const { name, inode, cookie, attributes } of found.entries) {
+    const bytes = ENTRY_BYTES + padded(name.length)
     room -= bytes + extraBytes
     nameRoom -= bytes
     if (room < 0 && entries.length === 0) failNfs('TOOSMALL')
     if (room < 0 || (nameRoom < 0 && entries.length > 0)) break
-    entries.push(
-      attributes
-        ? { ...entry, attributes: target.show(attributes), handle: target.handleOf(entry.inode) }
-        : entry,
-    )
+    const handle = attributes && target.handleOf(inode)
+    entries.push({ name, inode, cookie, attributes: attributes && target.show(attributes), handle })
   }
   const isEnd = found.isEnd && entries.length === found.entries.length
   return { attributes: target.show(found.attributes), verifier, entries, isEnd }

@@ -36,6 +36,7 @@ const HOLD_MS_MAX = 60_000
 /** SHA-256 is slow, so the arguments after these bytes count only with their CRC. */
 const HASHED_BYTES = 256
 const NO_AUTH = { flavor: AuthFlavor.NONE, body: Buffer.alloc(0) }
+const SUCCESS = accepted({ kind: 'SUCCESS' })
 
 export interface OncRpcCall {
   readonly client: TcpClient
@@ -90,14 +91,15 @@ export async function serveOncRpc(client: TcpClient, address: string, server: On
   const readCalls = async () => {
     for (;;) {
       await window.whenOpen()
-      const record = await readRecord(client, mark).finally(() => silence.cancel())
+      const record = await readRecord(client, mark)
+      silence.cancel()
       server.bytes.received += record.buffer.length
       await client.turn()
       window.begin()
       answer(record, client, address, server).then(end, fail)
     }
   }
-  await Promise.race([readCalls(), failure.promise])
+  await Promise.race([readCalls(), failure.promise]).finally(() => silence.cancel())
 }
 
 async function readRecord(client: TcpClient, mark: Buffer): Promise<Memory> {
@@ -207,8 +209,9 @@ async function dispatch(
     ]
     return xid.toString(16).padStart(8, '0') + fingerprint('sha256', Buffer.concat(parts)).slice(0, 24)
   }
-  const result = await procedure.run(args, { ...call, user, identify })
-  return { ...accepted({ kind: 'SUCCESS' }), procedure, result }
+  const { client, address, reserve, requireTimely } = call
+  const result = await procedure.run(args, { client, address, reserve, requireTimely, user, identify })
+  return { body: SUCCESS.body, procedure, result }
 }
 
 function accepted(status: XdrValue<typeof acceptance>): Reply {

@@ -9,6 +9,7 @@
 import { type Clock, pause } from '../../../base/clock.ts'
 import { type BlobLogs, CommandError } from '../../../blob-log/blob-log.ts'
 import { readUuid } from '../../../protocol/uuid.ts'
+import { writeUint64 } from '../../../storage/int64.ts'
 import { retryUntilLeader } from '../../exports/wait-for-leader.ts'
 import type { FileSystem, FileSystemMachine } from '../state/machine.ts'
 import {
@@ -26,6 +27,7 @@ const ID_BYTES = 16
 export const HANDLE_BYTES = ID_BYTES + 8
 const LISTING_PAUSE_MS = 100
 const SWEEP_PAUSE_MS = 5
+const NO_DEVICE = [0, 0] as const
 
 type Queries = FileSystemMachine['queries']
 type Commands = FileSystemMachine['commands']
@@ -88,6 +90,7 @@ export class NfsTarget {
   readonly #clock: Clock
   readonly #caller: FileCaller
   readonly #id: Buffer
+  readonly #fsid: Buffer
 
   constructor(log: FileSystem, inode: number, call: OncRpcCall, clock: Clock) {
     const { uid = NOBODY_ID, gid = NOBODY_ID, gids: groups = [] } = call.user ?? {}
@@ -97,6 +100,7 @@ export class NfsTarget {
     this.#clock = clock
     this.#caller = { uid, gid, groups, address: call.address }
     this.#id = Buffer.from(log.id, 'base64url')
+    this.#fsid = this.#id.subarray(0, 8)
   }
 
   async read<Name extends keyof Queries>(name: Name, input: InputOf<Queries[Name]>) {
@@ -125,8 +129,9 @@ export class NfsTarget {
   }
 
   handleOf(inode: number): Buffer {
-    const handle = Buffer.concat([this.#id], HANDLE_BYTES)
-    handle.writeBigUInt64BE(BigInt(inode), ID_BYTES)
+    const handle = Buffer.allocUnsafe(HANDLE_BYTES)
+    handle.set(this.#id)
+    writeUint64(handle, inode, ID_BYTES)
     return handle
   }
 
@@ -136,9 +141,11 @@ export class NfsTarget {
     return id === this.log.id ? inode : failNfs('XDEV')
   }
 
-  /** Returns attributes as a client gets them. */
+  /** Returns attributes as a client gets them. Hot path: a spread that adds a field is slow. */
   show(attributes: FileAttributes) {
-    return { ...attributes, device: attributes.device ?? ([0, 0] as const), fsid: this.#id.subarray(0, 8) }
+    const { type, mode, links, uid, gid, size, usedBytes, inode, atime, mtime, ctime } = attributes
+    const [device, fsid] = [attributes.device ?? NO_DEVICE, this.#fsid]
+    return { type, mode, links, uid, gid, size, usedBytes, device, fsid, inode, atime, mtime, ctime }
   }
 
   showChange({ before, after }: AttributeChange) {

@@ -70,7 +70,8 @@ export class XdrWriter {
   put(bytes: Buffer): void {
     const padding = padded(bytes.length) - bytes.length
     if (this.#used + bytes.length + padding <= this.#chunk.length) {
-      this.#used += bytes.copy(this.#chunk, this.#used)
+      this.#chunk.set(bytes, this.#used)
+      this.#used += bytes.length
     } else {
       this.#nextChunk()
       this.#parts.push(bytes)
@@ -196,15 +197,15 @@ type Struct<Values> = {
 export function struct<Types extends Fields>(
   types: Types,
 ): Xdr<Struct<{ [Key in keyof Types]: XdrValue<Types[Key]> }>> {
-  const fields = Object.entries(types)
+  const fields = Object.entries(types).map(([key, type]) => ({ key, type }))
   return {
     read(reader) {
       const value: Record<string, unknown> = {}
-      for (const [key, type] of fields) value[key] = type.read(reader)
+      for (const { key, type } of fields) value[key] = type.read(reader)
       return value as never
     },
     write(writer, value) {
-      for (const [key, type] of fields) type.write(writer, (value as Record<string, unknown>)[key])
+      for (const { key, type } of fields) type.write(writer, (value as Record<string, unknown>)[key])
     },
   }
 }

@@ -5,13 +5,21 @@
  * - A blob has bytes after the end of its file only while it has a sweep. The file does not grow until then.
  * - No command visits more than some hundred blocks, whatever the size of the file.
  */
-import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import type { BlobQueryView, BlobTransaction } from '../../../blob-log/blob-log.ts'
 import { letterRange, putJson, readJson } from '../../../blob-log/records.ts'
-import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
+import { blocksOf } from '../../exports/blocks.ts'
 import { type FileCall, Inodes, modify, requireSpace } from './inodes.ts'
 import { FILE_BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
 import { dropPrivileges, READ, requireFileAccess, WRITE } from './permissions.ts'
-import { fileAttributesOf, fileKeyOf, type Inode, lastNumberOf, NUMBER_MAX, usedBytesOf } from './records.ts'
+import {
+  fileAttributesOf,
+  fileBlockOf,
+  fileKeyOf,
+  type Inode,
+  lastNumberOf,
+  NUMBER_MAX,
+  usedBytesOf,
+} from './records.ts'
 
 /** A call frees this many blocks by their numbers. More need a scan, which could wait for the index. */
 const DIRECT_BLOCKS_MAX = 64
@@ -21,19 +29,24 @@ const SWEEP_BLOCKS = 512
 type Sweep = Record<'inode' | 'next', number>
 
 export async function read(
-  call: FileCall<BlobView>,
+  call: FileCall<BlobQueryView>,
   input: Record<'inode' | 'offset' | 'length', number> & { into?: Buffer | undefined },
 ) {
   const { offset } = input
   const file = await call.inodes.require(input.inode)
   requireFileAccess(call.user, file, READ)
   const length = Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset))
-  const data = input.into?.subarray(0, length) ?? Buffer.allocUnsafe(length)
-  const [first, end] = blocksOf(offset, data.length, FILE_BLOCK_BYTES)
-  const blocks: StoredBlock[] = []
-  for (let block = first; block < end; block++)
-    blocks.push({ key: fileKeyOf('d', file.reference, block), offset: block * FILE_BLOCK_BYTES })
-  await readBlocks(call.view, blocks, offset, data)
+  const [first, end] = blocksOf(offset, length, FILE_BLOCK_BYTES)
+  const data =
+    length === 0
+      ? Buffer.alloc(0)
+      : await call.view.readBlocks({
+          first: fileKeyOf('d', file.reference, first),
+          last: fileKeyOf('d', file.reference, end - 1),
+          placeOf: (bytes, keyAt) => fileBlockOf(bytes, keyAt) * FILE_BLOCK_BYTES - offset,
+          length,
+          into: input.into,
+        })
   return { attributes: fileAttributesOf(file), isEnd: offset + data.length >= file.size, data }
 }
 

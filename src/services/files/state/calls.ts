@@ -8,8 +8,19 @@
  *   on newer data.
  * - A client that may not write stores nothing.
  */
-import { type BlobTransaction, type BlobView, CommandError } from '../../../blob-log/blob-log.ts'
-import { letterRange, parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
+import {
+  type BlobQueryView,
+  type BlobTransaction,
+  type BlobView,
+  CommandError,
+} from '../../../blob-log/blob-log.ts'
+import {
+  letterRange,
+  memoizedJsonReader,
+  parseJsonValue,
+  putJson,
+  readJson,
+} from '../../../blob-log/records.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import { findRule } from '../../exports/rules.ts'
 import { type FileCall, Inodes } from './inodes.ts'
@@ -33,10 +44,16 @@ type StoredAnswer = [offset: number, status: FileStatus, inode?: number]
 type Sender = { readonly caller: FileCaller; readonly call: string }
 type Handles = Partial<Record<'inode' | 'directory' | 'toDirectory', number>>
 
+const findHeader = memoizedJsonReader<FileSystemHeader>(FILE_SYSTEM_HEADER)
 const answerKey = (call: string) => Buffer.from(`r${call}`)
 
-export function query<Input, Output>(procedure: (call: FileCall<BlobView>, input: Input) => Promise<Output>) {
-  return async (view: BlobView, input: Input & Pick<Sender, 'caller'>): Promise<FileQueryResult<Output>> => {
+export function query<Input, Output>(
+  procedure: (call: FileCall<BlobQueryView>, input: Input) => Promise<Output>,
+) {
+  return async (
+    view: BlobQueryView,
+    input: Input & Pick<Sender, 'caller'>,
+  ): Promise<FileQueryResult<Output>> => {
     try {
       return { status: 'OK', ...(await procedure(await admit(view, input.caller), input)) }
     } catch (error) {
@@ -99,7 +116,7 @@ export async function forgetAnswers(
 }
 
 async function admit<Source extends BlobView>(view: Source, caller: FileCaller): Promise<FileCall<Source>> {
-  const { rules, quotaBytes } = (await readJson<FileSystemHeader>(view, FILE_SYSTEM_HEADER)) ?? fail('STALE')
+  const { rules, quotaBytes } = (await findHeader(view)) ?? fail('STALE')
   const { isReadOnly = false, trustsRoot } = findRule(rules, caller.address) ?? fail('ACCES')
   const squash = (id: number) => (id === 0 && !trustsRoot ? NOBODY_ID : id)
   const user = { uid: squash(caller.uid), gid: squash(caller.gid), groups: caller.groups.map(squash) }

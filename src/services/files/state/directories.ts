@@ -10,7 +10,7 @@ import { parseJsonValue, putJson, readJson } from '../../../blob-log/records.ts'
 import { DOT_COOKIES, type FileCall, modify } from './inodes.ts'
 import { type DirectoryEntry, fail, NAME_BYTES_MAX, type NameInDirectory } from './model.ts'
 import { EXECUTE, hasPermission, isDirectory, READ, requirePermission } from './permissions.ts'
-import { fileAttributesOf, fileKeyOf, type Inode, lastNumberOf, NUMBER_MAX } from './records.ts'
+import { decodeInode, fileAttributesOf, fileKeyOf, type Inode, lastNumberOf, NUMBER_MAX } from './records.ts'
 
 const PAGE_ENTRIES_MAX = 512
 
@@ -68,9 +68,20 @@ export async function list(
   }
   const entries = found.slice(0, limit)
   if (input.withAttributes && hasPermission(call.user, directory, EXECUTE))
-    for (const [index, entry] of entries.entries())
-      entries[index] = { ...entry, attributes: fileAttributesOf(await call.inodes.require(entry.inode)) }
+    await addAttributes(call.view, entries)
   return { attributes: fileAttributesOf(directory), entries, isEnd: found.length <= limit }
+}
+
+/** Files that were created together have adjacent inodes, which one scan finds. */
+async function addAttributes(view: BlobView, entries: DirectoryEntry[]): Promise<void> {
+  await view.getEach(
+    entries.map(({ inode }) => fileKeyOf('i', inode)),
+    (value, index) => {
+      const { name, inode, cookie } = entries[index]!
+      entries[index] = { name, inode, cookie, attributes: fileAttributesOf(decodeInode(inode, value)) }
+    },
+  )
+  if (entries.some(({ attributes }) => !attributes)) fail('STALE')
 }
 
 /** Enters an inode under a name that is free. A slot without a cookie gets the next one. */

@@ -45,8 +45,13 @@ export interface Inode
 export function fileKeyOf(letter: 'i' | 'n' | 'l' | 'd' | 'g', ...numbers: number[]): Buffer {
   const key = Buffer.allocUnsafe(1 + 6 * numbers.length)
   key[0] = letter.charCodeAt(0)
-  for (const [index, number] of numbers.entries()) key.writeUIntBE(number, 1 + 6 * index, 6)
+  for (let index = 0; index < numbers.length; index++) key.writeUIntBE(numbers[index]!, 1 + 6 * index, 6)
   return key
+}
+
+/** Returns the number of the block whose key begins at a position. */
+export function fileBlockOf(bytes: Buffer, keyAt: number): number {
+  return bytes.readUIntBE(keyAt + 7, 6)
 }
 
 /** Returns the last number in a key. */

@@ -1,5 +1,6 @@
 /** Describes an operation of the S3 API, and what its handler gets. `operations` is the table of all. */
 
+import type { BufferPool } from '../../../base/buffer-pool.ts'
 import type { HttpResponse } from '../../../base/http/http.ts'
 import type { OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Semaphore } from '../../../base/semaphore.ts'
@@ -19,6 +20,7 @@ export interface S3Context {
   readonly blobWriter: BlobWriter
   /** The downloads that are being sent. */
   readonly downloads: OwnerQuota
+  readonly downloadBuffers: BufferPool
   /** Held while a large document is parsed. */
   readonly xmlParser: Semaphore
 }

@@ -110,9 +110,9 @@ export function deleteBlob(
 
 export async function readChunk(
   view: BlobView,
-  { id, chunk }: { id: string; chunk: number },
+  { id, chunk, into }: { id: string; chunk: number; into?: Buffer | undefined },
 ): Promise<{ data: Buffer }> {
-  const data = await view.get(chunkKey(id, chunk))
+  const data = await view.get(chunkKey(id, chunk), into)
   if (!data)
     throw s3Error('InternalError', 'A part of the object is lost. `loggerhead check` names all such.')
   return { data }

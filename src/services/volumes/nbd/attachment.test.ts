@@ -144,7 +144,7 @@ test.each([
         const disk = await fixture.open('db/a', { nodeId })
         for (const id of [leader, nodeId, 6 - leader - nodeId].slice(0, copies)) {
           const [partition] = cluster.brokers.get(id)!.context.cluster.partitions.ofTopic('__volume.db')
-          cluster.hosts.get(id)!.disk.flip(partition!.log.segments[0]!.path, 30_000)
+          cluster.hosts.get(id)!.disk.flip(partition!.log.segments[0]!.path, 3_000)
         }
         expect(await outcomeOf(disk.write(1, B))).toMatch(outcome)
         if (outcome === 'ok') expect(String(await disk.read(0, 3))).toBe('aba')

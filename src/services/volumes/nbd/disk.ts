@@ -47,11 +47,12 @@ export class VolumeDisk {
     this.#export = exported
   }
 
-  read(offset: number, target: Buffer): Promise<void> {
+  /** `memory` begins with `target`, and may be longer. */
+  read(offset: number, target: Buffer, memory: Buffer): Promise<void> {
     return inPieces(offset, target, VOLUME_READ_BYTES_MAX, this.#reads, async (at, piece) => {
-      const range = { ...this.#range(at, piece.length), into: piece }
+      const range = this.#range(at, piece.length, piece.length === target.length ? memory : piece)
       const { data } = await this.#query(view => view.read('read', range))
-      if (data !== piece) piece.set(data)
+      if (data.buffer !== piece.buffer) piece.set(data)
     })
   }
 
@@ -88,8 +89,8 @@ export class VolumeDisk {
     await this.write(offset + length - tail, Buffer.alloc(tail))
   }
 
-  #range(offset: number, length: number) {
-    return { offset, length, address: this.#session.address, snapshot: this.#export.snapshot }
+  #range(offset: number, length: number, into?: Buffer) {
+    return { offset, length, into, address: this.#session.address, snapshot: this.#export.snapshot }
   }
 
   #query<Output>(query: (view: Pick<Reader, 'read'>) => Promise<Output>): Promise<Output> {
@@ -122,6 +123,8 @@ function inPieces(
   window: Semaphore,
   run: (offset: number, piece: Buffer) => Promise<void>,
 ): Promise<void> {
+  if (bytes.length > 0 && bytes.length <= bytesMax - (offset % VOLUME_BLOCK_BYTES))
+    return window.run(() => run(offset, bytes), bytes.length)
   const pieces: (() => Promise<void>)[] = []
   for (let done = 0; done < bytes.length; ) {
     const at = offset + done
@@ -129,6 +132,5 @@ function inPieces(
     pieces.push(() => window.run(() => run(at, piece), piece.length))
     done += piece.length
   }
-  if (pieces.length === 1) return pieces[0]!()
   return forEachConcurrently(Math.min(pieces.length, WINDOW_BYTES / bytesMax), pieces, start => start())
 }

@@ -7,8 +7,10 @@
  */
 import { CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { readMemoryBytesOf } from '../../exports/blocks.ts'
 import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation } from '../../tcp-client.ts'
+import { VOLUME_READ_BYTES_MAX } from '../state/blocks.ts'
 import { failVolume } from '../state/header.ts'
 import { VolumeDisk } from './disk.ts'
 import type { NegotiatedExport } from './handshake.ts'
@@ -84,7 +86,7 @@ export class NbdTransmission {
       if (hasPayload && length > PAYLOAD_BYTES_MAX)
         throw new ProtocolViolation(`a request has ${length} bytes, and the limit is ${PAYLOAD_BYTES_MAX}`)
       await this.#window.whenOpen()
-      const memory = hasPayload ? await client.allocate(length) : NO_PAYLOAD
+      const memory = hasPayload ? await client.allocate(memoryBytesOf(request)) : NO_PAYLOAD
       try {
         if (hasPayload && command === WRITE) await client.read(memory.buffer)
       } catch (error) {
@@ -107,12 +109,12 @@ export class NbdTransmission {
     await this.#window.whenEmpty()
   }
 
-  async #serve(request: Request, payload: Buffer): Promise<void> {
+  async #serve(request: Request, memory: Buffer): Promise<void> {
     const { client, host } = this.#session
     const volume = this.#agreement.volume.name
     try {
-      const reply = await this.#execute(request, payload)
-      this.#metrics.record(request.command, 'OK', payload.length)
+      const reply = await this.#execute(request, memory)
+      this.#metrics.record(request.command, 'OK', Math.min(request.length, memory.length))
       await client.send(reply)
     } catch (error) {
       if (client.signal.aborted) return
@@ -131,11 +133,12 @@ export class NbdTransmission {
   }
 
   /** Returns the reply. */
-  async #execute(request: Request, payload: Buffer): Promise<Buffer[]> {
+  async #execute(request: Request, memory: Buffer): Promise<Buffer[]> {
     const { command, offset, length } = request
+    const payload = memory.length > length ? memory.subarray(0, length) : memory
     this.#check(request)
     if (command === READ) {
-      await this.#disk.read(offset, payload)
+      await this.#disk.read(offset, payload, memory)
       if (!this.#agreement.isStructured) return [simpleReply(request, 0), payload]
       return length
         ? chunk(request, NbdChunkType.OFFSET_DATA, uint(8, offset), payload)
@@ -178,6 +181,10 @@ export class NbdTransmission {
     if (!this.#agreement.isStructured) return [simpleReply(request, errno)]
     return chunk(request, NbdChunkType.ERROR, uint(4, errno), uint(2, message.length), message)
   }
+}
+
+function memoryBytesOf({ command, length }: Request): number {
+  return command === READ && length <= VOLUME_READ_BYTES_MAX ? readMemoryBytesOf(length) : length
 }
 
 function decode(head: Buffer): Request {

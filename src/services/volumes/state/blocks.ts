@@ -5,19 +5,22 @@
  * - A block changes as a whole, and only with the present epoch.
  * - A write removes the versions of its blocks that nobody sees any more. A block of zeros has no data.
  */
-import type { BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
-import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
+import type { BlobQueryView, BlobTransaction, BlobView } from '../../../blob-log/blob-log.ts'
+import { blocksOf } from '../../exports/blocks.ts'
 import { failVolume, requireHeader, requireRule, VOLUME_BLOCK_BYTES, type VolumeHeader } from './header.ts'
 import {
   type BlockVersion,
   blockKey,
+  blockOfKey,
   findVisible,
   neededOf,
   readBlockPage,
   readVersions,
+  VERSION_PAGE_RECORDS,
+  visibleBlockFinder,
 } from './versions.ts'
 
-/** The most that one command writes, because a read checks the whole batch of its block. */
+/** The most that one command writes, because a read may need the whole batch of its block. */
 export const VOLUME_WRITE_BYTES_MAX = 64 << 10
 /** The most that one query reads. */
 export const VOLUME_READ_BYTES_MAX = 256 << 10
@@ -81,33 +84,30 @@ export async function trim(
 }
 
 export async function read(
-  view: BlobView,
-  range: VolumeRange & { into?: Buffer },
+  view: BlobQueryView,
+  range: VolumeRange & { into?: Buffer | undefined },
 ): Promise<{ data: Buffer }> {
   const { offset, length } = range
   const { header, viewer } = await requireReader(view, range)
   const [first, end] = blocksOf(offset, length, VOLUME_BLOCK_BYTES)
-  const found: StoredBlock[] = []
-  if (header.generation === 0)
-    for (let block = first; block < end; block++)
-      found.push({ key: blockKey(block, 0), offset: block * VOLUME_BLOCK_BYTES })
-  else
-    for (const [block, versions] of await readVersions(view, first, end)) {
-      const key = findVisible(versions, header, viewer)
-      if (key) found.push({ key, offset: block * VOLUME_BLOCK_BYTES })
-    }
-  const data = range.into ?? Buffer.allocUnsafe(length)
-  await readBlocks(view, found, offset, data)
-  return { data }
+  const findBlock = visibleBlockFinder(header, viewer)
+  const placeOf = (bytes: Buffer, keyAt: number) => {
+    const block = findBlock(bytes, keyAt)
+    return block === undefined ? undefined : block * VOLUME_BLOCK_BYTES - offset
+  }
+  const last = blockKey(Math.max(first, end - 1), 0)
+  return {
+    data: await view.readBlocks({ first: blockKey(first, viewer), last, placeOf, length, into: range.into }),
+  }
 }
 
 /** Returns where a range has data, as lengths in bytes. They begin at its offset, and may end before it. */
 export async function extents(
-  view: BlobView,
+  view: BlobQueryView,
   range: VolumeRange,
 ): Promise<{ length: number; hasData: boolean }[]> {
   const { header, viewer } = await requireReader(view, range)
-  const page = await readBlockPage(view, ...blocksOf(range.offset, range.length, VOLUME_BLOCK_BYTES))
+  const [first, end] = blocksOf(range.offset, range.length, VOLUME_BLOCK_BYTES)
   const found: { length: number; hasData: boolean }[] = []
   let at = range.offset
   const extendTo = (block: number, hasData: boolean) => {
@@ -117,11 +117,16 @@ export async function extents(
     else found.push({ length, hasData })
     at += length
   }
-  for (const [block, versions] of page.blocks) {
-    extendTo(block, false)
-    extendTo(block + 1, findVisible(versions, header, viewer) !== undefined)
+  const findBlock = visibleBlockFinder(header, viewer)
+  const add = (bytes: Buffer, keyAt: number, valueBytes: number) => {
+    const block = findBlock(bytes, keyAt)
+    extendTo(block ?? blockOfKey(bytes, keyAt), false)
+    if (block !== undefined) extendTo(block + 1, valueBytes > 0)
   }
-  extendTo(page.end, false)
+  const keys = { from: blockKey(first, viewer), to: blockKey(end) }
+  // The rolled-back versions of the first block alone can fill a page.
+  for (let limit = VERSION_PAGE_RECORDS; found.length === 0 && first < end; limit *= 2)
+    if ((await view.visitKeys(keys, limit, add)) < limit) extendTo(end, false)
   return found
 }
 

@@ -11,7 +11,7 @@
  * Epochs are offsets in the log. So none is used twice, not even after a restore.
  */
 import { type BlobTransaction, type BlobView, CommandError } from '../../../blob-log/blob-log.ts'
-import { putJson, readJson } from '../../../blob-log/records.ts'
+import { memoizedJsonReader, putJson } from '../../../blob-log/records.ts'
 import { findRule, type StoredRule } from '../../exports/rules.ts'
 
 export const VOLUME_BLOCK_BYTES = 4_096
@@ -65,9 +65,7 @@ export function failVolume(code: VolumeErrorCode, message: string): never {
   throw new CommandError(code, message)
 }
 
-export function findHeader(view: BlobView): Promise<VolumeHeader | undefined> {
-  return readJson<VolumeHeader>(view, VOLUME_HEADER)
-}
+export const findHeader = memoizedJsonReader<VolumeHeader>(VOLUME_HEADER)
 
 export async function requireHeader(view: BlobView): Promise<VolumeHeader> {
   return (await findHeader(view)) ?? failVolume('NoSuchVolume', 'the creation of the volume has not finished')

@@ -9,7 +9,7 @@ import type { VolumeHeader } from './header.ts'
 const LETTER = 'd'.charCodeAt(0)
 const GENERATION_MAX = 2 ** 32 - 1
 /** The records in a page of the index. It bounds the work of a step in a trim or a sweep. */
-const PAGE_RECORDS = 512
+export const VERSION_PAGE_RECORDS = 512
 
 export interface BlockVersion {
   readonly key: Buffer
@@ -31,17 +31,21 @@ export function blockKey(block: number, generation = GENERATION_MAX): Buffer {
   return key
 }
 
+export function blockOfKey(bytes: Buffer, keyAt: number): number {
+  return bytes[keyAt + 1]! * 2 ** 32 + bytes.readUInt32BE(keyAt + 2)
+}
+
 /** Returns the first blocks of a range, each with all its versions. */
 export async function readBlockPage(view: BlobView, first: number, end: number): Promise<BlockPage> {
   const blocks = new Map<number, BlockVersion[]>()
   for (let from = blockKey(first), last = first; ; ) {
-    const entries = await view.scan({ from, to: blockKey(end) }, PAGE_RECORDS)
+    const entries = await view.scan({ from, to: blockKey(end) }, VERSION_PAGE_RECORDS)
     for (const { key, valueBytes } of entries) {
-      last = key.readUIntBE(1, 5)
+      last = blockOfKey(key, 0)
       if (!blocks.has(last)) blocks.set(last, [])
       blocks.get(last)!.push({ key, generation: GENERATION_MAX - key.readUInt32BE(6), isZero: !valueBytes })
     }
-    if (entries.length < PAGE_RECORDS) return { blocks, end }
+    if (entries.length < VERSION_PAGE_RECORDS) return { blocks, end }
     // The last block may have more versions.
     if (blocks.size > 1 && blocks.delete(last)) return { blocks, end: last }
     from = successorOf(entries.at(-1)!.key)
@@ -64,6 +68,22 @@ export function findVisible(
 ): Buffer | undefined {
   const version = versions.find(({ generation }) => generation <= viewer && !isHidden(header, generation))
   return version?.isZero === false ? version.key : undefined
+}
+
+/**
+ * Returns a function that gets the keys of versions in order. For the version of a block that `viewer`
+ * sees, it returns the number of the block, and otherwise undefined.
+ */
+export function visibleBlockFinder(header: VolumeHeader, viewer: number) {
+  let last = -1
+  return (bytes: Buffer, keyAt: number): number | undefined => {
+    const block = blockOfKey(bytes, keyAt)
+    const generation = ~bytes.readInt32BE(keyAt + 6) >>> 0
+    if (block === last || generation > viewer || (header.hidden.length > 0 && isHidden(header, generation)))
+      return undefined
+    last = block
+    return block
+  }
 }
 
 /** Returns the versions that the volume or a snapshot needs. The others can go. */

@@ -10,7 +10,7 @@ import { isModified } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { BucketLogReader } from '../../state/machine.ts'
 import { CHUNK_BYTES, type ObjectChecksum, type ObjectContent } from '../../state/model.ts'
-import { readContent, readExtents } from '../../store/blob-reader.ts'
+import { readContent, readContentParts, readExtents } from '../../store/blob-reader.ts'
 import type { S3Call, S3Operation } from '../operation.ts'
 import { integerOf } from '../request.ts'
 import { xmlResponse } from '../xml.ts'
@@ -82,9 +82,10 @@ async function download(call: S3Call): Promise<HttpResponse> {
         try {
           while (first.length > 0) await write(first.shift()!)
           if (signal.aborted) return
-          const areFew = () => downloads.used <= FEW_DOWNLOADS
-          for await (const part of readContent(reader, content, firstEnd, end, areFew)) {
-            await write(part)
+          const mayReadAhead = () => downloads.used <= FEW_DOWNLOADS
+          const rest = { start: firstEnd, end, pool: call.downloadBuffers, mayReadAhead }
+          for await (const { bytes, memory } of readContentParts(reader, content, rest)) {
+            await write(bytes, () => memory?.release())
             if (signal.aborted) return
           }
         } finally {

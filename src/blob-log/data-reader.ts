@@ -1,0 +1,316 @@
+/**
+ * Reads the values of data records from the log. The index knows where a record was in its batch, and the
+ * segment's offset index knows where that batch is now. So no rewrite of a segment changes an index entry.
+ *
+ *     the batch has its old size          read only the record
+ *     garbage collection has thinned it   read the batch, and search it
+ *     anything else, or any failure       `PartitionLog.read`, which has the tail cache, and reports damage
+ *
+ * Invariants:
+ * - A position is only a hint. Bytes are served if they match the record's checksum in the index, or if
+ *   `PartitionLog.read` has checked their batch.
+ * - The checksum covers the key, because all blocks that end with their own CRC-32C have the same checksum.
+ */
+import type { BufferPool } from '../base/buffer-pool.ts'
+import type { TurnBudget } from '../base/clock.ts'
+import { partitionPoint } from '../base/collections/sorted-set.ts'
+import { crc32c, crc32cResetWord } from '../base/crc32c.ts'
+import { CorruptionError } from '../base/disk.ts'
+import type { Semaphore } from '../base/semaphore.ts'
+import type { Partition } from '../cluster/partitions/partition.ts'
+import { Compression } from '../protocol/compression.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import type { LoggedRecord } from '../protocol/logged-entry.ts'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffsetOf,
+  batchBytesOf,
+  codecOf,
+  lastOffsetOf,
+} from '../protocol/record-batch.ts'
+import { RecordCursor } from '../protocol/record-cursor.ts'
+import { varintBytes } from '../protocol/record-writer.ts'
+import { readCommittedRecords } from '../state-machines/committed-records.ts'
+import type { LogSegment } from '../storage/log/log-segment.ts'
+import type { PartitionLog } from '../storage/log/partition-log.ts'
+
+/** A hint: checksum (4) │ position of the key (3) │ size of the batch (3) │ later offsets (2) */
+const [KEY_POSITION_AT, BATCH_BYTES_AT, LATER_OFFSETS_AT] = [4, 7, 10]
+export const HINT_BYTES = 12
+
+/** Reading this many bytes in vain costs less than another call in the thread pool. */
+const GAP_BYTES_MAX = 16 << 10
+/** Bounds the bytes that are checked in one step, unless a single record is larger. */
+const READ_BYTES_MAX = 512 << 10
+/** Records whose offsets differ by no more than this share a call of `PartitionLog.read`. */
+const GAP_OFFSETS_MAX = 4
+/** That call takes this much more than the values, so that it usually gets their whole batches at once. */
+const BATCH_SPARE_BYTES = 1_024
+const RECORD_SPARE_BYTES = 128
+
+export interface DataReaderOptions {
+  readonly partition: Partition
+  /** Bounds the reads of all blob logs, and so their memory. */
+  readonly readSlots: Semaphore
+  readonly pool: BufferPool
+  readonly turnBudget: TurnBudget
+}
+
+/** A data record that is to be read. Hot path: a read allocates nothing else for a record. */
+export class DataPointer {
+  readonly offset: number
+  readonly valueBytes: number
+  /** Where the caller wants the value: an index in a list, or a position in a buffer. */
+  readonly place: number
+  /** The size of the part that no rewrite changes: from the key to the end of the value. */
+  readonly checkedBytes: number
+  /** The checksum of that part as an int32. Without a hint, that of the key. */
+  checksum = 0
+  /** The rest of the hint. `batchBytes` is 0 if there is none. */
+  keyAt = 0
+  batchBytes = 0
+  laterOffsets = 0
+  /** The position of the key in the segment, if `isExact`. Otherwise that of a batch before the key. */
+  position = 0
+  isExact = false
+
+  constructor(offset: number, keyBytes: number, valueBytes: number, place: number) {
+    this.offset = offset
+    this.valueBytes = valueBytes
+    this.place = place
+    this.checkedBytes = checkedBytesOf(keyBytes, valueBytes)
+  }
+
+  readHint(entry: Buffer, at: number): void {
+    this.checksum = (uint24(entry, at) << 8) | entry[at + 3]!
+    this.keyAt = uint24(entry, at + KEY_POSITION_AT)
+    this.batchBytes = uint24(entry, at + BATCH_BYTES_AT)
+    this.laterOffsets = (entry[at + LATER_OFFSETS_AT]! << 8) | entry[at + LATER_OFFSETS_AT + 1]!
+  }
+
+  /** Returns whether a record from a checked batch is the one that the index has seen. */
+  matches({ offset, key, value }: LoggedRecord): boolean {
+    if (offset !== this.offset || value?.length !== this.valueBytes) return false
+    const length = this.batchBytes > 0 ? checkedBytesOf(key.length, value.length) : key.length
+    return (crc32c(new Uint8Array(key.buffer, key.byteOffset, length), 0, length) | 0) === this.checksum
+  }
+}
+
+/** Gets a value as a range of a buffer, which is valid only during the call. */
+export type TakeValue = (bytes: Buffer, start: number, end: number, place: number) => void
+
+interface Extent extends Record<'start' | 'end', number> {
+  readonly segment: LogSegment
+}
+
+/** Records that one read of a file gets. */
+interface Run extends Extent {
+  readonly pointers: DataPointer[]
+}
+
+/** Returns whether the records of a batch can have hints. Those of a command always can. */
+export function allowsHints(batch: Buffer, firstOffset: number): boolean {
+  const fits = batch.length < 2 ** 24 && lastOffsetOf(batch, 0) - firstOffset < 2 ** 16
+  return fits && codecOf(batch, 0) === Compression.none
+}
+
+/** Writes the hint for a record whose key and value are slices of a checked batch. */
+export function writeHint(entry: Buffer, at: number, { key, value, offset }: LoggedRecord, batch: Buffer) {
+  const keyAt = key.byteOffset - batch.byteOffset
+  entry.writeUInt32BE(crc32c(batch, keyAt, keyAt + checkedBytesOf(key.length, value!.length)), at)
+  entry.writeUIntBE(keyAt, at + KEY_POSITION_AT, 3)
+  entry.writeUIntBE(batch.length, at + BATCH_BYTES_AT, 3)
+  entry.writeUInt16BE(lastOffsetOf(batch, 0) - offset, at + LATER_OFFSETS_AT)
+}
+
+/**
+ * Calls `take` with the value of each record, or rejects with CORRUPT_MESSAGE. The file is read straight into
+ * `memory` if `take` can then move each value to its `place` there without overwriting a later one.
+ */
+export function readValues(
+  options: DataReaderOptions,
+  pointers: DataPointer[],
+  take: TakeValue,
+  memory?: Buffer,
+): Promise<void> {
+  const { log } = options.partition
+  const { located, others } = planReads(log, pointers)
+  const isInPlace = memory && located.length === 1 && others.length === 0 && fitsInPlace(located[0]!, memory)
+  const reads = located.map(run => readRun(options, log, run, take, isInPlace ? memory : undefined))
+  for (const run of others) reads.push(options.readSlots.run(() => readBatches(options.partition, run, take)))
+  if (reads.length === 1) return reads[0]!
+  // After a failure too, no read may call `take` when the caller has its memory back.
+  return Promise.allSettled(reads).then(outcomes => {
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  })
+}
+
+function fitsInPlace({ start, end, pointers }: Run, memory: Buffer): boolean {
+  return end - start <= memory.length && pointers.every(({ place, position }) => place <= position - start)
+}
+
+/** Groups records that are near each other, in a file or else in the log. */
+function planReads(log: PartitionLog, pointers: DataPointer[]) {
+  const located: Run[] = []
+  const others: DataPointer[][] = []
+  const isSorted = pointers.every(({ offset }, at) => at === 0 || pointers[at - 1]!.offset <= offset)
+  let batch: ReturnType<typeof locateBatch>
+  let lastOffset = -1
+  for (const pointer of isSorted ? pointers : pointers.toSorted((a, b) => a.offset - b.offset)) {
+    const { batchBytes, offset } = pointer
+    if (batchBytes > 0 && offset > lastOffset) {
+      lastOffset = offset + pointer.laterOffsets
+      batch = locateBatch(log, lastOffset, batchBytes)
+    }
+    if (batchBytes > 0 && batch) addToRuns(located, pointer, batch)
+    else if (others.length > 0 && offset - others.at(-1)!.at(-1)!.offset <= GAP_OFFSETS_MAX)
+      others.at(-1)!.push(pointer)
+    else others.push([pointer])
+  }
+  return { located, others }
+}
+
+function addToRuns(runs: Run[], pointer: DataPointer, batch: Extent & { isExact: boolean }): void {
+  const { segment, isExact } = batch
+  const start = isExact ? batch.start + pointer.keyAt : batch.start
+  const end = isExact ? start + pointer.checkedBytes : batch.end
+  pointer.position = start
+  pointer.isExact = isExact
+  const run = runs.at(-1)
+  if (run?.segment === segment && start - run.end <= GAP_BYTES_MAX && end - run.start <= READ_BYTES_MAX) {
+    run.pointers.push(pointer)
+    run.end = Math.max(run.end, end)
+  } else runs.push({ segment, start, end, pointers: [pointer] })
+}
+
+/** Finds a batch in the files without reading them. It had `batchBytes` once, and can only have shrunk. */
+function locateBatch(log: PartitionLog, lastOffset: number, batchBytes: number) {
+  const { segments } = log
+  const segment = segments[partitionPoint(segments, ({ baseOffset }) => baseOffset <= lastOffset) - 1]
+  // A salvage needs whole batches. So all records that prevent it must fail, or nobody would replace them.
+  if (!segment || log.damagedSegments.has(segment) || log.tailFrom(lastOffset)) return undefined
+  const interval = segment.findInterval(lastOffset)
+  if (!interval) return undefined
+  const { start, offset = lastOffset } = interval
+  const end = Math.min(interval.end ?? Infinity, log.readableEnd(segment))
+  if (end <= start) return undefined
+  const isExact = offset === lastOffset && end - start === batchBytes
+  const slackBytes = Math.min(log.settings.indexIntervalBytes, GAP_BYTES_MAX)
+  return { segment, start, end: Math.min(end, start + slackBytes + batchBytes), isExact }
+}
+
+async function readRun(
+  { partition, readSlots, pool, turnBudget }: DataReaderOptions,
+  log: PartitionLog,
+  run: Run,
+  take: TakeValue,
+  memory: Buffer | undefined,
+): Promise<void> {
+  const { segment, start, pointers } = run
+  const length = run.end - start
+  const waiting = readSlots.acquire()
+  if (waiting) await waiting
+  const ref = memory ? undefined : pool.acquire(length)
+  try {
+    const room = (ref?.buffer ?? memory!).subarray(0, length)
+    let filled = 0
+    try {
+      if (log.isUsable) filled = await segment.readUnchecked(room, start)
+    } catch {
+      // `readBatches` finds the segment's successor, or meets the error again and reports it.
+    }
+    const pause = turnBudget.pause()
+    if (pause) await pause
+    if (filled < length || !findKeys(room, run) || !areIntact(room, run))
+      return await readBatches(partition, pointers, take)
+    for (const { position, checkedBytes, valueBytes, place } of pointers) {
+      const end = position - start + checkedBytes
+      take(memory ?? room, end - valueBytes, end, place)
+    }
+  } finally {
+    ref?.release()
+    readSlots.release()
+  }
+}
+
+/** Makes the positions of all records exact. Returns false if one is not within the bytes. */
+function findKeys(bytes: Buffer, { start, pointers }: Run): boolean {
+  for (const pointer of pointers) {
+    if (!pointer.isExact)
+      pointer.position = start + searchKey(bytes, pointer.position - start, pointer.offset)
+    if (pointer.position < start || pointer.position - start + pointer.checkedBytes > bytes.length)
+      return false
+  }
+  return true
+}
+
+/**
+ * Returns whether all records match their checksums.
+ *
+ * Hot path: a call of the native checksum takes longer than 4 KiB do, so one call covers all records, as in
+ * `intact-batches`. The four bytes before each key are replaced with a word that resets the running checksum
+ * if all earlier records are intact.
+ */
+function areIntact(bytes: Buffer, { start, pointers }: Run): boolean {
+  let last = pointers[0]!
+  for (const pointer of pointers) {
+    if (pointer.offset === last.offset) continue
+    const gapAt = last.position - start + last.checkedBytes
+    const linkAt = pointer.position - start - 4
+    if (linkAt < gapAt) return false
+    bytes.writeInt32LE(crc32cResetWord(crc32c(bytes, gapAt, linkAt, last.checksum >>> 0)), linkAt)
+    last = pointer
+  }
+  const end = last.position - start + last.checkedBytes
+  return (crc32c(bytes, pointers[0]!.position - start, end) | 0) === last.checksum
+}
+
+/** Returns the position of a record's key in the unchecked batches from `at` on, or −1. */
+function searchKey(bytes: Buffer, at: number, offset: number): number {
+  try {
+    while (at + BATCH_HEADER_BYTES <= bytes.length && lastOffsetOf(bytes, at) < offset)
+      at += Math.max(batchBytesOf(bytes, at), BATCH_HEADER_BYTES)
+    if (at < 0 || at + BATCH_HEADER_BYTES > bytes.length) return -1
+    const offsetDelta = offset - baseOffsetOf(bytes, at)
+    const end = Math.min(bytes.length, at + batchBytesOf(bytes, at))
+    for (const cursor = new RecordCursor().open(bytes, at + BATCH_HEADER_BYTES, end); !cursor.isAtEnd; ) {
+      cursor.next()
+      if (cursor.offsetDelta === offsetDelta) return cursor.keyAt
+    }
+  } catch {
+    // Malformed bytes are damage, which `readBatches` reports.
+  }
+  return -1
+}
+
+/** Reads records that are near each other with their whole batches, as a consumer would. */
+async function readBatches(
+  partition: Partition,
+  run: readonly DataPointer[],
+  take: TakeValue,
+): Promise<void> {
+  const bytes = run.reduce((sum, { valueBytes }) => sum + valueBytes + RECORD_SPARE_BYTES, BATCH_SPARE_BYTES)
+  let done = 0
+  try {
+    for await (const { entries, end } of readCommittedRecords(partition, run[0]!.offset, bytes)) {
+      for (const record of entries as LoggedRecord[])
+        while (run[done]?.matches(record)) take(record.value!, 0, record.value!.length, run[done++]!.place)
+      if (done === run.length) return
+      if (run[done]!.offset < end) break
+    }
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+  }
+  throw new KafkaError(
+    'CORRUPT_MESSAGE',
+    `${partition.log.folder} cannot read its record at offset ${run[done]!.offset}`,
+  )
+}
+
+function checkedBytesOf(keyBytes: number, valueBytes: number): number {
+  return keyBytes + varintBytes(valueBytes) + valueBytes
+}
+
+function uint24(bytes: Buffer, at: number): number {
+  return (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
+}
