@@ -5,6 +5,7 @@
  * Use `mono` for all timeouts, because it never goes back. Use `wall` only for record timestamps and
  * retention, because it may jump.
  */
+import type { Scheduler } from './scheduling/scheduler.ts'
 
 export interface Timer {
   cancel(): void
@@ -24,6 +25,8 @@ export interface Clock {
   readonly timers: number
   /** Calls `run` once, after the event loop has processed all input that has already arrived. */
   soon(run: () => void): void
+  /** Divides the event loop by priority. All clocks of one event loop have the same scheduler. */
+  readonly scheduler: Scheduler
 }
 
 /** Node rounds times down, so a timer may fire this much before it is due. */
@@ -90,42 +93,4 @@ export function interruptiblePause(clock: Clock, delayMs: number, tag: string, e
 /** Resolves after the event loop has processed all input that has already arrived. */
 export function nextTurn(clock: Pick<Clock, 'soon'>): Promise<void> {
   return new Promise(resolve => clock.soon(resolve))
-}
-
-const TURN_BUDGET_MS = 2
-
-/**
- * Limits the time that the streams of one server take together in a turn of the event loop.
- *
- * A stream that waits only for its client never waits if the client reads fast, or has gone. Without this
- * limit, its loop would keep all other clients and all timers from running.
- */
-export class TurnBudget {
-  readonly #clock: Clock
-  #beganMs = 0
-  /** Resolves in the next turn. Undefined if no stream has asked in this one. */
-  #nextTurn: Promise<void> | undefined
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  /** Returns a promise for the next turn, however much time is left in this one. */
-  yield(): Promise<void> {
-    return nextTurn(this.#clock)
-  }
-
-  /** Returns a promise for the next turn if the time of this one is used up. Call it after each part. */
-  pause(): Promise<void> | undefined {
-    const now = this.#clock.mono()
-    if (this.#nextTurn) return now - this.#beganMs < TURN_BUDGET_MS ? undefined : this.#nextTurn
-    this.#beganMs = now
-    this.#nextTurn = new Promise(resolve =>
-      this.#clock.soon(() => {
-        this.#nextTurn = undefined
-        resolve()
-      }),
-    )
-    return undefined
-  }
 }

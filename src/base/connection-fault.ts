@@ -114,6 +114,10 @@ export class ConnectionClock implements Clock {
     this.#onFault = onFault
   }
 
+  get scheduler(): Clock['scheduler'] {
+    return this.#clock.scheduler
+  }
+
   get timers(): number {
     return this.#clock.timers
   }

@@ -10,7 +10,9 @@
  * - A damaged segment is left to the repair from other replicas. Without those, it is salvaged as soon as all
  *   its live records can be read. The bytes that go may have been tombstones, so this needs a full pass.
  */
-import type { Clock, Timer, TurnBudget } from '../base/clock.ts'
+
+import type { Clock, Timer } from '../base/clock.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { readRecords } from '../protocol/record.ts'
@@ -54,7 +56,7 @@ export interface BlobGarbageCollectorOptions {
   readonly room: BlobDiskSpace
   readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
   readonly clock: Clock
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
 }
 
 /** The index at one moment, which waits until the older views have ended. */
@@ -174,7 +176,7 @@ export class BlobGarbageCollector implements LogCollector {
     await index.sync().catch(error => this.#rethrow(error))
     return (environment, options) => {
       // With the cleaner's rests, garbage would grow faster than it goes while clients overwrite objects.
-      const pause = () => this.#options.turnBudget.pause()
+      const pause = () => this.#options.backgroundWork.pause()
       const isStopped = () => this.#isClosed || options.isStopped()
       const rewriter = new SegmentRewriter(log, environment, { ...options, isStopped, pause })
       const result = { cleanedTo: 0, bytesBefore: 0, bytesAfter: 0 }

@@ -116,7 +116,7 @@ export class BlobIndex {
 
   async apply({ entries, end, batches = [] }: CommittedPart): Promise<void> {
     assert(end > this.applied, 'a part is applied once')
-    const { state, partition, turnBudget } = this.#options
+    const { state, partition, backgroundWork } = this.#options
     const change: Change = {
       operations: [],
       entries: new Map(),
@@ -135,7 +135,7 @@ export class BlobIndex {
         name,
         change.entries.has(name) ? change.entries.get(name) : await state.get(key),
       )
-      if (i % 64 === 63) await turnBudget.pause()
+      if (i % 64 === 63) await backgroundWork.pause()
     }
     const { operations, liveBytes } = change
     for (const [start, more] of liveBytes) {
@@ -305,7 +305,7 @@ export class IndexView implements BlobQueryView {
   }
 
   async visitKeys(range: Required<EngineRange>, limit: number, visitor: KeyVisitor<void>): Promise<number> {
-    await this.#options.turnBudget.pause()
+    await this.#options.backgroundWork.pause()
     return this.#visit(range, limit, (entry, keyAt) => visitor(entry.key, keyAt, valueBytesOf(entry, keyAt)))
   }
 
@@ -321,20 +321,20 @@ export class IndexView implements BlobQueryView {
 
   /** Yields the live records from one offset up to, but without, another. It reads the whole index. */
   async *recordsBetween(from: number, to: number): AsyncGenerator<{ key: Buffer; offset: number }> {
-    const { state, turnBudget } = this.#options
+    const { state, backgroundWork } = this.#options
     const prefix = state.key(KEY)
     for await (const entries of state.scan(prefixRange(prefix), {}, this.#snapshot)) {
       for (const { key, value } of entries) {
         const offset = offsetOf(value)
         if (offset >= from && offset < to) yield { key: Buffer.from(key.subarray(prefix.length)), offset }
       }
-      await turnBudget.pause()
+      await backgroundWork.pause()
     }
   }
 
   async scan(range: Required<EngineRange>, limit: number): Promise<BlobEntry[]> {
-    const { turnBudget, isData } = this.#options
-    await turnBudget.pause()
+    const { backgroundWork, isData } = this.#options
+    await backgroundWork.pause()
     const found: BlobEntry[] = []
     await this.#visit(range, limit, (entry, keyAt) => {
       const key = copyOfRange(entry.key, keyAt, entry.keyEnd)
@@ -366,12 +366,12 @@ export class IndexView implements BlobQueryView {
   }
 
   #visit(range: Required<EngineRange>, limit: number, visitor: IndexVisitor): Promise<number> {
-    const { state, turnBudget } = this.#options
+    const { state, backgroundWork } = this.#options
     this.#requireOpen()
     const keys = { from: state.key(KEY, range.from), to: state.key(KEY, range.to) }
     const prefixBytes = keys.from.length - range.from.length
     const visit: EntryVisitor = entry => visitor(entry, entry.keyStart + prefixBytes)
-    return state.visit(keys, { limit, visit, pause: () => turnBudget.pause() }, this.#snapshot)
+    return state.visit(keys, { limit, visit, pause: () => backgroundWork.pause() }, this.#snapshot)
   }
 
   #readValues(pointers: DataPointer[], take: TakeValue, memory?: Buffer): Promise<void> | undefined {

@@ -24,7 +24,7 @@ import { type CommandTicket, forgetReceipts } from './receipts.ts'
 
 export interface BlobReplicaOptions
   extends Pick<BlobGarbageCollectorOptions, 'cleaner'>,
-    Pick<CommandRunnerOptions, 'room' | 'pool' | 'clock' | 'time' | 'turnBudget'> {
+    Pick<CommandRunnerOptions, 'room' | 'pool' | 'clock' | 'time' | 'backgroundWork'> {
   readonly log: PartitionReplicatedLog
   readonly state: PartitionState
   readonly machine: BlobMachine

@@ -9,9 +9,10 @@
  */
 
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
-import { type Clock, type TurnBudget, withTimeout } from '../base/clock.ts'
+import { type Clock, withTimeout } from '../base/clock.ts'
 import { FifoQueue } from '../base/fifo-queue.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { Subscribers } from '../base/subscribers.ts'
 import { skipLostOffsets } from '../cluster/partitions/offset-jump.ts'
@@ -64,7 +65,7 @@ export interface CommandRunnerOptions {
   readonly pool: BufferPool
   readonly clock: Clock
   readonly time: RetentionClock
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
 }
 
 /** Replaces the value of an appended data record, whose buffer the caller may use again. */
@@ -130,8 +131,8 @@ export class CommandRunner {
   }
 
   async #decide<Output>(command: (transaction: BlobTransaction) => Promise<Output>, attempt: Attempt) {
-    const { index, room, clock, turnBudget } = this.#options
-    await turnBudget.pause()
+    const { index, room, clock, backgroundWork } = this.#options
+    await backgroundWork.pause()
     if (attempt.isLate) throw timedOut()
     await this.#prepare()
     const [term, end] = [this.#term, this.#end]

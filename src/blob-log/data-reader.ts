@@ -11,11 +11,12 @@
  *   `PartitionLog.read` has checked their batch.
  * - The checksum covers the key, because all blocks that end with their own CRC-32C have the same checksum.
  */
+
 import type { BufferPool } from '../base/buffer-pool.ts'
-import type { TurnBudget } from '../base/clock.ts'
 import { partitionPoint } from '../base/collections/sorted-set.ts'
 import { crc32c, crc32cResetWord } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { Semaphore } from '../base/semaphore.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { Compression } from '../protocol/compression.ts'
@@ -53,7 +54,7 @@ export interface DataReaderOptions {
   /** Bounds the reads of all blob logs, and so their memory. */
   readonly readSlots: Semaphore
   readonly pool: BufferPool
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
 }
 
 /** A data record that is to be read. Hot path: a read allocates nothing else for a record. */
@@ -200,7 +201,7 @@ function locateBatch(log: PartitionLog, lastOffset: number, batchBytes: number) 
 }
 
 async function readRun(
-  { partition, readSlots, pool, turnBudget }: DataReaderOptions,
+  { partition, readSlots, pool, backgroundWork }: DataReaderOptions,
   log: PartitionLog,
   run: Run,
   take: TakeValue,
@@ -219,7 +220,7 @@ async function readRun(
     } catch {
       // `readBatches` finds the segment's successor, or meets the error again and reports it.
     }
-    const pause = turnBudget.pause()
+    const pause = backgroundWork.pause()
     if (pause) await pause
     if (filled < length || !findKeys(room, run) || !areIntact(room, run))
       return await readBatches(partition, pointers, take)

@@ -17,13 +17,12 @@
 import { BackupRequests } from '../backup/backup-requests.ts'
 import { BackgroundTasks } from '../base/background-tasks.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
-import { nextTurn } from '../base/clock.ts'
 import type { HealthCheck } from '../base/health-check.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
-import { TurnQueue } from '../base/turn-queue.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { World } from '../base/world.ts'
 import { Certificates } from '../certificates/certificates.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
@@ -105,7 +104,6 @@ import { AckDeadlines } from './requests/ack-deadlines.ts'
 import { AppendTraces } from './requests/append-traces.ts'
 import { askController } from './requests/forward.ts'
 import { RequestResources } from './requests/request-resources.ts'
-import { RequestScheduler } from './requests/request-scheduler.ts'
 import { INTERNAL_PRINCIPAL } from './requests/request-sender.ts'
 import { ResponseMemory } from './requests/response-memory.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
@@ -502,11 +500,9 @@ function contextOf(
   stops.push(() => audit.close())
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
-  const turnBudget = new TurnQueue(clock)
-  const scheduler = new RequestScheduler(clock)
   const clientMemory = (share: number) => {
     const responses = new ResponseMemory(Math.ceil(share * config.value('loggerhead.response.memory.bytes')))
-    return { responses, resources: new RequestResources(scheduler, responses) }
+    return { responses, resources: new RequestResources(clock.scheduler.requests, responses) }
   }
   const context: BrokerContext = {
     config,
@@ -530,7 +526,8 @@ function contextOf(
     keys,
     topicCreation,
     topicEncoder: new TopicEncoder(cluster, name => owners.internalTopics.isInternal(name)),
-    turnBudget,
+    foregroundWork: new SchedulingGroup(clock, 'foreground'),
+    backgroundWork: new SchedulingGroup(clock, 'background'),
     ackDeadlines: new AckDeadlines(clock),
     traces: new AppendTraces(clock),
     telemetry: openTelemetry(start, cluster),
@@ -623,7 +620,7 @@ function registerMetrics(
   if (quorum) quorum.gossip.measure = loadMeter({ clock, host, space: context.space, partitions })
   const metrics = new MetricRegistry({
     samplesMax: config.value('loggerhead.metrics.series.max'),
-    pause: () => nextTurn(clock),
+    pause: () => context.backgroundWork.yield(),
   })
   registerBrokerMetrics(metrics, {
     context,

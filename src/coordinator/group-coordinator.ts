@@ -10,10 +10,11 @@
  */
 
 import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
-import { type Clock, pause, TurnBudget } from '../base/clock.ts'
+import { type Clock, pause } from '../base/clock.ts'
 import type { QuotaOwner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import type { DeleteGroups } from '../protocol/messages/delete-groups.ts'
@@ -132,7 +133,7 @@ export class GroupCoordinator {
   readonly #clock: Clock
   readonly #time: RetentionClock
   readonly #random: Random
-  readonly #budget: TurnBudget
+  readonly #budget: SchedulingGroup
   readonly #topics: TopicDirectory
   readonly #settings: GroupSettings
   readonly #logger: CoordinatorLogger
@@ -148,7 +149,7 @@ export class GroupCoordinator {
     this.#clock = clock
     this.#time = options.time
     this.#random = random
-    this.#budget = new TurnBudget(clock)
+    this.#budget = new SchedulingGroup(clock, 'foreground')
     this.describe = new GroupDescriber(groupId => this.#require(groupId))
     this.#topics = options.topics
     this.#settings = settings
@@ -497,7 +498,8 @@ export class GroupCoordinator {
     serve: (partition: GroupPartition) => Promise<T>,
     owner?: QuotaOwner,
   ): Promise<T> {
-    for (let next = this.#budget.pause(); next; next = this.#budget.pause()) await next
+    const turn = this.#budget.pause()
+    if (turn) await turn
     const partition = this.#require(groupId)
     return await partition.serveFor(owner, groupId, () => serve(partition)).catch(forMembers)
   }

@@ -7,6 +7,7 @@
  *   ends. So the broker can neither do anything nor report an error, and the garbage collector frees it.
  * - Between `freeze` and `resume`, the broker notices nothing, as after SIGSTOP. Its connections stay open.
  */
+
 import type { DnsRecords } from '../base/certificates/dns-records.ts'
 import type { Clock } from '../base/clock.ts'
 import type { DirectoryLock, Disk, File } from '../base/disk.ts'
@@ -16,6 +17,7 @@ import type { HttpHandler, HttpServer } from '../base/http/http.ts'
 import type { Connection, ConnectionEvents, Listener, Network } from '../base/network.ts'
 import type { ObjectStore } from '../base/objects/object-store.ts'
 import type { Random } from '../base/random.ts'
+import { Scheduler } from '../base/scheduling/scheduler.ts'
 import type { Thread } from '../base/thread.ts'
 import type { World } from '../base/world.ts'
 
@@ -158,8 +160,9 @@ export class KillableWorld extends Life implements World {
 }
 
 function clockOf(life: Life, clock: Clock): Clock {
+  const loop = { mono: () => clock.mono(), soon: (run: () => void) => clock.soon(() => life.deliver(run)) }
   return {
-    mono: () => clock.mono(),
+    ...loop,
     wall: () => clock.wall(),
     get timers() {
       return clock.timers
@@ -180,7 +183,8 @@ function clockOf(life: Life, clock: Clock): Clock {
       const forget = life.hold(cancel)
       return { cancel }
     },
-    soon: run => clock.soon(() => life.deliver(run)),
+    // Work that waits must stop with its process.
+    scheduler: new Scheduler(loop, clock.scheduler.clients),
   }
 }
 

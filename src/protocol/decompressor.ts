@@ -6,9 +6,10 @@
  * - Callers take turns, so a turn of the event loop does not grow with their number.
  * - At most `LARGE_OUTPUTS_MAX` large outputs are in use at a time. Small ones never wait for them.
  */
+
 import { type Clock, nextTurn, waitAtMost } from '../base/clock.ts'
 import { FairQueue } from '../base/collections/fair-queue.ts'
-import { TurnQueue } from '../base/turn-queue.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import {
   Compression,
   DECOMPRESSION_LIMITS,
@@ -44,14 +45,14 @@ export class Decompressor {
   /** The limits for new input. Stored batches are read with `storedBatchLimits` of them. */
   readonly limits: DecompressionLimits
   readonly #clock: Clock
-  readonly #turns: TurnQueue
+  readonly #turns: SchedulingGroup
   readonly #waitingForLarge = new FairQueue<() => void>()
   #largeOutputs = 0
 
   constructor(clock: Clock, limits = DECOMPRESSION_LIMITS) {
     this.limits = limits
     this.#clock = clock
-    this.#turns = new TurnQueue(clock)
+    this.#turns = new SchedulingGroup(clock, 'foreground')
   }
 
   /**

@@ -2,8 +2,8 @@
 
 import { assert } from '../base/assert.ts'
 import type { Address } from '../base/network.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { SAME_THREAD } from '../base/thread.ts'
-import { TurnQueue } from '../base/turn-queue.ts'
 import type { BlobLogHost } from '../blob-log/node/blob-log-host.ts'
 import { findAccessKey } from '../broker/authentication/access-keys.ts'
 import { admissionOf, admissionPolicyOf } from '../broker/authentication/admission.ts'
@@ -78,7 +78,7 @@ export function serviceHostOf(
     unchecked: uncheckedAccessTo(broker),
     logger: context.logger,
     tasks: context.tasks,
-    turnBudget: new TurnQueue(context.clock),
+    backgroundWork: new SchedulingGroup(context.clock, 'background'),
     recordLimitHit: setting => context.limitHits.record<string>(setting),
     ...callsOf(name, broker),
   }

@@ -17,9 +17,9 @@ import { ConnectionClock, failConnection } from '../base/connection-fault.ts'
 import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
 import type { OwnerQuota } from '../base/owner-quota.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { StallMonitor } from '../base/stall-monitor.ts'
 import type { TlsServer } from '../base/tls.ts'
-import type { TurnQueue } from '../base/turn-queue.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { ProtocolViolation, type TcpClient } from '../services/tcp-client.ts'
 
@@ -42,7 +42,7 @@ export type TcpMemoryAccounts = Readonly<Record<'small' | 'large', MemoryAccount
 export interface TcpPortContext {
   readonly clock: Clock
   readonly buffers: BufferPool
-  readonly turns: TurnQueue
+  readonly turns: SchedulingGroup
   /** The buffers of bytes that no read has taken yet, by the client's address. */
   readonly unread: OwnerQuota
   readonly unreadBytesMax: number

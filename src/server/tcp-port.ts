@@ -14,8 +14,8 @@ import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
 import { OwnerQuota } from '../base/owner-quota.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { STALL_CHECK_MS } from '../base/stall-monitor.ts'
-import { TurnQueue } from '../base/turn-queue.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { PrincipalRules } from '../security/principal-rules.ts'
 import type { Port, PortHandlers } from '../services/port.ts'
@@ -120,7 +120,7 @@ function sharedOf(
   return {
     clock,
     buffers: memory.buffers,
-    turns: new TurnQueue(clock),
+    turns: new SchedulingGroup(clock, 'background'),
     unread: new OwnerQuota(),
     unreadBytesMax: 4 * config.value('loggerhead.request.memory.bytes'),
     accountsOf: host => memory.accountsOf(host),

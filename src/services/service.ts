@@ -10,12 +10,12 @@
  */
 
 import type { BackgroundTasks } from '../base/background-tasks.ts'
-import type { TurnBudget } from '../base/clock.ts'
 import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { Thread } from '../base/thread.ts'
 import type { World } from '../base/world.ts'
 import type { BlobLeadership, BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
@@ -191,7 +191,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly peers: Pick<Peers, 'call' | 'handle'>
   readonly leaders: HostLeaders
   /** The time in a turn of the event loop that all long loops of this service share. */
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
   recordLimitHit(setting: (keyof Settings & string) | EffectiveName): void
   /**

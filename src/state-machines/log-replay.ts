@@ -4,8 +4,10 @@
  * Invariant: each record is applied once, after all earlier ones. If one cannot be read or applied, the
  * replay stays before it, and tries again with the next commit or caller.
  */
+
 import { assert } from '../base/assert.ts'
-import { type Clock, nextTurn, type Timer } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/clock.ts'
+import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { isTransactionMarker, type LoggedRecord } from '../protocol/logged-entry.ts'
 import type { CommittedPart, ReplayHandle, ReplicatedLog } from './replicated-log.ts'
@@ -34,12 +36,14 @@ export interface LogReplayOptions {
 export class LogReplay implements ReplayHandle {
   readonly #options: LogReplayOptions
   readonly #waiters = new Set<Waiter>()
+  readonly #work: SchedulingGroup
   #appliedEnd: number
   #isRunning = false
   #isClosed = false
 
   constructor(options: LogReplayOptions) {
     this.#options = options
+    this.#work = new SchedulingGroup(options.clock, 'background')
     this.#appliedEnd = options.fromOffset
     options.log.watch(() => void this.#run())
     void this.#run()
@@ -79,7 +83,7 @@ export class LogReplay implements ReplayHandle {
   }
 
   async #applyCommitted(): Promise<void> {
-    const { log, apply, requireRecords, clock } = this.#options
+    const { log, apply, requireRecords } = this.#options
     requireRecords(this.#appliedEnd)
     for await (const part of log.read(this.#appliedEnd)) {
       const { entries, end } = part
@@ -95,7 +99,7 @@ export class LogReplay implements ReplayHandle {
       this.#appliedEnd = end
       for (const waiter of this.#waiters) if (waiter.offset <= end) this.#end(waiter).resolve()
       // Records that are in memory arrive without a turn of the event loop.
-      if (end < log.committedEnd) await nextTurn(clock)
+      if (end < log.committedEnd) await this.#work.yield()
     }
   }
 

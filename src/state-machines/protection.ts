@@ -44,6 +44,7 @@ export class TopicProtection {
         ...log,
         ...(topic?.tailBytesMax !== undefined && { tailBytesMax: topic.tailBytesMax }),
         ...(topic?.isBlobLog && { isIndexed: true }),
+        ...(topic?.clients === 'administrators' && { isBackground: true }),
       },
       rules: {
         ...rules,

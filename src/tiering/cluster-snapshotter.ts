@@ -104,7 +104,7 @@ export class ClusterSnapshotter {
     const own = await this.#listOwn(store)
     const newest = own.find(({ kind }) => kind === 'cluster')
     if (!newest && Object.values(snapshot).every(entries => entries.length === 0)) return
-    const file = await encodeClusterSnapshot(snapshot, broker.turnBudget)
+    const file = await encodeClusterSnapshot(snapshot, broker.backgroundWork)
     // With a time in the future, a restore would take the topics that are created later for deleted ones.
     if (newest && newest.timeMs <= broker.clock.wall() && file.equals(await store.get(newest.name))) return
     await store.put(this.#nameAfter(own), [file])

@@ -36,7 +36,7 @@ export class RunningTiering {
   readonly #snapshots: ClusterSnapshotter
 
   constructor({ world, time, pool, context }: TieringOptions) {
-    const { config, cluster, clock, logger, turnBudget: turns } = context
+    const { config, cluster, clock, logger, backgroundWork: turns } = context
     const settings = {
       taskIntervalMs: config.value('remote.log.manager.task.interval.ms'),
       uploadIntervalMs: config.value('loggerhead.remote.upload.interval.ms'),

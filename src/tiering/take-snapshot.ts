@@ -73,7 +73,7 @@ async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext): Pro
         highestOffset,
         configs,
       })
-    await broker.turnBudget.pause()
+    await broker.backgroundWork.pause()
   }
 }
 
@@ -81,7 +81,7 @@ async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext): Pro
  * Returns the highest end of each topic among the partitions of which this broker has no replica. It leaves
  * out those whose leader does not respond: one offline partition must not stop all snapshots.
  */
-async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: TieringContext) {
+async function findEndsElsewhere({ cluster, internalTopics, backgroundWork }: TieringContext) {
   const leaders = new InterBrokerClient(cluster)
   const byLeader = new Map<number, EncodableRequestOf<typeof ListOffsets>['topics'][number][]>()
   for (const topic of [...cluster.metadata.topics]) {
@@ -91,7 +91,7 @@ async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: Tierin
       const nodeId = leaders.of(topic, partitionIndex)
       addToList(byLeader, nodeId, { name, partitions: [{ partitionIndex, timestamp: LATEST_TIMESTAMP }] })
     }
-    await turnBudget.pause()
+    await backgroundWork.pause()
   }
   const ends = new Map<string, number>()
   for (const [nodeId, all] of byLeader)
@@ -147,7 +147,7 @@ async function addGroups(snapshot: ClusterSnapshot, broker: TieringContext): Pro
             )
           : addOffsets(snapshot, await leaders.ask(nodeId, OffsetFetch, { groups }), broker)
       }
-      await broker.turnBudget.pause()
+      await broker.backgroundWork.pause()
     }
   }
   if (coordinators().join() !== before.join()) throw new Error('a coordinator of groups has changed')
@@ -174,7 +174,7 @@ function addOffsets(
 async function addQueues(
   { queues }: ClusterSnapshot,
   { groups }: DecodedResponseOf<typeof DescribeShareGroupOffsets>,
-  { cluster, shareGroups, turnBudget }: TieringContext,
+  { cluster, shareGroups, backgroundWork }: TieringContext,
 ): Promise<number> {
   let count = 0
   for (const { groupId, topics } of groups.map(requireSuccess))
@@ -184,7 +184,7 @@ async function addQueues(
         const { startOffset: offset, stateBatches } = state ?? { startOffset: NO_START, stateBatches: [] }
         queues.push({ group: groupId, topic, partition, offset, stateBatches })
         count += 1 + stateBatches.length
-        await turnBudget.pause()
+        await backgroundWork.pause()
       }
   return count
 }
@@ -200,7 +200,7 @@ async function addSubscriptions(
 
 async function addSettings(
   { settings, quotas }: ClusterSnapshot,
-  { cluster: { metadata }, turnBudget }: TieringContext,
+  { cluster: { metadata }, backgroundWork }: TieringContext,
 ): Promise<void> {
   // The other settings of brokers belong to their machines, or are secret.
   const defaults = [...metadata.configsOf(ConfigResourceCode.BROKER, '')].filter(([name]) =>
@@ -210,14 +210,14 @@ async function addSettings(
   for (const [type, resourceType] of RESOURCES)
     for (const name of metadata.resourcesOf(resourceType)) {
       settings.push({ type, name, configs: Object.fromEntries(metadata.configsOf(resourceType, name)) })
-      await turnBudget.pause()
+      await backgroundWork.pause()
     }
   for (const { entity, values } of metadata.clientQuotas.all) {
     quotas.push({
       entity: Array.from(entity, ([type, name]) => ({ type, name })),
       values: Object.fromEntries(values),
     })
-    await turnBudget.pause()
+    await backgroundWork.pause()
   }
 }
 
@@ -228,7 +228,7 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: TieringContext): Pr
   const { topicId, offset: end } = (await log.readIndex()) ?? { topicId: '', offset: 0 }
   const newest = new Map<string, string>()
   let length = 0
-  for (let offset = 0, edition: number | undefined; offset < end; await broker.turnBudget.pause()) {
+  for (let offset = 0, edition: number | undefined; offset < end; await broker.backgroundWork.pause()) {
     const part = await log.read({ topicId, offset }, end)
     // Two editions could have a schema and lack its tombstone.
     edition ??= part.edition

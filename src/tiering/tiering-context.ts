@@ -1,8 +1,8 @@
 /** Defines the parts of a broker that tiered storage uses, and whose state its snapshots contain. */
 
 import type { BackgroundTasks } from '../base/background-tasks.ts'
-import type { TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
+import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import type { ShareOutputOf } from '../coordinator/share-coordinator.ts'
 import type { ShareKey } from '../coordinator/share-state/share-state.ts'
 import type { LazyKvNode } from '../kv/node/lazy-kv-node.ts'
@@ -20,7 +20,7 @@ export interface TieringContext extends SharedLogContext {
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpaceMonitor
   readonly responses: PieceCacheOptions['memory']
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
   readonly logger: Logger
   readonly tasks: BackgroundTasks
   readonly store: LazyKvNode

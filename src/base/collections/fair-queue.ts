@@ -5,14 +5,18 @@
  * Invariant: the items of a flow leave in the order of their arrival.
  */
 import { addToSet } from './maps.ts'
-export class FairQueue<T> {
+export class FairQueue<T, Flow = string> {
   /** The flows that have items. The first one is next. */
-  readonly #flows = new Map<string, Set<T>>()
+  readonly #flows = new Map<Flow, Set<T>>()
   length = 0
 
-  push(flow: string, item: T): void {
+  push(flow: Flow, item: T): void {
     addToSet(this.#flows, flow, item)
     this.length++
+  }
+
+  has(flow: Flow): boolean {
+    return this.#flows.has(flow)
   }
 
   peek(): T | undefined {
@@ -20,12 +24,12 @@ export class FairQueue<T> {
     return items?.values().next().value
   }
 
-  get nextFlow(): string | undefined {
+  get nextFlow(): Flow | undefined {
     return this.#flows.keys().next().value
   }
 
   /** Removes the oldest item of a flow, which goes to the end of the line. */
-  shift(flow = this.nextFlow): T | undefined {
+  shift(flow: Flow | undefined = this.nextFlow): T | undefined {
     if (flow === undefined) return undefined
     const items = this.#flows.get(flow)
     if (!items) return undefined
@@ -36,7 +40,7 @@ export class FairQueue<T> {
   }
 
   /** Removes an item, and returns whether it was still waiting. */
-  delete(flow: string, item: T): boolean {
+  delete(flow: Flow, item: T): boolean {
     const items = this.#flows.get(flow)
     if (!items?.delete(item)) return false
     if (items.size === 0) this.#flows.delete(flow)

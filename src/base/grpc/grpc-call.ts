@@ -7,8 +7,9 @@
  * Messages leave in the order in which they were sent. Each streamed one is released exactly once. If the
  * call fails in the middle of one, no status can follow, and the stream is reset.
  */
+
 import { constants, type OutgoingHttpHeaders } from 'node:http2'
-import type { Clock, Timer, TurnBudget } from '../clock.ts'
+import type { Clock, Timer } from '../clock.ts'
 import { FifoQueue } from '../fifo-queue.ts'
 import type { Connection } from '../network.ts'
 import {
@@ -26,6 +27,7 @@ import {
   STREAMING_BYTES,
   type StreamedBytes,
 } from '../rpc.ts'
+import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import {
   frameMessage,
   GrpcError,
@@ -58,7 +60,7 @@ export interface CallOptions {
   readonly headers: RequestHeaders
   readonly methods: RpcMethods
   readonly clock: Clock
-  readonly budget: TurnBudget
+  readonly budget: SchedulingGroup
   readonly limits: Pick<RpcLimits, 'messageBytes' | 'requireLogin'>
   readonly client: Pick<Connection, 'remote' | 'certificateSubject'>
 }
@@ -189,6 +191,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     if (stream.mustReserve && !(await stream.reserve())) return
     this.hasBegun = true
     const response = await unary(this.#requests.shift()!, name => this.#header(name), this)
+    // The calls of a batch end together.
+    const turn = this.#options.budget.wait()
+    if (turn) await turn
     if (!Buffer.isBuffer(response)) await this.#sendInOrder(response)
     else if (stream.mayHold(response.length)) this.#sendWhole(response)
     else throw new GrpcError(Status.RESOURCE_EXHAUSTED, 'too many answers are not read yet')

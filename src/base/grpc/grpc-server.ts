@@ -8,15 +8,15 @@
  * something to ask.
  */
 
-import type { Clock, Timer, TurnBudget } from '../clock.ts'
+import type { Clock, Timer } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler } from '../http/http.ts'
 import { handleUnlessAbandoned } from '../http/http-exchange.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
+import { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import { STALL_CHECK_MS } from '../stall-monitor.ts'
-import { TurnQueue } from '../turn-queue.ts'
 import { GrpcCall, isGrpc } from './grpc-call.ts'
 import { HttpCall } from './http-call.ts'
 import { Http2Connection, type OpenStream } from './http2-connection.ts'
@@ -36,8 +36,8 @@ export class GrpcServer {
   readonly #clock: Clock
   readonly #limits: RpcLimits
   readonly #handler: HttpHandler
-  readonly #budget: TurnBudget
-  readonly #turns: TurnQueue
+  readonly #budget: SchedulingGroup
+  readonly #turns: SchedulingGroup
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
@@ -46,9 +46,9 @@ export class GrpcServer {
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
-    this.#turns = new TurnQueue(clock)
+    this.#turns = new SchedulingGroup(clock, 'background')
     this.#handler = request => this.#turns.run(() => handleUnlessAbandoned(handler, request))
-    this.#budget = new TurnQueue(clock)
+    this.#budget = new SchedulingGroup(clock, 'background')
   }
 
   /** Serves a client. The caller passes on the events of the connection. */

@@ -6,8 +6,8 @@
  * If a body fails after its status is sent, the stream is reset. So the client cannot take a part of it for
  * the whole.
  */
+
 import { constants } from 'node:http2'
-import type { TurnBudget } from '../clock.ts'
 import { HttpError, type HttpHandler, type HttpResponse } from '../http/http.ts'
 import {
   type BodySource,
@@ -20,6 +20,7 @@ import {
 } from '../http/http-exchange.ts'
 import type { Connection } from '../network.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, CONNECTION_ID, connectionIdOf } from '../rpc.ts'
+import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import {
   type Http2Stream,
@@ -39,7 +40,7 @@ export class HttpCall implements StreamEvents, BodySource {
   readonly #stream: Http2Stream
   readonly #headers: RequestHeaders
   readonly #client: Client
-  readonly #budget: TurnBudget
+  readonly #budget: SchedulingGroup
   /** The bytes of the body that the handler has not taken yet. */
   #unread = new GrowingBuffer()
   #hasWholeBody = false
@@ -52,7 +53,7 @@ export class HttpCall implements StreamEvents, BodySource {
     headers: RequestHeaders,
     handler: HttpHandler,
     client: Client,
-    budget: TurnBudget,
+    budget: SchedulingGroup,
   ) {
     this.#budget = budget
     this.#stream = stream

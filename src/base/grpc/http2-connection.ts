@@ -10,6 +10,7 @@
  * - Node has one window size for all streams. It is wide only while a large request has room, and no other
  *   request is held back.
  */
+
 import {
   constants,
   performServerHandshake,
@@ -22,8 +23,8 @@ import { failConnection, runGuarded } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import type { Connection } from '../network.ts'
 import type { RpcLimits } from '../rpc.ts'
+import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import { StallMonitor } from '../stall-monitor.ts'
-import type { TurnQueue } from '../turn-queue.ts'
 import type { Memory } from './http2-memory.ts'
 import {
   Http2Stream,
@@ -98,7 +99,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     limits: RpcLimits,
     memory: Memory<MemoryAccount>,
     open: OpenStream,
-    turns: TurnQueue,
+    turns: SchedulingGroup,
   ) {
     this.#connection = connection
     this.clock = clock
@@ -107,7 +108,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     this.#open = open
     this.#callsMax = limits.calls
     this.#announced = { maxConcurrentStreams: limits.calls, initialWindowSize: REQUEST_WINDOW }
-    this.#socket = new PacedStream(connection, clock, turns, this)
+    this.#socket = new PacedStream(connection, turns, this)
     this.session = performServerHandshake(this.#socket, {
       ...SESSION_OPTIONS,
       settings: { ...this.#announced, maxHeaderListSize: HEADERS_BYTES_MAX },

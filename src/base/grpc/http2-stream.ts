@@ -43,6 +43,12 @@ const FRAME_BYTES = 16 << 10
  */
 const TRAILERS_MAX = 16
 
+/**
+ * Hot path: V8 allocates a function literal that is assigned to a property in the old generation. Its context
+ * would keep each stream alive until the next full collection, and make every minor one three times as long.
+ */
+function readNothing(): void {}
+
 /** The headers of a request by name. Only the first of several headers with the same name is kept. */
 export class RequestHeaders extends Map<string, string> {
   /** Size of all headers, as RFC 9113 §6.5.2 counts it. */
@@ -149,7 +155,7 @@ export class Http2Stream {
     // A paused stream would read 64 KiB ahead, uncounted, in chunks that each keep a whole slice of input
     // alive. So the stream always flows, and `#updateInflow` decides when it asks its source for more.
     this.#openWindow = raw._read
-    raw._read = () => {}
+    raw._read = readNothing
     const onClose = () => this.#guard(() => this.#onClose())
     raw.on('data', (bytes: Buffer) => this.#guard(() => this.#receive(bytes)))
     raw.on('end', () => this.#guard(() => this.#endRequest()))
@@ -524,6 +530,8 @@ export class Http2Stream {
     this.#connection.memory.calls.add(-this.#callBytes)
     this.#callBytes = 0
     this.#connection.remove(this)
+    // Node's own streams have the defect that `readNothing` avoids. They must not keep ours alive too.
+    if (!this.isCancelled) this.#raw.removeAllListeners()
   }
 
   /** Returns whether the stream must end, because its client has stalled. Called at regular intervals. */

@@ -7,15 +7,14 @@
  * - At most one slice waits for Node, which reads nothing until its last write has ended. So a client that
  *   does not read its responses is not read either.
  */
-import type { Clock } from '../clock.ts'
+
 import { ConnectionStream } from '../connection-stream.ts'
 import type { Connection } from '../network.ts'
-import type { TurnQueue } from '../turn-queue.ts'
+import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
 const SLICE_BYTES = 16 << 10
-/** The time and the number of new requests after which a client waits for the next turn. */
-const TURN_MS_MAX = 2
+/** The number of new requests after which a client waits for the next turn. */
 const TURN_REQUESTS_MAX = 200
 
 export interface PacedReader {
@@ -30,18 +29,16 @@ export interface PacedReader {
 
 export class PacedStream extends ConnectionStream {
   readonly #connection: Connection
-  readonly #clock: Clock
-  readonly #turns: TurnQueue
+  readonly #turns: SchedulingGroup
   readonly #reader: PacedReader
   #unread = NOTHING
   #isFeeding = false
   #isPaused = false
   #isDetached = false
 
-  constructor(connection: Connection, clock: Clock, turns: TurnQueue, reader: PacedReader) {
+  constructor(connection: Connection, turns: SchedulingGroup, reader: PacedReader) {
     super(connection)
     this.#connection = connection
-    this.#clock = clock
     this.#turns = turns
     this.#reader = reader
   }
@@ -83,14 +80,14 @@ export class PacedStream extends ConnectionStream {
   }
 
   #feedSlices(): void {
-    const endMs = this.#clock.mono() + TURN_MS_MAX
-    const requestsMax = this.#reader.requestCount + TURN_REQUESTS_MAX
+    // Asking Node for the count is dear, and most reads have only one slice.
+    const requestsMax = this.#unread.length > SLICE_BYTES ? this.#reader.requestCount + TURN_REQUESTS_MAX : 0
     this.#isFeeding = true
     while (this.#canFeed) {
       const bytes = this.#unread
       this.#unread = bytes.length > SLICE_BYTES ? bytes.subarray(SLICE_BYTES) : NOTHING
       this.push(bytes.subarray(0, SLICE_BYTES))
-      if (this.#clock.mono() >= endMs || this.#reader.requestCount >= requestsMax) break
+      if (requestsMax === 0 || !this.#turns.hasTime || this.#reader.requestCount >= requestsMax) break
     }
     this.#isFeeding = false
     if (this.#canFeed) this.#feedAfter(this.#turns.yield())

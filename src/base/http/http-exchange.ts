@@ -6,8 +6,9 @@
  * - The function of a body is called exactly once, even if nobody reads what it writes.
  * - A client never gets a complete response whose body has failed, or has another length than announced.
  */
-import type { TurnBudget } from '../clock.ts'
+
 import { SMALL_MESSAGE_BYTES } from '../rpc.ts'
+import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import {
   type HttpBody,
   HttpError,
@@ -71,7 +72,7 @@ export interface BodySource {
 }
 
 /** Returns the body that a handler gets. */
-export function bodyOf(source: BodySource, budget: TurnBudget, gone: AbortSignal): HttpBody {
+export function bodyOf(source: BodySource, budget: SchedulingGroup, gone: AbortSignal): HttpBody {
   let isUsed = false
   const begin = () => {
     // The rest of a body must not look like the whole.
@@ -152,7 +153,7 @@ function lengthError(bytes: number, announced: number): Error {
 export interface BodySink {
   /** The signal of the request. When it is aborted, nobody reads. */
   readonly signal: AbortSignal
-  readonly budget: TurnBudget
+  readonly budget: SchedulingGroup
   /** Sends a part. Resolves when the client is ready for more, or has gone. */
   write(part: string | Buffer, onSent?: () => void): Promise<void>
   /** Runs `work` when there is memory for its pieces. Does nothing if nobody reads. */

@@ -4,7 +4,9 @@
  * By default, waiting timers do not keep the process alive. If a command does nothing but wait for its next
  * attempt, it must set `keepsAlive`. Otherwise the process would end.
  */
+
 import type { Clock, Timer } from '../clock.ts'
+import { Scheduler } from '../scheduling/scheduler.ts'
 import { realTime, type TimeSource } from './time/real-time.ts'
 
 /**
@@ -13,7 +15,19 @@ import { realTime, type TimeSource } from './time/real-time.ts'
  */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
+/** Node has no `sched_yield`. The shortest sleep takes about 0.07 ms on Linux, but up to 15 ms on Windows. */
+const YIELD_MS = process.platform === 'linux' ? 0.02 : 0
+let neverNotified: Int32Array | undefined
+
+function yieldCpu(): void {
+  neverNotified ??= new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  Atomics.wait(neverNotified, 0, 0, YIELD_MS)
+}
+
+const threadScheduler = new Scheduler({ mono: realTime.mono, soon: realTime.soon, yieldCpu })
+
 export class NodeClock implements Clock {
+  readonly scheduler = threadScheduler
   readonly #keepsAlive: boolean
   readonly #source: TimeSource
   #timers = 0

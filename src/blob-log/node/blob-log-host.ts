@@ -7,8 +7,8 @@
  */
 
 import { BufferPool } from '../../base/buffer-pool.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
-import { TurnQueue } from '../../base/turn-queue.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import { nodesOf } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -44,7 +44,7 @@ export class BlobLogHost {
   readonly #engines: BlobEngines
   readonly #pool = new BufferPool(POOL_BYTES)
   readonly #listingSlots = new Semaphore(LISTINGS_MAX)
-  #listingTurns: TurnQueue | undefined
+  #listingTurns: SchedulingGroup | undefined
   readonly #readSlots = new Semaphore(READS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedBlobReplica>()
@@ -69,7 +69,7 @@ export class BlobLogHost {
 
   /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
   async open(replicated: ReplicatedLog, owner: BlobOwner): Promise<StateMachine> {
-    const { machines, space, cleaner, clock, turnBudget } = this.#context
+    const { machines, space, cleaner, clock, backgroundWork } = this.#context
     const log = replicated as PartitionReplicatedLog
     const { partition } = log
     const { topicId, topic: name } = partition
@@ -88,7 +88,7 @@ export class BlobLogHost {
       cleaner,
       clock,
       time: this.#context.time,
-      turnBudget,
+      backgroundWork,
       runListing: list => this.#runListing(list),
       readSlots: this.#readSlots,
     }).catch(async error => {
@@ -175,7 +175,7 @@ export class BlobLogHost {
     return this.#listingSlots.run(async () => {
       const page = await list()
       // The caller encodes the page next, and listings that have begun together end together.
-      this.#listingTurns ??= new TurnQueue(this.#context.clock)
+      this.#listingTurns ??= new SchedulingGroup(this.#context.clock, 'background')
       await this.#listingTurns.yield()
       return page
     })

@@ -1,10 +1,11 @@
 /** Defines the parts of a broker that its blob logs use. */
 
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Config } from '../../settings/load.ts'
 import type { InternalTopics } from '../../state-machines/internal-topics.ts'
@@ -21,7 +22,7 @@ export interface BlobNodeContext {
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpaceMonitor
   readonly cleaner: Pick<LogCleaner, 'collectors' | 'wake'>
-  readonly turnBudget: TurnBudget
+  readonly backgroundWork: SchedulingGroup
   readonly clock: Clock
   readonly tasks: BackgroundTasks
   readonly time: RetentionClock

@@ -43,7 +43,7 @@ export class RefillSource {
   }
 
   async #verify(): Promise<void> {
-    const { clock, directories, turnBudget } = this.#context
+    const { clock, directories, backgroundWork } = this.#context
     const { log } = this.#partition
     const { environment } = directories.find(({ root }) => root === log.root)!
     this.#isVerifying = true
@@ -52,7 +52,7 @@ export class RefillSource {
       if (!log.isUsable) isRead = false
       if (!isRead) break
       try {
-        if (await verifySegment(log, environment, segment, () => turnBudget.pause()))
+        if (await verifySegment(log, environment, segment, () => backgroundWork.pause()))
           log.damagedSegments.add(segment)
       } catch (error) {
         // The cleaner checks what it rewrites. After another error, the next request begins again.

@@ -4,7 +4,7 @@
 
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
-import { TurnBudget } from '../../base/clock.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { decode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -124,7 +124,7 @@ test('a turn encodes few partitions, and a response begins again if a leader is 
         ),
     })
     const encoder = new TopicEncoder(node, () => false)
-    const turns = new TurnBudget(slow)
+    const turns = new SchedulingGroup(slow, 'foreground')
     const budget = new RequestBudget({ pause: () => turns.pause(), requireRoom() {} })
     const encoding = encoder.encode(new Array(2_000).fill(node.metadata.findTopic('t')), FORMAT, budget)
     cluster.hosts.get(2)!.kill()

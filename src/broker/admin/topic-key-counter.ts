@@ -8,11 +8,13 @@
  * For the metrics, the broker rests after each step, so that all its counting takes no more than a small
  * share of one processor core (`docs/decisions/0030-counting-keys.md`).
  */
-import { type Clock, nextTurn, TurnBudget, waitAtMost } from '../../base/clock.ts'
+
+import { type Clock, nextTurn, waitAtMost } from '../../base/clock.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import { ensureEntry } from '../../base/collections/maps.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Config } from '../../settings/load.ts'
@@ -177,7 +179,7 @@ export class TopicKeyCounter {
     const ids = new Set(topics.map(({ topicId }) => topicId))
     for (const topicId of this.#estimates.keys()) if (!ids.has(topicId)) this.#estimates.delete(topicId)
     // A topic without new records needs no step, but its first estimate takes time, too.
-    const budget = new TurnBudget(this.#options.clock)
+    const budget = new SchedulingGroup(this.#options.clock, 'background')
     for (const topic of topics) {
       await this.#refreshTopic(topic)
       await budget.pause()

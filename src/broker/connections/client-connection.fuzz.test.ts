@@ -16,7 +16,6 @@ import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'
 import type { EncodedResponse } from '../dispatch/dispatch.ts'
 import type { KafkaHandler } from '../dispatch/handler.ts'
-import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from '../requests/response-memory.ts'
 import { ClientConnection } from './client-connection.ts'
 import { connectionLimitsOf } from './connection-limits.ts'
@@ -46,7 +45,7 @@ function createWorld(seed: number) {
     memory: new RequestMemory(pick(random, [20_000, 200_000, 2_000_000])),
     loginMemory: new RequestMemory(40_000),
     responses: new ResponseMemory(1 << 20),
-    scheduler: new RequestScheduler(clock),
+    scheduler: clock.scheduler.requests,
     received: new ReceivedBytes(pool),
     counters: { refusedRequests: 0, idle: 0, slowRequests: 0, stalled: 0 },
     limitHits: new LimitHits(),

@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { bareContext } from '../../../test/support/fakes/bare-context.ts'
 import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
@@ -9,6 +10,7 @@ import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SOCKET_READ_BYTES_MAX, SOCKET_READ_BYTES_MIN } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
+import type { RunQueue } from '../../base/scheduling/run-queue.ts'
 import { encodeRequest } from '../../protocol/header.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { Heartbeat } from '../../protocol/messages/heartbeat.ts'
@@ -17,7 +19,6 @@ import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'
 import { Dispatcher } from '../dispatch/dispatch.ts'
 import { handler, type KafkaHandler } from '../dispatch/handler.ts'
-import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from '../requests/response-memory.ts'
 import { ClientConnection } from './client-connection.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
@@ -65,7 +66,7 @@ class Desk {
 let clock: ManualClock
 let desk: Desk
 let memory: RequestMemory
-let scheduler: RequestScheduler
+let scheduler: RunQueue
 let pool: BufferPool
 let received: ReceivedBytes
 let lines: LogFields[]
@@ -75,7 +76,7 @@ let limitHits: LimitHits
 const config = loadConfig()
 beforeEach(() => {
   clock = new ManualClock()
-  scheduler = new RequestScheduler(clock)
+  scheduler = clock.scheduler.requests
   desk = new Desk()
   memory = new RequestMemory(1 << 20)
   pool = new BufferPool()

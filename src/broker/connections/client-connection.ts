@@ -35,6 +35,8 @@ import { networkOf } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
+import type { ClientActivity } from '../../base/scheduling/client-activity.ts'
+import type { RunQueue } from '../../base/scheduling/run-queue.ts'
 import { truncateName } from '../../protocol/errors.ts'
 import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
@@ -45,7 +47,7 @@ import type { EncodedResponse, RequestDispatcher } from '../dispatch/dispatch.ts
 import type { KafkaHandler } from '../dispatch/handler.ts'
 import { ConnectionUsage } from '../requests/connection-usage.ts'
 import type { HeldMemory } from '../requests/request-context.ts'
-import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
+import { flowOf } from '../requests/request-flow.ts'
 import type { ResponseMemory } from '../requests/response-memory.ts'
 import {
   ANONYMOUS,
@@ -112,7 +114,9 @@ export interface ClientConnectionOptions {
   responses: ResponseMemory
   /** Takes the place of `memory` until the login, so that strangers cannot hold up other clients. */
   loginMemory: RequestMemory
-  scheduler: RequestScheduler
+  scheduler: RunQueue
+  /** Undefined for the client of a service, to which background work does not give way. */
+  activity?: ClientActivity | undefined
   counters: CloseCounters
   limitHits: LimitHits
   received: ReceivedBytes
@@ -474,6 +478,7 @@ export class ClientConnection implements ClientSession, MonitoredConnection {
     const { clock, limits } = this.#options
     const now = clock.mono()
     if (now - this.#busySince > limits.blockMs) this.#logLoopBlock(slot, Math.round(now - this.#busySince))
+    this.#options.activity?.record(this.#busySince, now)
     this.#busySince = now
     this.#freeFrameOfWaiter()
   }

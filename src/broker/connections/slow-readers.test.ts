@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { RequestResources } from '../requests/request-resources.ts'
-import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from '../requests/response-memory.ts'
 import { SlowReaderEvictor } from './slow-readers.ts'
 
@@ -36,7 +35,7 @@ function withUnread(...mebibytes: number[]) {
 
 test('large requests and fetches wait until a client that reads nothing is closed', async () => {
   const { clock, memory, readers, closed } = withUnread(60, 50)
-  const { serving } = new RequestResources(new RequestScheduler(clock), memory)
+  const { serving } = new RequestResources(clock.scheduler.requests, memory)
   serving.wait('flow', MIB, () => {})
   const reservation = memory.reserve(MIB, () => true, fetcher)
   expect([serving.waitingCount, isPromise(reservation)]).toEqual([1, true])
@@ -64,7 +63,7 @@ test('as many of the clients that read only a trickle are closed as it takes, th
 
 test('clients that read one response after another stay, and then make room for a large request', async () => {
   const { clock, memory, readers, closed } = withUnread(30, 40)
-  const { serving } = new RequestResources(new RequestScheduler(clock), memory)
+  const { serving } = new RequestResources(clock.scheduler.requests, memory)
   serving.wait('flow', MIB, () => {})
   for (let seconds = 0; seconds < 10; seconds += 2) {
     for (const reader of readers) {

@@ -279,6 +279,7 @@ export class SocketServer {
       memory: group.requests,
       loginMemory: this.#loginMemory,
       scheduler: resources.scheduler,
+      activity: group === this.#ofListeners ? clock.scheduler.clients : undefined,
       responses,
       counters: this.counters,
       limitHits,

@@ -35,18 +35,18 @@ export const adoptPartitions = handler(AdoptPartitions, {
           error instanceof KafkaError ? error : new KafkaError('KAFKA_STORAGE_ERROR', String(error))
         Object.assign(result, wireErrorOf(failure, broker))
       }
-      await broker.turnBudget.pause()
+      await broker.foregroundWork.pause()
     })
     return { topics: results }
   },
 })
 
 async function checkVisibility(context: HandlerContext): Promise<number> {
-  const { cluster, internalTopics, turnBudget } = context.broker
+  const { cluster, internalTopics, foregroundWork } = context.broker
   for (const { name } of [...cluster.metadata.topics]) {
     if (!internalTopics.find(name) && !isGrantedOnTopic(context, AclOperation.DESCRIBE, name))
       return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    await turnBudget.pause()
+    await foregroundWork.pause()
   }
   return ErrorCode.NONE
 }

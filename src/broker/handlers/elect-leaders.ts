@@ -66,7 +66,7 @@ export const electLeaders = handler(ElectLeaders, {
 type Topics = NonNullable<RequestOf<typeof ElectLeaders>['topicPartitions']>
 
 /** Returns all topics, each with the partitions that need an election of this type. */
-async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Promise<Topics> {
+async function findDue(type: number, { cluster, foregroundWork }: BrokerContext): Promise<Topics> {
   const topics: Topics[number][] = []
   for (const topic of [...cluster.metadata.topics]) {
     const partitions = topic.partitions.flatMap((image, index) => {
@@ -74,7 +74,7 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
       return (type === PREFERRED ? leaderId !== nodesOf(image)[0] : leaderId < 0) ? index : []
     })
     topics.push({ topic: topic.name, partitions })
-    await turnBudget.pause()
+    await foregroundWork.pause()
   }
   return topics
 }

@@ -39,7 +39,7 @@ import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
 import { requestTopicKeyOf } from '../requests/repeated-partitions.ts'
 import { memoryOf } from '../requests/request-context.ts'
-import { flowOf } from '../requests/request-scheduler.ts'
+import { flowOf } from '../requests/request-flow.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Request = RequestOf<typeof Fetch>

@@ -32,7 +32,7 @@ export async function clients({ context, server }: ViewContext, { filter, order,
   const open = [...server.connections]
   const closed = server.failedConnections.newestFirst()
   for (const [index, entry] of [...open, ...closed].entries()) {
-    if (index % 256 === 255) await context.turnBudget.pause()
+    if (index % 256 === 255) await context.backgroundWork.pause()
     if (entry.listenerName === SERVICE_LISTENER) continue
     const one = 'summarize' in entry ? entry.summarize() : entry
     const rates = one.isClosed ? NOTHING : ratesOf(one.usage, context.clock.wall())

@@ -43,7 +43,7 @@ function* groupsOf({ groups }: BrokerContext, name?: string) {
 }
 
 async function committedOffsetsOf(
-  { cluster, turnBudget }: BrokerContext,
+  { cluster, backgroundWork }: BrokerContext,
   { store }: GroupPartition,
   { id: name, protocolType }: Group,
 ): Promise<GroupOffsets> {
@@ -62,7 +62,7 @@ async function committedOffsetsOf(
       found.set(topic, subscribes ? partitions.map((_, index) => [index, null]) : [])
     }
     found.get(topic)![partitionIndex] = [partitionIndex, committed.offset]
-    await turnBudget.pause()
+    await backgroundWork.pause()
   }
   const topics = Array.from(found, ([topic, sparse]) => ({ topic, positions: sparse.filter(Boolean) }))
   return { name, topics, isPartial }

@@ -25,7 +25,7 @@ export async function rebalancedGroups(
   const groups = []
   let length = 0
   for (const group of history.groupIds()) {
-    const turn = context.turnBudget.pause()
+    const turn = context.backgroundWork.pause()
     if (turn) await turn
     if (!group.toLowerCase().includes(wanted)) continue
     if (!isAllowed(asking, AclOperation.DESCRIBE, ResourceType.GROUP, group)) continue

@@ -38,7 +38,7 @@ export async function partitionReaders({ context }: ViewContext, question: Quest
   const isFull = () => readers.length === READERS_MAX || length > IDS_LENGTH_MAX
   for (const coordinator of [...context.groups.runtime.coordinators()])
     for (const { group } of coordinator.groups()) {
-      await context.turnBudget.pause()
+      await context.backgroundWork.pause()
       if (isFull()) break
       const { id, type, size } = group
       if (!isAllowed(asking, AclOperation.DESCRIBE, ResourceType.GROUP, id)) continue

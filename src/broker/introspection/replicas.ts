@@ -49,7 +49,7 @@ export async function partitions(
   { context }: ViewContext,
   { principal, filter, skip, limit }: { principal: Principal; filter: string; skip: number; limit: number },
 ) {
-  const { cluster, turnBudget } = context
+  const { cluster, backgroundWork } = context
   const asking = accessContextOf(context, principal)
   const isWanted = (name: string) => name.toLowerCase().includes(filter.toLowerCase())
   const counts = { total: 0, leaderless: 0, underReplicated: 0 }
@@ -68,9 +68,9 @@ export async function partitions(
     const isShown = topic && isWanted(name) && isAllowedOnTopic(asking, AclOperation.DESCRIBE, name)
     for (let index = 0; isShown && index < topic.partitions.length; index++) {
       add(summarize(cluster, topic, index))
-      if (index % 256 === 255) await turnBudget.pause()
+      if (index % 256 === 255) await backgroundWork.pause()
     }
-    await turnBudget.pause()
+    await backgroundWork.pause()
   }
   return { ...counts, rows: ranks.flat().slice(skip, skip + limit) }
 }

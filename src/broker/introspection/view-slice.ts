@@ -18,7 +18,7 @@ const DURATION_MS_MAX = 200
 
 /** Returns the rows of the items after the first `skip`. `rowOf` may leave an item out. */
 export async function viewSliceOf<Item, Row>(
-  { clock, turnBudget }: BrokerContext,
+  { clock, backgroundWork }: BrokerContext,
   items: Iterable<Item>,
   skip: number,
   rowOf: (item: Item) => Row | undefined | Promise<Row | undefined>,
@@ -34,7 +34,7 @@ export async function viewSliceOf<Item, Row>(
       rows.push(row)
       length += JSON.stringify(row).length
     }
-    await turnBudget.pause()
+    await backgroundWork.pause()
     if (length > LENGTH_MAX || clock.mono() > deadline) return { rows, next }
   }
   return { rows }

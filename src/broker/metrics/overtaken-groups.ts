@@ -14,7 +14,7 @@ import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 
-type Parts = Pick<BrokerContext, 'tasks' | 'turnBudget' | 'cluster' | 'groups' | 'shareGroups'>
+type Parts = Pick<BrokerContext, 'tasks' | 'backgroundWork' | 'cluster' | 'groups' | 'shareGroups'>
 
 type Position = readonly [topic: TopicImage, index: number, offset: number]
 
@@ -58,7 +58,7 @@ export class OvertakenGroups {
         const loss = await this.#findLoss(positions).catch(() => undefined) // the coordinator may have moved
         if (loss)
           found.push(`${loss} were deleted before the group ${JSON.stringify(group.id)} had read them`)
-        await this.#parts.turnBudget.pause()
+        await this.#parts.backgroundWork.pause()
       }
     this.#starts.clear()
     const remedy = 'Raise retention.ms. This warning ends when the group goes on, or is deleted'
@@ -66,10 +66,10 @@ export class OvertakenGroups {
   }
 
   async #findLoss(positions: AsyncIterable<Position>): Promise<string | undefined> {
-    const { cluster, turnBudget } = this.#parts
+    const { cluster, backgroundWork } = this.#parts
     for await (const [topic, index, offset] of positions) {
       this.#positions++
-      await turnBudget.pause()
+      await backgroundWork.pause()
       if (this.#task.isStopped) break
       if (offset < 0 || !topic.partitions[index]) continue
       const start = await this.#startOf(topic, index)

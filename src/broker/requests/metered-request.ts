@@ -15,8 +15,8 @@
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import { type BudgetLimits, RequestBudget } from '../../protocol/request-budget.ts'
 import { memoryOf, type RequestContext } from './request-context.ts'
+import { flowOf } from './request-flow.ts'
 import type { RequestResources } from './request-resources.ts'
-import { flowOf } from './request-scheduler.ts'
 import type { WorkingMemory } from './working-memory.ts'
 
 /** Time after which long work yields. */

@@ -1,9 +1,10 @@
 /** Defines a request that is being served, and the parts of the broker that all requests share. */
 
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { RequestBudget } from '../../protocol/request-budget.ts'
 import type { AuditLog } from '../../security/audit-log.ts'
@@ -32,7 +33,9 @@ export interface BrokerCore extends ClientMemory {
   readonly throttle: Throttle
   readonly limitHits: LimitHits
   /** The time in a turn for all requests that look at the whole cluster. */
-  readonly turnBudget: TurnBudget
+  readonly foregroundWork: SchedulingGroup
+  /** The same for work that no Kafka client waits for. */
+  readonly backgroundWork: SchedulingGroup
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger

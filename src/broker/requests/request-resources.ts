@@ -1,7 +1,7 @@
 /**
  * The time and the heap that all requests of Kafka's protocol share, and what a request is estimated to need.
  */
-import type { RequestScheduler } from './request-scheduler.ts'
+import type { RunQueue } from '../../base/scheduling/run-queue.ts'
 import type { ResponseMemory } from './response-memory.ts'
 import { WorkingMemory } from './working-memory.ts'
 
@@ -18,7 +18,7 @@ const RESPONSE_BYTES_MIN = 16 << 20
 const POLL_MS = 500
 
 export class RequestResources {
-  readonly scheduler: RequestScheduler
+  readonly scheduler: RunQueue
   /** The memory of requests that finish as soon as the broker can. */
   readonly serving: WorkingMemory
   /** The memory of fetches. It is separate, because their clients choose how long they wait. */
@@ -27,7 +27,7 @@ export class RequestResources {
   readonly responseBytesMax: number
   #smallBytesMax = SMALL_BYTES_MAX
 
-  constructor(scheduler: RequestScheduler, responses: ResponseMemory) {
+  constructor(scheduler: RunQueue, responses: ResponseMemory) {
     this.scheduler = scheduler
     this.responseBytesMax = Math.max(responses.bytesMax, RESPONSE_BYTES_MIN)
     const isAllowed = (bytes: number) => bytes <= SMALL_BYTES_MAX || !responses.isOverdrawn

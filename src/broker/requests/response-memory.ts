@@ -20,7 +20,7 @@
  * take turns, so that the many connections of one cannot keep the others waiting.
  */
 import { FairQueue } from '../../base/collections/fair-queue.ts'
-import { flowOf } from './request-scheduler.ts'
+import { flowOf } from './request-flow.ts'
 import type { ClientSession } from './session.ts'
 
 /** The largest size of a fetch response, in bytes, while the memory is full. */

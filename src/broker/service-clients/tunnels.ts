@@ -9,11 +9,12 @@
  * - No id is used twice, not even after a restart. So a late chunk never reaches another user's tunnel.
  * - When a peer link is lost, both brokers close the tunnels that have used it.
  */
+
 import type { Clock } from '../../base/clock.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { TurnQueue } from '../../base/turn-queue.ts'
 import type { Peers } from '../../cluster/links/peers.ts'
 import { peerMethod, schemaCodec } from '../../protocol/peer-method.ts'
 import { bool, bytes, int8, string } from '../../protocol/schema.ts'
@@ -70,7 +71,7 @@ export class Tunnels {
   readonly #inFlight = new Map<number, { readonly small: Semaphore; readonly large: Semaphore }>()
   readonly #idPrefix: string
   /** The share of the event loop for all clients of services together. */
-  readonly #turns: TurnQueue
+  readonly #turns: SchedulingGroup
   #lastId = 0
 
   constructor(options: TunnelsOptions) {
@@ -78,7 +79,7 @@ export class Tunnels {
     options.peers.handle(deliverMethod, async ({ id, client, isFromClient, kind, chunk }, { nodeId }) => ({
       receipt: await this.#receive({ id, nodeId, client, isClientEnd: !isFromClient }, kind, chunk),
     }))
-    this.#turns = new TurnQueue(options.clock)
+    this.#turns = new SchedulingGroup(options.clock, 'background')
     this.#idPrefix = options.random.bytes(12).toString('base64url')
     options.peers.onLost.subscribe(lostId => {
       for (const { end, nodeId } of this.#ends.values()) if (nodeId === lostId) end.close()

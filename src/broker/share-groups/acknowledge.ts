@@ -116,7 +116,7 @@ export async function acknowledge(
   }
   const work = []
   for (const [result, entries] of entriesOf) {
-    if (work.length > 0) await context.broker.turnBudget.pause()
+    if (work.length > 0) await context.broker.foregroundWork.pause()
     work.push(carryOut(result, joined(entries)))
   }
   await Promise.all(work)

@@ -84,7 +84,7 @@ export class ShareAcquisition {
   }
 
   async run(): Promise<void> {
-    const { clock, turnBudget } = this.#context.broker
+    const { clock, foregroundWork } = this.#context.broker
     const { resources } = memoryOf(this.#context)
     const { partitions } = this.#session
     const { maxWaitMs, minBytes, maxRecords } = this.#request
@@ -105,7 +105,7 @@ export class ShareAcquisition {
           !this.#isHeldBack &&
           (this.#takesSuspect || partitions.values().some(({ queue }) => queue?.hasRecords))
         if (remainingMs <= (hasMore ? -SKIP_MS : 0)) break
-        await (hasMore ? turnBudget.pause() : this.#wait(remainingMs))
+        await (hasMore ? foregroundWork.pause() : this.#wait(remainingMs))
       }
     } finally {
       for (const { queue } of partitions.values()) queue?.offer()
@@ -126,7 +126,7 @@ export class ShareAcquisition {
       const promise = this.#hasResult(one) ? undefined : this.#guard(one, () => this.#open(one))
       if (!promise) continue
       opening.push(promise)
-      await this.#context.broker.turnBudget.pause()
+      await this.#context.broker.foregroundWork.pause()
     }
     if (opening.length > 0) await Promise.all(opening)
     for (const one of this.#choose(partitions)) {

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts'
-import { TurnQueue } from '../../base/turn-queue.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { type InterBrokerClient, requireSuccess } from '../../cluster/inter-broker-client.ts'
 import { retryAtLeader } from '../../cluster/leader-router.ts'
@@ -58,12 +58,12 @@ export interface ShareStateClientOptions {
 
 export class ShareStateClient {
   readonly #options: ShareStateClientOptions
-  readonly #budget: TurnQueue
+  readonly #budget: SchedulingGroup
   readonly #closing = { aborted: false }
 
   constructor(options: ShareStateClientOptions) {
     this.#options = options
-    this.#budget = new TurnQueue(options.clock)
+    this.#budget = new SchedulingGroup(options.clock, 'foreground')
   }
 
   /** Reads the state of a share partition without fencing its leader. Undefined if it has none. */

@@ -45,10 +45,10 @@ export async function serveShareStates<M extends ShareMethod, Blank extends obje
     const served = []
     for (const input of partitions) {
       served.push(serve(topicId, input))
-      if (served.length % TURN_PARTITIONS === 0) await broker.turnBudget.yield()
+      if (served.length % TURN_PARTITIONS === 0) await broker.foregroundWork.yield()
     }
     results.push({ topicId, partitions: await Promise.all(served) })
-    await broker.turnBudget.pause()
+    await broker.foregroundWork.pause()
   }
   return { results }
 }

@@ -7,10 +7,12 @@
  * - The source is only read.
  * - The mark comes last. A second run skips a partition that has one, and the objects that are there.
  */
-import { type Clock, TurnBudget } from '../../base/clock.ts'
+
+import type { Clock } from '../../base/clock.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Random } from '../../base/random.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { forEachConcurrently, type Semaphore } from '../../base/semaphore.ts'
 import { buildSkipBatch } from '../../cluster/partitions/offset-jump.ts'
 import { stampBatch } from '../../protocol/record-batch.ts'
@@ -73,7 +75,7 @@ export async function copyPartition(
       world.clock.wall(),
     )
   const undeleted = copy.undeletes
-    ? await undelete(from, base, { draft: draftOn(), turns: new TurnBudget(world.clock) })
+    ? await undelete(from, base, { draft: draftOn(), turns: new SchedulingGroup(world.clock, 'background') })
     : undefined
   if (undeleted) base = { ...undeleted.manifest, id: base.id }
   const present = new Set((await Array.fromAsync(to.names())).flat())

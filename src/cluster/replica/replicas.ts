@@ -335,13 +335,7 @@ export class Replicas implements ReplicaNetwork {
   receive(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void {
     const { reader } = frame
     if (frame.kind === FrameKind.GROUPS) {
-      for (const { key, message, bytes } of decodeGroups(frame)) {
-        const replica = this.#replicas.get(key)
-        if (nodeOf(message.from) !== nodeId) continue
-        if (replica) this.#deliver(replica, message, bytes, ref)
-        else if (message.type === 'vote request' && this.#early.size < EARLY_MAX)
-          this.#early.set(key, message)
-      }
+      this.#receiveMessages(nodeId, frame, ref)
     } else if (frame.kind === FrameKind.LEADERS) {
       const message = decodeFrom(reader, LeadersMessage, 0)
       const claims = this.leaders.receive(nodeId, message)
@@ -371,6 +365,20 @@ export class Replicas implements ReplicaNetwork {
     this.history.begin(replica, 'resigned', nodeId)
     replica.loseLeader()
     this.campaigns.awaitLeader(replica)
+  }
+
+  #receiveMessages(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void {
+    const { clock } = this.#options
+    const beganMs = clock.mono()
+    let isForClients = false
+    for (const { key, message, bytes } of decodeGroups(frame)) {
+      const replica = this.#replicas.get(key)
+      if (nodeOf(message.from) !== nodeId) continue
+      isForClients ||= bytes.length > 0 && !replica?.log.settings.isBackground
+      if (replica) this.#deliver(replica, message, bytes, ref)
+      else if (message.type === 'vote request' && this.#early.size < EARLY_MAX) this.#early.set(key, message)
+    }
+    if (isForClients) clock.scheduler.clients.record(beganMs, clock.mono())
   }
 
   #deliver(replica: Replica, message: RaftMessage, bytes: Buffer, ref: BufferRef | null): void {

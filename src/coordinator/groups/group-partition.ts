@@ -10,9 +10,9 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import { TurnBudget } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { isFairShare, type QuotaOwner } from '../../base/owner-quota.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { ProducerIdAndEpoch } from '../../protocol/record-batch.ts'
@@ -92,7 +92,7 @@ export class GroupPartition implements PartitionCoordinator {
    * Restores all groups from the store, including those that have committed offsets but never had members.
    */
   async load(): Promise<void> {
-    const budget = new TurnBudget(this.#context.clock)
+    const budget = new SchedulingGroup(this.#context.clock, 'foreground')
     for (const [groupId, records] of await this.store.groups()) {
       this.#restore(groupsFromRecords(groupId, records, this.world))
       if (records.length > 0) await budget.pause()

@@ -7,8 +7,9 @@
  * - All other offsets expire when the retention time has passed since their own commit.
  * - An empty group without offsets is removed as well.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+
 import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { OffsetDelete } from '../../protocol/messages/offset-delete.ts'
@@ -118,7 +119,7 @@ export interface DeletedTopic {
 export async function deleteTopicOffsets(
   partition: GroupPartition,
   topics: readonly DeletedTopic[],
-  budget: TurnBudget,
+  budget: SchedulingGroup,
 ): Promise<void> {
   const byName = Map.groupBy(topics, ({ name }) => name)
   const onlyName = byName.size === 1 ? topics[0]!.name : undefined

@@ -10,7 +10,7 @@ import type { BackgroundTask } from '../../base/background-tasks.ts'
 import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { TurnQueue } from '../../base/turn-queue.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_REGIONS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { readCommittedRecords } from '../../state-machines/committed-records.ts'
@@ -64,14 +64,14 @@ export class RegionReplicas {
   readonly #damaged = new Set<string>()
   readonly #restarts = new Set<Timer>()
   /** The regions take turns. Otherwise each would spend its budget in every turn of the event loop. */
-  readonly #turns: TurnQueue
+  readonly #turns: SchedulingGroup
   readonly #syncs: BackgroundTask
   #isClosed = false
 
   constructor(options: RegionReplicasOptions) {
     this.#options = options
     this.#syncs = options.tasks.create('kv-region-sync', { everyMs: SYNC_MS }, () => this.#sync())
-    this.#turns = new TurnQueue(options.clock)
+    this.#turns = new SchedulingGroup(options.clock, 'background')
     for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.lead(partition)
   }
 
@@ -144,9 +144,8 @@ export class RegionReplicas {
     const log = new PartitionRegionLog(partitionLog)
     const logBytesMin = config.value('loggerhead.kv.log.bytes')
     const onFailed = (error: Error) => this.#fail(error, partition)
-    const pause = () => this.#turns.yield()
     const region = await RegionReplica.open(
-      { ...this.#options, log, engine, logBytesMin, pause, onFailed },
+      { ...this.#options, log, engine, logBytesMin, work: this.#turns, onFailed },
       signal,
     )
     const size = new KvSize(region, clock, quota)

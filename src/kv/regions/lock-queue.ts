@@ -8,8 +8,9 @@
  * Invariant: a waiter is compared with the others only when it arrives, and when its blocker has gone. Those
  * of a contended key form a chain, so a released lock wakes one of them.
  */
+
 import { type Clock, waitAtMost } from '../../base/clock.ts'
-import type { TurnQueue } from '../../base/turn-queue.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { KvMachine } from '../machine/kv-machine.ts'
 import { conflicts, findBlocker, type LockClaim } from '../machine/locks.ts'
 
@@ -24,13 +25,13 @@ const WAIT_MS = 1_000
 export class LockQueue {
   readonly #machine: Pick<KvMachine, 'shard'>
   readonly #clock: Clock
-  readonly #turns: TurnQueue
+  readonly #turns: SchedulingGroup
   /** In the order of their ages. One whose command is on the way into the log is still here. */
   readonly #waiters: Waiter[] = []
   /** The releases for which somebody waits, by the id of the lock. */
   readonly #releases = new Map<number, PromiseWithResolvers<void>>()
 
-  constructor(machine: Pick<KvMachine, 'shard'>, clock: Clock, turns: TurnQueue) {
+  constructor(machine: Pick<KvMachine, 'shard'>, clock: Clock, turns: SchedulingGroup) {
     this.#machine = machine
     this.#clock = clock
     this.#turns = turns

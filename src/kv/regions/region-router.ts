@@ -9,8 +9,8 @@
 
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { coalesced } from '../../base/coalesced.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { KeyedSemaphore } from '../../base/semaphore.ts'
-import { TurnQueue } from '../../base/turn-queue.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, type KvErrorName } from '../errors.ts'
 import { encodeCommand, type NewKvCommand } from '../machine/command.ts'
@@ -71,7 +71,7 @@ export function requireRegionResult(result: RegionResult): RegionResult {
 export class RegionRouter {
   readonly #options: RegionRouterOptions
   /** Many requests can go on at the same moment, when they have waited for the same lock or response. */
-  readonly turns: TurnQueue
+  readonly turns: SchedulingGroup
   readonly retries: Record<RetryCause, number> = { wrong_region: 0, locked: 0, no_leader: 0, aborted: 0 }
   #map = { name: '', value: RegionMap.decode(undefined) }
   #newest = { generation: 0, revision: 0 }
@@ -85,7 +85,7 @@ export class RegionRouter {
 
   constructor(options: RegionRouterOptions) {
     this.#options = options
-    this.turns = new TurnQueue(options.clock)
+    this.turns = new SchedulingGroup(options.clock, 'background')
   }
 
   /** 0 if the store has no regions. */

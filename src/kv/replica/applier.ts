@@ -4,9 +4,11 @@
  * If the log no longer has the next command, or the engine was lost, the state first comes from a checkpoint
  * in the log.
  */
+
 import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { LogCheckpointLoader } from '../machine/checkpoint.ts'
 import { decodeCommand, type KvCommand } from '../machine/command.ts'
 import type { AppliedCommand, KvMachine } from '../machine/kv-machine.ts'
@@ -16,8 +18,8 @@ export interface KvApplierOptions {
   log: RegionLog
   machine: KvMachine
   clock: Clock
-  /** Resolves when the next slice may begin. */
-  pause: () => Promise<void>
+  /** A log in memory is read without a turn of the event loop. */
+  work: SchedulingGroup
   onApplied: (command: KvCommand, outcome: AppliedCommand, logged: LoggedCommand) => void
   /** Called when the machine has written a part of a large command. */
   onPart: (logged: LoggedCommand) => void
@@ -31,8 +33,6 @@ export interface KvApplierOptions {
 
 /** Time until the next attempt if the disk was full, or if the log could not be read. */
 const RETRY_MS = 200
-/** Time after which the broker serves others before more is applied. */
-const SLICE_MS = 10
 
 export class KvApplier {
   readonly #options: KvApplierOptions
@@ -43,8 +43,6 @@ export class KvApplier {
   #restoration: LogCheckpointLoader | undefined
   /** The offset from which on the restoration needs the log. */
   #restoredEnd = 0
-  /** Time at which the broker last had the chance to serve others. */
-  #sliceBegan = 0
 
   constructor(options: KvApplierOptions) {
     this.#options = options
@@ -52,9 +50,7 @@ export class KvApplier {
 
   /** Applies what is committed, unless that happens already. */
   run(): void {
-    if (this.#isRunning) return
-    this.#sliceBegan = this.#options.clock.mono()
-    this.#continue()
+    if (!this.#isRunning) this.#continue()
   }
 
   #continue(): void {
@@ -110,21 +106,9 @@ export class KvApplier {
       if (part.start > this.#position) await this.#beginRestoration(part.start)
       const isDone = this.#restoration ? await this.#restore(part) : await this.#applyPart(part)
       if (isDone) break
-      await this.#rest()
+      await this.#options.work.pause()
     }
     return hasRead
-  }
-
-  /**
-   * Lets the broker serve others if much was applied without a break. A log in memory is read without one, so
-   * the other brokers could take this one for lost.
-   */
-  #rest(): Promise<void> | undefined {
-    const { clock, pause } = this.#options
-    if (clock.mono() - this.#sliceBegan < SLICE_MS) return undefined
-    return pause().then(() => {
-      this.#sliceBegan = clock.mono()
-    })
   }
 
   async #beginRestoration(start: number): Promise<void> {
@@ -158,7 +142,7 @@ export class KvApplier {
         const command = decodeCommand(Buffer.from(logged.command))
         const outcome = await machine.apply(command, logged.offset) // may call `report`
         applied.push([command, outcome, logged])
-        const resting = this.#rest()
+        const resting = this.#options.work.pause()
         if (resting) await resting
         // Deferred reads need the store as it is now.
         if (!machine.isBatchFull && outcome.reads.length === 0) continue

@@ -8,9 +8,11 @@
  * - Commands are applied one after another, in the order of the log.
  * - A linearizable read sees every command that was answered before the read began.
  */
-import { type Clock, nextTurn } from '../../base/clock.ts'
+
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import {
   bool,
   type DecodedMessage,
@@ -44,8 +46,8 @@ export interface RegionReplicaOptions {
   timeoutMs: number
   /** The log may always grow to this size. */
   logBytesMin: number
-  /** Resolves when long work may go on. The default is the next turn of the event loop. */
-  pause?: () => Promise<void>
+  /** The group for long work, if it is shared with other regions. */
+  work?: SchedulingGroup
   /** Called when the engine has failed. The region is closed then, and must be opened again. */
   onFailed?: (error: Error) => void
 }
@@ -90,6 +92,7 @@ interface Proposal {
 const NAME_BYTES = 8
 /** Size of the commands from which on a batch in the log has no more. */
 const BATCH_BYTES_MAX = 1 << 20
+const GATHER_MS_MAX = 20
 
 export class RegionReplica {
   readonly machine: KvMachine
@@ -102,6 +105,7 @@ export class RegionReplica {
   readonly #applier: KvApplier
   readonly #trimmer: LogTrimmer
   readonly #options: RegionReplicaOptions
+  readonly #work: SchedulingGroup
   readonly #timeouts: TimeoutQueue<unknown>
   readonly #name: Buffer
   #proposals: Proposal[] = []
@@ -116,8 +120,9 @@ export class RegionReplica {
   #restores: number
   #isClosed = false
 
-  private constructor(options: RegionReplicaOptions, machine: KvMachine) {
+  private constructor(options: RegionReplicaOptions, machine: KvMachine, work: SchedulingGroup) {
     this.#options = options
+    this.#work = work
     this.machine = machine
     this.#restores = machine.restores
     machine.onDamage = error => this.#fail(error)
@@ -146,7 +151,7 @@ export class RegionReplica {
     this.#applier = new KvApplier({
       ...options,
       machine,
-      pause: () => this.pause(),
+      work,
       onApplied: (command, outcome, logged) => this.#applied(command, outcome, logged),
       onPart: ({ origin }) => {
         this.#longCaller ??= this.#takeCaller(origin)
@@ -172,9 +177,12 @@ export class RegionReplica {
    * room, or until `signal` ends it.
    */
   static async open(options: RegionReplicaOptions, signal?: AbortSignal): Promise<RegionReplica> {
-    const { engine, log } = options
-    const pause = () => pauseOf(options)
-    const region = new RegionReplica(options, await KvMachine.open(engine, log.incarnation, pause))
+    const { engine, log, work = new SchedulingGroup(options.clock, 'background') } = options
+    const region = new RegionReplica(
+      options,
+      await KvMachine.open(engine, log.incarnation, () => work.yield()),
+      work,
+    )
     const close = () => void region.close()
     signal?.addEventListener('abort', close)
     try {
@@ -266,7 +274,7 @@ export class RegionReplica {
 
   /** Resolves after the broker has served other clients. Long reads wait for this now and then. */
   pause(): Promise<void> {
-    return pauseOf(this.#options)
+    return this.#work.yield()
   }
 
   /** Writes a command to the log. Resolves with its outcome when this replica has applied it. */
@@ -277,8 +285,7 @@ export class RegionReplica {
   proposeEncoded(command: Buffer): Promise<CommandOutcome> {
     return this.#carryOut(command, proposal => {
       this.#proposals.push(proposal)
-      // The commands of one turn are one batch in the log.
-      if (this.#proposals.length === 1) this.#options.clock.soon(() => this.#appendAll())
+      if (this.#proposals.length === 1) this.#options.clock.soon(() => void this.#gatherBatch())
     })
   }
 
@@ -373,7 +380,21 @@ export class RegionReplica {
     this.machine.isClosed = true
   }
 
-  /** Appends what was proposed in this turn, in batches of limited size. */
+  /**
+   * Waits for the requests that are queued already, as long as they add commands. Short turns would otherwise
+   * turn one batch of a hundred commands into fifty.
+   */
+  async #gatherBatch(): Promise<void> {
+    const { clock } = this.#options
+    const endMs = clock.mono() + GATHER_MS_MAX
+    for (let seen = 0; seen < this.#proposals.length && this.#work.hasBacklog && clock.mono() < endMs; ) {
+      seen = this.#proposals.length
+      await this.#work.yield()
+    }
+    this.#appendAll()
+  }
+
+  /** Appends what was proposed, in batches of limited size. */
   #appendAll(): void {
     let batch: Proposal[] = []
     let bytes = 0
@@ -465,8 +486,4 @@ export class RegionReplica {
     void this.close()
     this.#options.onFailed?.(error)
   }
-}
-
-function pauseOf({ pause, clock }: RegionReplicaOptions): Promise<void> {
-  return pause?.() ?? nextTurn(clock)
 }

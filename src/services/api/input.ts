@@ -1,7 +1,8 @@
 /** Reads the input of a route from a request, and checks it. */
+
 import * as v from 'valibot'
-import type { TurnBudget } from '../../base/clock.ts'
 import { type HttpRequest, queryOf } from '../../base/http/http.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { apiError } from './failure.ts'
 
 const BODY_BYTES_MAX = 64 << 10
@@ -13,7 +14,7 @@ const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{')
 /** Returns the JSON body of a request. `checkInput` must follow. */
 export async function readJsonBody(
   request: HttpRequest,
-  budget: TurnBudget,
+  budget: SchedulingGroup,
   bytesMax = BODY_BYTES_MAX,
 ): Promise<unknown> {
   // A form of another site cannot send this type.
@@ -28,7 +29,7 @@ export async function readJsonBody(
   }
 }
 
-async function requireFewValues(json: Buffer, budget: TurnBudget): Promise<void> {
+async function requireFewValues(json: Buffer, budget: SchedulingGroup): Promise<void> {
   let values = 0
   let isInString = false
   for (let at = 0; at < json.length; ) {

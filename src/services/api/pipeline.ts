@@ -74,7 +74,7 @@ export class RoutePipeline<Route extends ApiRoute> {
       const isChange = !isGet && !route.isSafe
       if (isChange && api.port === 'http' && host.auth.isHttpPortReadOnly)
         throw apiError(403, 'READ_ONLY', READ_ONLY_PORT_TEXT)
-      const readBody = () => readJsonBody(request, host.turnBudget, route.bodyBytesMax)
+      const readBody = () => readJsonBody(request, host.backgroundWork, route.bodyBytesMax)
       const given =
         api.hasInputInBody && !isGet
           ? await readBody()

@@ -35,7 +35,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
   }
   const server = new S3Server(context)
   void warnOfOwnEndpoint(host)
-  const jobs = [sweepJob, abandonedBlobJob, lifecycleJob(host.turnBudget), bucketDeletionJob]
+  const jobs = [sweepJob, abandonedBlobJob, lifecycleJob(host.backgroundWork), bucketDeletionJob]
   const relayFor = openRelays(host)
   return {
     http: request => server.respond(request),

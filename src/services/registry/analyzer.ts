@@ -5,9 +5,11 @@
  * Invariant: a task carries at most one large schema beside its subject, or about a mebibyte of small ones,
  * because the event loop must copy them.
  */
+
 import { LRUCache } from 'lru-cache'
-import { type Clock, TurnBudget } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import { ensureEntry } from '../../base/collections/maps.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Thread, ThreadTask } from '../../base/thread.ts'
 import type { MessageIndexes, SchemaLimits, SchemaStrictness } from '../../schemas/format.ts'
@@ -53,7 +55,7 @@ export class ThreadedAnalyzer {
   readonly #limits: RegistryLimits
   readonly #jobLimits: SchemaLimits
   readonly #clock: Clock
-  readonly #turns: TurnBudget
+  readonly #turns: SchedulingGroup
   /** With two, the thread has its next task when one ends. */
   readonly #tasks = new Semaphore(2)
   readonly #forRequests: Thread
@@ -71,7 +73,7 @@ export class ThreadedAnalyzer {
     this.#limits = limits
     this.#jobLimits = { depthMax: limits.depthMax, stepsMax: limits.stepsMax }
     this.#clock = clock
-    this.#turns = new TurnBudget(clock)
+    this.#turns = new SchedulingGroup(clock, 'foreground')
     this.#forRequests = openThread()
     this.#forPayloads = openThread()
     this.#forCostlyPayloads = openThread()

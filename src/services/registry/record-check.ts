@@ -9,8 +9,9 @@
  * - No record is refused for an id that was registered before it was sent.
  * - INVALID_RECORD means that a record is wrong. If the registry cannot tell, the producer tries again.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+
 import type { Logger } from '../../base/logger.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import { RecordCursor, STEP_HEADERS } from '../../protocol/record-cursor.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'
@@ -44,7 +45,7 @@ type Search = SchemaStore['peek']
 export class RecordCheck {
   readonly #store: SchemaStore
   readonly #analyzer: ThreadedAnalyzer
-  readonly #turns: TurnBudget
+  readonly #turns: SchedulingGroup
   readonly #logger: Logger
   readonly #peek: Search = find => this.#store.peek(find)
   readonly #cursor = new RecordCursor()
@@ -53,7 +54,7 @@ export class RecordCheck {
   /** Number of batches that were refused for their records. */
   refusals = 0
 
-  constructor(store: SchemaStore, analyzer: ThreadedAnalyzer, turns: TurnBudget, logger: Logger) {
+  constructor(store: SchemaStore, analyzer: ThreadedAnalyzer, turns: SchedulingGroup, logger: Logger) {
     this.#store = store
     this.#analyzer = analyzer
     this.#turns = turns

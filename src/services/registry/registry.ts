@@ -10,6 +10,7 @@
 
 import { clockValue } from '../../base/counter-jump.ts'
 import type { HealthCheck } from '../../base/health-check.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { implement } from '../contract.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
@@ -46,14 +47,13 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     analyzerUntil: (deadlineMs, signal) => analyzer.until(deadlineMs, signal),
   })
   await store.start()
-  const turns = host.turnBudget
-  const recordCheck = new RecordCheck(store, analyzer, turns, logger)
+  const recordCheck = new RecordCheck(store, analyzer, new SchedulingGroup(host.clock, 'foreground'), logger)
   const responses = new Map<number, number>([[200, 0]])
   registerMetrics(host, store, recordCheck, responses)
   const parts = {
     store,
     texts: analyzer,
-    turns,
+    turns: host.backgroundWork,
     bodies: new BodyLimiter(clock),
     clusterId: () => host.membership.clusterId,
   }

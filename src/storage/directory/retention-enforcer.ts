@@ -13,10 +13,11 @@
  */
 
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
-import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode, removeIfExists } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { LogSegment } from '../log/log-segment.ts'
 import { markSegmentsDeleted, removeDeletedSegments, segmentsBelowStart } from '../log/log-start.ts'
@@ -45,8 +46,6 @@ export interface RetentionForecast {
   readonly expiresInMs: number | null
   readonly nextRoundInMs: number
 }
-
-const SLICE_MS = 2
 
 export class RetentionEnforcer {
   readonly #options: RetentionOptions
@@ -131,7 +130,7 @@ export class RetentionEnforcer {
   async #runDirectory(directory: LogDirectory, urgent: boolean): Promise<void> {
     const { clock } = this.#options
     const withSegmentsToGo: PartitionLog[] = []
-    let sliceEnd = clock.mono() + SLICE_MS
+    const work = new SchedulingGroup(clock, 'background')
     for (const log of [...directory.logs]) {
       if (this.#isClosed) return
       if (log.damage || log.isClosed || log.isPinned) continue
@@ -142,9 +141,7 @@ export class RetentionEnforcer {
         if (!log.isClosed) this.#report(directory, error, log)
       }
       if (segmentsBelowStart(log).length > 0) withSegmentsToGo.push(log)
-      if (clock.mono() < sliceEnd) continue
-      await nextTurn(clock)
-      sliceEnd = clock.mono() + SLICE_MS
+      await work.pause()
     }
     if (withSegmentsToGo.length === 0) return
     // Only segments that are before the log start at this moment are deleted in this round, because the

@@ -23,6 +23,8 @@ export interface LogSettings {
   isCompacted: boolean
   /** Set for a blob log. Its index decides which records compaction removes, and Kafka's rules do not. */
   isIndexed?: boolean
+  /** Set for the log of a service. No Kafka client waits for its records. */
+  isBackground?: boolean
   isDeleted: boolean
   minCompactionLagMs: number
   maxCompactionLagMs: number

@@ -11,8 +11,9 @@
  * A cluster that replaces a lost one often has the same id and the same prefix. Its UUID is new, and a
  * cluster removes only objects with its own. `docs/formats/cluster-snapshot.md` describes the contents.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+
 import { listPages, type ObjectStore } from '../../base/objects/object-store.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Acl } from '../../security/acl.ts'
 import { openSealedFile, sealFile } from '../../storage/sealed-file.ts'
 
@@ -177,7 +178,10 @@ export async function findKvParts(
 }
 
 /** Returns the file of a snapshot. Equal snapshots have equal bytes. */
-export async function encodeClusterSnapshot(snapshot: ClusterSnapshot, budget: TurnBudget): Promise<Buffer> {
+export async function encodeClusterSnapshot(
+  snapshot: ClusterSnapshot,
+  budget: SchedulingGroup,
+): Promise<Buffer> {
   const lines: Buffer[] = []
   for (const [list, entries] of Object.entries(snapshot)) {
     for (let at = 0; at < entries.length; at += ENTRIES_PER_LINE) {

@@ -8,7 +8,7 @@
  *   log₄(largest piece / its first piece) times.
  * - A piece expires as a whole. So it takes at most a tenth of `retention.ms` and of `retention.bytes`.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { LogSettings } from '../../storage/log/log-settings.ts'
 import type { Piece } from './manifest.ts'
 import type { ManifestBuilder } from './manifest-builder.ts'
@@ -68,7 +68,7 @@ function longestRun(pieces: readonly Piece[], limits: MergeLimits): Piece[] {
 export async function mergePieces(
   draft: ManifestBuilder,
   run: readonly Piece[],
-  turns: TurnBudget,
+  turns: SchedulingGroup,
 ): Promise<void> {
   const { startOffset } = run[0]!
   const present = draft.piecesFrom(startOffset)

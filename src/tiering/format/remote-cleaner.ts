@@ -15,8 +15,9 @@
  * - A cleaned piece lists no aborted transaction. If one were listed without its marker, consumers would skip
  *   the later transactions of its producer.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+
 import type { AgeOf } from '../../base/retention-clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { Decompressor } from '../../protocol/decompressor.ts'
 import {
   BASE_TIMESTAMP_AT,
@@ -107,7 +108,7 @@ export interface RemoteCleaningOptions extends DirtyRange {
   readonly decompressor: Decompressor
   readonly wallMs: () => number
   readonly ageOf: AgeOf
-  readonly turns: TurnBudget
+  readonly turns: SchedulingGroup
 }
 
 /** How far a cleaning has come. If the version of a step is not accepted, its progress must be discarded. */

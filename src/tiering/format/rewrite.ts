@@ -3,7 +3,7 @@
  *
  * A new piece gets new checksums, which would hide damage for good. So every byte is checked when it is read.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { joinSpans, type Piece } from './manifest.ts'
 import type { ManifestBuilder } from './manifest-builder.ts'
 import { pieceName } from './names.ts'
@@ -20,7 +20,7 @@ export interface WholePiece {
 export async function readPiece(
   archive: RemotePartition,
   piece: Piece,
-  turns: TurnBudget,
+  turns: SchedulingGroup,
 ): Promise<WholePiece> {
   const index = await archive.index(piece)
   const blocks = []

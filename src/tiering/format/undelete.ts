@@ -11,7 +11,7 @@
  * one that has it. So the result is one state of compaction, followed by records as they were uploaded.
  */
 
-import type { TurnBudget } from '../../base/clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { batchBytesOf, batchPositions, lastOffsetOf, stampBatch } from '../../protocol/record-batch.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { ifReadable } from './catalog.ts'
@@ -26,7 +26,7 @@ import { readPiece } from './rewrite.ts'
 export interface UndeleteOptions {
   /** Writes the few pieces that join two manifests. It may belong to another archive. */
   readonly draft: ManifestBuilder
-  readonly turns: TurnBudget
+  readonly turns: SchedulingGroup
   /** Older manifests are not used. */
   readonly fromVersion?: number
   /** The id of a manifest that is used before all others, even if it is no ancestor. */
@@ -98,7 +98,7 @@ class JoinedHistory {
   manifest: RemoteManifest | undefined
   readonly #archive: RemotePartition
   readonly #draft: ManifestBuilder
-  readonly #turns: TurnBudget
+  readonly #turns: SchedulingGroup
   readonly #limit: number
   /** The aborted transactions whose markers are after the end. */
   #crossing: PieceIndex['aborted'] = []

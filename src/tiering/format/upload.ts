@@ -5,10 +5,11 @@
  * are never truncated. So even a deposed leader uploads the right bytes, and the end of every transaction in
  * a piece is known.
  */
+
 import { assert } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import type { TurnBudget } from '../../base/clock.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -43,7 +44,7 @@ export async function uploadPiece(
   draft: ManifestBuilder,
   log: PartitionLog,
   { startOffset, limit, bytesMax }: UploadRange,
-  turns: TurnBudget,
+  turns: SchedulingGroup,
 ): Promise<boolean> {
   const built = new PieceBuilder(startOffset)
   const producers = new Producers(draft.fields)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { TierFixture } from '../../../test/support/fixtures/tier-fixture.ts'
-import { TurnBudget } from '../../base/clock.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Producer } from '../../client/producer.ts'
 import { readRecords } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
@@ -29,7 +29,11 @@ async function piecesOf(fixture: TierFixture, index = 0): Promise<string[]> {
   const archive = broker.tiering.running!.tiers.archiveOf(partition)
   const pieces = []
   for await (const piece of archive.piecesFrom(await archive.manifest(partition.tier!.record.manifest), 0)) {
-    const { blocks } = await readPiece(archive, piece, new TurnBudget(fixture.cluster.client.clock))
+    const { blocks } = await readPiece(
+      archive,
+      piece,
+      new SchedulingGroup(fixture.cluster.client.clock, 'background'),
+    )
     const bytes = Buffer.concat(blocks)
     const records = [...batchPositions(bytes)].flatMap(at => readRecords(bytes, at))
     pieces.push(records.map(({ key, value }) => `${key}=${value ?? ''}`).join(' '))

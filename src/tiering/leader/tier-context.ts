@@ -1,10 +1,12 @@
 /** The parts and the settings that all work on the bucket shares. */
+
 import type { BackgroundTasks } from '../../base/background-tasks.ts'
-import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { Random } from '../../base/random.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import type { MetadataImage } from '../../cluster/metadata/metadata-image.ts'
 import type { GapRecorder } from '../../cluster/partitions/gap-recorder.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -45,7 +47,7 @@ export interface TierContext {
   readonly clock: Clock
   readonly tasks: BackgroundTasks
   readonly time: RetentionClock
-  readonly turns: TurnBudget
+  readonly turns: SchedulingGroup
   readonly random: Random
   readonly logger: Logger
 }

@@ -1,7 +1,6 @@
 import { nodeClock } from '../../../src/base/node/node-clock.ts'
 import type { BrokerContext } from '../../../src/broker/dispatch/broker-context.ts'
 import { RequestResources } from '../../../src/broker/requests/request-resources.ts'
-import { RequestScheduler } from '../../../src/broker/requests/request-scheduler.ts'
 import { ResponseMemory } from '../../../src/broker/requests/response-memory.ts'
 import type { Config } from '../../../src/settings/load.ts'
 
@@ -11,7 +10,7 @@ export function bareContext(config: Config): BrokerContext {
     apis: [],
     config,
     clock: nodeClock,
-    resources: new RequestResources(new RequestScheduler(nodeClock), new ResponseMemory(128 << 20)),
+    resources: new RequestResources(nodeClock.scheduler.requests, new ResponseMemory(128 << 20)),
     internalTopics: { find: () => undefined },
     throttle: { countsTime: false },
     cluster: { metadata: { storeAccess: { isEnabled: false } } },

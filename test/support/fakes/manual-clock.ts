@@ -1,10 +1,12 @@
 import type { Clock, Timer } from '../../../src/base/clock.ts'
+import { Scheduler } from '../../../src/base/scheduling/scheduler.ts'
 
 /**
  * A clock whose time changes only when a test calls one of its methods. Work without a delay still runs on
  * the real event loop.
  */
 export class ManualClock implements Clock {
+  readonly scheduler: Scheduler = new Scheduler(this)
   #mono = 0
   #wall: number
   /** The time that passes with each call of `mono`, as if the work between two calls were slow. */

@@ -1,6 +1,7 @@
 /** One partition's objects in a store in memory, for tests of the plans without a broker. */
-import { TurnBudget } from '../../../src/base/clock.ts'
+
 import { SeededRandom } from '../../../src/base/random.ts'
+import { SchedulingGroup } from '../../../src/base/scheduling/scheduling-group.ts'
 import { ZERO_UUID } from '../../../src/protocol/schema.ts'
 import type { Piece, RemoteManifest } from '../../../src/tiering/format/manifest.ts'
 import { ManifestBuilder } from '../../../src/tiering/format/manifest-builder.ts'
@@ -27,7 +28,7 @@ export class MemoryArchive {
   readonly store = new MemoryObjectStore(this.clock)
   readonly archive = new RemotePartition(this.store, 't/', 0, new RemoteMetadataCache())
   /** A budget whose clock never advances, so that nothing waits for it. */
-  readonly turns = new TurnBudget(new ManualClock())
+  readonly turns = new SchedulingGroup(new ManualClock(), 'background')
   manifest: RemoteManifest | undefined
   readonly #random = new SeededRandom(1)
   #version = 0

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
+import { Scheduler } from '../../../src/base/scheduling/scheduler.ts'
 
 /**
  * Runs the pending work of a simulated machine in random order. Disk operations and the work that is passed
@@ -56,6 +57,7 @@ export class RandomTurns {
  * machine.
  */
 export class TurnClock implements Clock {
+  readonly scheduler: Scheduler = new Scheduler(this)
   readonly #turns: RandomTurns
   #mono = 0
   #timers: { at: number; run: () => void }[] = []

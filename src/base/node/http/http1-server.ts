@@ -6,10 +6,11 @@
  * that sends its next request before it has the answer to the last one is disconnected, because answers that
  * nobody reads would fill the memory. The pieces of large answers are made only when there is room for them.
  */
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { freeNow } from '../../buffer-pool.ts'
-import type { Clock, TurnBudget } from '../../clock.ts'
+import type { Clock } from '../../clock.ts'
 import { runGuarded } from '../../connection-fault.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
@@ -36,9 +37,9 @@ import {
   connectionIdOf,
   STREAMING_BYTES,
 } from '../../rpc.ts'
+import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
-import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
 import { faultHandlerOf, guardEmitter } from '../socket-guard.ts'
 import { afterTick } from '../time/real-time.ts'
@@ -92,8 +93,8 @@ export class Http1Server {
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
   readonly #unread: UnreadResponses
-  readonly #budget: TurnBudget
-  readonly #turns: TurnQueue
+  readonly #budget: SchedulingGroup
+  readonly #turns: SchedulingGroup
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   readonly #paddings = new WeakMap<Socket, PaddingLimit>()
   readonly #pieces: ChunkFloodLimiter
@@ -111,8 +112,8 @@ export class Http1Server {
     this.#bodies = { clock, requestMs, drops: new Semaphore(DROPS_PER_TURN), freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
-    this.#budget = new TurnQueue(clock)
-    this.#turns = new TurnQueue(clock)
+    this.#budget = new SchedulingGroup(clock, 'background')
+    this.#turns = new SchedulingGroup(clock, 'background')
     this.#pieces = new ChunkFloodLimiter(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
 
@@ -316,7 +317,7 @@ function sinkOf(
   response: ServerResponse,
   account: MemoryAccount,
   clock: Clock,
-  budget: TurnBudget,
+  budget: SchedulingGroup,
   gone: AbortController,
 ): BodySink {
   const writeChunk = (chunk: string | Buffer, onSent?: () => void) =>

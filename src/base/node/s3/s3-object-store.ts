@@ -20,7 +20,7 @@ import {
 } from '@aws-sdk/client-s3'
 import { backoffMs } from '../../backoff.ts'
 import { freeNow } from '../../buffer-pool.ts'
-import { type Clock, TurnBudget } from '../../clock.ts'
+import type { Clock } from '../../clock.ts'
 import { type BucketOptions, type BucketSecret, bucketUrlOf } from '../../objects/bucket.ts'
 import {
   type ByteRange,
@@ -30,6 +30,7 @@ import {
   ObjectStoreError,
 } from '../../objects/object-store.ts'
 import { type ObjectStoreCall, ObjectStoreCalls, sliceBuffers } from '../../objects/object-store-calls.ts'
+import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import { DIAL_OPTIONS } from '../dns-cache.ts'
 import { nodeClock } from '../node-clock.ts'
 import { notS3Error, type S3Failure, translateS3Error } from './s3-errors.ts'
@@ -51,7 +52,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #root: string
   readonly #client: S3Client
   readonly #calls: ObjectStoreCalls
-  readonly #budget: TurnBudget
+  readonly #budget: SchedulingGroup
   #region: string
 
   constructor(options: BucketOptions, clock: Clock = nodeClock) {
@@ -60,7 +61,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#bucket = options.bucket
     this.#root = options.prefix && `${options.prefix}/`
     this.#calls = new ObjectStoreCalls(clock, options.timeoutMs)
-    this.#budget = new TurnBudget(clock)
+    this.#budget = new SchedulingGroup(clock, 'background')
     this.#region = options.region || process.env.AWS_REGION || 'us-east-1'
     // Node lets a process end although an agent has idle connections.
     const agent = { keepAlive: true, maxSockets: SOCKETS_MAX, ...DIAL_OPTIONS }

@@ -4,8 +4,9 @@
  *
  * The checker is a pushdown automaton with a table of transitions, so it can pause after any byte.
  */
+
 import { isUtf8 } from 'node:buffer'
-import type { TurnBudget } from '../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 
 const DEPTH_MAX = 1_000
 const STEP_BYTES = 256 << 10
@@ -37,7 +38,7 @@ export function isJson(bytes: Buffer): boolean {
 }
 
 /** Does the same as `isJson`, with pauses. */
-export async function isJsonInSteps(bytes: Buffer, budget: Pick<TurnBudget, 'pause'>): Promise<boolean> {
+export async function isJsonInSteps(bytes: Buffer, budget: Pick<SchedulingGroup, 'pause'>): Promise<boolean> {
   const checker = new JsonChecker()
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {
     await budget.pause()

@@ -219,7 +219,7 @@ export class IdempotencyTable {
 
   async #scan(batches: AsyncIterable<Buffer>, sinceMs: number, place: string): Promise<void> {
     for await (const bytes of batches) {
-      await this.#host.turnBudget.pause()
+      await this.#host.backgroundWork.pause()
       // Most batches have a producer id, and those of `appendAsLeader` have none.
       if (producerIdOf(bytes, 0) !== NO_PRODUCER_ID || maxTimestampOf(bytes, 0) < sinceMs) continue
       await this.#decompressor.open(bytes, 0, batch => this.#scanBatch(batch, place))

@@ -136,7 +136,7 @@ async function readContent(request: HttpRequest, host: BusHost): Promise<Content
     for (const event of events) {
       if (batch.push(recordOfEvent(event)) > RECORDS_MAX)
         throw apiError(413, 'REQUEST_TOO_LARGE', `a batch may have at most ${RECORDS_MAX} events`)
-      await host.turnBudget.pause()
+      await host.backgroundWork.pause()
     }
     return batch
   } catch (error) {
@@ -203,7 +203,7 @@ async function publish(
 
 /** Rejects if the topic would refuse the records of a partition, and names the event. */
 async function check({ name }: TopicImage, { indexes, records }: Part, host: BusHost): Promise<void> {
-  await host.turnBudget.pause()
+  await host.backgroundWork.pause()
   await host.unchecked.checkBatch(name, buildBatch(records)).catch(error => {
     if (!(error instanceof InvalidRecordsError)) throw error
     const { batchIndex, reason } = error.records[0]!

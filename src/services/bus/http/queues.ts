@@ -226,14 +226,14 @@ async function* responsePiecesOf(
     if (deferred && deferred !== loaded?.from)
       loaded = { from: deferred, records: await deferred.decode(deferred.batch!) }
     const record = deferred ? loaded!.records.find(found => found.offset === offset)! : delivery.record
-    await host.turnBudget.pause()
+    await host.backgroundWork.pause()
     const receipt = `${host.membership.nodeId}.${memberId}.${token}`
     const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
     const fields = JSON.stringify({ receipt, topic, partition, offset, deliveryCount, lockMs })
     text += `${index > 0 ? ',' : ''}${fields.slice(0, -1)},"event":`
     for (const piece of structuredPiecesOf(cloudEventOf(source, record, host.logger))) {
       text += piece
-      if (piece === '') await host.turnBudget.pause()
+      if (piece === '') await host.backgroundWork.pause()
       if (text.length < PIECE_BYTES) continue
       yield text
       text = ''

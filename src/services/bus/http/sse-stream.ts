@@ -147,7 +147,7 @@ export class SseStream {
       if (chunk) {
         const encoding = this.#take(chunk, ++next === feed.next)
         const frames = Buffer.isBuffer(encoding) ? encoding : await encoding
-        await (frames.length > 0 ? write(frames) : this.#call.host.turnBudget.pause())
+        await (frames.length > 0 ? write(frames) : this.#call.host.backgroundWork.pause())
       } else if (feed.hasEnded || signal.aborted) return
       else if (next === feed.next)
         await new Promise<void>(resolve => {
@@ -213,7 +213,7 @@ export class SseStream {
 
   /** The server begins this only when it has room, which bounds the number of streams that catch up. */
   async *#framesFrom(reader: StreamBatchReader, memory: ReaderMemory): AsyncGenerator<string> {
-    const { clock, turnBudget } = this.#call.host
+    const { clock, backgroundWork } = this.#call.host
     let isLate = false
     const expire = () => {
       isLate = true
@@ -222,11 +222,11 @@ export class SseStream {
     }
     const timer = clock.after(CATCH_UP_MS, expire, 'stream-catch-up')
     try {
-      for await (const run of reader.runs(turnBudget, this.#call.host.logger)) {
+      for await (const run of reader.runs(backgroundWork, this.#call.host.logger)) {
         const frames = framePiecesOf(await this.#select(run.entries), this.#position, run.after)
         this.#position = run.after
         for (const piece of frames) {
-          if (piece === '') await turnBudget.pause()
+          if (piece === '') await backgroundWork.pause()
           else yield piece
         }
         if (isLate) reader.stop()

@@ -7,8 +7,8 @@
  * Invariant: an id says that the client has got all events before that position, and none after it.
  */
 
-import type { TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { PartitionFetcher } from '../../../client/partition-fetcher.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
@@ -84,7 +84,11 @@ export class StreamBatchReader {
   }
 
   /** A large event gets its JSON only if that is no longer than `keptLength`. */
-  async *runs(budget: TurnBudget, logger: Logger, keptLength = () => 0): AsyncGenerator<StreamBatch, void> {
+  async *runs(
+    budget: SchedulingGroup,
+    logger: Logger,
+    keptLength = () => 0,
+  ): AsyncGenerator<StreamBatch, void> {
     const topic = this.#topic
     let { topicId, offsets } = this.#from
     for await (const { partition, records, logStartOffset, nextOffset } of this.#reader.batches()) {
@@ -122,7 +126,7 @@ export class StreamBatchReader {
 async function renderWithin(
   lengthMax: number,
   event: CloudEvent,
-  budget: TurnBudget,
+  budget: SchedulingGroup,
 ): Promise<string | undefined> {
   if ((event.data?.length ?? 0) >= lengthMax) return undefined
   let json = ''

@@ -100,7 +100,7 @@ export class StreamFeed {
     const { bus, topic } = this.#options
     this.#reader = new StreamBatchReader(client, memory, topic, this.#pending.at(-1)?.after ?? this.head)
     const keptLength = () => Math.max(2 * STREAM_BATCH_BYTES, this.#options.windowBytes() / 2)
-    for await (const run of this.#reader.runs(bus.host.turnBudget, bus.host.logger, keptLength)) {
+    for await (const run of this.#reader.runs(bus.host.backgroundWork, bus.host.logger, keptLength)) {
       // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
       if (run.bytes > 2 * STREAM_BATCH_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)
@@ -123,7 +123,7 @@ export class StreamFeed {
   }
 
   async #publish(): Promise<void> {
-    const { clock, turnBudget } = this.#options.bus.host
+    const { clock, backgroundWork } = this.#options.bus.host
     // The partitions of one response go into one chunk.
     await nextTurn(clock)
     while (this.#pending.length > 0 && !this.hasEnded) {
@@ -131,7 +131,7 @@ export class StreamFeed {
       const beganMs = clock.mono()
       for (const follower of this.followers) {
         follower.wake()
-        await turnBudget.pause()
+        await backgroundWork.pause()
       }
       // A write costs the same for one event as for many. So a feed with many streams rests for as long as it
       // has worked, and the events of that time share the next write.

@@ -4,8 +4,9 @@
  *
  * Invariant: the memory is bounded. The time grows with the keys of the prefix and the records of the topic.
  */
-import type { TurnBudget } from '../../../base/clock.ts'
+
 import { onAbort } from '../../../base/connection-fault.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import { isInSpan, type KvSpan, keyNameOf, restOf } from '../../../kv/mvcc/keys.ts'
 import type { KeyVersion } from '../../../kv/mvcc/view.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
@@ -23,7 +24,7 @@ export interface PrefixCopyOptions {
   readonly span: KvSpan
   readonly revision: number
   readonly target: MirrorTarget
-  readonly budget: TurnBudget
+  readonly budget: SchedulingGroup
   readonly signal: AbortSignal
   /** Throws if the mirror must not go on. */
   check(): void

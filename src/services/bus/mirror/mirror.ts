@@ -136,7 +136,7 @@ export class Mirror {
 
   async #copy(attempt: Attempt): Promise<void> {
     const { store, target } = attempt
-    const { logger, turnBudget: budget } = this.#bus.host
+    const { logger, backgroundWork: budget } = this.#bus.host
     const { name } = this.definition
     const fields = { event: 'mirror-copied-again', mirror: name, revision: target.revision }
     const warn = (reason: string) => logger.warn(fields, `${reason}: the mirror ${name} copies again`)
@@ -199,7 +199,7 @@ export class Mirror {
     check()
     for (const { type, kv } of events) {
       await (type === EventType.DELETE ? target.delete(kv.key, kv.modRevision) : target.put(kv))
-      await this.#bus.host.turnBudget.pause()
+      await this.#bus.host.backgroundWork.pause()
     }
   }
 

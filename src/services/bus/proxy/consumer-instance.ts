@@ -329,7 +329,7 @@ export class ConsumerInstance {
       if (error && error.error !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
       const matches = !('pattern' in source) || (!topic.isInternal && source.pattern.matches(topic.name))
       if (!error && matches) topics.set(topic.name, topic)
-      await this.#host.turnBudget.pause()
+      await this.#host.backgroundWork.pause()
     }
     const shapeOf = (views: typeof topics) =>
       Array.from(views.values(), ({ topicId, partitions }) => `${topicId} ${partitions.length}`)

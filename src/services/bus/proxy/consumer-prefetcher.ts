@@ -132,7 +132,7 @@ export class ConsumerPrefetcher {
     })
     for await (const batch of this.#reader.batches()) {
       this.#add(batch)
-      await this.#host.turnBudget.pause()
+      await this.#host.backgroundWork.pause()
       while (this.#bytes >= BUFFER_BYTES && !this.#isClosed)
         await new Promise<void>(resolve => {
           this.#onRoom = resolve

@@ -66,7 +66,7 @@ export async function produceStream(call: ProxyCall): Promise<HttpResponse> {
         // An idle stream must not keep its last records.
         if (objects.length > 0) await write(await produceAll(call, objects.splice(0), grow))
         hold(splitter.unfinishedBytes)
-        await bus.host.turnBudget.pause()
+        await bus.host.backgroundWork.pause()
         if (splitter.failure) throw splitter.failure
       }
       if (splitter.isInObject) throw proxyError('INVALID_REQUEST', 'the body ends within a record')
@@ -92,7 +92,7 @@ async function produceAll(call: ProxyCall, objects: readonly Buffer[], grow: (by
       grow((key?.length ?? 0) + (value?.length ?? 0) + HEADER_BYTES * headers.length)
     }
     drafts.push(draft)
-    await host.turnBudget.pause()
+    await host.backgroundWork.pause()
   }
   const results = (
     await produceToTopic(
@@ -117,7 +117,7 @@ async function produceAll(call: ProxyCall, objects: readonly Buffer[], grow: (by
             value: outcome.value,
           },
     )
-    await host.turnBudget.pause()
+    await host.backgroundWork.pause()
   }
   return lines
 }
@@ -134,7 +134,7 @@ function lineOf(json: object): string {
 
 /** Returns a record, and what the response says about its key and its value. */
 async function readRecord(call: ProxyCall, bytes: Buffer, schemas: Schemas) {
-  if (bytes.length > SMALL_MESSAGE_BYTES) await call.bus.host.turnBudget.yield()
+  if (bytes.length > SMALL_MESSAGE_BYTES) await call.bus.host.backgroundWork.yield()
   const parsed = parseRecord(call, bytes)
   const key = await encodePart(call, 'key', parsed.key, schemas)
   const value = await encodePart(call, 'value', parsed.value, schemas)

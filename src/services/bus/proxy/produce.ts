@@ -122,7 +122,7 @@ async function readRecords(
         throw apiError(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
       records.push(record)
       hold(records.length * RECORD_BYTES)
-      const pausing = host.turnBudget.pause()
+      const pausing = host.backgroundWork.pause()
       if (pausing) await pausing
     }
   }

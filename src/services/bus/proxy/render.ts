@@ -6,7 +6,7 @@
  */
 
 import { isUtf8 } from 'node:buffer'
-import type { TurnBudget } from '../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import type { Decoding } from '../../../client/records/record-codec.ts'
 import { PIECE_BYTES, slicesOf } from '../events/cloud-event.ts'
 import { isJson, isJsonInSteps } from '../events/is-json.ts'
@@ -32,7 +32,7 @@ export async function renderRecords(
   const slices: Buffer[] = []
   let text = '['
   let count = 0
-  const { turnBudget } = call.bus.host
+  const { backgroundWork } = call.bus.host
   const append = (name: string, json: string | readonly Buffer[]) => {
     text += `,"${name}":`
     if (typeof json === 'string') text += json
@@ -44,7 +44,7 @@ export async function renderRecords(
   const fieldOf = (bytes: Buffer | null, part: 'key' | 'value'): Field | Promise<Field> => {
     if (bytes === null) return NULL
     if (!decode) return decoded![count]![part]
-    return bytes.length > PIECE_BYTES ? largeFieldOf(bytes, format, turnBudget) : decode(bytes)
+    return bytes.length > PIECE_BYTES ? largeFieldOf(bytes, format, backgroundWork) : decode(bytes)
   }
   for (const { cursor, record } of decoded ? records.slice(0, decoded.length) : records) {
     const { topic, partition } = cursor
@@ -64,13 +64,13 @@ export async function renderRecords(
     if (text.length < SLICE_CHARACTERS) continue
     slices.push(Buffer.from(text))
     text = ''
-    await turnBudget.pause()
+    await backgroundWork.pause()
   }
-  if (slices.length > 0) await turnBudget.pause()
+  if (slices.length > 0) await backgroundWork.pause()
   return { payload: Buffer.concat([...slices, Buffer.from(`${text}]`)]), count }
 }
 
-async function largeFieldOf(bytes: Buffer, format: EmbeddedFormat, budget: TurnBudget): Promise<Field> {
+async function largeFieldOf(bytes: Buffer, format: EmbeddedFormat, budget: SchedulingGroup): Promise<Field> {
   if (format === 'json') return (await isJsonInSteps(bytes, budget)) ? { json: [bytes] } : faultOf(bytes)
   const json = [QUOTE]
   for (const slice of slicesOf(bytes)) {

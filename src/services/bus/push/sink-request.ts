@@ -7,9 +7,9 @@
  *     raw          the data of the event      left out
  */
 
-import type { TurnBudget } from '../../../base/clock.ts'
 import { isValidHeader } from '../../../base/http/http-client.ts'
 import { bufferOf } from '../../../base/http/http-exchange.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import {
   binaryHeadersOf,
   type CloudEvent,
@@ -48,7 +48,7 @@ export async function sinkRequestOf(
   id: string,
   event: CloudEvent,
   nowMs: number,
-  budget: Pick<TurnBudget, 'pause'>,
+  budget: Pick<SchedulingGroup, 'pause'>,
 ): Promise<SinkRequest> {
   const { sink, format, secrets } = target
   const seconds = Math.floor(nowMs / 1_000)
@@ -85,7 +85,7 @@ export async function sinkRequestOf(
 async function* bodyPiecesOf(
   event: CloudEvent,
   format: SinkTarget['format'],
-  budget: Pick<TurnBudget, 'pause'>,
+  budget: Pick<SchedulingGroup, 'pause'>,
 ): AsyncGenerator<Buffer> {
   await budget.pause()
   for (const piece of format === 'structured'

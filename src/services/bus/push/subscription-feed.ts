@@ -171,7 +171,7 @@ export class SubscriptionFeed {
     if (cursor.next < start) target.skip(cursor, start)
     for (let at = 0; at === 0 || at < records.length; at += SLICE_RECORDS) {
       await this.#whenRoom(signal)
-      await this.#host.turnBudget.pause()
+      await this.#host.backgroundWork.pause()
       if (signal.aborted) return
       const slice = records.slice(at, at + SLICE_RECORDS)
       const events = await target.select(cursor, slice)

@@ -7,7 +7,7 @@
  * Invariant: each write has the positions, and deletes all retries that are finished. So a new owner never
  * finds a retry together with an earlier or a later state of its partition, and `ordering` holds.
  */
-import type { TurnBudget } from '../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import { type BatchRecord, buildBatch, readRecords } from '../../../protocol/record.ts'
 import { type EventOrigin, storedHeadersOf } from '../events/cloud-event.ts'
 import type { WorkerState, WorkerStateChange } from '../state/worker-state.ts'
@@ -53,7 +53,7 @@ export class SubscriptionProgress {
   readonly ledger: ProgressSummary
   readonly #store: WorkerState
   readonly #delivery: DeliveryMachine
-  readonly #budget: TurnBudget
+  readonly #budget: SchedulingGroup
   readonly #afterWrite: (error: unknown) => void
   readonly #unsaved: DeliveryTask[] = []
   #finished: WorkerStateChange[] = []
@@ -64,7 +64,7 @@ export class SubscriptionProgress {
   constructor(
     store: WorkerState,
     delivery: DeliveryMachine,
-    budget: TurnBudget,
+    budget: SchedulingGroup,
     afterWrite: (error: unknown) => void,
   ) {
     this.#store = store

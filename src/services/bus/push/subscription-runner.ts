@@ -89,7 +89,7 @@ export class SubscriptionRunner {
       blockingChanged: () => this.#isStopped || this.intake.update(),
     }
     this.delivery = new DeliveryMachine(policyOf(definition, host), effects, host.random)
-    this.progress = new SubscriptionProgress(store, this.delivery, host.turnBudget, error =>
+    this.progress = new SubscriptionProgress(store, this.delivery, host.backgroundWork, error =>
       this.#onWriteResult(error),
     )
     this.courier = new WebhookDispatcher(bus, store.name)

@@ -62,10 +62,10 @@ export class WebhookDispatcher {
     attempt: number,
     timeoutMs = this.#timeoutMs,
   ): Promise<SinkResponse> {
-    const { clock, logger, turnBudget } = this.#bus.host
+    const { clock, logger, backgroundWork } = this.#bus.host
     const { spec, secret, oldSecret } = this.#definition
     const sink = this.#sink
-    if (payloadBytesOf(record) > PIECE_BYTES) await turnBudget.yield()
+    if (payloadBytesOf(record) > PIECE_BYTES) await backgroundWork.yield()
     const event = cloudEventOf(place, record, logger)
     const { topic, topicId, partition } = place
     const { offset } = record
@@ -73,7 +73,7 @@ export class WebhookDispatcher {
     const secrets = oldSecret && timeMs < oldSecret.until ? [secret, oldSecret.secret] : [secret]
     const target = { sink, format: spec.format, headers: spec.headers, secrets }
     const id = webhookIdOf(this.#name, topicId, partition, offset)
-    const request = await sinkRequestOf(target, id, event, timeMs, turnBudget)
+    const request = await sinkRequestOf(target, id, event, timeMs, backgroundWork)
     const { status, text, ...rest } = await this.#sender.send(request, timeoutMs)
     // A slice of a string would keep the whole string.
     const response = text && Buffer.from(text).toString('utf8', 0, RESPONSE_BYTES_MAX)

@@ -163,7 +163,7 @@ export class WorkerSupervisor implements StateMachine {
   }
 
   async #start(tenure: Tenure): Promise<undefined> {
-    const { clock, turnBudget } = this.#bus.host
+    const { clock, backgroundWork } = this.#bus.host
     const end = await this.#log.readIndex()
     while (this.#log.committedEnd < end && this.#isIn(tenure)) await pause(clock, 20, 'await-commit')
     for await (const { entries } of this.#log.read(0)) {
@@ -175,7 +175,7 @@ export class WorkerSupervisor implements StateMachine {
       if (!this.#isIn(tenure)) return
       if (entry.store.isEmpty) tenure.entries.delete(key)
       else entry.worker = entry.kind.start(this.#bus, entry.store)
-      await turnBudget.pause()
+      await backgroundWork.pause()
     }
   }
 

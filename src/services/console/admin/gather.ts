@@ -83,12 +83,12 @@ export class CachedValue<Value> {
 
 /** Calls `visit` for each item, and lets other work run in between. */
 export async function forEachInTurns<Item>(
-  { turnBudget }: ServiceHost,
+  { backgroundWork }: ServiceHost,
   items: Iterable<Item>,
   visit: (item: Item) => void,
 ) {
   for (const item of items) {
-    const nextTurn = turnBudget.pause()
+    const nextTurn = backgroundWork.pause()
     if (nextTurn) await nextTurn
     visit(item)
   }

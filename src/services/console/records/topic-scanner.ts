@@ -229,7 +229,7 @@ export class TopicScanner {
         return Array<KafkaError>(some.length).fill(silence())
       })
       // Hundreds of readers may time out in the same turn.
-      await this.#call.host.turnBudget.pause()
+      await this.#call.host.backgroundWork.pause()
       for (const [index, { partition }] of some.entries()) outcomes.set(partition, answers[index]!)
     }
     await Promise.all([...byLeader].map(askOne))

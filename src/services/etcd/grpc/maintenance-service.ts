@@ -1,6 +1,6 @@
 /** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
 
-import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
+import { type Clock, pause } from '../../../base/clock.ts'
 import type { RpcCaller } from '../../../base/rpc.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { KvError, requireCaller } from '../../../kv/errors.ts'
@@ -62,7 +62,7 @@ export function maintenanceMethods(node: KvServingNode, clock: Clock): EtcdMetho
   // A hash reads the whole store. If many clients ask for one, they wait for each other, and nobody else
   // does.
   const hashes = new Semaphore(1)
-  const soon = () => nextTurn(clock)
+  const soon = () => region.pause()
   const hashAt = (revision: number, caller: RpcCaller | undefined) =>
     hashes.run(async () => {
       requireCaller(caller)

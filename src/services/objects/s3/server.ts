@@ -116,7 +116,7 @@ export class S3Server {
       userId: signed && host.auth.userIdOf(signed.user),
       host: http.clientHost,
     }
-    const budget = host.turnBudget
+    const budget = host.backgroundWork
     const hasRight: S3Call['hasRight'] = (right, name) =>
       keys.isOpen
         ? mayUseOpenPort(request, exchange.cors !== undefined, right, name)

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import type { TurnBudget } from '../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import { parseDocument, xmlResponse } from './xml.ts'
 
 function parse(text: string | Buffer, onPause = () => {}) {
-  return parseDocument(Buffer.from(text), 'A', { pause: onPause } as TurnBudget)
+  return parseDocument(Buffer.from(text), 'A', { pause: onPause } as SchedulingGroup)
 }
 
 test.each([' a ', '007', 'a\r\n\tb', `<&>"']]>`, '😀é', ''])(

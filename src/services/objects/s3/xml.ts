@@ -3,9 +3,10 @@
  *
  * Invariant: the parser, which recurses and does not pause, gets only small and shallow pieces of a document.
  */
+
 import { parseXml, XmlElement, XmlText } from '@rgrove/parse-xml'
-import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpResponse } from '../../../base/http/http.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import { s3Error } from '../state/errors.ts'
 import type { S3Call } from './operation.ts'
 
@@ -116,7 +117,7 @@ export function malformedXml(message?: string) {
 export async function readXml(call: S3Call, root: string, bytesMax = 64 << 10): Promise<XmlNode> {
   const { host, xmlParser, signal } = call
   const body = await call.readBody(bytesMax)
-  const parse = () => parseDocument(body, root, host.turnBudget)
+  const parse = () => parseDocument(body, root, host.backgroundWork)
   if (body.length <= PIECE_LENGTH) return parse()
   // A tree can take thirty times the memory of its text, so large documents wait for each other.
   return xmlParser.run(() => (signal.aborted ? Promise.reject(s3Error('IncompleteBody')) : parse()))
@@ -132,7 +133,7 @@ const PIECE_MARKUPS_MAX = 4_000
 const MARKUP =
   /<!--.*?(?:-->|$)|<!\[CDATA\[.*?(?:\]\]>|$)|<\?.*?(?:\?>|$)|(<(?!!)(?:[^<>"']|"[^<"]*"|'[^<']*'){1,1000}>)|</gs
 
-export async function parseDocument(body: Buffer, root: string, budget: TurnBudget): Promise<XmlNode> {
+export async function parseDocument(body: Buffer, root: string, budget: SchedulingGroup): Promise<XmlNode> {
   const text = body.toString()
   if (text.includes('\ufffd') && !body.equals(Buffer.from(text))) throw malformedXml('The XML is not UTF-8.')
   const earlier: XmlNode[] = []

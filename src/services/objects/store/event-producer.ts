@@ -72,7 +72,7 @@ export class EventProducer {
         count++
       }
       position = event.sequence
-      await this.#host.turnBudget.pause()
+      await this.#host.backgroundWork.pause()
     }
     if (position === this.#position) return position
     await producer.flush()

@@ -1,5 +1,5 @@
 /** The background work of a bucket's leader. */
-import type { TurnBudget } from '../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import type { LeaderJob as AnyJob } from '../../../blob-log/leader-job.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
 import { PENDING_MS } from '../state/blobs.ts'
@@ -26,7 +26,7 @@ export const abandonedBlobJob: BucketJob = {
 }
 
 /** Applies the lifecycle when it changes, and then every hour. A page without changes waits for no disk. */
-export function lifecycleJob(budget: TurnBudget): BucketJob {
+export function lifecycleJob(budget: SchedulingGroup): BucketJob {
   return {
     name: 'the lifecycle',
     delayAfter: key => (key.toString('latin1') === 'slifecycle' ? RETRY_MS : undefined),

@@ -1,8 +1,9 @@
 /** A request of the API as its route sees it: who asks, the parameters, and the body. */
+
 import { isUtf8 } from 'node:buffer'
 import { assert } from '../../../base/assert.ts'
-import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http/http.ts'
+import type { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import type { SchemaFailure } from '../../../schemas/tasks.ts'
 import type { SchemaStore } from '../log/store.ts'
 import type { RegistryCommand } from '../state/decisions.ts'
@@ -24,7 +25,7 @@ export interface RegistryContext {
     format(schema: ResolvedSchema, format: string, signal: AbortSignal): Promise<string>
     parseBody(body: Buffer, signal: AbortSignal): Promise<{ value: unknown } | SchemaFailure>
   }
-  readonly turns: TurnBudget
+  readonly turns: SchedulingGroup
   readonly bodies: BodyLimiter
   readonly clusterId: () => string
 }

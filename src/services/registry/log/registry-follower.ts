@@ -10,10 +10,12 @@
  * - A copy has missed no tombstone of a record that it has. A gap in the offsets may hide one. So a copy
  *   takes gaps only while it is built, and from one edition of the log. Any other gap makes it stale.
  */
+
 import type { BackgroundTask, BackgroundTasks } from '../../../base/background-tasks.ts'
-import { type Clock, nextTurn, pause, TurnBudget, withTimeout } from '../../../base/clock.ts'
+import { type Clock, nextTurn, pause, withTimeout } from '../../../base/clock.ts'
 import { FifoQueue } from '../../../base/fifo-queue.ts'
 import type { Logger } from '../../../base/logger.ts'
+import { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { SharedLog, SharedLogPosition, SharedRecord } from '../../../state-machines/shared-log.ts'
@@ -74,7 +76,7 @@ export interface RegistryFollowerOptions {
 
 export class RegistryFollower {
   readonly #options: RegistryFollowerOptions
-  readonly #turns: TurnBudget
+  readonly #turns: SchedulingGroup
   readonly #reading = new Semaphore(1)
   #copy = new StateReplica(undefined, new RegistryState())
   /** The question to the leader that is under way, and the one for which later callers wait. */
@@ -85,7 +87,7 @@ export class RegistryFollower {
 
   constructor(options: RegistryFollowerOptions) {
     this.#options = options
-    this.#turns = new TurnBudget(options.clock)
+    this.#turns = new SchedulingGroup(options.clock, 'foreground')
   }
 
   /** The newest copy. It may lag, be stale, or be of a deleted topic. */

@@ -1,7 +1,7 @@
 /** The reads and writes that the registry offers to its API and to the check of records. */
 
-import { TurnBudget } from '../../../base/clock.ts'
 import type { QuotaOwner } from '../../../base/owner-quota.ts'
+import { SchedulingGroup } from '../../../base/scheduling/scheduling-group.ts'
 import type { HostLeaders } from '../../service.ts'
 import { decide, type RegistryCommand } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'
@@ -28,14 +28,14 @@ export class SchemaStore {
   readonly #options: SchemaStoreOptions
   readonly #follower: RegistryFollower
   readonly #writer: RegistryWriter
-  readonly #turns: TurnBudget
+  readonly #turns: SchedulingGroup
   #obstacle: string | undefined
 
   constructor(options: SchemaStoreOptions) {
     const follower = new RegistryFollower(options)
     this.#options = options
     this.#follower = follower
-    this.#turns = new TurnBudget(options.clock)
+    this.#turns = new SchedulingGroup(options.clock, 'foreground')
     this.#writer = new RegistryWriter({
       ...options,
       follower,

@@ -79,7 +79,7 @@ export class NbdHandshake {
       throw new ProtocolViolation('the client does not speak NBD, or has unknown flags')
     this.#needsPadding = !(flags & ClientFlag.NO_ZEROES)
     for (let count = 0; count < OPTIONS_MAX; count++) {
-      await host.turnBudget.pause()
+      await host.backgroundWork.pause()
       const head = await this.#read(16)
       if (head.readBigUInt64BE() !== NbdMagic.OPTION)
         throw new ProtocolViolation('an option has a wrong magic')

@@ -8,8 +8,10 @@
  * - If the schedule has a meter, the process has one core. Each turn takes its real CPU time, and work that
  *   becomes due in the meantime waits.
  */
+
 import type { Clock, Timer } from '../../../../src/base/clock.ts'
 import { FifoQueue } from '../../../../src/base/fifo-queue.ts'
+import { Scheduler } from '../../../../src/base/scheduling/scheduler.ts'
 import type { Schedule } from './schedule.ts'
 
 const WALL_START = Date.UTC(2030, 0, 1)
@@ -22,6 +24,7 @@ export interface VirtualClockOptions {
 }
 
 export class VirtualClock implements Clock {
+  readonly scheduler: Scheduler = new Scheduler(this)
   timers = 0
   /** Factor for the CPU time of this process. For example, 10 lets it work at a tenth of its speed. */
   slowdown = 1

@@ -151,7 +151,7 @@ async function putAcl(call: S3Call): Promise<HttpResponse> {
   await requireTarget(call)
   const body = await call.readBody(64 << 10)
   if (body.length === 0 && call.headers.get('x-amz-acl')) return { status: 200 }
-  const root = await parseDocument(body, 'AccessControlPolicy', call.host.turnBudget)
+  const root = await parseDocument(body, 'AccessControlPolicy', call.host.backgroundWork)
   const [grant, ...others] = root.require('AccessControlList').children
   const isOwners = grant?.require('Grantee').find('ID')?.text === OWNER.ID
   if (!isOwners || others[0] || grant.require('Permission').text !== 'FULL_CONTROL')

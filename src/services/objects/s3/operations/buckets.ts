@@ -61,7 +61,7 @@ async function create(call: S3Call): Promise<HttpResponse> {
   requireBucketName(bucketName)
   const body = await call.readBody(4 << 10)
   if (body.length > 0)
-    (await parseDocument(body, 'CreateBucketConfiguration', host.turnBudget)).only('LocationConstraint')
+    (await parseDocument(body, 'CreateBucketConfiguration', host.backgroundWork)).only('LocationConstraint')
   // Amazon lets a client repeat this only in us-east-1, which needs no body. Programs rely on both answers.
   if (!(await createBucket(buckets, bucketName, principal.user)) && body.length > 0)
     throw s3Error('BucketAlreadyOwnedByYou', undefined, { BucketName: bucketName })

@@ -154,7 +154,7 @@ function payloadOf(
       yield part
     }
   }
-  return digesting(whileWanted(), algorithm, host.turnBudget)
+  return digesting(whileWanted(), algorithm, host.backgroundWork)
 }
 
 function fieldsOf({ etag, checksum }: ObjectContent, modifiedMs: number) {

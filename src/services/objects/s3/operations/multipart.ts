@@ -212,7 +212,7 @@ async function requireParts(
 ): Promise<UploadedPart[]> {
   const parts: UploadedPart[] = []
   while (parts.length < listed.length) {
-    await call.host.turnBudget.pause()
+    await call.host.backgroundWork.pause()
     const numbers = listed.slice(parts.length, parts.length + PAGE_MAX).map(({ partNumber }) => partNumber)
     parts.push(...(await reader.read('findParts', { uploadId: uploadOf(call).uploadId, numbers })).parts)
   }
@@ -247,7 +247,7 @@ async function checksumOf(
     throw s3Error('InvalidRequest', `The upload was created with the checksum type ${upload.checksum.type}.`)
   let checksum =
     upload.checksum &&
-    (await combineChecksums(upload.checksum.algorithm, upload.checksum.type, parts, host.turnBudget))
+    (await combineChecksums(upload.checksum.algorithm, upload.checksum.type, parts, host.backgroundWork))
   for (const [name, value] of headers) {
     const [, claimed] = /^x-amz-checksum-(?!type$|algorithm$|mode$)(.*)/.exec(name) ?? []
     if (claimed === undefined) continue
@@ -257,7 +257,7 @@ async function checksumOf(
       algorithm,
       type === 'COMPOSITE' || value.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT',
       parts,
-      host.turnBudget,
+      host.backgroundWork,
     )
     if (checksum.algorithm !== algorithm || ![value, `${value}-${parts.length}`].includes(checksum.value))
       throw s3Error('BadDigest', `The ${algorithm} does not match the parts.`)

@@ -45,7 +45,7 @@ async function post(call: S3Call, { fields, filename, file }: UploadForm): Promi
   )
   refuseUnsupported(new Map([...fields].map(([name, value]) => [name === 'acl' ? 'x-amz-acl' : name, value])))
   const tagging = fields.get('tagging')
-  const document = tagging && (await parseDocument(Buffer.from(tagging), 'Tagging', host.turnBudget))
+  const document = tagging && (await parseDocument(Buffer.from(tagging), 'Tagging', host.backgroundWork))
   const attributes = {
     ...objectAttributesOf(fields),
     ...(document && { tags: tagsIn(document.require('TagSet')) }),
@@ -53,7 +53,7 @@ async function post(call: S3Call, { fields, filename, file }: UploadForm): Promi
   const named = fields.get('x-amz-checksum-algorithm')
   if (named) fields.set('x-amz-sdk-checksum-algorithm', named)
   const limited = withinSize(file, bytesMin, bytesMax)
-  const payload = openPayload(limited, fields, undefined, { budget: host.turnBudget })
+  const payload = openPayload(limited, fields, undefined, { budget: host.backgroundWork })
   const cause = { ...call.cause, user: principal.user }
   const found = await storePayload(call, payload, (bucket, blob) =>
     bucket.write('putObject', { key, cause, via: 'Post', ...attributes, ...blob }),

@@ -1,13 +1,14 @@
 /**
  * @module-tag system
  */
+
 import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../../../test/support/fakes/manual-clock.ts'
 import { MemoryBucket } from '../../../../../test/support/fakes/memory-bucket.ts'
-import { TurnBudget } from '../../../../base/clock.ts'
 import type { WritePart } from '../../../../base/http/http.ts'
 import { OwnerQuota } from '../../../../base/owner-quota.ts'
 import { SeededRandom } from '../../../../base/random.ts'
+import { SchedulingGroup } from '../../../../base/scheduling/scheduling-group.ts'
 import { chunkKey } from '../../state/keys.ts'
 import type { BucketLog } from '../../state/machine.ts'
 import { CHUNK_BYTES } from '../../state/model.ts'
@@ -44,7 +45,11 @@ async function setUp(lostChunk?: number, chunks = 3) {
   if (lostChunk !== undefined)
     memory.set(chunkKey(version.content.id, lostChunk).toString('latin1'), undefined)
   const call = {
-    host: { clock, turnBudget: new TurnBudget(clock), auth: { accessKeys: { areNeeded: () => true } } },
+    host: {
+      clock,
+      backgroundWork: new SchedulingGroup(clock, 'background'),
+      auth: { accessKeys: { areNeeded: () => true } },
+    },
     blobWriter,
     downloads: new OwnerQuota(),
     principal: { user: 'alice' },

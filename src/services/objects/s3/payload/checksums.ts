@@ -1,7 +1,8 @@
 /** The checksums of S3: their names, how they are computed, and how those of parts become one. */
+
 import type { IHasher } from 'hash-wasm'
-import type { TurnBudget } from '../../../../base/clock.ts'
 import { crc32c } from '../../../../base/crc32c.ts'
+import type { SchedulingGroup } from '../../../../base/scheduling/scheduling-group.ts'
 import { createHash } from '../../../../security/hashes.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { ChecksumAlgorithm, ChecksumType, ObjectChecksum } from '../../state/model.ts'
@@ -25,10 +26,8 @@ interface Hasher {
   digest(): Buffer
 }
 
-/** All hashes together take a few milliseconds for this many bytes. */
-const PIECE_BYTES_MAX = 256 << 10
-/** A piece of this size gets a turn of the event loop for itself. */
-const TURN_BYTES_MIN = 16 << 10
+/** All hashes together take less than a millisecond for this many bytes. */
+const PIECE_BYTES_MAX = 64 << 10
 
 /** Returns the algorithm with a name in any case. Throws for one that we do not have. */
 export function algorithmOf(name: string): ChecksumAlgorithm {
@@ -45,7 +44,7 @@ export function algorithmOf(name: string): ChecksumAlgorithm {
 export function digesting(
   source: AsyncIterable<Buffer>,
   algorithm: ChecksumAlgorithm | undefined,
-  budget: TurnBudget,
+  budget: SchedulingGroup,
 ): S3Payload {
   return hashing(source, { size: undefined, algorithm, hashes: ['MD5'], budget })
 }
@@ -53,7 +52,7 @@ export function digesting(
 interface Hashing extends Pick<S3Payload, 'size' | 'algorithm'> {
   /** The hashes to compute beside `algorithm`. `S3Payload.digests` needs MD5. */
   readonly hashes: readonly DigestName[]
-  readonly budget: TurnBudget
+  readonly budget: SchedulingGroup
   /** Called at the end of the stream. It throws if a hash is wrong. */
   readonly check?: (digests: Digests) => void
 }
@@ -74,8 +73,7 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): S3Payl
         const piece = part.subarray(position, position + PIECE_BYTES_MAX)
         for (const hasher of hashers.values()) hasher.update(piece)
         yield piece
-        // A Kafka request needs several turns, and a large body would fill each of them to the budget.
-        await (bytes > PIECE_BYTES_MAX && piece.length >= TURN_BYTES_MIN ? budget.yield() : budget.pause())
+        await budget.pause()
       }
     }
     if (bytes < (size ?? 0)) throw s3Error('IncompleteBody')
@@ -101,7 +99,7 @@ export async function combineChecksums(
   algorithm: ChecksumAlgorithm,
   type: ChecksumType,
   parts: readonly { readonly size: number; readonly checksum?: ObjectChecksum | undefined }[],
-  budget: TurnBudget,
+  budget: SchedulingGroup,
 ): Promise<ObjectChecksum> {
   const values = parts.map(({ size, checksum }) => {
     if (checksum?.algorithm !== algorithm) throw s3Error('InvalidPart', `A part has no ${algorithm}.`)

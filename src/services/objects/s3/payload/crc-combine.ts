@@ -4,7 +4,7 @@
  * A CRC is a polynomial over GF(2), and crc(A‖B) = crc(A) · x^(8·|B|) + crc(B), modulo the generator. The
  * highest bit is x⁰. Numbers are pairs of 32 bits, because bigints would take too long for 10,000 parts.
  */
-import type { TurnBudget } from '../../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../../base/scheduling/scheduling-group.ts'
 
 interface Polynomial {
   readonly high: number
@@ -20,7 +20,7 @@ const GENERATORS = {
 export async function combineCrcs(
   algorithm: keyof typeof GENERATORS,
   parts: readonly { readonly size: number; readonly value: string }[],
-  budget: TurnBudget,
+  budget: SchedulingGroup,
 ): Promise<Buffer> {
   const generator = GENERATORS[algorithm]
   const isWide = generator.high !== 0

@@ -7,7 +7,7 @@ import {
   partsOf,
   signedHeaders,
 } from '../../../../../test/support/fixtures/s3-examples.ts'
-import type { TurnBudget } from '../../../../base/clock.ts'
+import type { SchedulingGroup } from '../../../../base/scheduling/scheduling-group.ts'
 import { fingerprint } from '../../../../security/hashes.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'
 import { authenticateS3 } from '../auth/authenticate.ts'
@@ -17,7 +17,7 @@ import { openPayload, readPayload } from './payload.ts'
 
 type Headers = Record<string, string>
 
-const budget = { pause: () => undefined, yield: async () => {} } as TurnBudget
+const budget = { pause: () => undefined, yield: async () => {} } as SchedulingGroup
 const DATA = 'a'.repeat(66_560)
 const COMMON = {
   host: 's3.amazonaws.com',

@@ -7,8 +7,9 @@
  * - A body that fails a check throws instead of ending.
  * - Each hash is computed once, and only if somebody needs it.
  */
-import type { TurnBudget } from '../../../../base/clock.ts'
+
 import type { HttpBody } from '../../../../base/http/http.ts'
+import type { SchedulingGroup } from '../../../../base/scheduling/scheduling-group.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'
 import type { VerifiedSignature } from '../auth/authenticate.ts'
@@ -20,7 +21,7 @@ type Headers = ReadonlyMap<string, string>
 type Signer = Pick<VerifiedSignature, 'verifyChunk'> | undefined
 
 export interface PayloadOptions {
-  readonly budget: TurnBudget
+  readonly budget: SchedulingGroup
   /** The checksum to compute if the client names none. */
   readonly algorithm?: ChecksumAlgorithm | undefined
   /** True for CompleteMultipartUpload, whose checksum is that of the object and not of the body. */

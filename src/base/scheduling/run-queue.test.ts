@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest'
-import type { Clock } from '../../base/clock.ts'
-import { RequestScheduler } from './request-scheduler.ts'
+import { Scheduler } from './scheduler.ts'
 
 test.each([10, 500])(
   'a request waits for one of %i expensive ones, and each of those ends its turn',
   async count => {
     let nowMs = 0
     const tasks: (() => void)[] = []
-    const scheduler = new RequestScheduler({ mono: () => nowMs, soon: run => void tasks.push(run) } as Clock)
+    const scheduler = new Scheduler({ mono: () => nowMs, soon: run => void tasks.push(run) }).requests
     const turns: string[][] = []
     const serve = async (flow: string, costMs: number) => {
       await scheduler.nextTurn(flow)
@@ -28,7 +27,7 @@ test.each([10, 500])(
 test('waiting requests leave out a turn that is already long, but never two in a row', async () => {
   let nowMs = 0
   const tasks: (() => void)[] = []
-  const scheduler = new RequestScheduler({ mono: () => nowMs, soon: run => void tasks.push(run) } as Clock)
+  const scheduler = new Scheduler({ mono: () => nowMs, soon: run => void tasks.push(run) }).requests
   const turns: number[] = []
   let turn = 0
   for (let i = 0; i < 3; i++)
@@ -46,7 +45,7 @@ test('waiting requests leave out a turn that is already long, but never two in a
 test.each([7.9, 50])('many cheap requests of a flow do not each wait for a step of %d ms', async stepMs => {
   let nowMs = 0
   const tasks: (() => void)[] = []
-  const scheduler = new RequestScheduler({ mono: () => nowMs, soon: run => void tasks.push(run) } as Clock)
+  const scheduler = new Scheduler({ mono: () => nowMs, soon: run => void tasks.push(run) }).requests
   const served: string[] = []
   const serve = async (flow: string, costMs: number) => {
     await scheduler.nextTurn(flow)

@@ -1,0 +1,163 @@
+import { expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { nextTurn } from '../clock.ts'
+import { Scheduler } from './scheduler.ts'
+import { SchedulingGroup } from './scheduling-group.ts'
+
+/** Lets callers work for a millisecond each, after some promises. Returns who has worked in which turn. */
+async function turnsOf(callers: number): Promise<number[][]> {
+  const clock = new ManualClock()
+  const queue = new SchedulingGroup(clock, 'background')
+  const turns: number[][] = [[]]
+  const work = async (caller: number) => {
+    await queue.wait()
+    await Promise.resolve().then(() => clock.freeze(1))
+    turns.at(-1)!.push(caller)
+  }
+  for (let caller = 0; caller < callers; caller++) void work(caller)
+  while (clock.mono() < callers) await nextTurn(clock).then(() => turns.push([]))
+  return turns
+}
+
+test.each([50, 1_000])('%i callers work in their order, and take at most 13 ms of a turn', async callers => {
+  const turns = await turnsOf(callers)
+  expect(turns.flat()).toEqual(Array.from({ length: callers }, (_, caller) => caller))
+  expect(Math.max(...turns.map(({ length }) => length))).toBeLessThanOrEqual(13)
+})
+
+/**
+ * Lets many callers work for an eighth of a millisecond each. `otherMs` returns the time of all other work
+ * in a turn. Returns the callers' time and the whole time of the turns 50 to 99.
+ */
+async function steadyTurns(otherMs: (ownMs: number, turn: number) => number) {
+  const clock = new ManualClock()
+  const queue = new SchedulingGroup(clock, 'background')
+  for (let caller = 0; caller < 5_000; caller++) void queue.run(() => clock.freeze(1 / 8))
+  const turns: { ownMs: number; wholeMs: number }[] = []
+  while (turns.length < 100) {
+    const beganMs = clock.mono()
+    await nextTurn(clock)
+    const ownMs = clock.mono() - beganMs
+    clock.freeze(otherMs(ownMs, turns.length))
+    turns.push({ ownMs, wholeMs: clock.mono() - beganMs })
+  }
+  return turns.slice(50)
+}
+
+test('turns stay short if nine tenths of the work of a caller come later', async () => {
+  const turns = await steadyTurns(ownMs => 9 * ownMs)
+  expect(turns.reduce((sum, { wholeMs }) => sum + wholeMs, 0) / turns.length).toBeLessThan(20)
+})
+
+test('callers keep a twentieth of turns that others make long', async () => {
+  for (const { ownMs, wholeMs } of await steadyTurns(() => 60))
+    expect(ownMs).toBeGreaterThanOrEqual(wholeMs / 20)
+})
+
+test('callers get their whole share again when turns are short', async () => {
+  for (const { ownMs } of await steadyTurns((_, turn) => (turn < 20 ? 25 : 0))) expect(ownMs).toBe(4)
+})
+
+test('a caller does not wait while the turn has time', () => {
+  expect(new SchedulingGroup(new ManualClock(), 'background').wait()).toBeUndefined()
+})
+
+test.each([50, 500])('%i long loops together take at most 8 ms of a turn', async loops => {
+  const clock = new ManualClock()
+  const queue = new SchedulingGroup(clock, 'background')
+  const loop = async () => {
+    await queue.yield()
+    for (let step = 0; step < 5; step++) {
+      clock.freeze(1)
+      await queue.pause()
+    }
+  }
+  for (let count = 0; count < loops; count++) void loop()
+  while (clock.mono() < 5 * loops) {
+    const beganMs = clock.mono()
+    await nextTurn(clock)
+    expect(clock.mono() - beganMs).toBeLessThanOrEqual(8)
+  }
+})
+
+/** An event loop on which only `work` takes time. */
+class CountedLoop {
+  nowMs = 0
+  cpuYields = 0
+  readonly scheduler: Scheduler = new Scheduler(this)
+  readonly #tasks: (() => void)[] = []
+  mono = () => this.nowMs
+  soon = (run: () => void) => void this.#tasks.push(run)
+  yieldCpu = () => void this.cpuYields++
+
+  /** Starts endless loops in a new group. Returns the time that they have had. */
+  work(priority: 'foreground' | 'background', loops = 1): { ms: number } {
+    const [group, used] = [new SchedulingGroup(this, priority), { ms: 0 }]
+    const loop = async () => {
+      for (let turn: Promise<void> | undefined = group.yield(); ; turn = group.pause()) {
+        if (turn) await turn
+        this.nowMs += 1 / 8
+        used.ms += 1 / 8
+      }
+    }
+    for (let count = 0; count < loops; count++) void loop()
+    return used
+  }
+
+  /** Returns the time of the tasks in each turn. With `requestMs`, a turn begins with Kafka requests. */
+  async turns(count: number, requestMs?: number): Promise<number[]> {
+    return Array.fromAsync({ length: count }, async () => {
+      const tasksBeginMs = this.nowMs + (requestMs ?? 0)
+      if (requestMs !== undefined) this.scheduler.clients.record(this.nowMs, tasksBeginMs)
+      this.nowMs = tasksBeginMs
+      for (const task of this.#tasks.splice(0)) await task()
+      return this.nowMs - tasksBeginMs
+    })
+  }
+}
+
+test.each([1, 50])(
+  'beside a Kafka client, %i groups take at most 1.5 ms of every second turn',
+  async groups => {
+    const loop = new CountedLoop()
+    for (let count = 0; count < groups; count++) loop.work('background', 10)
+    await loop.turns(10, 0)
+    const turns = await loop.turns(200, 0)
+    expect(Math.max(...turns)).toBeLessThanOrEqual(1.5)
+    expect(turns.filter(ms => ms > 0)).toHaveLength(100)
+    expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
+  },
+)
+
+test('background work gets every turn and its whole share again when the clients are idle', async () => {
+  const loop = new CountedLoop()
+  loop.work('background')
+  await loop.turns(100, 0)
+  await loop.turns(1_000)
+  loop.cpuYields = 0
+  expect(await loop.turns(3)).toEqual([4, 4, 4])
+  expect(loop.cpuYields).toBe(0)
+})
+
+test('clients that fill the event loop leave background work its whole share', async () => {
+  const loop = new CountedLoop()
+  loop.work('background')
+  await loop.turns(100, 0)
+  await loop.turns(100, 4)
+  expect((await loop.turns(2, 4)).sort()).toEqual([0, 4])
+})
+
+test('long work for a Kafka client keeps its share beside other clients and a flood of a service', async () => {
+  const loop = new CountedLoop()
+  loop.work('background', 500)
+  const used = loop.work('foreground')
+  await loop.turns(101, 0)
+  expect(used.ms).toBe(400)
+})
+
+test('a service with one client is not starved by another with five hundred', async () => {
+  const loop = new CountedLoop()
+  const [flood, single] = [loop.work('background', 500), loop.work('background')]
+  await loop.turns(1_000, 0)
+  expect(single.ms / flood.ms).toBeCloseTo(1, 1)
+})
