@@ -122,16 +122,15 @@ export class TcpConnection implements TcpClient {
   }
 
   send(parts: readonly Uint8Array[]): Promise<void> {
-    if (!this.#batch) {
-      this.#batch = { parts: [], bytes: 0, sent: this.#newWait() }
-      this.#clock.soon(() => this.#flush())
-    }
+    const isFirst = !this.#batch
+    this.#batch ??= { parts: [], bytes: 0, sent: this.#newWait() }
     const batch = this.#batch
     for (const part of parts) {
       batch.parts.push(part)
       batch.bytes += part.length
     }
     if (batch.bytes >= FLUSH_BYTES) this.#flush()
+    else if (isFirst) this.#clock.soon(() => this.#flush())
     return batch.sent.promise
   }
 

@@ -7,7 +7,7 @@
  * (docs/decisions/0004-one-read-buffer.md).
  */
 
-import { writeSync } from 'node:fs'
+import { writeSync, writevSync } from 'node:fs'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { joinInto } from '../buffer-pool.ts'
@@ -43,6 +43,9 @@ const KEEP_ALIVE_MS = 60_000
 const JOIN_BYTES_MAX = 1 << 10
 /** What fits in here is copied, and written without the socket's stream. */
 const joinBuffer = Buffer.allocUnsafeSlow(64 << 10)
+/** A few larger parts need neither. The socket of a client that keeps up usually takes this much at once. */
+const DIRECT_PARTS_MAX = 4
+const DIRECT_BYTES_MAX = 512 << 10
 const NOTHING: readonly Uint8Array[] = []
 /** The acceptors for `startTls`. Each one has parsed its certificates. */
 const acceptors = new WeakMap<TlsServer, TlsAcceptor>()
@@ -239,7 +242,7 @@ class NodeConnection implements Connection {
   }
 
   /**
-   * Writes small parts to the descriptor, which never blocks. Returns what is left for the stream. Hot path:
+   * Writes parts to the descriptor, which never blocks. Returns what is left for the stream. Hot path:
    * the stream allocates a request and a callback for each write, even if the write ends at once.
    */
   #sendDirectly(parts: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -247,10 +250,11 @@ class NodeConnection implements Connection {
     if (this.#direct < 0 || socket.writableLength > 0 || !socket.writable) return parts
     let length = 0
     for (const part of parts) length += part.length
-    if (length > joinBuffer.length) return parts
-    joinInto(joinBuffer, parts)
+    const isSmall = length <= joinBuffer.length
+    if (isSmall) joinInto(joinBuffer, parts)
+    else if (parts.length > DIRECT_PARTS_MAX || length > DIRECT_BYTES_MAX) return parts
     try {
-      const count = writeSync(this.#direct, joinBuffer, 0, length)
+      const count = isSmall ? writeSync(this.#direct, joinBuffer, 0, length) : writevSync(this.#direct, parts)
       this.#directBytes += count
       return count === length ? NOTHING : withoutFirst(parts, count)
     } catch {
