@@ -30,6 +30,10 @@ const CALL_TIMEOUT_MS = 10_000
 /** In its window, a query counts as a part of a large answer. */
 const QUERY_BYTES = 128 << 10
 
+function queryBytesOf({ input }: BlobOperation): number {
+  return Math.max(QUERY_BYTES, ((input as { into?: Buffer } | undefined)?.into?.length ?? 0) >> 1)
+}
+
 /** The ways to the replicas of a blob log. */
 export interface BlobRoutes {
   /** Returns this broker's replica, if it has one that is up to date. */
@@ -170,7 +174,11 @@ export class BlobClient implements BlobLog<BlobMachine> {
       timeoutMs: CALL_TIMEOUT_MS,
       partition: { topicId: this.id, index: 0 },
       throttle: (send, bytes) =>
-        this.#routes.windows.run(nodeId, send, method.id === blobMethods.read.id ? QUERY_BYTES : bytes),
+        this.#routes.windows.run(
+          nodeId,
+          send,
+          method.id === blobMethods.read.id ? queryBytesOf(input as BlobOperation) : bytes,
+        ),
     })
   }
 

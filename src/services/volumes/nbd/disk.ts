@@ -17,10 +17,13 @@ import type { NbdAttachment } from './attachment.ts'
 import type { NbdSession } from './session.ts'
 
 /**
- * The bytes that a connection writes at a time, and those that it reads. The writes share a sync, for which
+ * The bytes that a connection writes at a time. The writes share a sync, for which
  * Kafka's producers wait too. Four times as much made a copy no faster, and doubled their latency.
  */
 const WINDOW_BYTES = 1 << 20
+/** The disk reads for one query, while others are prepared and sent. */
+const READ_WINDOW_BYTES = 3 * VOLUME_READ_BYTES_MAX
+const EXTENT_PAGES_MAX = 16
 
 /** The thing that an export's name means. */
 export interface NbdExport {
@@ -37,7 +40,7 @@ type Reader = BlobReader<VolumeMachine>
 export class VolumeDisk {
   readonly #session: NbdSession
   readonly #export: NbdExport
-  readonly #reads = new Semaphore(WINDOW_BYTES)
+  readonly #reads = new Semaphore(READ_WINDOW_BYTES)
   readonly #writes = new Semaphore(WINDOW_BYTES)
   /** The view for the queries of this turn of the event loop. It is opened in the next one. */
   #nextView: { readonly opened: Promise<Reader>; users: number } | undefined
@@ -48,7 +51,7 @@ export class VolumeDisk {
   }
 
   /** `memory` begins with `target`, and may be longer. */
-  read(offset: number, target: Buffer, memory: Buffer): Promise<void> {
+  read(offset: number, target: Buffer, memory = target): Promise<void> {
     return inPieces(offset, target, VOLUME_READ_BYTES_MAX, this.#reads, async (at, piece) => {
       const range = this.#range(at, piece.length, piece.length === target.length ? memory : piece)
       const { data } = await this.#query(view => view.read('read', range))
@@ -58,7 +61,17 @@ export class VolumeDisk {
 
   /** Returns where the range has data. The answer may cover only its beginning. */
   extents(offset: number, length: number) {
-    return this.#query(view => view.read('extents', this.#range(offset, length)))
+    return this.#query(async view => {
+      const found = await view.read('extents', this.#range(offset, length))
+      const first = found[0]!
+      // A client that copies reads nothing while it asks, so a long extent is followed over some pages.
+      for (let pages = 1; pages < EXTENT_PAGES_MAX && found.length === 1 && first.length < length; pages++) {
+        const more = await view.read('extents', this.#range(offset + first.length, length - first.length))
+        if (more[0]!.hasData === first.hasData) first.length += more.shift()!.length
+        found.push(...more)
+      }
+      return found
+    })
   }
 
   write(offset: number, bytes: Buffer): Promise<void> {
@@ -132,5 +145,7 @@ function inPieces(
     pieces.push(() => window.run(() => run(at, piece), piece.length))
     done += piece.length
   }
-  return forEachConcurrently(Math.min(pieces.length, WINDOW_BYTES / bytesMax), pieces, start => start())
+  return forEachConcurrently(Math.min(pieces.length, Math.max(2, WINDOW_BYTES / bytesMax)), pieces, start =>
+    start(),
+  )
 }

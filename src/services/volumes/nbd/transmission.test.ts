@@ -1,9 +1,10 @@
 /**
  * @module-tag system
  */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { be, NbdCommand } from '../../../../test/support/clients/nbd-client.ts'
 import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
+import { VolumeDisk } from './disk.ts'
 
 const { READ, WRITE, TRIM, WRITE_ZEROES, BLOCK_STATUS } = NbdCommand
 const bytesOf = (length: number) => Buffer.alloc(length, 'a text of 19 bytes.')
@@ -46,6 +47,21 @@ test('writes, trims and zeroes at any offset, and reports the holes', () =>
     expect(metrics).toContain('loggerhead_volumes_connections 2\n')
     expect(metrics).toContain('loggerhead_volumes_received_bytes_total 300002\n')
     expect(metrics).toContain('loggerhead_volumes_requests_total{operation="TRIM",status="OK"} 1\n')
+  }))
+
+test('merges adjacent reads that wait, and fails only the wrong one among them', () =>
+  playNbd(async ({ open }) => {
+    const disk = await open('db/a', { isStructured: true })
+    const [size, count] = [128 << 10, 22]
+    const [model, start] = [bytesOf(count * size), DB_BYTES - count * size]
+    await disk.write(start, model)
+    const reads = vi.spyOn(VolumeDisk.prototype, 'read')
+    onTestFinished(() => reads.mockRestore())
+    const answers = Array.from({ length: count + 1 }, (_, at) => disk.read(start + at * size, size))
+    expect(await outcomeOf(answers.pop()!)).toMatch('EINVAL')
+    expect(Buffer.concat(await Promise.all(answers)).equals(model)).toBe(true)
+    expect(Math.max(...reads.mock.calls.map(([, target]) => target.length))).toBe(8 * size)
+    expect(await disk.blockStatus(start, model.length)).toEqual([{ length: model.length, hasData: true }])
   }))
 
 test('answers a wrong request with an error, and closes only for one that it cannot skip', () =>

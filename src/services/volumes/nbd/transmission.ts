@@ -5,6 +5,7 @@
  * - A write is answered when it is committed. So FLUSH and FUA have nothing left to do.
  * - A request takes all its memory at once, and frees it without waiting for a later request.
  */
+import { Semaphore } from '../../../base/semaphore.ts'
 import { CommandError } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { readMemoryBytesOf } from '../../exports/blocks.ts'
@@ -29,6 +30,9 @@ import type { NbdSession } from './session.ts'
 
 /** Further requests wait in the socket. Linux sends at most 128. */
 const REQUESTS_MAX = 256
+/** Reads of this size wait for one of a few slots, and adjacent ones are merged meanwhile. */
+const BULK_READ_BYTES_MIN = 128 << 10
+const BULK_READS_MAX = 4
 const NO_PAYLOAD = { buffer: Buffer.alloc(0), release() {} }
 const LAST_CHUNK = 1
 
@@ -60,12 +64,20 @@ interface Request extends Record<'flags' | 'command' | 'offset' | 'length', numb
   readonly cookie: bigint
 }
 
+/** Requests for adjacent bytes, which one query reads. */
+interface MergedRead extends Record<'offset' | 'length', number> {
+  readonly requests: Request[]
+}
+
 export class NbdTransmission {
   readonly #session: NbdSession
   readonly #agreement: NegotiatedExport
   readonly #metrics: NbdMetrics
   readonly #disk: VolumeDisk
   readonly #window: RequestWindow
+  readonly #bulkReads = new Semaphore(BULK_READS_MAX)
+  /** The newest bulk read, until it begins. */
+  #waitingRead: MergedRead | undefined
 
   constructor(session: NbdSession, agreement: NegotiatedExport, metrics: NbdMetrics, load: PortLoad) {
     this.#window = new RequestWindow(load, REQUESTS_MAX)
@@ -86,7 +98,11 @@ export class NbdTransmission {
       if (hasPayload && length > PAYLOAD_BYTES_MAX)
         throw new ProtocolViolation(`a request has ${length} bytes, and the limit is ${PAYLOAD_BYTES_MAX}`)
       await this.#window.whenOpen()
-      const memory = hasPayload ? await client.allocate(memoryBytesOf(request)) : NO_PAYLOAD
+      if (command === READ && length >= BULK_READ_BYTES_MIN && length <= VOLUME_READ_BYTES_MAX) {
+        this.#queueRead(request)
+        continue
+      }
+      const memory = hasPayload ? await client.allocate(length) : NO_PAYLOAD
       try {
         if (hasPayload && command === WRITE) await client.read(memory.buffer)
       } catch (error) {
@@ -109,12 +125,56 @@ export class NbdTransmission {
     await this.#window.whenEmpty()
   }
 
-  async #serve(request: Request, memory: Buffer): Promise<void> {
+  #queueRead(request: Request): void {
+    const { offset, length } = request
+    const last = this.#waitingRead
+    this.#window.begin()
+    if (last && last.offset + last.length === offset && last.length + length <= VOLUME_READ_BYTES_MAX) {
+      last.requests.push(request)
+      last.length += length
+      return
+    }
+    const { client } = this.#session
+    const read = { offset, length, requests: [request] }
+    this.#waitingRead = read
+    this.#bulkReads
+      .run(() => this.#serveMerged(read))
+      .finally(() => {
+        for (const _ of read.requests) this.#window.end()
+      })
+      .catch(error => client.signal.aborted || client.fail(error))
+  }
+
+  async #serveMerged(read: MergedRead): Promise<void> {
+    const { client, host } = this.#session
+    if (this.#waitingRead === read) this.#waitingRead = undefined
+    const memory = await client.allocate(readMemoryBytesOf(read.length))
+    await client.turn()
+    let isFilled = true
+    try {
+      for (const request of read.requests) this.#check(request)
+      await this.#disk.read(read.offset, memory.buffer.subarray(0, read.length), memory.buffer)
+    } catch {
+      isFilled = false // each request tries for itself, so that only those fail which must
+    }
+    const answers: Promise<void>[] = []
+    for (const request of read.requests) {
+      const at = request.offset - read.offset
+      await host.backgroundWork.pause()
+      const payload = memory.buffer.subarray(at, at + request.length)
+      answers.push(this.#serve(request, payload, isFilled).catch(error => client.fail(error)))
+    }
+    await Promise.all(answers)
+    memory.release()
+  }
+
+  /** If a read `isFilled`, it is checked, and its payload has the bytes. */
+  async #serve(request: Request, payload: Buffer, isFilled = false): Promise<void> {
     const { client, host } = this.#session
     const volume = this.#agreement.volume.name
     try {
-      const reply = await this.#execute(request, memory)
-      this.#metrics.record(request.command, 'OK', Math.min(request.length, memory.length))
+      const reply = isFilled ? this.#readReply(request, payload) : await this.#execute(request, payload)
+      this.#metrics.record(request.command, 'OK', payload.length)
       await client.send(reply)
     } catch (error) {
       if (client.signal.aborted) return
@@ -133,22 +193,25 @@ export class NbdTransmission {
   }
 
   /** Returns the reply. */
-  async #execute(request: Request, memory: Buffer): Promise<Buffer[]> {
+  async #execute(request: Request, payload: Buffer): Promise<Buffer[]> {
     const { command, offset, length } = request
-    const payload = memory.length > length ? memory.subarray(0, length) : memory
     this.#check(request)
     if (command === READ) {
-      await this.#disk.read(offset, payload, memory)
-      if (!this.#agreement.isStructured) return [simpleReply(request, 0), payload]
-      return length
-        ? chunk(request, NbdChunkType.OFFSET_DATA, uint(8, offset), payload)
-        : chunk(request, NbdChunkType.NONE)
+      await this.#disk.read(offset, payload)
+      return this.#readReply(request, payload)
     }
     if (command === BLOCK_STATUS) return this.#blockStatus(request)
     if (command === WRITE) await this.#disk.write(offset, payload)
     else if (command === TRIM) await this.#disk.trim(offset, length)
     else if (command === WRITE_ZEROES) await this.#disk.writeZeros(offset, length)
     return [simpleReply(request, 0)]
+  }
+
+  #readReply(request: Request, payload: Buffer): Buffer[] {
+    if (!this.#agreement.isStructured) return [simpleReply(request, 0), payload]
+    return request.length
+      ? chunk(request, NbdChunkType.OFFSET_DATA, uint(8, request.offset), payload)
+      : chunk(request, NbdChunkType.NONE)
   }
 
   #check({ command, flags, offset, length }: Request): void {
@@ -181,10 +244,6 @@ export class NbdTransmission {
     if (!this.#agreement.isStructured) return [simpleReply(request, errno)]
     return chunk(request, NbdChunkType.ERROR, uint(4, errno), uint(2, message.length), message)
   }
-}
-
-function memoryBytesOf({ command, length }: Request): number {
-  return command === READ && length <= VOLUME_READ_BYTES_MAX ? readMemoryBytesOf(length) : length
 }
 
 function decode(head: Buffer): Request {

@@ -16,14 +16,16 @@ import {
   neededOf,
   readBlockPage,
   readVersions,
-  VERSION_PAGE_RECORDS,
   visibleBlockFinder,
 } from './versions.ts'
 
 /** The most that one command writes, because a read may need the whole batch of its block. */
 export const VOLUME_WRITE_BYTES_MAX = 64 << 10
 /** The most that one query reads. */
-export const VOLUME_READ_BYTES_MAX = 256 << 10
+export const VOLUME_READ_BYTES_MAX = 1 << 20
+
+/** The records that one query for extents visits. */
+const EXTENT_RECORDS = 512
 
 const ZEROS = Buffer.alloc(VOLUME_BLOCK_BYTES)
 const NO_DATA = Buffer.alloc(0)
@@ -113,7 +115,8 @@ export async function extents(
   const extendTo = (block: number, hasData: boolean) => {
     const length = Math.min(block * VOLUME_BLOCK_BYTES, range.offset + range.length) - at
     if (length <= 0) return
-    if (found.at(-1)?.hasData === hasData) found.at(-1)!.length += length
+    const last = found.at(-1)
+    if (last?.hasData === hasData) last.length += length
     else found.push({ length, hasData })
     at += length
   }
@@ -125,7 +128,7 @@ export async function extents(
   }
   const keys = { from: blockKey(first, viewer), to: blockKey(end) }
   // The rolled-back versions of the first block alone can fill a page.
-  for (let limit = VERSION_PAGE_RECORDS; found.length === 0 && first < end; limit *= 2)
+  for (let limit = EXTENT_RECORDS; found.length === 0 && first < end; limit *= 2)
     if ((await view.visitKeys(keys, limit, add)) < limit) extendTo(end, false)
   return found
 }

@@ -9,7 +9,7 @@ import type { VolumeHeader } from './header.ts'
 const LETTER = 'd'.charCodeAt(0)
 const GENERATION_MAX = 2 ** 32 - 1
 /** The records in a page of the index. It bounds the work of a step in a trim or a sweep. */
-export const VERSION_PAGE_RECORDS = 512
+const PAGE_RECORDS = 512
 
 export interface BlockVersion {
   readonly key: Buffer
@@ -39,13 +39,13 @@ export function blockOfKey(bytes: Buffer, keyAt: number): number {
 export async function readBlockPage(view: BlobView, first: number, end: number): Promise<BlockPage> {
   const blocks = new Map<number, BlockVersion[]>()
   for (let from = blockKey(first), last = first; ; ) {
-    const entries = await view.scan({ from, to: blockKey(end) }, VERSION_PAGE_RECORDS)
+    const entries = await view.scan({ from, to: blockKey(end) }, PAGE_RECORDS)
     for (const { key, valueBytes } of entries) {
       last = blockOfKey(key, 0)
       if (!blocks.has(last)) blocks.set(last, [])
       blocks.get(last)!.push({ key, generation: GENERATION_MAX - key.readUInt32BE(6), isZero: !valueBytes })
     }
-    if (entries.length < VERSION_PAGE_RECORDS) return { blocks, end }
+    if (entries.length < PAGE_RECORDS) return { blocks, end }
     // The last block may have more versions.
     if (blocks.size > 1 && blocks.delete(last)) return { blocks, end: last }
     from = successorOf(entries.at(-1)!.key)
