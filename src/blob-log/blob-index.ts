@@ -12,6 +12,7 @@
  */
 
 import { assert } from '../base/assert.ts'
+import { ownCopyOf } from '../base/buffer-pool.ts'
 import { isPromise } from '../base/built-ins.ts'
 import { crc32c } from '../base/crc32c.ts'
 import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
@@ -50,6 +51,8 @@ const POINTER_BYTES = 10
 const RECORD_OVERHEAD_BYTES = 12
 /** From this number of keys on, one scan costs less than a lookup for each. */
 const SCAN_KEYS_MIN = 8
+const RECENT_VALUES_MAX = 16
+const RECENT_ENTRY_BYTES_MAX = 1_024
 
 const offsetOf = (entry: Buffer, at = 0) => entry.readUIntBE(at, 6)
 const sizeOf = (entry: Buffer, at = 0) => entry.readUInt32BE(at + 6)
@@ -60,6 +63,9 @@ const valueBytesOf = ({ value, valueStart, keyEnd }: BorrowedEntry, keyAt: numbe
 export function liveBytesOf(key: Buffer, value: Buffer): number {
   return key.length + value.length + RECORD_OVERHEAD_BYTES
 }
+
+/** Small values by their keys in Latin-1. Each read of a volume or file needs the same header and inode. */
+type RecentValues = Map<string, Buffer>
 
 export interface BlobIndexOptions extends DataReaderOptions {
   readonly state: PartitionState
@@ -72,6 +78,8 @@ export class BlobIndex {
   readonly current: IndexView
   /** Number of times that offsets were missing. Compaction may have removed records there. */
   holes = 0
+  /** Shared by the snapshots of one state. Undefined while the engine changes to the next one. */
+  #recent: RecentValues | undefined = new Map()
   readonly #options: BlobIndexOptions
 
   private constructor(options: BlobIndexOptions) {
@@ -107,7 +115,7 @@ export class BlobIndex {
 
   /** Returns the records that are applied now. Release it. */
   snapshot(): IndexView {
-    return new IndexView(this.#options, this.#options.state.snapshot())
+    return new IndexView(this.#options, this.#options.state.snapshot(), this.#recent)
   }
 
   sync(): Promise<void> {
@@ -147,7 +155,9 @@ export class BlobIndex {
     operations.push({ type: 'put', key: state.frontKey(EPOCH), value: epoch })
     // Before the engine shows the part, so that no reader sees it without knowing of the hole.
     if (entries.length < end - this.applied) this.holes++
+    this.#recent = undefined
     await state.apply(operations, end)
+    this.#recent = new Map()
     for (const [start, more] of liveBytes) this.live.add(start, more)
   }
 
@@ -231,17 +241,23 @@ type IndexVisitor = (entry: BorrowedEntry, keyAt: number) => void
 export class IndexView implements BlobQueryView {
   readonly #options: BlobIndexOptions
   readonly #snapshot: EngineSnapshot | undefined
+  readonly #recent: RecentValues | undefined
   #isReleased = false
 
-  constructor(options: BlobIndexOptions, snapshot?: EngineSnapshot) {
+  constructor(options: BlobIndexOptions, snapshot?: EngineSnapshot, recent?: RecentValues) {
+    this.#recent = recent
     this.#options = options
     this.#snapshot = snapshot
   }
 
   async get(key: Buffer, into?: Buffer): Promise<Buffer | undefined> {
+    const isData = this.#options.isData(key)
+    const name = this.#recent && !isData ? key.toString('latin1') : ''
+    const known = this.#recent?.get(name)
+    if (known && !this.#isReleased) return known
     const found = this.#entryOf(key)
     const entry = isPromise(found) ? await found : found
-    if (!entry || !this.#options.isData(key)) return entry?.subarray(POINTER_BYTES)
+    if (!entry || !isData) return entry && this.#remember(name, entry.subarray(POINTER_BYTES))
     let kept: Buffer | undefined
     const keep: TakeValue = (bytes, start, end) => {
       if (bytes === into) kept = into.subarray(start, end)
@@ -351,6 +367,13 @@ export class IndexView implements BlobQueryView {
   release(): void {
     if (!this.#isReleased) this.#snapshot?.release()
     this.#isReleased = true
+  }
+
+  #remember(name: string, value: Buffer): Buffer {
+    if (name === '' || name.length + value.length > RECENT_ENTRY_BYTES_MAX) return value
+    if (this.#recent!.size === RECENT_VALUES_MAX) this.#recent!.clear()
+    this.#recent!.set(name, ownCopyOf(value))
+    return value
   }
 
   #entryOf(key: Buffer) {

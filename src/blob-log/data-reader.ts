@@ -41,8 +41,10 @@ export const HINT_BYTES = 12
 
 /** Reading this many bytes in vain costs less than another call in the thread pool. */
 const GAP_BYTES_MAX = 16 << 10
-/** Bounds the bytes that are checked in one step, unless a single record is larger. */
-const READ_BYTES_MAX = 512 << 10
+/** A megabyte of values, with their keys and headers. */
+const READ_BYTES_MAX = (1 << 20) + (16 << 10)
+/** So many bytes of values are checked in one step, and handed over while they are in the cache. */
+const STEP_BYTES = 256 << 10
 /** Records whose offsets differ by no more than this share a call of `PartitionLog.read`. */
 const GAP_OFFSETS_MAX = 4
 /** That call takes this much more than the values, so that it usually gets their whole batches at once. */
@@ -220,17 +222,37 @@ async function readRun(
     } catch {
       // `readBatches` finds the segment's successor, or meets the error again and reports it.
     }
-    const pause = backgroundWork.pause()
-    if (pause) await pause
-    if (filled < length || !findKeys(room, run) || !areIntact(room, run))
-      return await readBatches(partition, pointers, take)
-    for (const { position, checkedBytes, valueBytes, place } of pointers) {
-      const end = position - start + checkedBytes
-      take(memory ?? room, end - valueBytes, end, place)
+    let done = 0
+    for (const step of filled === length && findKeys(room, run) ? stepsOf(pointers) : []) {
+      const pause = backgroundWork.pause()
+      if (pause) await pause
+      if (!areIntact(room, start, step)) break
+      takeAll(memory ?? room, start, step, take)
+      done += step.length
     }
+    if (done < pointers.length) await readBatches(partition, pointers.slice(done), take)
   } finally {
     ref?.release()
     readSlots.release()
+  }
+}
+
+function stepsOf(pointers: DataPointer[]): DataPointer[][] {
+  const steps: DataPointer[][] = []
+  for (let [first, end, bytes] = [0, 1, 0]; end <= pointers.length; end++) {
+    bytes += pointers[end - 1]!.valueBytes
+    if (bytes < STEP_BYTES && end < pointers.length) continue
+    steps.push(pointers.slice(first, end))
+    first = end
+    bytes = 0
+  }
+  return steps
+}
+
+function takeAll(bytes: Buffer, start: number, pointers: readonly DataPointer[], take: TakeValue): void {
+  for (const { position, checkedBytes, valueBytes, place } of pointers) {
+    const end = position - start + checkedBytes
+    take(bytes, end - valueBytes, end, place)
   }
 }
 
@@ -252,7 +274,7 @@ function findKeys(bytes: Buffer, { start, pointers }: Run): boolean {
  * `intact-batches`. The four bytes before each key are replaced with a word that resets the running checksum
  * if all earlier records are intact.
  */
-function areIntact(bytes: Buffer, { start, pointers }: Run): boolean {
+function areIntact(bytes: Buffer, start: number, pointers: readonly DataPointer[]): boolean {
   let last = pointers[0]!
   for (const pointer of pointers) {
     if (pointer.offset === last.offset) continue

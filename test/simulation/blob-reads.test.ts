@@ -127,7 +127,7 @@ test('any range has its blocks, and zeros in holes and after short blocks', () =
       await blocks.cluster.pause(30_000)
       if (round !== 4) await blocks.restart()
       for (let count = 0; count < 60; count++)
-        await blocks.read(random.below(200 * BLOCK), 1 + random.below(64 * BLOCK))
+        await blocks.read(random.below(200 * BLOCK), 1 + random.below(160 * BLOCK))
     }
   }))
 
@@ -149,6 +149,7 @@ test.each([
   ['alone', 100, 1],
   ['as the first of many', 100, 40],
   ['among many', 80, 40],
+  ['in the second step', 10, 150],
   ['as the last of many', 61, 40],
 ])('a damaged block that is read %s is refused and reported', (_, first, count) =>
   play(async blocks => {
