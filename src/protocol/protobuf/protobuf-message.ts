@@ -110,12 +110,20 @@ const defaults: Record<Kind, unknown> = {
   message: undefined,
 }
 
-/** The fields of a message by number, and a message that has only defaults. */
+/**
+ * The fields of a message by number, and two functions that are generated from their names. Hot path: in code
+ * that all messages share, V8 would look up every field by its name, also the many that a message lacks.
+ */
 interface Plan {
-  readonly byNumber: readonly ({ readonly name: string; readonly field: ProtobufField } | undefined)[]
-  readonly empty: Readonly<Record<string, unknown>>
-  /** The fields from the highest number to the lowest, as the writer needs them. */
-  readonly backwards: readonly { readonly name: string; readonly field: ProtobufField }[]
+  readonly byNumber: readonly (NamedField | undefined)[]
+  /** Returns a message that has only defaults. */
+  readonly create: () => Record<string, unknown>
+  readonly write: (value: unknown, writer: ProtobufWriter) => void
+}
+
+interface NamedField {
+  readonly name: string
+  readonly field: ProtobufField
 }
 
 const plans = new WeakMap<ProtobufFields, Plan>()
@@ -126,13 +134,28 @@ function planOf(fields: ProtobufFields): Plan {
   const entries = Object.entries(fields).map(([name, field]) => ({ name, field }))
   const byNumber: Plan['byNumber'][number][] = []
   for (const entry of entries) byNumber[entry.field.number] = entry
-  const empty = Object.fromEntries(
-    entries.map(({ name, field: { kind, isRepeated } }) => [name, isRepeated ? NOTHING : defaults[kind]]),
-  )
-  const backwards = entries.sort((a, b) => b.field.number - a.field.number)
-  const plan = { byNumber, empty, backwards }
+  const plan = { byNumber, create: compileCreate(entries), write: compileWrite(entries) }
   plans.set(fields, plan)
   return plan
+}
+
+function compileCreate(entries: readonly NamedField[]): Plan['create'] {
+  const values = entries.map(({ field }) => (field.isRepeated ? NOTHING : defaults[field.kind]))
+  const properties = entries.map(({ name }, at) => `${JSON.stringify(name)}: values[${at}]`)
+  return new Function('values', `return () => ({ ${properties.join(', ')} })`)(values)
+}
+
+/** The writer needs the fields from the highest number to the lowest. */
+function compileWrite(entries: readonly NamedField[]): Plan['write'] {
+  const backwards = entries.toSorted((a, b) => b.field.number - a.field.number)
+  const statements = backwards.map(({ name, field }, at) => {
+    const value = `message[${JSON.stringify(name)}]`
+    const write = field.encodings ? 'writeShared' : 'writeField'
+    return `value = ${value}; if (value !== undefined) ${write}(fields[${at}], value, writer)`
+  })
+  const source = `return (message, writer) => { let value; ${statements.join('; ')} }`
+  const fields = backwards.map(({ field }) => field)
+  return new Function('fields', 'writeField', 'writeShared', source)(fields, writeField, writeShared)
 }
 
 /** Returns a message as if it had been decoded: with defaults for the fields that it lacks. */
@@ -140,7 +163,7 @@ export function completeMessage<F extends ProtobufFields>(
   fields: F,
   value: Partial<DecodedMessage<F>>,
 ): DecodedMessage<F> {
-  return { ...planOf(fields).empty, ...value } as DecodedMessage<F>
+  return Object.assign(planOf(fields).create(), value) as DecodedMessage<F>
 }
 
 /**
@@ -166,8 +189,8 @@ export function decodeKnown<F extends ProtobufFields>(fields: F, source: Buffer)
 }
 
 function read(fields: ProtobufFields, reader: ProtobufReader, isStrict: boolean): Record<string, unknown> {
-  const { byNumber, empty } = planOf(fields)
-  const decoded: Record<string, unknown> = { ...empty }
+  const { byNumber, create } = planOf(fields)
+  const decoded = create()
   while (!reader.isAtEnd) {
     const tag = reader.tag()
     const known = byNumber[tag >>> 3]
@@ -228,7 +251,7 @@ function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader, isSt
 
 export function encodeMessage<F extends ProtobufFields>(fields: F, value: EncodableMessage<F>): Buffer {
   const writer = new ProtobufWriter()
-  write(fields, value as Readonly<Record<string, unknown>>, writer)
+  planOf(fields).write(value, writer)
   return writer.finish()
 }
 
@@ -240,17 +263,8 @@ export function bytesHeadOf({ number }: ProtobufField, length: number): Buffer {
   return writer.finish()
 }
 
-function write(
-  fields: ProtobufFields,
-  value: Readonly<Record<string, unknown>>,
-  writer: ProtobufWriter,
-): void {
-  for (const { name, field } of planOf(fields).backwards) {
-    const one = value[name]
-    if (one === undefined) continue
-    if (field.encodings) writer.bytes(encodeOnce(field, field.encodings, one))
-    else writeField(field, one, writer)
-  }
+function writeShared(field: ProtobufField, value: unknown, writer: ProtobufWriter): void {
+  writer.bytes(encodeOnce(field, field.encodings!, value))
 }
 
 function encodeOnce(field: ProtobufField, encodings: WeakMap<object, Buffer>, value: unknown): Buffer {
@@ -295,7 +309,7 @@ function writeValue({ kind, number, fields }: ProtobufField, value: unknown, wri
       writer.bytes(value as Uint8Array)
       break
     case 'message':
-      write(fields!, value as Readonly<Record<string, unknown>>, writer)
+      planOf(fields!).write(value, writer)
   }
   const wireType = wireTypeOf(kind)
   if (wireType === WireType.BYTES) writer.integer(writer.length - end)
