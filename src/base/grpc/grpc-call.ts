@@ -195,7 +195,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     const turn = this.#options.budget.wait()
     if (turn) await turn
     if (!Buffer.isBuffer(response)) await this.#sendInOrder(response)
-    else if (stream.mayHold(response.length)) this.#sendWhole(response)
+    else if (stream.mayHold(response.length)) this.#sendWhole(response, true)
     else throw new GrpcError(Status.RESOURCE_EXHAUSTED, 'too many answers are not read yet')
     this.#finish(RESPONSE_END)
   }
@@ -262,11 +262,11 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     this.#hasStarted = true
   }
 
-  #sendWhole(response: Buffer): void {
+  #sendWhole(response: Buffer, isLast = false): void {
     const { stream } = this.#options
     this.#start()
     if (response.length < UNCOPIED_BYTES_MIN) {
-      stream.send(frameMessage(response))
+      stream.send(frameMessage(response), isLast)
       return
     }
     stream.send(prefixOf(response.length))

@@ -49,6 +49,22 @@ const TRAILERS_MAX = 16
  */
 function readNothing(): void {}
 
+const OWNER = Symbol('owner')
+type OwnedStream = ServerHttp2Stream & { [OWNER]?: Http2Stream | undefined }
+
+/** Returns a listener for Node's streams that passes each event to the owner of the stream. */
+function listenerOf<Event extends unknown[]>(handle: (stream: Http2Stream, ...event: Event) => void) {
+  return function (this: OwnedStream, ...event: Event): void {
+    const stream = this[OWNER]
+    if (!stream) return
+    try {
+      handle(stream, ...event)
+    } catch (error) {
+      stream.failConnection(error)
+    }
+  }
+}
+
 /** The headers of a request by name. Only the first of several headers with the same name is kept. */
 export class RequestHeaders extends Map<string, string> {
   /** Size of all headers, as RFC 9113 §6.5.2 counts it. */
@@ -108,7 +124,7 @@ export class Http2Stream {
   /** Whether the stream is reset, or the client has gone. */
   isCancelled = false
   #hasWholeRequest = false
-  readonly #raw: ServerHttp2Stream
+  readonly #raw: OwnedStream
   /** Lets Node grow the client's window, for what has arrived and for what follows. */
   readonly #openWindow: (size: number) => void
   #inflow: Inflow = 'open'
@@ -156,19 +172,21 @@ export class Http2Stream {
     // alive. So the stream always flows, and `#updateInflow` decides when it asks its source for more.
     this.#openWindow = raw._read
     raw._read = readNothing
-    const onClose = () => this.#guard(() => this.#onClose())
-    raw.on('data', (bytes: Buffer) => this.#guard(() => this.#receive(bytes)))
-    raw.on('end', () => this.#guard(() => this.#endRequest()))
-    raw.on('trailers', (_trailers, _flags, namesAndValues: string[] = []) => {
-      if (namesAndValues.length > 2 * TRAILERS_MAX)
-        this.#guard(() => this.reset(constants.NGHTTP2_ENHANCE_YOUR_CALM))
-    })
-    raw.on('wantTrailers', () => this.#guard(() => this.#sendTrailers()))
-    raw.on('aborted', onClose).on('close', onClose)
+    this.#raw[OWNER] = this
+    const { data, end, trailers, wantTrailers, close } = Http2Stream.#listeners
+    raw.on('data', data).on('end', end).on('trailers', trailers).on('wantTrailers', wantTrailers)
+    raw.on('aborted', close).on('close', close)
   }
 
-  #guard(run: () => void): void {
-    runGuarded(run, this.#connection.fail)
+  /** Hot path: all streams share these. Removing listeners of their own took 2 % of the time of a call. */
+  static readonly #listeners = {
+    data: listenerOf((stream, bytes: Buffer) => stream.#receive(bytes)),
+    end: listenerOf(stream => stream.#endRequest()),
+    trailers: listenerOf((stream, _trailers: object, _flags: number, namesAndValues: string[] = []) => {
+      if (namesAndValues.length > 2 * TRAILERS_MAX) stream.reset(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+    }),
+    wantTrailers: listenerOf(stream => stream.#sendTrailers()),
+    close: listenerOf(stream => stream.#onClose()),
   }
 
   get #isClosed(): boolean {
@@ -343,8 +361,8 @@ export class Http2Stream {
     return this.#connection.session.remoteSettings?.initialWindowSize === 0
   }
 
-  /** Sends a part of the response. */
-  send(bytes: Buffer): void {
+  /** Sends a part of the response. After the last one, `finish` must follow at once. */
+  send(bytes: Buffer, isLast = false): void {
     if (this.#isOver || bytes.length === 0) return
     const account = this.#room ?? this.#connection.memory.answers
     this.#endReservation()
@@ -353,7 +371,7 @@ export class Http2Stream {
     this.#unsentBytes += bytes.length
     // The small messages of one turn share a frame, because each frame costs the client time.
     if (this.#unsentBytes >= FRAME_BYTES) this.write()
-    else if (this.#unsent.length === 1) this.#connection.clock.soon(() => this.write())
+    else if (this.#unsent.length === 1 && !isLast) this.#connection.clock.soon(() => this.write())
   }
 
   /**
@@ -486,9 +504,9 @@ export class Http2Stream {
     this.#writingBytes = length
     this.#connection.writingBytes += length
     const last = pieces.pop()!
-    this.#raw.cork()
+    if (pieces.length > 0) this.#raw.cork()
     for (const piece of pieces) this.#raw.write(piece)
-    this.#raw.write(last, () => this.#guard(() => this.#onWritten(length)))
+    this.#raw.write(last, () => runGuarded(() => this.#onWritten(length), this.#connection.fail))
     this.#raw.uncork()
   }
 
@@ -531,7 +549,7 @@ export class Http2Stream {
     this.#callBytes = 0
     this.#connection.remove(this)
     // Node's own streams have the defect that `readNothing` avoids. They must not keep ours alive too.
-    if (!this.isCancelled) this.#raw.removeAllListeners()
+    if (!this.isCancelled) this.#raw[OWNER] = undefined
   }
 
   /** Returns whether the stream must end, because its client has stalled. Called at regular intervals. */

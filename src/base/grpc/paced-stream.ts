@@ -86,7 +86,7 @@ export class PacedStream extends ConnectionStream {
     while (this.#canFeed) {
       const bytes = this.#unread
       this.#unread = bytes.length > SLICE_BYTES ? bytes.subarray(SLICE_BYTES) : NOTHING
-      this.push(bytes.subarray(0, SLICE_BYTES))
+      this.push(bytes.length > SLICE_BYTES ? bytes.subarray(0, SLICE_BYTES) : bytes)
       if (requestsMax === 0 || !this.#turns.hasTime || this.#reader.requestCount >= requestsMax) break
     }
     this.#isFeeding = false
