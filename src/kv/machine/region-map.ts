@@ -6,6 +6,7 @@
  */
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { compareKeys } from '../../storage/engine/key-order.ts'
 import type { KvSpan } from '../mvcc/keys.ts'
 import { ALL_KEYS, intersect } from '../mvcc/spans.ts'
 import { StoredRegionMap } from './shard-messages.ts'
@@ -47,7 +48,7 @@ export class RegionMap {
 
   /** Returns the regions that have keys of a span, each with all its keys. */
   ownersOf({ from, to }: KvSpan): readonly RegionPiece[] {
-    const end = to ? partitionPoint(this.pieces, ({ span }) => span.from.compare(to) < 0) : undefined
+    const end = to ? partitionPoint(this.pieces, ({ span }) => compareKeys(span.from, to) < 0) : undefined
     return this.pieces.slice(this.#indexOf(from), end)
   }
 
@@ -62,8 +63,8 @@ export class RegionMap {
   /** Returns the map in which a region has got the last keys of another one, or all of them. */
   withOwner({ from }: KvSpan, region: number): RegionMap {
     const starts = this.pieces.map(({ region: id, span }) => ({ from: span.from, id }))
-    const before = starts.filter(one => one.from.compare(from) < 0)
-    const after = starts.filter(one => one.from.compare(from) > 0)
+    const before = starts.filter(one => compareKeys(one.from, from) < 0)
+    const after = starts.filter(one => compareKeys(one.from, from) > 0)
     return new RegionMap([
       ...before,
       ...(before.at(-1)!.id === region ? [] : [{ from, id: region }]),
@@ -72,6 +73,6 @@ export class RegionMap {
   }
 
   #indexOf(key: Buffer): number {
-    return partitionPoint(this.pieces, ({ span }) => span.from.compare(key) <= 0) - 1
+    return partitionPoint(this.pieces, ({ span }) => compareKeys(span.from, key) <= 0) - 1
   }
 }

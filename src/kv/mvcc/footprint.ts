@@ -3,6 +3,7 @@
  * can lock first, and is then evaluated once. Pure.
  */
 import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { compareKeys } from '../../storage/engine/key-order.ts'
 import { CompareTarget, RequestOp, TxnRequest } from '../messages.ts'
 import { isInSpan, type KvSpan, spanOf } from './keys.ts'
 import { intersect, unionOfSpans } from './spans.ts'
@@ -41,7 +42,7 @@ function addTo(found: TxnFootprint, { compare, success, failure }: TxnRequest): 
     const span = spanOf(key, rangeEnd)
     if (rangeEnd.length === 0) found.keys.push(key)
     else found.scansValues ||= hasValues
-    if (!span.to || key.compare(span.to) < 0) spans.push(span)
+    if (!span.to || compareKeys(key, span.to) < 0) spans.push(span)
   }
   for (const { key, rangeEnd, target } of compare)
     add(found.reads, key, rangeEnd, target === CompareTarget.VALUE)

@@ -26,24 +26,24 @@ export function overlaps(one: KvSpan, other: KvSpan): boolean {
 }
 
 export function contains(outer: KvSpan, inner: KvSpan): boolean {
-  if (outer.from.compare(inner.from) > 0) return false
-  return !outer.to?.length || (!!inner.to?.length && inner.to.compare(outer.to) <= 0)
+  if (compareKeys(outer.from, inner.from) > 0) return false
+  return !outer.to?.length || (!!inner.to?.length && compareKeys(inner.to, outer.to) <= 0)
 }
 
 /** Returns the keys that two spans share, or undefined if there are none. */
 export function intersect(one: KvSpan, other: KvSpan): KvSpan | undefined {
-  const from = one.from.compare(other.from) > 0 ? one.from : other.from
+  const from = compareKeys(one.from, other.from) > 0 ? one.from : other.from
   const to = one.to && isBefore(one.to, other.to) ? one.to : other.to
   if (!to) return { from }
-  return from.compare(to) < 0 ? { from, to } : undefined
+  return compareKeys(from, to) < 0 ? { from, to } : undefined
 }
 
 /** Returns the smallest span that has some others. There must be at least one. */
 export function hullOf(spans: readonly KvSpan[]): KvSpan {
   return spans.reduce((one, other) => {
-    const from = one.from.compare(other.from) < 0 ? one.from : other.from
+    const from = compareKeys(one.from, other.from) < 0 ? one.from : other.from
     if (!one.to || !other.to) return { from }
-    return { from, to: one.to.compare(other.to) > 0 ? one.to : other.to }
+    return { from, to: compareKeys(one.to, other.to) > 0 ? one.to : other.to }
   })
 }
 
