@@ -1,5 +1,5 @@
 /** Measures the size and the load of a region, for the policy and for operators. */
-import { type Clock, nextTurn } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { historyRange, type KvSpan, keyOfHistory, keyOfLatest, latestRange } from '../mvcc/keys.ts'
@@ -104,7 +104,7 @@ export class RegionMeter implements RegionObserver {
           marks.push({ key: Buffer.from(key), before: bytes })
         bytes += more
       }
-      await nextTurn(this.#clock)
+      await this.#region.pause()
     }
     const distance = ({ before }: { before: number }) => Math.abs(before - bytes / 2)
     return { bytes, middleKey: marks.slice(1).sort((a, b) => distance(a) - distance(b))[0]?.key }

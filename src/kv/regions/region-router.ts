@@ -7,7 +7,7 @@
  *   with the requests.
  */
 
-import { type Clock, nextTurn, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/clock.ts'
 import { coalesced } from '../../base/coalesced.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { KeyedSemaphore } from '../../base/semaphore.ts'
@@ -16,6 +16,7 @@ import { isKvError, KvError, type KvErrorName } from '../errors.ts'
 import { encodeCommand, type NewKvCommand } from '../machine/command.ts'
 import { RegionMap, ROOT_REGION } from '../machine/region-map.ts'
 import { MAP_KEY } from '../mvcc/keys.ts'
+import { BatchWindow } from '../replica/batch-window.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 import {
   type GlobalKvState,
@@ -72,13 +73,16 @@ export class RegionRouter {
   readonly #options: RegionRouterOptions
   /** Many requests can go on at the same moment, when they have waited for the same lock or response. */
   readonly turns: SchedulingGroup
+  /** Shared by the regions that this broker leads, so that their batches share messages and syncs. */
+  readonly stampWindow: BatchWindow
   readonly retries: Record<RetryCause, number> = { wrong_region: 0, locked: 0, no_leader: 0, aborted: 0 }
   #map = { name: '', value: RegionMap.decode(undefined) }
   #newest = { generation: 0, revision: 0 }
   /** The revisions that the callers of the next question want. */
   #wanted = { count: 0, above: 0 }
   readonly #sharedAskOracle = coalesced(() => this.#askOracle())
-  /** The commands of this turn, for each region. */
+  readonly #sendWindow: BatchWindow
+  /** The commands of the open window, for each region. */
   readonly #batches = new Map<number, { commands: Buffer[]; bytes: number; sent: Promise<RegionResponse> }>()
   readonly #scans = new KeyedSemaphore<number>(SCANS_MAX)
   isClosed = false
@@ -86,6 +90,8 @@ export class RegionRouter {
   constructor(options: RegionRouterOptions) {
     this.#options = options
     this.turns = new SchedulingGroup(options.clock, 'background')
+    this.stampWindow = new BatchWindow(options.clock)
+    this.#sendWindow = new BatchWindow(options.clock)
   }
 
   /** 0 if the store has no regions. */
@@ -195,9 +201,10 @@ export class RegionRouter {
     return encodeCommand({ ...command, generation: this.generation })
   }
 
-  /** Lets the leader of a region stamp and append a command. The commands of one turn travel together. */
+  /** Lets the leader of a region stamp and append a command. The commands of a window travel together. */
   async propose(region: number, command: NewKvCommand | Buffer): Promise<RegionResult> {
     const encoded = Buffer.isBuffer(command) ? command : this.encode(command)
+    const gathered = this.#sendWindow.join()
     let batch = this.#batches.get(region)
     if (!batch || batch.bytes >= BATCH_BYTES) {
       const commands: Buffer[] = []
@@ -205,7 +212,7 @@ export class RegionRouter {
         if (this.#batches.get(region)?.commands === commands) this.#batches.delete(region)
         return this.call(region, { commands })
       }
-      batch = { commands, bytes: 0, sent: nextTurn(this.#options.clock).then(send) }
+      batch = { commands, bytes: 0, sent: gathered.then(send) }
       this.#batches.set(region, batch)
     }
     batch.bytes += encoded.length

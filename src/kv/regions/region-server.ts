@@ -105,7 +105,7 @@ export class RegionServer {
       id === ROOT_REGION
         ? this.#oracle.allocate(count, 0, term)
         : commits.router.take(count, machine.revision)
-    this.#stamper = new Sequencer({ region, leadership, clock, take })
+    this.#stamper = new Sequencer({ region, leadership, window: commits.router.stampWindow, take })
     this.#queue = new LockQueue(machine, clock, commits.router.turns)
     this.#meter = new RegionMeter(region, clock, random)
     if (options.reports || id !== ROOT_REGION || machine.shard) this.#watchMeter()

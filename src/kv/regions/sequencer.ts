@@ -9,18 +9,18 @@
  * - After `barrier`, this replica has applied every command whose stamp was handed out before the call.
  */
 
-import { type Clock, nextTurn } from '../../base/clock.ts'
 import { coalesced } from '../../base/coalesced.ts'
 import { KvError } from '../errors.ts'
 import { encodeCommand } from '../machine/command.ts'
 import type { CommandOutcome } from '../machine/kv-machine.ts'
+import type { BatchWindow } from '../replica/batch-window.ts'
 import type { RegionReplica } from '../replica/region-replica.ts'
 import type { RegionLeadership } from './region-leadership.ts'
 
 export interface SequencerOptions {
   readonly region: RegionReplica
   readonly leadership: RegionLeadership
-  readonly clock: Clock
+  readonly window: BatchWindow
   /** Resolves with the last of `count` new revisions. */
   readonly take: (count: number, term: number) => Promise<number>
 }
@@ -50,7 +50,9 @@ export class Sequencer {
   submit(command: Buffer): Promise<CommandOutcome> {
     const waiting = { ...Promise.withResolvers<CommandOutcome>(), command }
     this.#queue.push(waiting)
-    if (!this.#isRunning) void this.#run()
+    // Each command keeps the window open, also for the other regions.
+    if (this.#isRunning) void this.#options.window.join()
+    else void this.#run()
     return waiting.promise
   }
 
@@ -60,8 +62,8 @@ export class Sequencer {
 
   async #run(): Promise<void> {
     this.#isRunning = true
-    await nextTurn(this.#options.clock) // the commands of one turn are one batch
     while (this.#queue.length > 0) {
+      await this.#options.window.join()
       let bytes = 0
       const end = this.#queue.findIndex(({ command }) => {
         bytes += command.length

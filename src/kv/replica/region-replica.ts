@@ -29,6 +29,7 @@ import { type AppliedCommand, type CommandOutcome, KvMachine } from '../machine/
 import { bumpRevision } from '../machine/restore.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
 import { KvApplier } from './applier.ts'
+import { BatchWindow } from './batch-window.ts'
 import { LeaseCommands } from './lease-commands.ts'
 import { Lessor } from './lessor.ts'
 import { LogTrimmer } from './log-trimmer.ts'
@@ -92,7 +93,6 @@ interface Proposal {
 const NAME_BYTES = 8
 /** Size of the commands from which on a batch in the log has no more. */
 const BATCH_BYTES_MAX = 1 << 20
-const GATHER_MS_MAX = 20
 
 export class RegionReplica {
   readonly machine: KvMachine
@@ -108,6 +108,7 @@ export class RegionReplica {
   readonly #work: SchedulingGroup
   readonly #timeouts: TimeoutQueue<unknown>
   readonly #name: Buffer
+  readonly #window: BatchWindow
   #proposals: Proposal[] = []
   /** The callers that wait for the outcome of their command, by the number of the proposal. */
   readonly #callers: TimeoutQueue<CommandOutcome>
@@ -123,6 +124,7 @@ export class RegionReplica {
   private constructor(options: RegionReplicaOptions, machine: KvMachine, work: SchedulingGroup) {
     this.#options = options
     this.#work = work
+    this.#window = new BatchWindow(options.clock)
     this.machine = machine
     this.#restores = machine.restores
     machine.onDamage = error => this.#fail(error)
@@ -284,8 +286,8 @@ export class RegionReplica {
 
   proposeEncoded(command: Buffer): Promise<CommandOutcome> {
     return this.#carryOut(command, proposal => {
-      this.#proposals.push(proposal)
-      if (this.#proposals.length === 1) this.#options.clock.soon(() => void this.#gatherBatch())
+      const gathered = this.#window.join()
+      if (this.#proposals.push(proposal) === 1) void gathered.then(() => this.#appendAll())
     })
   }
 
@@ -378,20 +380,6 @@ export class RegionReplica {
     await this.#trimmer.close()
     await this.cleaner.close()
     this.machine.isClosed = true
-  }
-
-  /**
-   * Waits for the requests that are queued already, as long as they add commands. Short turns would otherwise
-   * turn one batch of a hundred commands into fifty.
-   */
-  async #gatherBatch(): Promise<void> {
-    const { clock } = this.#options
-    const endMs = clock.mono() + GATHER_MS_MAX
-    for (let seen = 0; seen < this.#proposals.length && this.#work.hasBacklog && clock.mono() < endMs; ) {
-      seen = this.#proposals.length
-      await this.#work.yield()
-    }
-    this.#appendAll()
   }
 
   /** Appends what was proposed, in batches of limited size. */
