@@ -335,69 +335,6 @@ test('refuses such a batch before it copies the records', async () => {
   expect(allocate).toHaveBeenCalledWith(length)
 })
 
-describe('a batch that grows because the broker has chosen to recompress it', () => {
-  /** Returns a batch with linked blocks of 4 MiB, which grows in the broker's blocks of 64 KiB. */
-  function linkedBatchOf(valueBytes: number): Buffer {
-    const period = 60_000
-    const plain = buildBatch([
-      { timestamp: NOW, value: Buffer.alloc(valueBytes, new SeededRandom(1).bytes(period)) },
-    ])
-    const lengthOf = (rest: number) => Buffer.from([...Buffer.alloc(Math.floor(rest / 255), 255), rest % 255])
-    const parts = [Buffer.from('04224d184070df', 'hex')]
-    for (let at = 61; at < plain.length; at += 4 << 20) {
-      const content = plain.subarray(at, at + (4 << 20))
-      const [head, tail] = [content.subarray(0, period + 100), content.subarray(-12)]
-      const match = [
-        Buffer.of(period & 255, period >> 8),
-        lengthOf(content.length - head.length - tail.length - 19),
-      ]
-      const block = Buffer.concat([
-        Buffer.of(0xff),
-        lengthOf(head.length - 15),
-        head,
-        ...match,
-        Buffer.of(0xc0),
-        tail,
-      ])
-      const size = Buffer.alloc(4)
-      size.writeUInt32LE(block.length)
-      parts.push(size, block)
-    }
-    return withRecords(plain, Compression.lz4, Buffer.concat([...parts, Buffer.alloc(4)]))
-  }
-
-  test.each([undefined, Compression.lz4])(
-    'lz4: may exceed max.message.bytes (codec of the topic: %s)',
-    async codec => {
-      const sent = linkedBatchOf(2e6)
-      const stored = await validate(sent, { codec, batchBytesMax: sent.length })
-      expect(stored.length).toBeGreaterThan(sent.length)
-      expect(readRecords(stored)[0]!.value).toHaveLength(2e6)
-    },
-  )
-
-  test('zstd: may exceed max.message.bytes', () => {
-    const repeated = new SeededRandom(1).bytes(600_000)
-    const plain = buildBatch(
-      [repeated, Buffer.alloc(2_200_000), repeated].map(value => ({ timestamp: NOW, value })),
-    )
-    const sent = withRecords(plain, Compression.zstd, compress(Compression.zstd, plain.subarray(61), 9))
-    expect(sent.length).toBeLessThan(PLAIN_RULES.batchBytesMax)
-    expect(validateWithoutWebAssembly(sent, false).length).toBeGreaterThan(PLAIN_RULES.batchBytesMax)
-  })
-
-  test('is bounded even if the limit on decompression is raised', async () => {
-    const limits = { ...DECOMPRESSION_LIMITS, outputBytesMax: 64 << 20 }
-    const stored = new BatchValidator(new ManualClock()).validate(
-      linkedBatchOf(40e6),
-      PLAIN_RULES,
-      limits,
-      NOW,
-    )
-    await expect(stored).rejects.toMatchObject({ error: 'MESSAGE_TOO_LARGE' })
-  })
-})
-
 function withCount(batch: Buffer, count: number): Buffer {
   const changed = Buffer.from(batch)
   changed.writeInt32BE(count, RECORD_COUNT_AT)
@@ -428,10 +365,7 @@ function validateWithoutWebAssembly(batch: Buffer, checksRecords: boolean): Buff
     const batch = await buffer(process.stdin)
     const validator = new BatchValidator(new ManualClock())
     process.stdout.write(await validator.validate(batch, rules, DECOMPRESSION_LIMITS, ${NOW}))`
-  return execFileSync(process.execPath, ['--input-type=module', '--eval', script], {
-    input: batch,
-    maxBuffer: 8 << 20,
-  })
+  return execFileSync(process.execPath, ['--input-type=module', '--eval', script], { input: batch })
 }
 
 describe.each([

@@ -79,11 +79,6 @@ const DEFERRED_BYTES_MAX = 256 << 20
 const DEFERRED_OVERHEAD_BYTES = 4 << 10
 /** Number of deferred batches that are converted, or checked by `checkRecords`, at the same time. */
 const PROCESSED_MAX = 2
-/**
- * Size to which a batch may grow in its own codec, whatever `max.message.bytes` is: no producer can foresee
- * that recompression. It is the default limit on decompressed records, with room for the codec's framing.
- */
-const RECOMPRESSED_BYTES_MAX = 33 << 20
 
 export class BatchValidator {
   readonly #clock: Clock
@@ -317,8 +312,7 @@ function accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | P
 function convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
   const { codec = codecOf(batch, 0), compressionLevel: level } = rules
   const finish = (compressed: Buffer) => {
-    const batchBytes = BATCH_HEADER_BYTES + compressed.length
-    if (codec !== codecOf(batch, 0) || batchBytes > RECOMPRESSED_BYTES_MAX) requireFits(batchBytes, rules)
+    requireFits(BATCH_HEADER_BYTES + compressed.length, rules)
     return withRecords(batch, codec, compressed)
   }
   return compressesQuickly(records, rules)
