@@ -22,7 +22,6 @@ function run() {
   if (enableCompileCache) enableCompileCache() // Deno has a cache of its own
   // Node would keep the cache in memory until the process exits, and never write it if the process is killed.
   if (flushCompileCache) setTimeout(flushCompileCache, 1000).unref()
-  if (!process.versions.bun && !process.versions.deno) process.nextTick(retainTick)
   const path = require('node:path')
   const { existsSync } = require('node:fs')
   const root = path.join(__dirname, '..')
@@ -44,15 +43,6 @@ function run() {
     }
   }
   import(require('node:url').pathToFileURL(main).href).then(cli => cli.run(process.argv.slice(2)))
-}
-
-/**
- * Keeps `process.nextTick` fast, which Node's streams call many times for each request. V8 holds the hidden
- * class of a tick only weakly. If a full collection finds no tick alive, all later ones cost three times as
- * much, which adds 4 % to a call with gRPC.
- */
-function retainTick() {
-  module.exports.tick = require('node:async_hooks').executionAsyncResource()
 }
 
 /** Installs the dependencies, as `npm start` does. Returns false if the installation fails. */
