@@ -4,6 +4,7 @@
 
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { Scheduler } from '../../base/scheduling/scheduler.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { decode } from '../../protocol/codec.ts'
@@ -111,7 +112,7 @@ test('a turn encodes few partitions, and a response begins again if a leader is 
     // On this clock, every look at the time uses up the turn, and the next turn is a little later.
     let looks = 0
     const counts = [0]
-    const slow = Object.assign(Object.create(clock), {
+    const scheduler = new Scheduler({
       mono: () => 10 * looks++,
       soon: (run: () => void) =>
         clock.after(
@@ -124,7 +125,7 @@ test('a turn encodes few partitions, and a response begins again if a leader is 
         ),
     })
     const encoder = new TopicEncoder(node, () => false)
-    const turns = new SchedulingGroup(slow, 'foreground')
+    const turns = new SchedulingGroup({ scheduler }, 'foreground')
     const budget = new RequestBudget({ pause: () => turns.pause(), requireRoom() {} })
     const encoding = encoder.encode(new Array(2_000).fill(node.metadata.findTopic('t')), FORMAT, budget)
     cluster.hosts.get(2)!.kill()

@@ -127,7 +127,7 @@ test('each part of an answer has a chunk of its own', async () => {
   }
   const { open } = await serve({ handler: async () => ({ status: 200, body }) })
   const socket = open()
-  socket.end('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
+  socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
   const [, chunks] = (await text(socket)).split(/\r\n\r\n(.*)/s)
   expect(chunks).toBe('4\r\none\n\r\n4\r\ntwo\n\r\n6\r\nthree\n\r\n0\r\n\r\n')
 })
@@ -281,7 +281,7 @@ describe('the place of a connection', () => {
       open().end()
       await whenFree()
       const socket = open()
-      socket.end('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
+      socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
       expect(await text(socket)).toContain('200')
       await whenFree()
       const client = await RpcClient.connect([`127.0.0.1:${port}`], 5_000)
