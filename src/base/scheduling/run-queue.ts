@@ -89,7 +89,7 @@ export class RunQueue {
     return this.#waiting.has(flow)
   }
 
-  /** Resolves in a later turn, when the flow is next. */
+  /** Resolves in a task of its own, when the flow is next and the share of that turn has time left. */
   nextTurn(flow: Flow): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(flow, resolve)

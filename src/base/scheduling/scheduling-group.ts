@@ -41,7 +41,10 @@ export class SchedulingGroup {
     return this.#queue.hasTime() ? undefined : this.yield()
   }
 
-  /** Returns a promise for a later turn, however much time is left in this one. */
+  /**
+   * Waits behind the group's other callers, however much time is left. If a round of waiters is running and
+   * still has time, the caller may go on in the same turn.
+   */
   yield(): Promise<void> {
     return this.#queue.nextTurn(this)
   }
