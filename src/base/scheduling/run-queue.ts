@@ -154,7 +154,7 @@ export class RunQueue {
     if (this.#policy.givesWayTo?.isActive(nowMs)) {
       // A thread that never sleeps keeps its core for milliseconds, even from the journal's writer.
       loop.yieldCpu?.()
-      // Tasks that find the share used up still cost time, which matters in turns of a millisecond.
+      // Tasks that find the share used up still cost time, which matters in such short turns.
       loop.soon(() => this.#schedule(Math.min(TASKS_MAX, TASKS_MIN + 2 * resumed)))
     } else this.#schedule(TASKS_MAX)
   }

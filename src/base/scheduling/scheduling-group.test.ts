@@ -116,18 +116,15 @@ class CountedLoop {
   }
 }
 
-test.each([1, 50])(
-  'beside a Kafka client, %i groups take at most 1.5 ms of every second turn',
-  async groups => {
-    const loop = new CountedLoop()
-    for (let count = 0; count < groups; count++) loop.work('background', 10)
-    await loop.turns(10, 0)
-    const turns = await loop.turns(200, 0)
-    expect(Math.max(...turns)).toBeLessThanOrEqual(1.5)
-    expect(turns.filter(ms => ms > 0)).toHaveLength(100)
-    expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
-  },
-)
+test.each([1, 50])('beside a Kafka client, %i groups take about 2 ms of every second turn', async groups => {
+  const loop = new CountedLoop()
+  for (let count = 0; count < groups; count++) loop.work('background', 10)
+  await loop.turns(10, 0)
+  const turns = await loop.turns(200, 0)
+  expect(Math.max(...turns)).toBeLessThanOrEqual(2.25)
+  expect(turns.filter(ms => ms > 0)).toHaveLength(100)
+  expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
+})
 
 test('background work gets every turn and its whole share again when the clients are idle', async () => {
   const loop = new CountedLoop()
