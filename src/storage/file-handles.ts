@@ -20,6 +20,8 @@ const READING_BYTES_MAX = 1 << 20
 /** A smaller read counts with this size, so that reads take at most four threads. */
 const READ_BYTES_MIN = READING_BYTES_MAX / 4
 const WRITERS_MIN = 4
+/** Together with the reads, these leave the journal one of the eight threads that the command sets up. */
+const BACKGROUND_WRITERS_MAX = 3
 
 interface Handle {
   path: string
@@ -39,6 +41,8 @@ export class FileHandles {
    * makes a folder, or writes or syncs a segment, and never waits for another task.
    */
   readonly writers: Semaphore
+  /** Bounds the threads that the writes and syncs of services take. It is acquired before `writers`. */
+  readonly backgroundWriters = new Semaphore(BACKGROUND_WRITERS_MAX)
   readonly #handles = new Map<string, Handle>()
   /** The files that are being replaced, with promises for the end of that. They never reject. */
   readonly #replacing = new Map<string, Promise<unknown>>()

@@ -88,12 +88,9 @@ test('a refused append stays gone after a crash, even if another one arrives dur
   expect(await keysOf(await openOneLog({}, { disk: one.disk.crash() }))).toEqual([])
 })
 
-test.each([
-  ['write', 'partition.metadata'],
-  ['write', '.log'],
-  ['sync', '.log'],
-] as const)('large appends to many logs %s only a few %s files at once', async (on, path) => {
-  const opened = await openOneLog({}, { openFilesMax: 24, partitions: 40, directBytes: 1_000 })
+/** Appends a large batch to each of many logs. Returns how many of the calls were under way at once. */
+async function concurrencyOf(on: 'write' | 'sync', path: string, { isBackground = false } = {}) {
+  const opened = await openOneLog({ isBackground }, { openFilesMax: 24, partitions: 40, directBytes: 1_000 })
   const logs = [...opened.directory.logs]
   for (const log of logs.slice(1)) await opened.directory.beginTerm(log)
   let [calls, callsMax] = [0, 0]
@@ -104,5 +101,20 @@ test.each([
   }
   opened.disk.fail({ on, path, times: Infinity, wait })
   await Promise.all(logs.map(log => append({ ...opened, log }, [{ key: 'k', value: 'v'.repeat(140_000) }])))
-  expect(callsMax).toBe(6)
+  return callsMax
+}
+
+test.each([
+  ['write', 'partition.metadata'],
+  ['write', '.log'],
+  ['sync', '.log'],
+] as const)('large appends to many logs %s only a few %s files at once', async (on, path) => {
+  expect(await concurrencyOf(on, path)).toBe(6)
 })
+
+test.each(['write', 'sync'] as const)(
+  'services that %s many segments leave threads for the journal',
+  async on => {
+    expect(await concurrencyOf(on, '.log', { isBackground: true })).toBe(3)
+  },
+)

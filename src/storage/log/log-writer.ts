@@ -234,13 +234,17 @@ export class LogWriter implements JournalSource {
   ): Promise<void> {
     const { journal } = this.#environment
     const { segment, position, endOffset } = place
-    const syncing = this.#unsynced.sync(endOffset)
+    const syncing = this.#unsynced.sync(endOffset, one => this.#byPriority(() => one.sync()))
     syncing.catch(error => this.#environment.fail(error))
     if (!(await syncing) && !waitsForMark) return
     const { identity, term } = this.#log
     const mark = { kind: JournalEntryKind.MARK, segment, position, offset: endOffset, epoch: term }
     if (waitsForMark) await journal.writeUnsynced(identity, mark)
     else journal.attach(identity, mark)
+  }
+
+  #byPriority(work: () => Promise<void>): Promise<void> {
+    return this.#log.settings.isBackground ? this.#environment.handles.backgroundWriters.run(work) : work()
   }
 
   #enlist(): void {
@@ -318,7 +322,7 @@ export class LogWriter implements JournalSource {
     try {
       await this.#log.makeFolder()
       for (const flight of flights) {
-        await this.#environment.handles.writers.run(() => this.#writeFlight(flight))
+        await this.#byPriority(() => this.#environment.handles.writers.run(() => this.#writeFlight(flight)))
         if (flight.sync && this.#unsynced.hasJournaled) await this.writeOut()
         done++
         if (this.#written.push(flight) === 1) this.#landing = this.#landWritten()

@@ -99,12 +99,12 @@ export class UnsyncedWrites {
    * some of these files. Returns true if the journal does not prove yet that everything below `endOffset` is
    * durable. The caller must then add this proof to the journal.
    */
-  async sync(endOffset: number): Promise<boolean> {
+  async sync(endOffset: number, syncOne = (segment: LogSegment) => segment.sync()): Promise<boolean> {
     const segments = [...this.#segments].filter(segment => !segment.isDeleted)
     const isNews = this.hasDirect || this.hasJournaled
     this.#segments.clear()
     // The result is dropped, because it would contain the results of all earlier syncs.
-    this.#syncing = Promise.all([this.#syncing, ...segments.map(segment => segment.sync())]).then(() => {})
+    this.#syncing = Promise.all([this.#syncing, ...segments.map(syncOne)]).then(() => {})
     await this.#syncing
     if (!isNews) return false
     if (this.#directEnd <= endOffset) this.#directEnd = -1
