@@ -7,5 +7,8 @@ import { RECORD_TASKS } from './client/records/tasks.ts'
 import { SCHEMA_TASKS } from './schemas/tasks.ts'
 
 serveTasks(
-  [...SCHEMA_TASKS, ...RECORD_TASKS].map(({ name, run }) => ({ name, run: (_, input) => run(input) })),
+  [...SCHEMA_TASKS, ...RECORD_TASKS].map(({ name, run }) => ({
+    name,
+    run: ({ disk }, input) => run(input, disk),
+  })),
 )

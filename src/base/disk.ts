@@ -133,6 +133,13 @@ export interface Disk {
   ): Promise<Output>
 }
 
+/** The bytes of a file from `start` up to `end`. */
+export interface FileExtent {
+  readonly path: string
+  readonly start: number
+  readonly end: number
+}
+
 /** Says whether files may still be changed. */
 export interface WriteGuard {
   /** Returns a promise if the answer of `require` may be out of date. It resolves when it is up to date. */

@@ -1,13 +1,15 @@
 /**
  * The interface to a thread for long computations, which would otherwise block the event loop.
- * `base/node/threads/node-thread` implements it. Tasks on files go to `Disk.offload` instead.
+ * `base/node/threads/node-thread` implements it. Tasks that change files go to `Disk.offload` instead.
  */
+import type { Disk } from './disk.ts'
 
-/** A pure computation. Its input and output are plain data and buffers. */
+/** A computation without side effects. Its input and output are plain data and buffers. */
 export interface ThreadTask<Input, Output> {
   /** Name by which the thread finds the task. `src/schema-worker.ts` lists all tasks. */
   readonly name: string
-  run(input: Input): Promise<Output>
+  /** `disk` is for reading, and undefined if the thread has none. */
+  run(input: Input, disk?: Disk): Promise<Output>
 }
 
 /** A thread starts with its first task, ends when it is idle, and never keeps the process alive by itself. */

@@ -3,15 +3,22 @@
 import { assert } from '../base/assert.ts'
 import type { Address } from '../base/network.ts'
 import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
-import { SAME_THREAD } from '../base/thread.ts'
+import { SAME_THREAD, type Thread } from '../base/thread.ts'
 import type { BlobLogHost } from '../blob-log/node/blob-log-host.ts'
 import { findAccessKey } from '../broker/authentication/access-keys.ts'
 import { admissionOf, admissionPolicyOf } from '../broker/authentication/admission.ts'
 import type { Broker, BrokerStartOptions } from '../broker/broker.ts'
 import { leaderLogOf } from '../broker/fetching/leader-log.ts'
-import { accessContextOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
+import {
+  accessContextOf,
+  isAllowed,
+  isAllowedOnTopic,
+  isGranted,
+  isGrantedByRules,
+} from '../broker/requests/access.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { PeerMethod } from '../protocol/peer-method.ts'
+import { AclOperation } from '../security/acl.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import { httpPortModeOf } from '../services/http-port-mode.ts'
@@ -29,6 +36,7 @@ import {
   type UncheckedAccess,
 } from '../services/service.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
+import { locateBatches } from '../storage/log/locate-batches.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { sessionsOf } from './sessions.ts'
 
@@ -58,7 +66,8 @@ export function serviceHostOf(
 ): ServiceHost<never> {
   const { context } = broker
   const { options, requireReach, httpPorts, blobs, ...own } = shared
-  const { outages, pastTopics = new PastTopics(), openThread = () => SAME_THREAD } = options
+  const sameThread: Thread = { ...SAME_THREAD, run: (task, input) => task.run(input, options.disk) }
+  const { outages, pastTopics = new PastTopics(), openThread = () => sameThread } = options
   return {
     ...own,
     name,
@@ -68,7 +77,7 @@ export function serviceHostOf(
       addressesOf(broker, httpPorts(), options.host.ipAddresses()),
     ),
     auth: authOf(name, broker, port, requireReach),
-    topics: topicsOf(name, broker),
+    topics: topicsOf(name, broker, options),
     testing: {
       allowsFaults: broker.allowsFaults,
       faultsFor: (operation, resource) => context.interceptor?.faultsFor?.(operation, resource),
@@ -107,16 +116,25 @@ function callsOf(service: string, { context }: Broker): Pick<ServiceHost, 'peers
   }
 }
 
-function topicsOf(clientId: string, broker: Broker): HostTopics {
+function topicsOf(clientId: string, broker: Broker, { disk, openThread }: HostOptions): HostTopics {
   const { context } = broker
+  const callerOf = ({ user }: Principal) => ({
+    clientId,
+    session: { user, listenerName: SERVICE_LISTENER, mute() {} },
+  })
   return {
     client: principal => broker.clientFor(principal, { clientId }),
     hasListenerFor: clientHost => admissionOf(clientHost, context).reachable.length > 0,
-    chargeFetch: ({ user }, bytes) =>
-      context.throttle.copied(
-        { clientId, session: { user, listenerName: SERVICE_LISTENER, mute() {} } },
-        bytes,
-      ),
+    chargeFetch: (principal, bytes) => context.throttle.copied(callerOf(principal), bytes),
+    async locate(principal, { topicId, partition, offset }) {
+      // Another thread cannot see files that are in memory.
+      if (openThread && !disk.offload) return undefined
+      const source = context.cluster.partitions.findById(topicId, partition)
+      if (!source || context.users.hasEnded(principal)) return undefined
+      const mayRead = isAllowedOnTopic(accessContextOf(context, principal), AclOperation.READ, source.topic)
+      if (!mayRead || context.throttle.limitsFetches(callerOf(principal))) return undefined
+      return locateBatches(source.log, offset)
+    },
   }
 }
 

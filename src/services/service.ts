@@ -10,6 +10,7 @@
  */
 
 import type { BackgroundTasks } from '../base/background-tasks.ts'
+import type { FileExtent } from '../base/disk.ts'
 import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
@@ -276,6 +277,15 @@ export interface HostTopics {
    * them several times. Returns the time in milliseconds for which it must send that user no more.
    */
   chargeFetch(principal: Principal, bytes: number): number
+  /**
+   * Returns where a thread of `openThread` finds the committed batches from an offset on, if this broker has
+   * a replica; see `locateBatches`. Undefined means that the service must fetch them. That is always so if
+   * the user lacks the right to read, or has a quota.
+   */
+  locate(
+    principal: Principal,
+    place: { topicId: string; partition: number; offset: number },
+  ): Promise<FileExtent | undefined>
 }
 
 /** What only development mode and embedded brokers use. */

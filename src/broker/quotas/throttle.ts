@@ -186,6 +186,11 @@ export class Throttle {
     return account.serviceWait.remainingMs(found.limit, this.#now)
   }
 
+  /** Returns whether any quota applies to the fetches of a client. */
+  limitsFetches(caller: Caller): boolean {
+    return [QuotaKey.CONSUMER_BYTE_RATE, QuotaKey.REQUEST_PERCENTAGE].some(key => this.#find(key, caller))
+  }
+
   /** Whether any client has a quota on request time. */
   get countsTime(): boolean {
     return this.#limits.has(QuotaKey.REQUEST_PERCENTAGE)

@@ -165,7 +165,7 @@ export class Tunnels {
    * message. With a copy for each, the garbage collector took most of the time of a search.
    */
   async #handOver(tunnel: Tunnel, chunk: Buffer): Promise<number> {
-    await this.#turns.yield()
+    await this.#turns.wait()
     // An end that has closed has released its buffers.
     if (!this.#ends.has(keyOf(tunnel))) return TunnelReceipt.CLOSED
     return this.#receive({ ...tunnel, isClientEnd: true }, Kind.DATA, chunk)

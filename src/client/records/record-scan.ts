@@ -86,6 +86,10 @@ export class RecordScan {
     return new RecordScan(job, codec, filter)
   }
 
+  get hasDoneEnough(): boolean {
+    return this.#codec.steps > STEPS_MAX
+  }
+
   *hits(): Generator<ScanHit> {
     const { bytes, aborted, to, showsAborted, partition } = this.#job
     const aborts = new OpenAborts(aborted)
@@ -102,7 +106,7 @@ export class RecordScan {
         this.#fail(this.damage)
       }
       this.nextOffset = Math.max(this.nextOffset, end)
-      if (end === to || this.#codec.steps > STEPS_MAX) return
+      if (end === to || this.hasDoneEnough) return
     }
   }
 
@@ -140,7 +144,7 @@ export class RecordScan {
       if (offsets && !offsets.includes(offset)) continue
       const hit = { offset, timestamp, isAborted }
       if (this.#selects(hit)) yield hit
-      if (this.#codec.steps > STEPS_MAX) return false
+      if (this.hasDoneEnough) return false
     }
     return true
   }

@@ -5,6 +5,7 @@
  *
  * A task loads its code when it first runs, because the threads of the schema registry never need it.
  */
+import type { Disk } from '../../base/disk.ts'
 import type { ThreadTask } from '../../base/thread.ts'
 import type { DecodingJob, RecordCodec, RecordTaskOutcome } from './record-codec.ts'
 
@@ -19,18 +20,21 @@ export type RecordTask<Job, Output> = ThreadTask<Job & DecodingJob, RecordTaskOu
 
 function task<Job, Output>(
   name: string,
-  pick: (work: typeof import('./work.ts')) => (job: Job, codec: RecordCodec) => Output | Promise<Output>,
+  pick: (
+    work: typeof import('./work.ts'),
+  ) => (job: Job, codec: RecordCodec, disk?: Disk) => Output | Promise<Output>,
 ): RecordTask<Job, Output> {
   return {
     name,
-    async run(job) {
+    async run(job, disk) {
       const work = await loadWork()
-      return work.withCodec(job, codec => pick(work)(job, codec))
+      return work.withCodec(job, codec => pick(work)(job, codec, disk))
     },
   }
 }
 
 export const findTask = task('find-records', ({ findRecords }) => findRecords)
+export const skipTask = task('skip-records', ({ skipRecords }) => skipRecords)
 export const showTask = task('show-records', ({ showRecords }) => showRecords)
 export const copyTask = task('copy-records', ({ copyRecords }) => copyRecords)
 export const exportTask = task('export-records', ({ exportRecords }) => exportRecords)
@@ -41,6 +45,7 @@ export const encodeTask = task('encode-payloads', ({ encodePayloads }) => encode
 
 export const RECORD_TASKS: readonly ThreadTask<never, unknown>[] = [
   findTask,
+  skipTask,
   showTask,
   copyTask,
   exportTask,

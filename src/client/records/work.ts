@@ -24,6 +24,8 @@ import {
 } from './record-scan.ts'
 import { type DisplayFormat, type ShownRecord, showRecord } from './shown-record.ts'
 
+export { skipRecords } from './record-skip.ts'
+
 type Job = ScanChunk & ScanFilter
 
 /** The number of records and headers in one import. The event loop must copy and send each of them. */

@@ -12,9 +12,11 @@
  * - Nothing is computed from the distance of offsets, which have gaps.
  * - A search that goes on from `cursor` neither repeats nor misses a record.
  */
+
 import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { OffsetSpec } from '../../../client/offsets.ts'
 import type { ScanFailures, ScanFilter, ScanHit } from '../../../client/records/record-scan.ts'
+import type { SkippedRecords } from '../../../client/records/record-skip.ts'
 import type { DisplayFormat, ShownRecord } from '../../../client/records/shown-record.ts'
 import { findTask, showTask } from '../../../client/records/tasks.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -71,6 +73,8 @@ interface Lane extends SearchRange {
 
 const FIRST_FETCH_BYTES = 32 << 10
 const GROWTH = 4
+/** Skipping needs no memory for its batches, so it takes this many times the bytes of a fetch. */
+const SKIP_FACTOR = 8
 /** Hits wait until their window has been read to its end. So a window of this size grows no further. */
 const WINDOW_BYTES = 8 << 20
 /** The characters that a search holds for its reader, who may never take them. */
@@ -234,7 +238,10 @@ export class RecordSearch {
       })
   }
 
-  async #scanRound(lanes: readonly Lane[]): Promise<void> {
+  async #scanRound(all: readonly Lane[]): Promise<void> {
+    const hasSkipped = await Promise.all(all.map(lane => this.#skip(lane)))
+    const lanes = all.filter((_, index) => !hasSkipped[index])
+    if (lanes.length === 0) return
     const wanted = lanes.map(lane => ({
       partition: lane.partition,
       offset: this.#nextOffsetOf(lane),
@@ -247,6 +254,17 @@ export class RecordSearch {
         else if (this.#wanted > 0) await this.#scanLane(lane, fetched)
       }),
     )
+  }
+
+  /** Returns whether the lane has advanced without a fetch. */
+  async #skip(lane: Lane): Promise<boolean> {
+    const { text, filter } = this.#query
+    const fetchBytes = this.#bytesToFetch(lane)
+    if (!(text || filter) || fetchBytes <= FIRST_FETCH_BYTES) return false
+    const range = { partition: lane.partition, from: this.#nextOffsetOf(lane), to: lane.end }
+    const skipped = await this.#reader.skip({ ...range, text, filter, bytesMax: SKIP_FACTOR * fetchBytes })
+    if (skipped && this.#wanted > 0) this.#pass(lane, { ...skipped, hits: [] })
+    return skipped !== undefined
   }
 
   #open(): Lane[] {
@@ -290,11 +308,18 @@ export class RecordSearch {
     const { window } = lane
     const { bytes } = fetched
     lane.sample = bytes.length > 0 ? sampleOf(bytes) : undefined
-    lane.fetchBytes = Math.min(FETCH_BYTES_MAX, GROWTH * lane.fetchBytes)
     // The first batch of a window may begin before it. The next window would fetch that batch again.
-    if (window?.bytes === 0 && bytes.length > 0)
+    if (window && window.next === window.start && bytes.length > 0)
       window.start = window.next = Math.max(lane.start, Math.min(window.start, baseOffsetOf(bytes, 0)))
     const found = await this.#find(lane, fetched, window?.next ?? lane.start)
+    this.#pass(lane, { ...found, bytes: bytes.length })
+  }
+
+  /** Moves a lane past records that were scanned. */
+  #pass(lane: Lane, found: SkippedRecords & { hits: ScanHit[] }): void {
+    const { window } = lane
+    this.bytes += found.bytes
+    lane.fetchBytes = Math.min(FETCH_BYTES_MAX, GROWTH * lane.fetchBytes)
     if (!window) {
       lane.start = Math.min(lane.end, found.nextOffset)
       lane.hits = found.hits
@@ -303,7 +328,7 @@ export class RecordSearch {
     }
     window.next = found.nextOffset
     window.hits = [...window.hits, ...found.hits].slice(-this.#wanted)
-    window.bytes += bytes.length
+    window.bytes += found.bytes
     window.timestamp ??= found.firstTimestamp
     if (window.next < lane.end) return
     // Earlier hits of a full window were dropped, so the next page must scan their offsets again.
@@ -328,7 +353,6 @@ export class RecordSearch {
       limit: this.#wanted,
       keeps,
     })
-    this.bytes += bytes.length
     this.failures.count += found.failures.count
     this.failures.first ??= found.failures.first
     return found

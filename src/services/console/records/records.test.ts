@@ -1,13 +1,18 @@
 /**
  * @module-tag system
  */
+
 import { describe, expect, test } from 'vitest'
 import { type Caller, ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
+import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
 import {
   createTransactionTopics,
   PLACE,
   startProducer,
 } from '../../../../test/support/fixtures/transaction-steps.ts'
+import { readWhole } from '../../../base/disk.ts'
+import { deleteAcls } from '../../../client/admin/acls.ts'
+import { alterQuotas } from '../../../client/admin/quotas.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
 import { loadCel } from '../../../client/records/record-scan.ts'
@@ -171,6 +176,85 @@ describe('a search', () => {
       },
       { brokers: 3 },
     ))
+})
+
+describe('a long search on a follower', () => {
+  const NEEDLES = { topic: 't', text: 'needle' }
+  const hay = (batches: number) =>
+    Array.from({ length: batches }, () => ({ value: Buffer.alloc(20_000, 'x') }))
+
+  /** Broker 2 leads the topic, which has a needle after each run of `batches`. */
+  const play = (
+    batches: number,
+    story: (fixture: ConsoleFixture, fetchedBytes: () => number) => Promise<void>,
+  ) =>
+    ConsoleFixture.play(
+      async fixture => {
+        await createTransactionTopics(fixture.cluster, { coordinator: [1], records: [2, 1, 3] })
+        for (const needle of ['needle 1', 'needle 2'])
+          await produce(fixture, 't', [...hay(batches), { value: Buffer.from(needle) }])
+        await fixture.cluster.pause(2_000)
+        await story(fixture, () => partitionOn(fixture, 2).traffic.bytesOut)
+      },
+      { brokers: 3, users: { ann: ['READ TOPIC t'] } },
+    )
+  const partitionOn = ({ cluster }: ConsoleFixture, nodeId: number) =>
+    cluster.brokers.get(nodeId)!.context.cluster.partitions.require('t', 0)
+
+  test.each([150, 450])('fetches only around its hits, if %i batches are between them', batches =>
+    play(batches, async (fixture, fetchedBytes) => {
+      const found = await search(fixture, { ...NEEDLES, from: 'oldest' })
+      expect(found).toMatchObject({ values: ['needle 1', 'needle 2'], scanned: 2 * batches + 2 })
+      expect(found.bytes / (2 * batches * 20_000)).toBeCloseTo(1, 1)
+      expect(fetchedBytes()).toBeLessThan(2.5e6)
+      expect(await readAll(fixture, { ...NEEDLES, limit: 1 })).toEqual(['needle 2', 'needle 1'])
+      expect(fetchedBytes()).toBeLessThan(5e6)
+    }),
+  )
+
+  test('hides aborted and open records that the replica contains', () =>
+    play(50, async fixture => {
+      const producer = await startProducer(fixture.cluster, 'new')
+      await producer.send(PLACE, [Buffer.from('aborted needle')])
+      await producer.end(false)
+      await produce(fixture, 't', hay(50))
+      await producer.send(PLACE, [Buffer.from('open needle')])
+      await fixture.cluster.pause(2_000)
+      expect(await readAll(fixture, NEEDLES)).toEqual(['needle 2', 'needle 1'])
+      expect(await readAll(fixture, { ...NEEDLES, showsAborted: true })).toContain('aborted needle')
+    }))
+
+  test('finds a record that is damaged in its own replica', () =>
+    play(50, async fixture => {
+      const { disk } = fixture.cluster.hosts.get(1)!
+      const { log } = partitionOn(fixture, 1)
+      await log.writeOut()
+      disk.flip(log.active!.path, (await readWhole(disk, log.active!.path)).indexOf('needle'))
+      const found = await search(fixture, { ...NEEDLES, from: 'oldest' })
+      expect(found).toMatchObject({ values: ['needle 1', 'needle 2'], failures: { count: 0 } })
+    }))
+
+  test('ends when its user loses the right to read', () =>
+    play(150, async fixture => {
+      const wait = async () => {
+        await deleteAcls(fixture.cluster.client, [aclOf('ann', 'READ TOPIC t')])
+        await fixture.cluster.pause(500)
+      }
+      fixture.cluster.hosts
+        .get(1)!
+        .disk.fail({ on: 'read', path: partitionOn(fixture, 1).log.active!.path, wait })
+      const searching = search(fixture.as('ann'), { topic: 't', text: 'nowhere', from: 'oldest' })
+      await expect(searching).rejects.toMatchObject({ status: 403 })
+    }))
+
+  test.each(['consumer_byte_rate', 'request_percentage'])('fetches all for a user with a %s', quota =>
+    play(150, async (fixture, fetchedBytes) => {
+      await alterQuotas(fixture.cluster.client, [{ type: 'user', name: 'ann' }], new Map([[quota, 1e9]]))
+      await fixture.cluster.pause(1_000)
+      expect(await readAll(fixture.as('ann'), NEEDLES)).toHaveLength(2)
+      expect(fetchedBytes()).toBeGreaterThan(6e6)
+    }),
+  )
 })
 
 test('a tail sends what is new, and skips ahead if that is too much', () =>

@@ -7,6 +7,7 @@
  *   keeps its turn while it waits for its browser, or for a leader that is slow.
  * - A leader that does not answer makes only its own partitions fail.
  */
+
 import { waitAtMost, withTimeout } from '../../../base/clock.ts'
 import { HttpError } from '../../../base/http/http.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
@@ -25,7 +26,8 @@ import {
 } from '../../../client/offsets.ts'
 import type { DecodingJob, SchemaName } from '../../../client/records/record-codec.ts'
 import type { ScanChunk, ScanFilter } from '../../../client/records/record-scan.ts'
-import type { RecordTask } from '../../../client/records/tasks.ts'
+import type { SkipJob, SkippedRecords } from '../../../client/records/record-skip.ts'
+import { type RecordTask, skipTask } from '../../../client/records/tasks.ts'
 import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
@@ -85,6 +87,8 @@ export class TopicScanner {
   readonly #call: ConsoleCall
   readonly #client: KafkaClient
   readonly #schemas: DecodingJob['schemas'][number][] = []
+  /** The partitions in which `skip` has failed. It would probably do all their work twice. */
+  readonly #onlyFetched = new Set<number>()
   #schemaBytes = 0
 
   private constructor(call: ConsoleCall, client: KafkaClient, topic: string) {
@@ -145,6 +149,18 @@ export class TopicScanner {
       if (answers.values().some(answer => answer instanceof KafkaError)) return
       spare.push(...taken.slice(0, SPARE_MAX - spare.length))
     })
+  }
+
+  /** Passes over records that do not match, in this broker's replica. Undefined if they must be fetched. */
+  async skip(job: Omit<SkipJob, 'extent'>): Promise<SkippedRecords | undefined> {
+    const { partition, from } = job
+    if (this.#onlyFetched.has(partition)) return undefined
+    const { host, principal } = this.#call
+    const extent = await host.topics.locate(principal, { topicId: this.topicId, partition, offset: from })
+    if (!extent) return undefined
+    const skipped = await this.inTurn(() => this.run(skipTask, { ...job, extent }))
+    if (!skipped) this.#onlyFetched.add(partition)
+    return skipped && skipped.nextOffset > from ? skipped : undefined
   }
 
   /** Runs a task with the schemas that it needs. Refuses the request if the task finds a fault in its job. */
