@@ -23,6 +23,8 @@ interface Group<B> {
   readonly diskBytes: number
   /** The default factor for sizes, if the full ones take too long. */
   readonly scale?: number
+  /** The default length of a run, if 2 s are too short. */
+  readonly seconds?: number
   /** A sentence about the programs that the rows need. */
   readonly needs: string
   /** Builds the load generator of the group, if it has one of its own. */
@@ -37,11 +39,12 @@ const usageOf = <B>({
   diskBytes,
   needs,
   scale = 1,
+  seconds = 2,
 }: Group<B>) => `npm run bench -- ${name} [options]
   --rows a,b     ${Object.keys(rows).join(', ')}
   --peers a,b    ${[...peers, 'none'].join(', ')}
   --rounds N     runs of each side (3)
-  --seconds N    seconds of a run (2)
+  --seconds N    seconds of a run (${seconds})
   --scale N      factor for all sizes (${scale})
   --quick        only tries the rows out, with a hundredth of the sizes and one short round
   --profile DIR  each broker leaves a CPU profile there
@@ -71,7 +74,7 @@ export async function runGroup<B extends AsyncDisposable>(group: Group<B>): Prom
   const options = {
     peers: namesIn(values.peers, [...group.peers, 'none']),
     rounds: Number(values.rounds ?? (values.quick ? 1 : 3)),
-    seconds: Number(values.seconds ?? (values.quick ? 0.3 : 2)),
+    seconds: Number(values.seconds ?? (values.quick ? 0.3 : (group.seconds ?? 2))),
     scale: Number(values.scale ?? (values.quick ? 0.01 : (group.scale ?? 1))),
     profile: values.profile && resolve(values.profile),
     folder: await mkdtemp(join(tmpdir(), `loggerhead-${group.name}-`)),

@@ -46,8 +46,8 @@ async function measureRow(row: Row, service: Service, nodes: number): Promise<vo
   const comparison = await service(options, nodes, row)
   const { ours, shared, separate, peer, unit } = comparison
   await ours.broker.createTopic(PRODUCER.topic)
-  const warmUp = { ...PRODUCER, seconds: options.seconds * nodes }
-  await load('produce', ours.broker, { ...warmUp, 'in-flight': 2 })
+  const warmUp = { ...PRODUCER, seconds: (options.seconds * (nodes + 1)) / 2 }
+  await load('produce', ours.broker, { ...PRODUCER, seconds: warmUp.seconds / 2, 'in-flight': 2 })
   await Promise.all([
     shared(2 * warmUp.seconds),
     load('latency', ours.broker, { ...warmUp, seconds: 2 * warmUp.seconds }),
@@ -74,6 +74,8 @@ await runGroup<Row>({
     ]),
   ),
   peers: [],
+  // A peer syncs only at the end of a file, so each run must contain a whole upload.
+  seconds: 5,
   diskBytes: 15e9,
   needs: 'It also needs Go, kcat, and what the benchmarks s3, volumes and files need.',
   open: options => Object.assign(new AsyncDisposableStack(), { options }),
