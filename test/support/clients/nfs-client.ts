@@ -153,6 +153,10 @@ export class NfsClient {
     }
   }
 
+  stopReading(): void {
+    this.#connection.pause()
+  }
+
   close(): void {
     this.#connection.destroy()
     this.#end()

@@ -18,7 +18,7 @@ const NAMES = ['a', 'b', 'c']
 const WRITE_SIZES = [7, 5_000, 32_768, 100_000, 262_144]
 /** After a write at this offset, a truncation needs a sweep. */
 const FAR = 2_200_000
-const READ_BYTES = 262_144
+const READ_BYTES = 1 << 20
 
 type Attributes = ResultOf<'GETATTR'>
 

@@ -2,7 +2,7 @@
  * The messages of RPC (RFC 5531), and of NFS and MOUNT in version 3 (RFC 1813). The position of a procedure
  * in its table is its number.
  */
-import { FILE_ERRORS, type FileTime, TRANSFER_BYTES_MAX } from '../state/model.ts'
+import { FILE_ERRORS, FILE_READ_BYTES_MAX, FILE_WRITE_BYTES_MAX, type FileTime } from '../state/model.ts'
 import {
   array,
   bool,
@@ -165,10 +165,10 @@ export const NFS = {
     READLINK: { args: object, result: about({ target: text }) },
     READ: {
       args: struct(range),
-      result: about({ count: uint32, isEnd: bool, data: opaque(TRANSFER_BYTES_MAX) }),
+      result: about({ count: uint32, isEnd: bool, data: opaque(FILE_READ_BYTES_MAX) }),
     },
     WRITE: {
-      args: struct({ ...range, stability, data: opaque(TRANSFER_BYTES_MAX) }),
+      args: struct({ ...range, stability, data: opaque(FILE_WRITE_BYTES_MAX) }),
       result: orError(struct({ file: wcc, count: uint32, stability, verifier }), 2),
     },
     CREATE: {

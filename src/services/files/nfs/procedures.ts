@@ -10,10 +10,11 @@ import { readMemoryBytesOf } from '../../exports/blocks.ts'
 import {
   FILE_BLOCK_BYTES,
   FILE_BYTES_MAX,
+  FILE_READ_BYTES_MAX,
+  FILE_WRITE_BYTES_MAX,
   FileType,
   LINKS_MAX,
   NAME_BYTES_MAX,
-  TRANSFER_BYTES_MAX,
 } from '../state/model.ts'
 import type { FileCreation } from '../state/names.ts'
 import type { NFS } from './messages.ts'
@@ -23,7 +24,8 @@ import { padded } from './xdr.ts'
 
 /** It serves for writes and for cookies, which both stay valid for ever. */
 const verifier = Buffer.alloc(8)
-const TRANSFER = { max: TRANSFER_BYTES_MAX, preferred: TRANSFER_BYTES_MAX, multiple: FILE_BLOCK_BYTES }
+/** A page of a listing is encoded in one turn of the event loop, so it is smaller than a READ. */
+const PAGE_BYTES_MAX = 256 << 10
 /** Hard links, symbolic links, one PATHCONF for all files, and times that a client can set. */
 const PROPERTIES = 0x1b
 /** The bytes of a listing without entries, of an entry without its name, and of what READDIRPLUS adds. */
@@ -51,7 +53,7 @@ export const nfsProcedures: OncRpcHandlers<Omit<typeof NFS.procedures, 'NULL'>, 
     return { attributes: target.show(link.attributes), target: link.target }
   },
   async READ({ offset, count }, target) {
-    const length = Math.min(count, TRANSFER_BYTES_MAX)
+    const length = Math.min(count, FILE_READ_BYTES_MAX)
     const into = await target.call.reserve(readMemoryBytesOf(length))
     const { attributes, data, isEnd } = await target.read('read', {
       inode: target.inode,
@@ -109,8 +111,8 @@ export const nfsProcedures: OncRpcHandlers<Omit<typeof NFS.procedures, 'NULL'>, 
   },
   FSINFO: async (_, target) => ({
     attributes: await attributesOf(target),
-    read: TRANSFER,
-    write: TRANSFER,
+    read: { max: FILE_READ_BYTES_MAX, preferred: FILE_READ_BYTES_MAX, multiple: FILE_BLOCK_BYTES },
+    write: { max: FILE_WRITE_BYTES_MAX, preferred: FILE_WRITE_BYTES_MAX, multiple: FILE_BLOCK_BYTES },
     listingBytes: 64 << 10,
     fileBytesMax: FILE_BYTES_MAX,
     timeDelta: [0, 1],
@@ -150,7 +152,7 @@ async function list(
   withAttributes: boolean,
 ) {
   const extraBytes = withAttributes ? PLUS_BYTES : 0
-  let room = Math.min(page.maxCount, TRANSFER_BYTES_MAX) - LISTING_BYTES
+  let room = Math.min(page.maxCount, PAGE_BYTES_MAX) - LISTING_BYTES
   let nameRoom = page.dirCount || room
   if (room < 0) failNfs('TOOSMALL')
   await target.call.reserve(room)

@@ -11,7 +11,7 @@ import { crc32c } from '../../../base/crc32c.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation, type TcpClient } from '../../tcp-client.ts'
-import { TRANSFER_BYTES_MAX } from '../state/model.ts'
+import { FILE_WRITE_BYTES_MAX } from '../state/model.ts'
 import {
   AuthFlavor,
   type acceptance,
@@ -29,7 +29,7 @@ const CALLS_MAX = 64
 const FRAGMENTS_MAX = 1_024
 /** A record of this size needs no request memory. It holds every call that has a large answer. */
 const SMALL_BYTES = 1_024
-const RECORD_BYTES_MAX = TRANSFER_BYTES_MAX + SMALL_BYTES
+const RECORD_BYTES_MAX = FILE_WRITE_BYTES_MAX + SMALL_BYTES
 const FIRST_CALL_MS = 30_000
 /** The log keeps an answer for five minutes. A call that is held for longer than that could run twice. */
 const HOLD_MS_MAX = 60_000

@@ -2,6 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { gaugeOf } from '../../../../test/support/checkers/limit-hits.ts'
 import { encodeCall, marked, NfsClient } from '../../../../test/support/clients/nfs-client.ts'
 import {
   createFileSystem,
@@ -11,11 +12,13 @@ import {
 } from '../../../../test/support/fixtures/export-fixture.ts'
 import type { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../../base/logger.ts'
+import { SeededRandom } from '../../../base/random.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
 import { FILE_BLOCK_BYTES, FileType } from '../state/model.ts'
 
 const verifier = Buffer.alloc(8)
 const changes = {}
+const MIB = 1 << 20
 
 function connect(cluster: SimulatedCluster, nodeId = 1, from = '10.0.0.7') {
   return NfsClient.connect(cluster.simulation.network.host(from), {
@@ -83,6 +86,57 @@ test('a file is written, read, cut and described', () =>
       await statusOf(nfs.call('WRITE', { handle, offset: 0, count: 2, stability: 'UNSTABLE', data })),
     ).toBe('INVAL')
   }))
+
+async function writeLargeFile(nfs: NfsClient, root: Buffer) {
+  const handle = await nfs.create(root, 'large')
+  const data = new SeededRandom(1).bytes(1.5 * MIB)
+  for (let at = 0; at < data.length; at += MIB / 4)
+    await nfs.write(handle, at, data.subarray(at, at + MIB / 4))
+  return { handle, data }
+}
+
+test('a READ gets up to 1 MiB from the leader, from a follower, and from a broker without a replica', () =>
+  play(async ({ cluster, log, nfs, root }) => {
+    const { handle, data } = await writeLargeFile(nfs, root)
+    expect((await nfs.call('FSINFO', { handle })).read).toMatchObject({ max: MIB, preferred: MIB })
+    const replicas = [...cluster.brokers.values()].map(({ context }) =>
+      context.cluster.partitions.find(log.topic, 0),
+    )
+    expect(replicas).toContain(undefined)
+    for (const nodeId of cluster.nodes) {
+      const client = await connect(cluster, nodeId)
+      // Together they exceed the window of the calls that a broker forwards.
+      const reads = [0, 1, 40_000, MIB / 2 - 1, MIB / 2, MIB + 1].map(async offset => {
+        const found = await client.call('READ', { handle, offset, count: 2 * MIB })
+        expect(found.data.equals(data.subarray(offset, offset + MIB))).toBe(true)
+        expect(found.isEnd).toBe(offset >= MIB / 2)
+      })
+      await Promise.all(reads)
+    }
+  }, 4))
+
+test.each([1, 8])(
+  'with %i MiB for requests, a client that reads no answers holds its share until it is closed',
+  mebibytes =>
+    playExports(
+      async ({ cluster }) => {
+        const { nfs, root } = await mounted(cluster)
+        const read = { handle: (await writeLargeFile(nfs, root)).handle, offset: 0, count: MIB }
+        const heldBytes = () => gaugeOf(cluster.brokers.get(1)!, 'loggerhead_files_request_bytes_held')
+        const stalled = await connect(cluster, 1, '10.0.0.8')
+        stalled.stopReading()
+        for (let count = 0; count < 100; count++) void statusOf(stalled.call('READ', read))
+        await cluster.pause(2_000)
+        expect(await heldBytes()).toBeGreaterThan(MIB)
+        // The last READ that finds room may exceed it.
+        expect(await heldBytes()).toBeLessThan((mebibytes / 2 + 1) * MIB)
+        expect((await nfs.call('READ', read)).count).toBe(MIB)
+        await cluster.pause(15_000)
+        expect(await heldBytes()).toBe(0)
+      },
+      { settings: { 'loggerhead.request.memory.bytes': mebibytes * MIB } },
+    ),
+)
 
 test('names of all types are made, linked, moved and removed, but not across file systems', () =>
   play(async ({ cluster, nfs, root }) => {

@@ -9,7 +9,7 @@ import type { BlobQueryView, BlobTransaction } from '../../../blob-log/blob-log.
 import { letterRange, putJson, readJson } from '../../../blob-log/records.ts'
 import { blocksOf } from '../../exports/blocks.ts'
 import { type FileCall, Inodes, modify, requireSpace } from './inodes.ts'
-import { FILE_BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
+import { FILE_BLOCK_BYTES, FILE_BYTES_MAX, FILE_READ_BYTES_MAX, FILE_WRITE_BYTES_MAX, fail } from './model.ts'
 import { dropPrivileges, READ, requireFileAccess, WRITE } from './permissions.ts'
 import {
   fileAttributesOf,
@@ -35,7 +35,7 @@ export async function read(
   const { offset } = input
   const file = await call.inodes.require(input.inode)
   requireFileAccess(call.user, file, READ)
-  const length = Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset))
+  const length = Math.max(0, Math.min(input.length, FILE_READ_BYTES_MAX, file.size - offset))
   const [first, end] = blocksOf(offset, length, FILE_BLOCK_BYTES)
   const data =
     length === 0
@@ -59,7 +59,7 @@ export async function write(
   const { offset, data } = input
   const file = await call.inodes.require(input.inode)
   requireFileAccess(call.user, file, WRITE)
-  if (data.length > TRANSFER_BYTES_MAX) fail('INVAL')
+  if (data.length > FILE_WRITE_BYTES_MAX) fail('INVAL')
   if (data.length === 0) return
   await prepareSize(call, file, offset + data.length)
   const usedBytes = usedBytesOf(file)

@@ -11,8 +11,10 @@ export const TARGET_BYTES_MAX = 4_095
 export const LINKS_MAX = 65_000
 export const FILE_BYTES_MAX = Number.MAX_SAFE_INTEGER
 export const FILE_BLOCK_BYTES = 32 << 10
-/** The most that one call reads or writes. */
-export const TRANSFER_BYTES_MAX = 256 << 10
+/** The most that one call reads. Linux and libnfs ask for no more, and one read of a segment gets it. */
+export const FILE_READ_BYTES_MAX = 1 << 20
+/** The most that one call writes. It becomes one batch of the log. */
+export const FILE_WRITE_BYTES_MAX = 256 << 10
 /** The user and the group of a root that is not trusted. */
 export const NOBODY_ID = 65_534
 
