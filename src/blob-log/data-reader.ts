@@ -258,9 +258,12 @@ function takeAll(bytes: Buffer, start: number, pointers: readonly DataPointer[],
 
 /** Makes the positions of all records exact. Returns false if one is not within the bytes. */
 function findKeys(bytes: Buffer, { start, pointers }: Run): boolean {
+  let findKey: ReturnType<typeof keyFinder> | undefined
   for (const pointer of pointers) {
-    if (!pointer.isExact)
-      pointer.position = start + searchKey(bytes, pointer.position - start, pointer.offset)
+    if (!pointer.isExact) {
+      findKey ??= keyFinder(bytes)
+      pointer.position = start + findKey(pointer.position - start, pointer.offset)
+    }
     if (pointer.position < start || pointer.position - start + pointer.checkedBytes > bytes.length)
       return false
   }
@@ -288,22 +291,28 @@ function areIntact(bytes: Buffer, start: number, pointers: readonly DataPointer[
   return (crc32c(bytes, pointers[0]!.position - start, end) | 0) === last.checksum
 }
 
-/** Returns the position of a record's key in the unchecked batches from `at` on, or −1. */
-function searchKey(bytes: Buffer, at: number, offset: number): number {
-  try {
-    while (at + BATCH_HEADER_BYTES <= bytes.length && lastOffsetOf(bytes, at) < offset)
-      at += Math.max(batchBytesOf(bytes, at), BATCH_HEADER_BYTES)
-    if (at < 0 || at + BATCH_HEADER_BYTES > bytes.length) return -1
-    const offsetDelta = offset - baseOffsetOf(bytes, at)
-    const end = Math.min(bytes.length, at + batchBytesOf(bytes, at))
-    for (const cursor = new RecordCursor().open(bytes, at + BATCH_HEADER_BYTES, end); !cursor.isAtEnd; ) {
-      cursor.next()
-      if (cursor.offsetDelta === offsetDelta) return cursor.keyAt
+/**
+ * Returns a function that takes ascending offsets, and returns the position of each record's key in the
+ * unchecked batches from `from` on, or −1. It continues where its last search has ended.
+ */
+function keyFinder(bytes: Buffer): (from: number, offset: number) => number {
+  const cursor = new RecordCursor()
+  let [baseOffset, lastOffset] = [0, -1]
+  return (from, offset) => {
+    try {
+      for (let at = Math.max(from, cursor.end); lastOffset < offset; at = cursor.end) {
+        if (at + BATCH_HEADER_BYTES > bytes.length) return -1
+        baseOffset = baseOffsetOf(bytes, at)
+        lastOffset = lastOffsetOf(bytes, at)
+        const end = at + Math.max(batchBytesOf(bytes, at), BATCH_HEADER_BYTES)
+        cursor.open(bytes, at + BATCH_HEADER_BYTES, Math.min(bytes.length, end))
+      }
+      while (cursor.recordsRead === 0 || baseOffset + cursor.offsetDelta < offset) cursor.next()
+      return baseOffset + cursor.offsetDelta === offset ? cursor.keyAt : -1
+    } catch {
+      return -1 // a malformed or missing record is damage, which `readBatches` reports
     }
-  } catch {
-    // Malformed bytes are damage, which `readBatches` reports.
   }
-  return -1
 }
 
 /** Reads records that are near each other with their whole batches, as a consumer would. */

@@ -7,6 +7,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { SeededRandom } from '../../src/base/random.ts'
 import { BlobIndex } from '../../src/blob-log/blob-index.ts'
 import type { BlobMachine } from '../../src/blob-log/blob-log.ts'
+import { RecordCursor } from '../../src/protocol/record-cursor.ts'
 import { readMemoryBytesOf } from '../../src/services/exports/blocks.ts'
 import { volumes } from '../../src/services/volumes/definition.ts'
 import { blockKey, blockOfKey } from '../../src/services/volumes/state/versions.ts'
@@ -117,6 +118,17 @@ test('after a garbage collection, one read gets a block, or what is left of its 
     const [bytes, ...more] = await blocks.read(46 * BLOCK, BLOCK)
     expect([Math.floor(bytes! / BLOCK), more]).toEqual([3, []])
   }))
+
+test.each([6, 48])('a read of the %i blocks that are left of a batch passes each of them once', left =>
+  play(async blocks => {
+    await blocks.fill(128)
+    for (let first = 0; first < 512; first += 128) await blocks.put(first + left, 128 - left)
+    await blocks.cluster.pause(60_000)
+    const steps = vi.spyOn(RecordCursor.prototype, 'next')
+    expect(await blocks.read(0, left * BLOCK)).toHaveLength(1)
+    expect(steps).toHaveBeenCalledTimes(left)
+  }),
+)
 
 test('any range has its blocks, and zeros in holes and after short blocks', () =>
   play(async blocks => {
