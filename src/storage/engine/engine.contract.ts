@@ -10,11 +10,12 @@ import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.t
 import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
-import type { EntryVisitor } from '../engine.ts'
 import {
   type EngineEntry,
   type EngineOperation,
   type EngineRange,
+  type EngineScan,
+  type EntryVisitor,
   KEY_BYTES_MAX,
   type KeyValueEngine,
 } from '../engine.ts'
@@ -156,13 +157,10 @@ export function describeEngine(
       for (let version = 0; version < 40; version++) await engine.write([putText(keyOf(31), `${version}`)])
       await engine.write([{ type: 'deleteRange', from: Buffer.from(keyOf(60)), to: Buffer.from(keyOf(90)) }])
       const range = { from: Buffer.from(keyOf(10)), to: Buffer.from(keyOf(290)) }
-      for (const options of [{}, { limit: 99 }, { reverse: true }, { keysOnly: true }]) {
-        const seen: string[] = []
-        const visitor: EntryVisitor = ({ key, keyStart, keyEnd, value, valueStart, valueEnd }) =>
-          seen.push(`${key.subarray(keyStart, keyEnd)}=${value.subarray(valueStart, valueEnd)}`)
-        for (const scan = engine.scan(range, options); (await scan.visit(7, visitor)) > 0; );
-        expect(seen).toEqual(await texts(engine.scan(range, options)))
-      }
+      for (const options of [{}, { limit: 99 }, { reverse: true }, { keysOnly: true }])
+        expect(await visitedTexts(engine.scan(range, options))).toEqual(
+          await texts(engine.scan(range, options)),
+        )
     })
 
     test('returns only a few large entries at a time', async () => {
@@ -360,6 +358,7 @@ async function followScript(engine: KeyValueEngine, script: readonly Step[]): Pr
   const compareAll = async (range: EngineRange, reverse: boolean) => {
     for (const one of [{ view: engine, model }, ...snapshots]) {
       expect(await texts(one.view.scan(range, { reverse }))).toEqual(one.model.lines(range, reverse))
+      expect(await visitedTexts(one.view.scan(range, { reverse }))).toEqual(one.model.lines(range, reverse))
       if (range.from) expect(text(await one.view.get(range.from))).toBe(one.model.find(range.from))
     }
   }
@@ -469,7 +468,9 @@ async function compare(
   const [from, to] = [randomKey(random), randomKey(random)].sort(Buffer.compare) as [Buffer, Buffer]
   const limit = random.below(2) === 0 ? undefined : random.below(50)
   const options = limit === undefined ? {} : { limit }
-  expect(await texts(view.scan({ from, to }, options))).toEqual(model.lines({ from, to }).slice(0, limit))
+  const lines = model.lines({ from, to }).slice(0, limit)
+  expect(await texts(view.scan({ from, to }, options))).toEqual(lines)
+  expect(await visitedTexts(view.scan({ from, to }, options))).toEqual(lines)
   expect(await texts(view.scan({ from, to }, { ...options, reverse: true }))).toEqual(
     model.lines({ from, to }, true).slice(0, limit),
   )
@@ -485,6 +486,14 @@ export function putText(key: string, value: string): EngineOperation {
 
 export async function texts(scan: AsyncIterable<EngineEntry>): Promise<string[]> {
   return (await Array.fromAsync(scan)).map(({ key, value }) => `${latin1(key)}=${latin1(value)}`)
+}
+
+async function visitedTexts(scan: EngineScan): Promise<string[]> {
+  const seen: string[] = []
+  const visitor: EntryVisitor = ({ key, keyStart, keyEnd, value, valueStart, valueEnd }) =>
+    seen.push(`${key.toString('latin1', keyStart, keyEnd)}=${value.toString('latin1', valueStart, valueEnd)}`)
+  while ((await scan.visit(7, visitor)) > 0);
+  return seen
 }
 
 function text(value: Buffer | undefined): string | undefined {
