@@ -37,7 +37,7 @@ export class ConnectionEvictor {
     const older = [...this.#connections].slice(0, Math.ceil(this.#connections.size * (1 - SAFE_SHARE)))
     const all = older.map(([socket, lastRequest]) => ({ socket, last: lastRequest() }))
     const ordinary = all.filter(({ last }) => !last || !this.#prefers(last.url))
-    const victim = ordinary.find(({ last }) => !last || last.isAnswered) ?? ordinary[0] ?? all[0]
+    const victim = ordinary.find(({ last }) => !last?.response) ?? ordinary[0] ?? all[0]
     if (victim) this.#connections.delete(victim.socket.destroy())
   }
 }

@@ -3,8 +3,9 @@
  *
  * Limits protect the process from its clients: the size of headers, the bytes of all whole bodies
  * together, the number of connections, and the time for sending a request and for reading an answer. A client
- * that sends its next request before it has the answer to the last one is disconnected, because answers that
- * nobody reads would fill the memory. The pieces of large answers are made only when there is room for them.
+ * gets one answer at a time, because answers that nobody reads would fill the memory. One more request may
+ * wait while that answer is sent; any other early request disconnects the client. The pieces of large answers
+ * are made only when there is room for them.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -67,7 +68,10 @@ export interface Http1ServerLimits extends Http1Limits {
 /** The newest request of a connection. */
 export interface LastRequest {
   readonly url: string
-  isAnswered: boolean
+  /** Undefined when the request is answered. */
+  response: ServerResponse | undefined
+  /** Serves the request that waits for this answer. */
+  next: (() => void) | undefined
 }
 
 const HEADER_BYTES_MAX = 16 << 10
@@ -174,24 +178,27 @@ export class Http1Server {
       guardEmitter(request, onFault)
       guardEmitter(response, onFault)
       try {
-        start(request, response, isAsking)?.catch(onFault)
+        start(request, response, isAsking)
       } catch (error) {
         onFault(error)
       }
     }
     const start = (request: IncomingMessage, response: ServerResponse, isAsking: boolean) => {
       const { socket } = request
-      if (this.#lastRequests.get(socket)?.isAnswered === false) return void this.#pieces.disconnect(socket)
+      const last = this.#lastRequests.get(socket)
+      if (last?.response && (last.next || !mayHaveArrived(last.response)))
+        return void this.#pieces.disconnect(socket)
       const padding = this.#paddings.get(socket)
       padding?.expect(request)
       if ('transfer-encoding' in request.headers)
         this.#pieces.watch(request, chunk => padding?.recordChunk(chunk))
-      const last = { url: request.url ?? '', isAnswered: false }
-      this.#lastRequests.set(socket, last)
-      response.once('finish', () => {
-        last.isAnswered = true
-      })
-      return this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
+      const serve = () => {
+        this.#track(request, response)
+        const body = new Http1Body(request, response, this.#bodies, isAsking)
+        this.#serve(request, response, body).catch(faultHandlerOf(socket))
+      }
+      if (last?.response) last.next = serve
+      else serve()
     }
     server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)
     // Node would answer any other `Expect` with 417, even an empty one. S3 ignores it.
@@ -201,6 +208,15 @@ export class Http1Server {
     // Deno closes each connection after one response unless the server says that it listens.
     Object.defineProperty(server, 'listening', { value: true })
     return server
+  }
+
+  #track({ socket, url = '' }: IncomingMessage, response: ServerResponse): void {
+    const last: LastRequest = { url, response, next: undefined }
+    this.#lastRequests.set(socket, last)
+    response.once('finish', () => {
+      last.response = undefined
+      if (socket.writable) last.next?.()
+    })
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse, body: Http1Body): Promise<void> {
@@ -290,6 +306,11 @@ export class Http1Server {
     await received.discard()
     response.end()
   }
+}
+
+/** Returns whether a client may have the whole response. With TLS, Node reports its end some turns later. */
+function mayHaveArrived(response: ServerResponse): boolean {
+  return response.writableEnded || (response.headersSent && !response.chunkedEncoding)
 }
 
 const FREED_BYTES_MIN = 16 << 10

@@ -147,6 +147,39 @@ test.each([false, true])('a slow client gets parts that change once they are sen
   expect(parts.filter(part => part[0] !== 0)).toHaveLength(0)
 })
 
+describe('before the server knows that a download has ended', () => {
+  async function askEarly(requests: number) {
+    const steps: string[] = []
+    const end = Promise.withResolvers<void>()
+    const handler: HttpHandler = async ({ url }) => {
+      steps.push(url)
+      if (url !== '/download') return { status: 200, body: url }
+      const body = (write: WritePart) => end.promise.then(() => write('done'))
+      return { status: 200, headers: { 'content-length': '4' }, body }
+    }
+    const { open, url } = await serve({ handler })
+    const socket = open()
+    socket.write('GET /download HTTP/1.1\r\nhost: a\r\n\r\n')
+    await once(socket, 'readable')
+    const received = text(socket).catch(() => '')
+    const head = 'GET /next HTTP/1.1\r\nhost: a\r\n'
+    socket.write(`${`${head}\r\n`.repeat(requests - 1)}${head}connection: close\r\n\r\n`)
+    await fetch(`${url}/other`)
+    end.resolve()
+    return { steps, received: await received }
+  }
+
+  test('the next request of its client waits for that', async () => {
+    const { steps, received } = await askEarly(1)
+    expect(steps).toEqual(['/download', '/other', '/next'])
+    expect(received).toMatch(/doneHTTP.*\/next$/s)
+  })
+
+  test('a client that sends two more requests is disconnected', async () => {
+    expect((await askEarly(2)).steps).toEqual(['/download', '/other'])
+  })
+})
+
 test.each([
   [200, '0'],
   [204, null],
