@@ -59,6 +59,19 @@ test('after a power cut, an object is whole or absent, and each acknowledged cal
   )
 })
 
+test('writes small parts together, and syncs a large object in steps', async () => {
+  const disk = new MemoryDisk()
+  const store = open(disk)
+  await store.put('first', bytes)
+  const calls: string[] = []
+  for (const on of ['write', 'sync'] as const)
+    disk.fail({ on, times: Infinity, wait: async () => void calls.push(on) })
+  const parts = Array.from({ length: 100 }, (_, index) => Buffer.alloc(100_000, index))
+  await store.put('a', parts)
+  expect(calls).toEqual(['write', 'sync', 'write', 'sync', 'write', 'sync'])
+  expect((await store.get('a')).equals(Buffer.concat(parts))).toBe(true)
+})
+
 test('a later PUT removes what a crash has left, but not the upload of another broker', async () => {
   const [before, clock] = [new MemoryDisk(), new ManualClock()]
   before.fail({ on: 'rename', wait: () => new Promise(() => {}) })

@@ -12,7 +12,7 @@ import { hasCode, isIgnoredFile, makeDurableDirectory, parentOf, removeIfExists 
 import { Semaphore } from '../semaphore.ts'
 import type { World } from '../world.ts'
 import { type ByteRange, type ListedObject, type ObjectStore, ObjectStoreError } from './object-store.ts'
-import { type ObjectStoreCall, ObjectStoreCalls, sliceBuffers } from './object-store-calls.ts'
+import { groupBuffers, type ObjectStoreCall, ObjectStoreCalls } from './object-store-calls.ts'
 
 const UPLOADS = '.uploads'
 /** An upload of this age was left by a crash. If it was not, it only fails, and is repeated. */
@@ -20,6 +20,7 @@ const ABANDONED_MS = 3_600_000
 /** A file system that hangs holds a thread of Node's pool for each call. The logs need the other threads. */
 const RUNNING_MAX = 3
 const WAITING_MAX = 10_000
+/** Each write is synced before the next. On a shared disk, producers would wait behind one large sync. */
 const WRITE_BYTES = 4 << 20
 
 export interface FolderObjectStoreOptions {
@@ -190,11 +191,13 @@ export class FolderObjectStore implements ObjectStore {
     const file = await this.#world.disk.open(path, { mode: 'exclusive' })
     try {
       let position = 0
-      for (const slice of sliceBuffers(parts, WRITE_BYTES)) {
-        await file.write(position, [slice])
+      for (const group of groupBuffers(parts, WRITE_BYTES)) {
+        if (position > 0) await file.sync()
+        signal.throwIfAborted()
+        await file.write(position, group)
         // After an abort, the caller may have reused the memory during the write.
         signal.throwIfAborted()
-        position += slice.length
+        for (const { length } of group) position += length
         progress()
       }
       await file.sync()

@@ -76,3 +76,18 @@ export function* sliceBuffers(parts: readonly Buffer[], bytesMax: number): Gener
   for (const part of parts)
     for (let start = 0; start < part.length; start += bytesMax) yield part.subarray(start, start + bytesMax)
 }
+
+/** Yields the bytes of `parts` in groups of at most `bytesMax`, without copying them. */
+export function* groupBuffers(parts: readonly Buffer[], bytesMax: number): Generator<Buffer[]> {
+  const group: Buffer[] = []
+  let bytes = 0
+  for (const slice of sliceBuffers(parts, bytesMax)) {
+    if (bytes + slice.length > bytesMax) {
+      yield group.splice(0)
+      bytes = 0
+    }
+    group.push(slice)
+    bytes += slice.length
+  }
+  if (group.length > 0) yield group
+}
