@@ -96,6 +96,20 @@ test('sends the whole body again after a lost connection and after a request to 
   expect(backOffs.map(ms => ms >= 1_000)).toEqual([false, true])
 })
 
+test('gives way to other work while it sends a large body', async () => {
+  const lost: Respond = response => {
+    // The checksum is computed only once, so the second attempt does nothing but send.
+    vi.spyOn(clock.scheduler.background, 'hasTime').mockReturnValue(false)
+    response.destroy()
+  }
+  const { store, requests, clock } = await scripted([lost, send(200, '', { etag: '"1"' })])
+  const nextTurn = vi.spyOn(clock.scheduler.background, 'nextTurn').mockResolvedValue()
+  const body = Buffer.alloc(3 << 20, 'abcde')
+  await store.put('x', [body])
+  expect(nextTurn).toHaveBeenCalledTimes(3)
+  expect(requests[1]!.body.equals(body)).toBe(true)
+})
+
 test.each([
   { respond: fail(404, 'NoSuchKey'), kind: 'missing', text: 'does not exist', attempts: 1 },
   { respond: fail(404, 'NoSuchBucket'), kind: 'refused', text: 'create the bucket', attempts: 1 },

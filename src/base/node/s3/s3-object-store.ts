@@ -29,7 +29,12 @@ import {
   type ObjectStore,
   ObjectStoreError,
 } from '../../objects/object-store.ts'
-import { type ObjectStoreCall, ObjectStoreCalls, sliceBuffers } from '../../objects/object-store-calls.ts'
+import {
+  groupBuffers,
+  type ObjectStoreCall,
+  ObjectStoreCalls,
+  sliceBuffers,
+} from '../../objects/object-store-calls.ts'
 import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import { DIAL_OPTIONS } from '../dns-cache.ts'
 import { nodeClock } from '../node-clock.ts'
@@ -41,6 +46,8 @@ const BACK_OFF_MS = 100
 const THROTTLED_BACK_OFF_MS = 500
 const SOCKETS_MAX = 64
 const SLICE_BYTES = 256 << 10
+/** Bytes that are sent between two pauses. With fewer, uploads fall further behind busy producers. */
+const STEP_BYTES = 1 << 20
 /** The SDK parses a listing in one turn of the event loop. */
 const PAGE_OBJECTS = 100
 /** The SDK asks for keys again five minutes before they expire. */
@@ -88,14 +95,7 @@ export class S3ObjectStore implements ObjectStore {
     const ContentLength = parts.reduce((sum, { length }) => sum + length, 0)
     const input = { ...this.#locate(name), ContentLength, ContentMD5: await this.#md5Of(parts) }
     await this.#send('PUT', name, async ({ signal, progress }, what) => {
-      // The socket asks for the next slice when it has sent the last one.
-      function* slices() {
-        for (const slice of sliceBuffers(parts, SLICE_BYTES)) {
-          progress()
-          yield slice
-        }
-      }
-      const Body = Readable.from(slices(), { objectMode: false })
+      const Body = Readable.from(this.#bodyOf(parts, progress), { objectMode: false })
       const command = new PutObjectCommand({ ...input, Body })
       const { ETag } = await this.#client.send(command, { abortSignal: signal })
       if (ETag === undefined) throw notS3Error(what)
@@ -165,6 +165,20 @@ export class S3ObjectStore implements ObjectStore {
 
   #locate(name: string) {
     return { Bucket: this.#bucket, Key: this.#root + name }
+  }
+
+  /**
+   * The socket asks for the next slice when it has sent the last one. If the store keeps up, it does so at
+   * once, and would send the whole object in one turn of the event loop.
+   */
+  async *#bodyOf(parts: readonly Buffer[], progress: () => void): AsyncGenerator<Buffer> {
+    for (const step of groupBuffers(parts, STEP_BYTES)) {
+      await this.#budget.pause()
+      for (const slice of sliceBuffers(step, SLICE_BYTES)) {
+        progress()
+        yield slice
+      }
+    }
   }
 
   async #md5Of(parts: readonly Buffer[]): Promise<string> {
