@@ -129,12 +129,20 @@ export class BlobClient implements BlobLog<BlobMachine> {
     })
   }
 
-  open(): Promise<BlobReader<BlobMachine>> {
+  async open(): Promise<BlobReader<BlobMachine>> {
     const orAtLeader = (error: unknown) =>
       isBlobCorruption(error) ? this.#openAtLeader() : Promise.reject(error)
-    return this.#retry(
+    const view = await this.#retry<AnyReader>(
       () => this.#routes.local(this.id)?.openReader().catch(orAtLeader) ?? this.#openAtLeader(),
     )
+    const read: AnyReader['read'] = (name, input, signal) => {
+      const reading = view.read(name, input, signal)
+      if (!this.#machine.immutable?.has(name)) return reading
+      return reading.catch(error =>
+        isBlobCorruption(error) ? this.read(name, input, signal) : Promise.reject(error),
+      )
+    }
+    return { read, close: view.close } as BlobReader<BlobMachine>
   }
 
   usage(): Promise<BlobUsage> {

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { PortClient } from '../../../../test/support/clients/port-client.ts'
 import { playS3, S3_PORT } from '../../../../test/support/fixtures/s3-fixture.ts'
+import { SeededRandom } from '../../../base/random.ts'
 import { bucketMachine } from '../state/machine.ts'
 import { signV2 } from './auth/signing.ts'
 
@@ -72,4 +73,31 @@ test.each([
     expect((await s3(`GET /bucket${query}`)).status).toBe(200)
     expect(list).toHaveBeenCalledTimes(1)
   }),
+)
+
+test.each([
+  [2, 200],
+  [3, 500],
+])('a download with %i damaged copies of three has the status %i', { tags: 'system' }, (copies, status) =>
+  playS3(
+    async (s3, { cluster }) => {
+      const body = new SeededRandom(1).bytes(600_000)
+      await s3('PUT /bucket')
+      await s3('PUT /bucket/k', { body })
+      // Only a broker that has started again reads the object from its disk.
+      for (const nodeId of [1, 2, 3]) {
+        await cluster.brokers.get(nodeId)!.close()
+        await cluster.start(nodeId)
+      }
+      await cluster.pause(5_000)
+      for (const nodeId of cluster.nodes.slice(0, copies)) {
+        const { log } = cluster.brokers.get(nodeId)!.context.cluster.partitions.require('__bucket.bucket', 0)
+        for (const position of [100_000, 400_000])
+          cluster.hosts.get(nodeId)!.disk.flip(log.segments[0]!.path, position)
+      }
+      const response = await s3('GET /bucket/k', { from: '127.0.0.2' })
+      expect([response.status, response.body.equals(body)]).toEqual([status, status === 200])
+    },
+    { brokers: 3 },
+  ),
 )
