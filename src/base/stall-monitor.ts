@@ -14,8 +14,13 @@ const STREAMING_MS = 60_000
 const PROGRESS_BYTES = 16 << 10
 
 export class StallMonitor {
+  readonly #deadMs: number
   #position = 0
   #stalledMs = 0
+
+  constructor(deadMs = STREAMING_MS) {
+    this.#deadMs = deadMs
+  }
 
   /** Whether the client must go if it holds memory that others need. */
   get isStalled(): boolean {
@@ -24,7 +29,7 @@ export class StallMonitor {
 
   /** Whether a streamed request or answer must end. */
   get isDead(): boolean {
-    return this.#stalledMs > STREAMING_MS
+    return this.#stalledMs > this.#deadMs
   }
 
   /** Notes whether the server waits for the client, and how many bytes the client has moved so far. */

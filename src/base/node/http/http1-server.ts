@@ -274,8 +274,10 @@ export class Http1Server {
     const { socket, method = '' } = response.req
     const { clock, stalledMs } = this.#limits
     const reply = replyOf(answer, method)
-    const stream = () =>
-      streamBody(answer, reply, sinkOf(response, new MemoryAccount(this.#parts), clock, this.#budget, gone))
+    const stream = () => {
+      const pacing = { clock, budget: this.#budget, stallMs: answer.stallMs }
+      return streamBody(answer, reply, sinkOf(response, new MemoryAccount(this.#parts), pacing, gone))
+    }
     if (reply.bytes) {
       if (typeof answer.body === 'function') {
         gone.abort()
@@ -337,8 +339,7 @@ function flushHead(response: ServerResponse): void {
 function sinkOf(
   response: ServerResponse,
   account: MemoryAccount,
-  clock: Clock,
-  budget: SchedulingGroup,
+  { clock, budget, stallMs }: { clock: Clock; budget: SchedulingGroup; stallMs: number | undefined },
   gone: AbortController,
 ): BodySink {
   const writeChunk = (chunk: string | Buffer, onSent?: () => void) =>
@@ -350,7 +351,7 @@ function sinkOf(
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
       if (target.write(framed ?? chunk, onWritten)) return framed ? resolve() : afterTick(resolve)
-      const stall = new StallMonitor()
+      const stall = new StallMonitor(stallMs)
       const check = () => {
         stall.check(true, 0)
         if (stall.isDead || (stall.isStalled && account.isInTheWay)) response.destroy()

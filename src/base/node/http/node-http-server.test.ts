@@ -497,7 +497,7 @@ describe('a request with HTTP/2 that does not use gRPC', () => {
 })
 
 describe('clients of HTTP/1.1 that do not read a large body', () => {
-  async function stall(clients: number, partsBytes: number) {
+  async function stall(clients: number, partsBytes: number, stallMs?: number) {
     const clock = new ManualClock()
     const counts = { begun: 0, ended: 0 }
     async function* endless() {
@@ -512,7 +512,7 @@ describe('clients of HTTP/1.1 that do not read a large body', () => {
     let asked = 0
     const answer = async () => {
       asked++
-      return { status: 200, body: (write: WritePart) => write(endless()) }
+      return { status: 200, stallMs, body: (write: WritePart) => write(endless()) }
     }
     const { open } = await serve({ handler: answer }, { clock, partsBytes })
     for (let i = 0; i < clients; i++)
@@ -537,5 +537,12 @@ describe('clients of HTTP/1.1 that do not read a large body', () => {
   test('are disconnected after a minute if nobody needs their memory', async () => {
     const { whenEnded } = await stall(1, 64 << 20)
     expect(await whenEnded()).toBeGreaterThan(60_000)
+    expect(await whenEnded()).toBeLessThan(120_000)
+  })
+
+  test('have more time if the response grants it', async () => {
+    const { whenEnded } = await stall(1, 64 << 20, 300_000)
+    expect(await whenEnded()).toBeGreaterThan(300_000)
+    expect(await whenEnded()).toBeLessThan(360_000)
   })
 })

@@ -27,6 +27,11 @@ import { partNumberOf, partPageOf } from './multipart.ts'
 
 /** With more downloads, none reads ahead. Each then holds one chunk, and waits for no client but its own. */
 const FEW_DOWNLOADS = 32
+/**
+ * Linux reports room only when a third of a socket's buffer is free. With 4 MiB, a client that steadily reads
+ * 10 kB/s seems to stall for more than two minutes.
+ */
+const STALL_MS = 300_000
 /** With HTTP/2, no limit of connections bounds the chunks that downloads hold. */
 const DOWNLOADS_MAX = 1_000
 const OBJECT_ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize']
@@ -78,6 +83,7 @@ async function download(call: S3Call): Promise<HttpResponse> {
     isStreamed = true
     return {
       ...head,
+      stallMs: STALL_MS,
       async body(write) {
         try {
           while (first.length > 0) await write(first.shift()!)
