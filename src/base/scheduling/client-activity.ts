@@ -3,7 +3,7 @@
 /** Time after a request for which another one is expected. */
 const ACTIVE_MS = 250
 /** The target for a turn while the clients need little time themselves. */
-const TURN_MS_MIN = 2
+const TURN_MS_MIN = 1.75
 /**
  * The target grows by this multiple of the recorded time, which is about half of what requests cost. So
  * clients that fill the event loop do not starve the services.
