@@ -548,8 +548,11 @@ export class Http2Stream {
     this.#connection.memory.calls.add(-this.#callBytes)
     this.#callBytes = 0
     this.#connection.remove(this)
-    // Node's own streams have the defect that `readNothing` avoids. They must not keep ours alive too.
-    if (!this.isCancelled) this.#raw[OWNER] = undefined
+    if (this.isCancelled) return
+    // V8 allocates parts of Node's streams in the old generation, such as the table of listeners. Whatever
+    // they reach survives until the next full collection: our stream, and through Node's listener, its own.
+    this.#raw[OWNER] = undefined
+    this.#raw.removeAllListeners('finish')
   }
 
   /** Returns whether the stream must end, because its client has stalled. Called at regular intervals. */
