@@ -5,6 +5,7 @@
 import { describe, expect, test } from 'vitest'
 import { type Caller, ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
+import { TIERING, TierFixture } from '../../../../test/support/fixtures/tier-fixture.ts'
 import {
   createTransactionTopics,
   PLACE,
@@ -158,6 +159,36 @@ describe('a search', () => {
         key: { format: 'json' },
         value: { text: expect.stringContaining('"offset":7') },
       })
+    }))
+
+  const playTiered = (latencyMs: number, story: (fixture: ConsoleFixture) => Promise<void>) =>
+    ConsoleFixture.play(
+      async fixture => {
+        const tier = new TierFixture(fixture.cluster)
+        await tier.createTopic('t')
+        await tier.upload('t', 'a', 'b')
+        tier.bucket.latencyMs = latencyMs
+        await story(fixture)
+      },
+      { settings: TIERING },
+    )
+
+  test.each(['oldest', 'newest'] as const)('waits for a slow bucket (%s first)', from =>
+    playTiered(700, async fixture => {
+      expect((await readAll(fixture, { topic: 't', from })).sort()).toEqual(['a', 'b'])
+    }),
+  )
+
+  test('exports all records of a slow bucket', () =>
+    playTiered(700, async fixture => {
+      const { body } = await fixture.fetch('POST /records/export', { topic: 't' })
+      expect(String(body).trim().split('\n')).toHaveLength(2)
+    }))
+
+  test('names the partition whose bucket does not answer, and keeps its place there', () =>
+    playTiered(600_000, async fixture => {
+      const found = await search(fixture, { topic: 't', from: 'oldest' })
+      expect(found).toMatchObject({ cursor: [0], unavailable: [{ partitions: [0] }] })
     }))
 
   test('names the partition of a frozen broker, and shows the others', () =>

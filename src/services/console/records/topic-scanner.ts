@@ -288,12 +288,15 @@ export class TopicScanner {
     }
     const { errorCode, responses, throttleTimeMs } = await leader.request(Fetch, request, { allocate })
     const parts = new Map(responses[0]?.partitions.map(part => [part.partitionIndex, part]))
-    // A leader sends at least one batch of any size, if there is one and the quota allows it.
-    const isAtEnd = throttleTimeMs === 0 && parts.values().every(({ records }) => !records?.length)
+    // A leader sends at least one batch of any size, if it has one at hand and the quota allows it.
+    const isEmpty = throttleTimeMs === 0 && parts.values().every(({ records }) => !records?.length)
     const outcomes = new Map<string, LeaderOutcome<FetchedChunk>>()
     for (const { partition, offset } of wanted) {
       const part = parts.get(partition)
-      const code = part?.errorCode ?? errorCode
+      const end = (isolation === 'read-committed' ? part?.lastStableOffset : part?.highWatermark) ?? -1
+      // The leader still waits for its bucket. With a temporary error, `sendToLeaders` asks again.
+      const isLoading = isEmpty && part?.errorCode === 0 && offset < end
+      const code = isLoading ? ErrorCode.OFFSET_NOT_AVAILABLE : (part?.errorCode ?? errorCode)
       const isOutside = code === ErrorCode.OFFSET_OUT_OF_RANGE
       const [start = offset] = isOutside
         ? await requireOffsets(this.#client, [{ topic, partition }], OffsetSpec.START)
@@ -301,7 +304,7 @@ export class TopicScanner {
       const fetched = {
         bytes: part?.records ?? Buffer.alloc(0),
         aborted: part?.abortedTransactions ?? [],
-        nextOffset: start > offset ? start : isOutside || isAtEnd ? Infinity : offset,
+        nextOffset: start > offset ? start : isOutside || isEmpty ? Infinity : offset,
       }
       outcomes.set(
         topicPartitionKey({ topic, partition }),
