@@ -88,8 +88,9 @@ export async function findBounds(
   const partitions = reader.partitions(partition)
   const answers = await Promise.all([
     reader.offsets(partitions, from === 'time' ? at : OffsetSpec.START, 'read-committed'),
-    reader.offsets(partitions, OffsetSpec.END, 'read-committed'),
+    // In this order, records that arrive between the two requests do not seem to be held back.
     reader.offsets(partitions, OffsetSpec.END, 'read-uncommitted'),
+    reader.offsets(partitions, OffsetSpec.END, 'read-committed'),
   ])
   const bounds = { ranges: [] as SearchRange[], heldBack: 0, failed: new Map<number, KafkaError>() }
   for (const partition of partitions) {
@@ -97,7 +98,7 @@ export async function findBounds(
     const error = outcomes.find(outcome => outcome instanceof KafkaError)
     if (error) bounds.failed.set(partition, error)
     else {
-      const [first, end, highWatermark] = outcomes as [number, number, number]
+      const [first, highWatermark, end] = outcomes as [number, number, number]
       const start = first < 0 ? end : Math.max(first, from === 'offset' ? at : 0)
       bounds.ranges.push({ partition, start, end: Math.max(start, end) })
       bounds.heldBack += Math.max(0, highWatermark - end)
