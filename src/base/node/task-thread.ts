@@ -83,6 +83,11 @@ export class TaskThread {
     return this.#served[0] === 1
   }
 
+  /** Whether the thread has died, or could not be started. */
+  get isLost(): boolean {
+    return this.#isLost
+  }
+
   /** Whether the thread is syncing a file. */
   get isSyncing(): boolean {
     return this.#syncs[0]! > 0

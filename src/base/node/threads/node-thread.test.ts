@@ -1,4 +1,5 @@
 /** @module-tag system */
+import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { NodeThread } from './node-thread.ts'
 
@@ -19,6 +20,13 @@ function threadWith(text = `import { serveTasks } from '${server}'; serveTasks($
 test('a task that ends its thread fails, and the next one gets a new thread', async () => {
   const thread = threadWith()
   await expect(thread.run(task('crash'), null)).rejects.toMatchObject({ name: 'ThreadLostError' })
+  expect(await thread.run(task('where'), null)).toBe('in a thread')
+})
+
+test('a thread that dies while it is idle fails no task', async () => {
+  const thread = threadWith()
+  const [[worker]] = await Promise.all([once(process, 'worker'), thread.run(task('where'), null)])
+  await worker.terminate()
   expect(await thread.run(task('where'), null)).toBe('in a thread')
 })
 

@@ -23,13 +23,13 @@ export class NodeThread implements Thread {
 
   async run<Input, Output>(task: ThreadTask<Input, Output>, input: Input): Promise<Output> {
     if (this.#isClosed) throw new ThreadLostError('it is closed')
+    if (this.#thread.isLost && this.#thread.hasServed) this.#thread = this.#create()
     const thread = this.#thread
     try {
       return await thread.run(task, input)
     } catch (error) {
       if (!(error instanceof ThreadLostError) || this.#isClosed) throw error
       if (!thread.hasServed) return task.run(input)
-      if (thread === this.#thread) this.#thread = this.#create()
       throw error
     }
   }
