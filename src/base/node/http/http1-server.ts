@@ -48,6 +48,7 @@ import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { PaddingLimit } from './padding-limit.ts'
+import { keepParsing } from './parser-hooks.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
@@ -148,6 +149,7 @@ export class Http1Server {
     this.#server ??= this.#open()
     this.#server.emit('connection', socket)
     this.#paddings.set(socket, new PaddingLimit(socket, this.#pieces))
+    keepParsing(socket)
     socket.resume()
   }
 

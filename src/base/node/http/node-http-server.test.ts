@@ -175,6 +175,19 @@ describe('before the server knows that a download has ended', () => {
     expect(received).toMatch(/doneHTTP.*\/next$/s)
   })
 
+  test.each([false, true])('an upload waits while the socket is full (TLS: %s)', async isTls => {
+    const handler: HttpHandler = async request =>
+      request.url === '/download' ? { status: 200, body: Buffer.alloc(16 << 20) } : echo.handler(request)
+    const { open } = await serve({ handler }, undefined, isTls ? TLS : undefined)
+    const socket = isTls ? connectTls({ socket: open(), rejectUnauthorized: false }) : open()
+    socket.write('GET /download HTTP/1.1\r\nhost: a\r\n\r\n')
+    await once(socket, 'readable')
+    const body = 'abcde'.repeat(40_000)
+    const head = `PUT / HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: ${body.length}\r\n\r\n`
+    socket.write(head + body)
+    expect((await buffer(socket)).includes(`PUT / ${body}`)).toBe(true)
+  })
+
   test('a client that sends two more requests is disconnected', async () => {
     expect((await askEarly(2)).steps).toEqual(['/download', '/other'])
   })

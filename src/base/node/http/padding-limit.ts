@@ -8,6 +8,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { ChunkFloodLimiter } from './chunk-flood-limiter.ts'
+import { afterParsing } from './parser-hooks.ts'
 
 /** More than one read of a socket, and the headers and trailers of a request. */
 const PADDING_BYTES_MAX = 112 << 10
@@ -15,28 +16,17 @@ const CHUNK_FRAME_BYTES = 256
 /** Beyond this, padding counts as pieces: hundreds of connections could send their limit in one turn. */
 const UNCOUNTED_BYTES_MAX = 16 << 10
 
-interface Parser {
-  readonly constructor: { readonly kOnExecute?: number }
-  [callback: number]: ((parsed: unknown) => unknown) | undefined
-}
-
 export class PaddingLimit {
   /** The parsed bytes since the last request that its body does not explain. */
   #bytes = 0
 
   /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
-  constructor(socket: Socket & { parser?: Parser }, pieces: ChunkFloodLimiter) {
-    const { parser } = socket
-    const slot = parser?.constructor.kOnExecute ?? -1
-    const afterRead = parser?.[slot]
-    if (!afterRead) return
-    parser[slot] = parsed => {
-      afterRead(parsed)
-      if (typeof parsed !== 'number') return
+  constructor(socket: Socket, pieces: ChunkFloodLimiter) {
+    afterParsing(socket, parsed => {
       this.#bytes += parsed
       if (this.#bytes > UNCOUNTED_BYTES_MAX) pieces.record(parsed / CHUNK_FRAME_BYTES)
       if (this.#bytes > PADDING_BYTES_MAX) socket.destroy()
-    }
+    })
   }
 
   /** Makes room for the body of a new request. */

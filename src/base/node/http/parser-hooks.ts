@@ -1,0 +1,29 @@
+/** Reaches into Node's parser of HTTP/1.1. Does nothing in a runtime with another parser. */
+import type { Socket } from 'node:net'
+
+interface Parser {
+  readonly constructor: { readonly kOnExecute?: number }
+  [callback: number]: ((parsed: unknown) => unknown) | undefined
+  resume(): void
+}
+
+type ParsedSocket = Socket & { parser?: Parser | null }
+
+/** Reports the size of each read that was parsed. The socket must have its parser. */
+export function afterParsing({ parser }: ParsedSocket, listener: (bytes: number) => void): void {
+  const slot = parser?.constructor.kOnExecute ?? -1
+  const afterRead = parser?.[slot]
+  if (!afterRead) return
+  parser[slot] = parsed => {
+    afterRead(parsed)
+    if (typeof parsed === 'number') listener(parsed)
+  }
+}
+
+/**
+ * If a request arrives before the socket has drained, Node pauses both the socket and its parser. TLS still
+ * delivers what it has read, at which a paused parser fails. So only the socket stays paused.
+ */
+export function keepParsing(socket: ParsedSocket): void {
+  afterParsing(socket, () => socket.parser?.resume())
+}
