@@ -44,14 +44,11 @@ async function measureRound({ folder, seconds }: Options, { ours, shared, separa
 async function measureRow(row: Row, service: Service, nodes: number): Promise<void> {
   const { options } = row
   const comparison = await service(options, nodes, row)
-  const { ours, shared, separate, peer, unit } = comparison
+  const { ours, shared, separate, peer, unit, warmUpRuns = nodes + 1 } = comparison
   await ours.broker.createTopic(PRODUCER.topic)
-  const warmUp = { ...PRODUCER, seconds: (options.seconds * (nodes + 1)) / 2 }
-  await load('produce', ours.broker, { ...PRODUCER, seconds: warmUp.seconds / 2, 'in-flight': 2 })
-  await Promise.all([
-    shared(2 * warmUp.seconds),
-    load('latency', ours.broker, { ...warmUp, seconds: 2 * warmUp.seconds }),
-  ])
+  const seconds = options.seconds * warmUpRuns
+  await load('produce', ours.broker, { ...PRODUCER, seconds: options.seconds, 'in-flight': 2 })
+  await Promise.all([shared(seconds), load('latency', ours.broker, { ...PRODUCER, seconds })])
   await separate(options.seconds / 2)
   const rounds = await Array.fromAsync({ length: options.rounds }, () => measureRound(options, comparison))
   const place = nodes === 1 ? 'one node' : 'three nodes'

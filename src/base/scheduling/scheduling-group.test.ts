@@ -116,15 +116,18 @@ class CountedLoop {
   }
 }
 
-test.each([1, 50])('beside a Kafka client, %i groups take at most 2 ms of every second turn', async groups => {
-  const loop = new CountedLoop()
-  for (let count = 0; count < groups; count++) loop.work('background', 10)
-  await loop.turns(10, 0)
-  const turns = await loop.turns(200, 0)
-  expect(Math.max(...turns)).toBeLessThanOrEqual(2)
-  expect(turns.filter(ms => ms > 0)).toHaveLength(100)
-  expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
-})
+test.each([1, 50])(
+  'beside a Kafka client, %i groups take at most 2 ms of every second turn',
+  async groups => {
+    const loop = new CountedLoop()
+    for (let count = 0; count < groups; count++) loop.work('background', 10)
+    await loop.turns(10, 0)
+    const turns = await loop.turns(200, 0)
+    expect(Math.max(...turns)).toBeLessThanOrEqual(2)
+    expect(turns.filter(ms => ms > 0)).toHaveLength(100)
+    expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
+  },
+)
 
 test('background work gets every turn and its whole share again when the clients are idle', async () => {
   const loop = new CountedLoop()
