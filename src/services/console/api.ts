@@ -199,7 +199,9 @@ async function* lines(events: AsyncIterable<unknown>, { host, signal }: ConsoleC
     }
   } catch (error) {
     if (!hasBegun) throw error
-    if (!signal.aborted) yield `${JSON.stringify({ failure: apiFailureOf(error, host) })}\n`
+    // A client that still reads must not take the lines so far for the whole result.
+    const cause = signal.aborted ? apiError(503, 'UNAVAILABLE', 'the broker is stopping') : error
+    yield `${JSON.stringify({ failure: apiFailureOf(cause, host) })}\n`
   }
 }
 

@@ -191,6 +191,14 @@ describe('a search', () => {
       expect(found).toMatchObject({ cursor: [0], unavailable: [{ partitions: [0] }] })
     }))
 
+  test('fails if its broker stops', () =>
+    playTiered(600_000, async fixture => {
+      const searching = search(fixture, { topic: 't', from: 'oldest' }).catch(error => error)
+      await fixture.cluster.pause(100)
+      await fixture.cluster.brokers.get(1)!.close()
+      expect(await searching).toBeInstanceOf(Error)
+    }))
+
   test('names the partition of a frozen broker, and shows the others', () =>
     ConsoleFixture.play(
       async fixture => {
