@@ -2,7 +2,7 @@
  * @module-tag system
  */
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { type Caller, ConsoleFixture } from '../../../../test/support/fixtures/console-fixture.ts'
 import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
 import { TIERING, TierFixture } from '../../../../test/support/fixtures/tier-fixture.ts'
@@ -18,6 +18,8 @@ import { commitOffsets } from '../../../client/group-offsets.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
 import { loadCel } from '../../../client/records/record-scan.ts'
 import { trimPartitions } from '../../../client/topics.ts'
+import type { Partition } from '../../../cluster/partitions/partition.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
 
 await loadCel()
 
@@ -216,6 +218,43 @@ describe('a search', () => {
       { brokers: 3 },
     ))
 })
+
+describe('if a partition ends before the offset that it has reported', () => {
+  const play = (story: (fixture: ConsoleFixture, partition: Partition) => Promise<void>) =>
+    ConsoleFixture.play(async fixture => {
+      await fixture.createTopic('t')
+      await fixture.produce('t', ['a'])
+      await story(fixture, fixture.cluster.brokers.get(1)!.context.cluster.partitions.require('t', 0))
+    })
+
+  test('a search waits for the last stable offset', () =>
+    play(async (fixture, partition) => {
+      const offsetAt = partition.offsetAt.bind(partition)
+      vi.spyOn(partition, 'offsetAt').mockImplementation(timestamp => offsetAt(timestamp, 0))
+      const behind = vi.spyOn(partition, 'lastStableOffset', 'get').mockReturnValue(0)
+      const searching = search(fixture, { topic: 't' })
+      await fixture.cluster.pause(500)
+      behind.mockRestore()
+      expect((await searching).values).toEqual(['a'])
+    }))
+
+  test('a search names the partition whose log has become shorter', () =>
+    play(async (fixture, partition) => {
+      vi.spyOn(partition, 'tryRead').mockImplementation(() => {
+        throw new KafkaError('OFFSET_OUT_OF_RANGE')
+      })
+      const found = await search(fixture, { topic: 't', from: 'oldest' })
+      expect(found).toMatchObject({ cursor: [0], unavailable: [{ partitions: [0] }] })
+    }))
+})
+
+test.each([0, 9])('a record at offset %i of an empty topic is not waited for', offset =>
+  ConsoleFixture.play(async fixture => {
+    await fixture.createTopic('t')
+    const reading = fixture.call('GET /record', { ...PLACE, offset })
+    await expect(reading).rejects.toMatchObject({ error: 'RECORD_NOT_FOUND' })
+  }),
+)
 
 describe('a long search on a follower', () => {
   const NEEDLES = { topic: 't', text: 'needle' }

@@ -6,6 +6,8 @@
  * - At most two readers of a broker hold fetched batches at a time. The others wait for their turn, and none
  *   keeps its turn while it waits for its browser, or for a leader that is slow.
  * - A leader that does not answer makes only its own partitions fail.
+ * - Committed batches are asked for only below an end that a leader has reported. So a leader that has none
+ *   there is behind, and never ends the read.
  */
 
 import { waitAtMost, withTimeout } from '../../../base/clock.ts'
@@ -273,7 +275,7 @@ export class TopicScanner {
     isolation: Isolation,
     allocate: RequestOptions['allocate'],
   ) {
-    const { topic } = this
+    const { topic, topicId } = this
     const partitions = wanted.map(({ partition, offset, bytesMax }) => ({
       partition,
       fetchOffset: offset,
@@ -284,7 +286,7 @@ export class TopicScanner {
       minBytes: 0,
       maxBytes: FETCH_BYTES_MAX,
       isolationLevel: isolationLevel(isolation),
-      topics: [{ topic, topicId: this.#client.view.topicIdOf(topic), partitions }],
+      topics: [{ topic, topicId, partitions }],
     }
     const { errorCode, responses, throttleTimeMs } = await leader.request(Fetch, request, { allocate })
     const parts = new Map(responses[0]?.partitions.map(part => [part.partitionIndex, part]))
@@ -293,14 +295,15 @@ export class TopicScanner {
     const outcomes = new Map<string, LeaderOutcome<FetchedChunk>>()
     for (const { partition, offset } of wanted) {
       const part = parts.get(partition)
-      const end = (isolation === 'read-committed' ? part?.lastStableOffset : part?.highWatermark) ?? -1
-      // The leader still waits for its bucket. With a temporary error, `sendToLeaders` asks again.
-      const isLoading = isEmpty && part?.errorCode === 0 && offset < end
+      const isBeforeEnd = isolation === 'read-committed' || offset < (part?.highWatermark ?? -1)
+      // The leader waits for its bucket or an index. With a temporary error, `sendToLeaders` asks again.
+      const isLoading = isEmpty && part?.errorCode === 0 && isBeforeEnd
       const code = isLoading ? ErrorCode.OFFSET_NOT_AVAILABLE : (part?.errorCode ?? errorCode)
       const isOutside = code === ErrorCode.OFFSET_OUT_OF_RANGE
       const [start = offset] = isOutside
         ? await requireOffsets(this.#client, [{ topic, partition }], OffsetSpec.START)
         : []
+      const mayPass = isOutside && (start > offset || !isBeforeEnd)
       const fetched = {
         bytes: part?.records ?? Buffer.alloc(0),
         aborted: part?.abortedTransactions ?? [],
@@ -308,7 +311,7 @@ export class TopicScanner {
       }
       outcomes.set(
         topicPartitionKey({ topic, partition }),
-        (!isOutside && topicErrorOf(topic, code, `${topic}-${partition} cannot be read`)) || fetched,
+        (!mayPass && topicErrorOf(topic, code, `${topic}-${partition} cannot be read`)) || fetched,
       )
     }
     return outcomes
