@@ -38,7 +38,7 @@ const codecs = { input: operationCodec, output: jsonCodec<unknown>('data'), erro
 const readOnly = { idempotency: 'read-only' } as const
 
 export const blobMethods = {
-  write: peerMethod('blob-log.write', codecs),
+  write: peerMethod('blob-log.write', { ...codecs, borrowsInput: true }),
   read: peerMethod('blob-log.read', { ...codecs, ...readOnly }),
   /** These two take a random id that the caller has chosen for the view. */
   openReader: peerMethod<string>('blob-log.openReader', readOnly),

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { BufferPool } from '../base/buffer-pool.ts'
 import { SeededRandom } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type Idempotency, peerMethod } from '../protocol/peer-method.ts'
@@ -55,6 +56,7 @@ class Brokers {
       clock,
       random: new SeededRandom(nodeId),
       loadOf: () => undefined,
+      pool: new BufferPool(),
     })
     const router = new LeaderRouter({
       nodeId,

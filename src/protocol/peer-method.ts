@@ -8,9 +8,11 @@ import { crc32cByTable } from '../base/crc32c.ts'
 import { packJson, unpackJson } from '../base/json/json-frame.ts'
 import { decode, encode } from './codec.ts'
 import { type Decoded, type Encodable, type Fields, message } from './schema.ts'
+import type { RecordsPart } from './writer.ts'
 
 export interface PeerCodec<Value> {
-  encode(value: Value): Buffer
+  /** The bytes may be views of the value. They are not read after the call has settled. */
+  encode(value: Value): RecordsPart
   /** The value may keep views of these bytes. */
   decode(bytes: Buffer): Value
 }
@@ -34,6 +36,8 @@ export interface PeerMethodOptions<Input, Output> {
   readonly idempotency: Idempotency
   /** Whether a call to the same broker uses the codecs too. Otherwise both sides share the values. */
   readonly alwaysEncodes?: boolean
+  /** Whether the handler needs the buffers of its input only until it settles. This saves their copy. */
+  readonly borrowsInput?: boolean
 }
 
 export interface PeerMethod<Input = unknown, Output = unknown> extends PeerMethodOptions<Input, Output> {
@@ -92,7 +96,7 @@ export function jsonCodec<Value>(bytesProperty = 'payload'): PeerCodec<Value> {
       if (value === undefined) return NO_BYTES
       const payload = (value as Record<string, unknown> | null)?.[bytesProperty]
       if (!Buffer.isBuffer(payload)) return packJson([value])
-      return packJson([{ ...value, [bytesProperty]: undefined }, 1], payload)
+      return [packJson([{ ...value, [bytesProperty]: undefined }, 1]), payload]
     },
     decode(bytes) {
       if (bytes.length === 0) return undefined

@@ -366,7 +366,7 @@ function stringBytes(value: string, what: string): number {
   return length
 }
 
-function recordsBytes(value: RecordsPart, what: string): number {
+export function recordsBytes(value: RecordsPart, what = ''): number {
   if (Buffer.isBuffer(value)) return value.length
   if (!Array.isArray(value)) failRange('records', value, what)
   let sum = 0

@@ -9,7 +9,7 @@
  * A frame of kind GROUPS has the messages of many groups. Their header is written by hand, because these
  * messages carry all records; the other kinds use schemas (`peer-messages`).
  */
-import type { BufferRef } from '../../base/buffer-pool.ts'
+import { type BufferPool, type BufferRef, joinInto } from '../../base/buffer-pool.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { encoderOf } from '../../protocol/codec.ts'
@@ -92,27 +92,54 @@ export function encodeFrame(
   write: (writer: Writer) => void,
   records: readonly Buffer[] = [],
 ): Buffer[] {
-  const writer = new Writer(true)
-  writer.uint32(0)
-  writer.uint32(0)
-  writer.int8(kind)
+  const writer = beginFrame(kind)
   write(writer)
   const headerEnd = writer.length - SIZE_BYTES
   writer.batches(records)
   const parts = writer.finish()
-  const [first] = parts
-  first!.writeUInt32BE(headerEnd, 8)
-  first!.writeUInt32BE(crc32c(first!, 8, headerEnd + SIZE_BYTES), 4)
+  sealHeader(parts[0]!, headerEnd)
   return parts
 }
 
-/** Encodes a message that has a schema as a frame. */
+function beginFrame(kind: FrameKind): Writer {
+  const writer = new Writer(true)
+  writer.uint32(0)
+  writer.uint32(0)
+  writer.int8(kind)
+  return writer
+}
+
+function sealHeader(frame: Buffer, headerEnd: number): void {
+  frame.writeUInt32BE(headerEnd, 8)
+  frame.writeUInt32BE(crc32c(frame, 8, headerEnd + SIZE_BYTES), 4)
+}
+
+/** Encodes a message that has a schema as a frame. One with `records` needs `encodeInPool`. */
 export function encodePeerMessage<F extends Fields>(
   kind: FrameKind,
   schema: SchemaMessage<F>,
   value: Encodable<F>,
 ): Buffer[] {
   return encodeFrame(kind, writer => encoderOf(schema, 0)(writer, value))
+}
+
+/**
+ * Encodes a message that has a field of the type `records`. A large one is copied into pooled memory, which
+ * `onSent` releases: the frame may still wait for its link when the owner of the bytes has given up.
+ */
+export function encodeInPool<F extends Fields>(
+  pool: BufferPool,
+  kind: FrameKind,
+  schema: SchemaMessage<F>,
+  value: Encodable<F>,
+): { parts: Buffer[]; onSent: (() => void) | undefined } {
+  const writer = beginFrame(kind)
+  encoderOf(schema, 0)(writer, value)
+  const parts = writer.finish()
+  const ref = parts.length > 1 ? pool.acquire(peerFrameBytes(parts)) : undefined
+  const frame = ref ? ref.buffer.subarray(0, joinInto(ref.buffer, parts)) : parts[0]!
+  sealHeader(frame, frame.length - SIZE_BYTES)
+  return { parts: [frame], onSent: ref && (() => ref.release()) }
 }
 
 /** Returns the size of an encoded frame, which its first part contains. */

@@ -29,6 +29,7 @@ import {
   int64,
   type Message,
   message,
+  records,
   string,
   struct,
   uint16,
@@ -187,7 +188,8 @@ export const CallRequest = definePeerMessage('CallRequest', {
   featureId: uint16,
   methodId: uint32,
   partition: struct({ topicId: uuid, index: int32 }).nullable(),
-  body: bytes,
+  /** On the wire, this type equals `bytes`. But the codec does not copy it; see `encodeInPool`. */
+  body: records,
   /** The receiver's clock, and the time in milliseconds from which on it refuses the request. */
   clockId: int32,
   deadline: int64,
@@ -211,7 +213,7 @@ export const CallResponse = definePeerMessage('CallResponse', {
   errorCode: int16,
   /** End of the metadata log after the request. A caller of the controller replays it up to here. */
   metadataEnd: int64,
-  body: bytes,
+  body: records,
   /** The sender's monotonic clock, and what it shows in milliseconds. */
   clockId: int32,
   time: int64,

@@ -1,17 +1,19 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { openOneNode } from '../../../test/support/fixtures/one-node.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { AssertionError } from '../../base/assert.ts'
+import { BufferPool, joinInto } from '../../base/buffer-pool.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { CallError, NotAppliedError } from '../../protocol/call-error.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { peerMethod } from '../../protocol/peer-method.ts'
-import { openFrame } from './peer-frame.ts'
+import { openFrame, peerFrameBytes } from './peer-frame.ts'
 import { Peers } from './peers.ts'
 
 const BODY = Buffer.from('hi')
+const LARGE_BYTES = 1 << 20
 const OPTIONS = { timeoutMs: 1_000 }
 const echo = peerMethod<unknown, unknown>('sample.echo', {
   errors: {
@@ -20,9 +22,10 @@ const echo = peerMethod<unknown, unknown>('sample.echo', {
   },
 })
 
-/** Returns the brokers 1 and 2 on a direct link, and the frames that they send. */
+/** Returns the brokers 1 and 2 on a direct link, and the small frames that they send. */
 function connect() {
   const clock = new ManualClock()
+  const pool = new BufferPool()
   const frames: Buffer[] = []
   const replayed: number[] = []
   const [one, two] = [1, 2].map(nodeId => {
@@ -31,12 +34,22 @@ function connect() {
       replayedEnd: () => 7,
       whenReplayed: async (end: number) => void replayed.push(end),
     }
-    const send = (_: number, parts: readonly Buffer[]) => {
-      const frame = Buffer.concat(parts)
-      frames.push(frame)
-      return (nodeId === 1 ? two : one).receive(nodeId, openFrame(frame.subarray(4)))
+    const send = (_: number, parts: readonly Buffer[], _stream: string, onSent?: () => void) => {
+      const ref = pool.acquire(peerFrameBytes(parts))
+      const frame = ref.buffer.subarray(0, joinInto(ref.buffer, parts))
+      onSent?.()
+      if (frame.length < LARGE_BYTES) frames.push(Buffer.from(frame))
+      const isTaken = (nodeId === 1 ? two : one).receive(nodeId, openFrame(frame.subarray(4)), ref)
+      ref.release()
+      return isTaken
     }
-    return new Peers(nodeId, metadata, { send, clock, random: new SeededRandom(1), loadOf: () => undefined })
+    return new Peers(nodeId, metadata, {
+      send,
+      clock,
+      random: new SeededRandom(1),
+      loadOf: () => undefined,
+      pool,
+    })
   }) as [Peers, Peers]
   return { one, two, frames, replayed }
 }
@@ -131,4 +144,32 @@ describe('in a cluster', () => {
       await expect(call).rejects.toMatchObject({ error: 'NOT_CONTROLLER', outcome: 'not-applied' })
       expect(quorum!.isAlive(2)).toBe(true)
     }))
+})
+
+describe('a large payload', () => {
+  type Input = { payload: Buffer }
+  const borrow = peerMethod<Input, number>('sample.borrow', { borrowsInput: true })
+  const inputs = [1, 2, 3].map(byte => ({ payload: Buffer.alloc(LARGE_BYTES, byte) }))
+
+  test('needs no new memory if its handler borrows it, and stays intact until that has settled', async () => {
+    const { one, two } = connect()
+    two.handle(borrow, async ({ payload }) => (await Promise.resolve(payload))[0]!)
+    const callAll = () => Promise.all(inputs.map(input => one.call(2, borrow, input, OPTIONS)))
+    await callAll()
+    const spies = (['from', 'concat', 'allocUnsafe', 'allocUnsafeSlow'] as const).map(name =>
+      vi.spyOn(Buffer, name),
+    )
+    onTestFinished(() => void vi.restoreAllMocks())
+    expect(await callAll()).toEqual([1, 2, 3])
+    const made = new Set<Buffer>(spies.flatMap(({ mock }) => mock.results.map(({ value }) => value)))
+    expect(made.values().reduce((sum, { length }) => sum + length, 0)).toBeLessThan(LARGE_BYTES / 10)
+  })
+
+  test('may be kept by any other handler, and by the caller that gets it', async () => {
+    const { one, two } = connect()
+    const kept: Input[] = []
+    two.handle(echo, input => kept.push(input as Input) && input)
+    for (const input of inputs) kept.push((await one.call(2, echo, input, OPTIONS)) as Input)
+    expect(kept.map(({ payload }) => payload.at(1_000))).toEqual([1, 1, 2, 2, 3, 3])
+  })
 })

@@ -8,11 +8,18 @@
  * - A request that cannot be served gets an error. It never ends the link.
  */
 import { assert } from '../../base/assert.ts'
+import type { BufferRef } from '../../base/buffer-pool.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { CallError, NotAppliedError } from '../../protocol/call-error.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
-import { type PartitionAddress, type PeerMethod, peerFeatureIdOf } from '../../protocol/peer-method.ts'
+import {
+  type PartitionAddress,
+  type PeerCodec,
+  type PeerMethod,
+  peerFeatureIdOf,
+} from '../../protocol/peer-method.ts'
+import { type RecordsPart, recordsBytes } from '../../protocol/writer.ts'
 import { FrameKind, type PeerFrame } from './peer-frame.ts'
 import { CallStatus } from './peer-messages.ts'
 import {
@@ -28,7 +35,7 @@ export interface PeerCallContext {
   readonly partition: PartitionAddress | null
 }
 
-/** A handler may keep its input, but must not change it. */
+/** A handler must not change its input. It may keep it, unless the method has `borrowsInput`. */
 export type PeerHandler<Input, Output> = (input: Input, context: PeerCallContext) => Output | Promise<Output>
 
 export interface PeerCallOptions {
@@ -59,11 +66,20 @@ export class Peers {
   readonly #loaders = new Map<number, () => Promise<unknown>>()
 
   /** `links` is undefined if this broker is alone. */
-  constructor(nodeId: number, metadata: PeerMetadata, links?: Omit<RpcTransportOptions, 'serve'>) {
+  constructor(
+    nodeId: number,
+    metadata: PeerMetadata,
+    links?: Omit<RpcTransportOptions, 'serve' | 'borrowsInput'>,
+  ) {
     this.#nodeId = nodeId
     this.#metadata = metadata
     this.#transport =
-      links && new RpcTransport({ ...links, serve: (caller, request) => this.#serve(caller, request) })
+      links &&
+      new RpcTransport({
+        ...links,
+        serve: (caller, request) => this.#serve(caller, request),
+        borrowsInput: id => this.#handlers.get(id)?.method.borrowsInput ?? false,
+      })
   }
 
   /** Registers the handler of a method. Until then, its calls fail as not applied. */
@@ -118,9 +134,9 @@ export class Peers {
   }
 
   /** Takes in a frame of another broker if it is a request or a response, and returns whether it is. */
-  receive(nodeId: number, frame: PeerFrame): boolean {
+  receive(nodeId: number, frame: PeerFrame, ref?: BufferRef | null): boolean {
     if (frame.kind !== FrameKind.REQUEST && frame.kind !== FrameKind.RESPONSE) return false
-    this.#transport!.receive(nodeId, frame)
+    this.#transport!.receive(nodeId, frame, ref)
     return true
   }
 
@@ -143,7 +159,7 @@ export class Peers {
     const body = method.input.encode(input)
     const send = () =>
       transport.ask(nodeId, { featureId: method.featureId, methodId: method.id, partition, body }, timeoutMs)
-    return throttle ? throttle(send, body.length) : send()
+    return throttle ? throttle(send, recordsBytes(body)) : send()
   }
 
   async #callSelf<Input, Output>(
@@ -156,8 +172,8 @@ export class Peers {
       if (!this.#handlers.has(method.id)) await this.#loaders.get(method.featureId)?.()
       const handler = this.#requireHandler(method.id).handler as PeerHandler<Input, Output>
       if (!method.alwaysEncodes) return await handler(input, context)
-      const output = await handler(method.input.decode(method.input.encode(input)), context)
-      return method.output.decode(method.output.encode(output))
+      const output = await handler(throughCodec(method.input, input), context)
+      return throughCodec(method.output, output)
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
       throw new CallError(
@@ -171,7 +187,7 @@ export class Peers {
   async #serve(
     nodeId: number,
     { featureId, methodId, partition, body }: PeerRpcRequest,
-  ): Promise<PeerRpcResponse> {
+  ): Promise<PeerRpcResponse<RecordsPart>> {
     try {
       const ensureLoaded = this.#loaders.get(featureId)
       if (ensureLoaded) await ensureLoaded()
@@ -189,7 +205,7 @@ export class Peers {
     }
   }
 
-  #respond(status: number, body: Buffer, errorCode: number = ErrorCode.NONE): PeerRpcResponse {
+  #respond(status: number, body: RecordsPart, errorCode: number = ErrorCode.NONE) {
     return { status, errorCode, metadataEnd: this.#metadata.replayedEnd(), body }
   }
 
@@ -199,6 +215,11 @@ export class Peers {
     // This code reaches the clients of forwarded requests, and makes them try again.
     throw new NotAppliedError('NOT_CONTROLLER')
   }
+}
+
+function throughCodec<Value>(codec: PeerCodec<Value>, value: Value): Value {
+  const bytes = codec.encode(value)
+  return codec.decode(Buffer.isBuffer(bytes) ? bytes : Buffer.concat(bytes))
 }
 
 /** Returns the output in a response, or throws its error. */

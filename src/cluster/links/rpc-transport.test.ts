@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { BufferPool } from '../../base/buffer-pool.ts'
 import { pause } from '../../base/clock.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openFrame } from './peer-frame.ts'
@@ -20,6 +21,8 @@ class Peer {
     clock: this.clock,
     random: new SeededRandom(++processes),
     loadOf: () => undefined,
+    pool: new BufferPool(),
+    borrowsInput: () => false,
     send: (_, parts) => this.outbox.push(parts) > 0,
     serve: async (_, { body }) => {
       this.served.push(String(body))
@@ -155,3 +158,14 @@ test('a client gets an answer soon, although the broker that it asks was paused 
       await cluster.until(() => cluster.brokers.get(paused)!.context.cluster.controllerId === controllerId)
     }
   }))
+
+test('a frame that outlasts the timeout of its request does not share memory with the caller', async () => {
+  const [sender, receiver] = await connect()
+  const request = requestOf('a'.repeat(50_000))
+  const failing = sender.forwarding.ask(0, request, 100).catch(() => request.body.fill('b'))
+  await sender.clock.advance(100)
+  await failing
+  sender.ask('c'.repeat(50_000))
+  await receiver.receive(sender.outbox)
+  expect(receiver.served.map(text => text[0])).toEqual(['a', 'c'])
+})

@@ -14,29 +14,40 @@
  * Invariants:
  * - When `ask` rejects, the receiver has begun to serve the request, or it never will.
  * - A request is served at most once. Without an answer, nobody knows whether it was, and the caller decides.
+ * - The body of a request is not read after `ask` has settled.
  */
+
+import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import { CallError, CallTimeoutError } from '../../protocol/call-error.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
+import { type RecordsPart, recordsBytes } from '../../protocol/writer.ts'
 import { type LinkLoad, SMALL_FRAME_BYTES } from './outbox.ts'
-import { encodePeerMessage, FrameKind, type PeerFrame } from './peer-frame.ts'
+import { encodeInPool, FrameKind, type PeerFrame } from './peer-frame.ts'
 import { CallRequest, CallResponse, CallStatus } from './peer-messages.ts'
 
 type Request = DecodedOf<typeof CallRequest>
 type Response = DecodedOf<typeof CallResponse>
 
-export type PeerRpcRequest = Omit<Request, 'id' | 'clockId' | 'deadline'>
-export type PeerRpcResponse = Pick<Response, 'status' | 'errorCode' | 'metadataEnd' | 'body'>
+export type PeerRpcRequest<Body = Buffer> = Pick<Request, 'featureId' | 'methodId' | 'partition'> & {
+  body: Body
+}
+export type PeerRpcResponse<Body = Buffer> = Pick<Response, 'status' | 'errorCode' | 'metadataEnd'> & {
+  body: Body
+}
 
 export interface RpcTransportOptions {
-  send: (nodeId: number, parts: readonly Buffer[], stream: string) => boolean
+  send: (nodeId: number, parts: readonly Buffer[], stream: string, onSent?: () => void) => boolean
   loadOf: (nodeId: number) => LinkLoad | undefined
   clock: Clock
   random: Random
+  pool: BufferPool
   /** Serves the request of another broker. Its errors are part of the response. */
-  serve: (nodeId: number, request: PeerRpcRequest) => Promise<PeerRpcResponse>
+  serve: (nodeId: number, request: PeerRpcRequest) => Promise<PeerRpcResponse<RecordsPart>>
+  /** Returns whether `serve` needs the body only until it settles. */
+  borrowsInput: (methodId: number) => boolean
 }
 
 /**
@@ -69,7 +80,7 @@ interface ClockReading extends Pick<Response, 'clockId' | 'time'> {
 /** A request without an answer. All times are on this broker's clock. */
 interface Pending {
   readonly nodeId: number
-  readonly request: PeerRpcRequest
+  readonly request: PeerRpcRequest<RecordsPart>
   readonly promise: PromiseWithResolvers<PeerRpcResponse>
   readonly timeoutAt: number
   resendUntil: number
@@ -95,7 +106,7 @@ export class RpcTransport {
   }
 
   /** Sends a request to a broker. Rejects with REQUEST_TIMED_OUT if there is no answer. */
-  ask(nodeId: number, request: PeerRpcRequest, timeoutMs: number): Promise<PeerRpcResponse> {
+  ask(nodeId: number, request: PeerRpcRequest<RecordsPart>, timeoutMs: number): Promise<PeerRpcResponse> {
     const { clock } = this.#options
     this.#lastId = (this.#lastId + 1) & ID_MAX
     const id = this.#lastId
@@ -115,9 +126,9 @@ export class RpcTransport {
     return pending.promise.promise
   }
 
-  /** Takes in a frame with a request or a response. */
-  receive(nodeId: number, { kind, reader }: PeerFrame): void {
-    if (kind === FrameKind.REQUEST) void this.#serve(nodeId, decodeFrom(reader, CallRequest, 0))
+  /** Takes in a frame with a request or a response. `ref` is the reference to its memory, if it is pooled. */
+  receive(nodeId: number, { kind, reader }: PeerFrame, ref?: BufferRef | null): void {
+    if (kind === FrameKind.REQUEST) void this.#serve(nodeId, decodeFrom(reader, CallRequest, 0), ref)
     else this.#answered(nodeId, decodeFrom(reader, CallResponse, 0))
   }
 
@@ -136,14 +147,14 @@ export class RpcTransport {
   }
 
   #send(id: number, pending: Pending): void {
-    const { clock, send, loadOf } = this.#options
+    const { clock, send, loadOf, pool } = this.#options
     const { nodeId, timeoutAt } = pending
     pending.sentAt = clock.mono()
     const link = loadOf(nodeId)
     const known = this.#readings.get(nodeId)
     const isStale = !known || pending.sentAt - known.readAt > STALE_READING_MS
     // Without its body, the request is refused at less cost.
-    const isProbe = isStale && pending.request.body.length > SMALL_FRAME_BYTES
+    const isProbe = isStale && recordsBytes(pending.request.body) > SMALL_FRAME_BYTES
     const reading = isProbe ? undefined : known
     const request = isProbe ? { ...pending.request, body: NO_BYTES } : pending.request
     const stream = streamOf(FrameKind.REQUEST, request.methodId, request.body)
@@ -152,21 +163,26 @@ export class RpcTransport {
     pending.expiresAt = Math.min(pending.sentAt + Math.min(transitMs, TRANSIT_MS_MAX), timeoutAt)
     const clockId = reading?.clockId ?? UNREAD_CLOCK
     const deadline = reading ? earliestTime(reading, pending.expiresAt) : 0
-    const frame = encodePeerMessage(FrameKind.REQUEST, CallRequest, { ...request, id, clockId, deadline })
-    if (!send(nodeId, frame, stream)) this.#fail(id, 'cannot be reached')
+    const frame = encodeInPool(pool, FrameKind.REQUEST, CallRequest, { ...request, id, clockId, deadline })
+    if (!send(nodeId, frame.parts, stream, frame.onSent)) this.#fail(id, 'cannot be reached')
   }
 
-  async #serve(nodeId: number, request: Request): Promise<void> {
-    const { clock, send, serve } = this.#options
+  async #serve(nodeId: number, request: Request, ref?: BufferRef | null): Promise<void> {
+    const { clock, send, serve, borrowsInput, pool } = this.#options
     const { id, methodId, clockId, deadline } = request
     const arrivedAt = clock.mono()
     const isExpired = clockId !== this.#clockId || arrivedAt >= deadline
-    // The frame's memory is reused after `receive`.
-    const answer = isExpired ? EXPIRED : await serve(nodeId, { ...request, body: Buffer.from(request.body) })
+    // The frame's memory is reused after `receive`, unless it is retained.
+    const lent = borrowsInput(methodId) ? ref : null
+    lent?.retain()
+    const body = lent || isExpired ? request.body : Buffer.from(request.body)
+    const answer = isExpired ? EXPIRED : await serve(nodeId, { ...request, body })
     const time = Math.floor(clock.mono())
     const response = { ...answer, id, clockId: this.#clockId, time, servingMs: time - Math.floor(arrivedAt) }
     const stream = streamOf(FrameKind.RESPONSE, methodId, answer.body)
-    send(nodeId, encodePeerMessage(FrameKind.RESPONSE, CallResponse, response), stream)
+    const frame = encodeInPool(pool, FrameKind.RESPONSE, CallResponse, response)
+    lent?.release()
+    send(nodeId, frame.parts, stream, frame.onSent)
   }
 
   #answered(nodeId: number, response: Response): void {
@@ -205,14 +221,16 @@ export class RpcTransport {
  * Returns the stream for a request or a response. Small ones do not wait for large ones, and large ones of
  * different methods take turns.
  */
-function streamOf(kind: FrameKind, method: number, body: Buffer): string {
-  return body.length > SMALL_FRAME_BYTES ? `large frames of kind ${kind}, method ${method}` : 'requests'
+function streamOf(kind: FrameKind, method: number, body: RecordsPart): string {
+  return recordsBytes(body) > SMALL_FRAME_BYTES
+    ? `large frames of kind ${kind}, method ${method}`
+    : 'requests'
 }
 
 /** Returns the time that a request needs on a slow link, after those that wait before it in its stream. */
-function transferMsOf({ body }: PeerRpcRequest, link?: LinkLoad, stream = ''): number {
+function transferMsOf({ body }: PeerRpcRequest<RecordsPart>, link?: LinkLoad, stream = ''): number {
   const measured = link ? link.windowBytes / link.roundTripMs : Infinity
-  return (body.length + (link?.waitingBytesOf(stream) ?? 0)) / Math.min(BYTES_PER_MS, measured)
+  return (recordsBytes(body) + (link?.waitingBytesOf(stream) ?? 0)) / Math.min(BYTES_PER_MS, measured)
 }
 
 /** Returns what the clock of another broker shows at least, when that of this broker shows `ownTime`. */

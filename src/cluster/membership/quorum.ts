@@ -173,10 +173,10 @@ export class Quorum {
         received: (other, frame, ref) => this.#received(other, frame, ref),
       },
     )
-    const send = (other: number, parts: readonly Buffer[], stream?: string) =>
-      this.#links.send(other, parts, undefined, stream)
+    const send = (other: number, parts: readonly Buffer[], stream?: string, onSent?: () => void) =>
+      this.#links.send(other, parts, onSent, stream)
     const loadOf = (other: number) => this.#links.loadOf(other)
-    const transport = { send, loadOf, clock, random: random.fork('forwarding') }
+    const transport = { send, loadOf, clock, random: random.fork('forwarding'), pool: options.pool }
     this.peers = new Peers(nodeId, options.peerMetadata, transport)
     this.patchPeers = new PatchPeers({
       nodeId,
@@ -418,7 +418,7 @@ export class Quorum {
   }
 
   #received(nodeId: number, frame: PeerFrame, ref: BufferRef | null): void {
-    if (this.peers.receive(nodeId, frame) || this.gossip.receive(nodeId, frame)) return
+    if (this.peers.receive(nodeId, frame, ref) || this.gossip.receive(nodeId, frame)) return
     if (frame.kind === FrameKind.INTRODUCTION) this.#meet(nodeId, frame)
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
     else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)
