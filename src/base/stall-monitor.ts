@@ -14,22 +14,17 @@ const STREAMING_MS = 60_000
 const PROGRESS_BYTES = 16 << 10
 
 export class StallMonitor {
-  readonly #deadMs: number
   #position = 0
   #stalledMs = 0
-
-  constructor(deadMs = STREAMING_MS) {
-    this.#deadMs = deadMs
-  }
 
   /** Whether the client must go if it holds memory that others need. */
   get isStalled(): boolean {
     return this.#stalledMs > IN_THE_WAY_MS
   }
 
-  /** Whether a streamed request or answer must end. */
-  get isDead(): boolean {
-    return this.#stalledMs > this.#deadMs
+  /** Returns whether a streamed request or answer must end. */
+  isDead(afterMs = STREAMING_MS): boolean {
+    return this.#stalledMs > afterMs
   }
 
   /** Notes whether the server waits for the client, and how many bytes the client has moved so far. */

@@ -187,6 +187,7 @@ export class HttpCall implements StreamEvents, BodySource {
       stream.finish({})
       this.#wake?.()
     }
+    stream.stallMs = response.stallMs
     await streamBody(response, reply, {
       signal: stream.signal,
       budget: this.#budget,

@@ -23,6 +23,7 @@ import {
 } from '../../../test/support/clients/http2/http2-frames.ts'
 import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
 import { pause } from '../clock.ts'
+import type { HttpHandler } from '../http/http.ts'
 import type { RpcMethod, StreamedBytes } from '../rpc.ts'
 import { frameMessage, GrpcError } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'
@@ -32,16 +33,17 @@ const PART = Buffer.alloc(100_000)
 const { DATA, HEADERS, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
 
 /** Starts a server with the procedure `/test/It`, and with `/test/Echo`. */
-function serve(method: RpcMethod) {
+function serve(method: RpcMethod, handler?: HttpHandler) {
   const clock = new Http2Clock()
   const methods = new Map([
     ['/test/It', method],
     ['/test/Echo', { unary: async (request: Buffer) => request }],
   ])
-  const server = new GrpcServer(methods, clock, {
+  const limits = {
     ...{ calls: 5_000, memoryBytes: MEMORY_BYTES, messageBytes: 2 << 20, idleMs: 600_000 },
     ...{ onCallLimit() {}, onFullMemory() {}, onIdle() {} },
-  })
+  }
+  const server = new GrpcServer(methods, clock, limits, handler)
   const used = () => Object.values(server.memory).reduce((sum, { usedBytes }) => sum + usedBytes, 0)
   let peakBytes = 0
   const connect = (window = 65_535) => {
@@ -261,6 +263,43 @@ describe('a streamed response', () => {
     await clock.advance(10_000)
     await readAll([polite], 1)
     expect(stalled.some(({ isClosed }) => isClosed)).toBe(true)
+  })
+})
+
+describe.each([
+  ['stream', 1_000],
+  ['connection', 1 << 30],
+])('a download that may stall for five minutes, and whose %s does,', (_, window) => {
+  function download(clients: number) {
+    const counts = { ended: 0 }
+    const { clock, connect } = serve({ unary: async () => PART }, async () => ({
+      status: 200,
+      stallMs: 300_000,
+      body: write => write(new Responses().of(30).parts()).finally(() => counts.ended++),
+    }))
+    const head = { ':method': 'GET', ':scheme': 'http', ':authority': 'a', ':path': '/' }
+    const request = frameOf(
+      HEADERS,
+      Flag.END_HEADERS | Flag.END_STREAM,
+      1,
+      encodeHeaders(Object.entries(head)),
+    )
+    for (let i = 0; i < clients; i++) connect(window).send(request)
+    return { clock, counts }
+  }
+
+  test('is ended only after that time', async () => {
+    const { clock, counts } = download(1)
+    await clock.advance(290_000)
+    expect(counts.ended).toBe(0)
+    await clock.advance(20_000)
+    expect(counts.ended).toBe(1)
+  })
+
+  test('is ended soon if others need its memory', async () => {
+    const { clock, counts } = download(30)
+    await clock.advance(20_000)
+    expect(counts.ended).toBeGreaterThan(0)
   })
 })
 

@@ -123,6 +123,8 @@ export class Http2Stream {
   readonly contentLength: number | undefined
   /** Whether the stream is reset, or the client has gone. */
   isCancelled = false
+  /** See `HttpResponse.stallMs`. */
+  stallMs: number | undefined
   #hasWholeRequest = false
   readonly #raw: OwnedStream
   /** Lets Node grow the client's window, for what has arrived and for what follows. */
@@ -567,8 +569,9 @@ export class Http2Stream {
     if (isUnread || isUnsent) this.#stall ??= new StallMonitor()
     this.#stall?.check(isUnread || isUnsent, isUnsent ? this.#receivedBytes : this.#sentBytes)
     if (this.isCancelled) return false
-    if (this.#isStreaming && (ofConnection.isDead || this.#stall?.isDead)) return true
-    if (awaitsRequest && this.#stall?.isDead) return true
+    if (this.#isStreaming && (ofConnection.isDead(this.stallMs) || this.#stall?.isDead(this.stallMs)))
+      return true
+    if (awaitsRequest && this.#stall?.isDead()) return true
     if (!this.#stall?.isStalled) return false
     if (this.#uploadBytes > 0 && this.#connection.memory.uploads.isInTheWay) return true
     return this.#room?.isInTheWay || this.#unsent.some(({ account }) => account.isInTheWay)

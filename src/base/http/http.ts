@@ -102,7 +102,7 @@ export interface HttpResponse {
    * service, the default logs the error like one of its handler.
    */
   readonly onError?: (error: unknown) => void
-  /** The time for which a client of HTTP/1.1 may stall in a streamed body. Default: a minute. */
+  /** The time for which a client may stall in a streamed body. Default: a minute. */
   readonly stallMs?: number | undefined
 }
 

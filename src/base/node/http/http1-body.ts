@@ -84,7 +84,7 @@ export class Http1Body implements BodySource {
     let position = 0
     const check = () => {
       stall.check(this.#wake !== undefined, position)
-      if (stall.isDead) this.#giveUp()
+      if (stall.isDead()) this.#giveUp()
       else if (!this.#response.closed) timer = clock.after(STALL_CHECK_MS, check, 'http-body')
     }
     let timer = clock.after(STALL_CHECK_MS, check, 'http-body')

@@ -353,10 +353,10 @@ function sinkOf(
       // Node joins what is written at the same time into one chunk. Clients such as etcd3gw take each chunk
       // for one message.
       if (target.write(framed ?? chunk, onWritten)) return framed ? resolve() : afterTick(resolve)
-      const stall = new StallMonitor(stallMs)
+      const stall = new StallMonitor()
       const check = () => {
         stall.check(true, 0)
-        if (stall.isDead || (stall.isStalled && account.isInTheWay)) response.destroy()
+        if (stall.isDead(stallMs) || (stall.isStalled && account.isInTheWay)) response.destroy()
         else timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
       }
       let timer = clock.after(STALL_CHECK_MS, check, 'http-stall')
