@@ -124,8 +124,8 @@ export interface BlobMachine {
   /** The commands that their caller fences and repeats if their outcome is unknown. They need none either. */
   readonly fenced?: ReadonlySet<string>
   readonly queries: Operations<BlobQueryView>
-  /** The queries whose output never changes. If a view meets damage, any replica may answer them. */
-  readonly immutable?: ReadonlySet<string>
+  /** The queries for which a later view is as good. If an open one meets damage, any replica may answer. */
+  readonly anyView?: ReadonlySet<string>
   /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
   readonly listings?: ReadonlySet<string>
   /** The commands and queries that touch no content, and so still run in a log that lacks records. */

@@ -137,7 +137,7 @@ export class BlobClient implements BlobLog<BlobMachine> {
     )
     const read: AnyReader['read'] = (name, input, signal) => {
       const reading = view.read(name, input, signal)
-      if (!this.#machine.immutable?.has(name)) return reading
+      if (!this.#machine.anyView?.has(name)) return reading
       return reading.catch(error =>
         isBlobCorruption(error) ? this.read(name, input, signal) : Promise.reject(error),
       )

@@ -50,7 +50,7 @@ export const bucketMachine = {
     settleEvents,
   }),
   idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'settleEvents', 'clear']),
-  immutable: new Set(['readChunk', 'readManifest']),
+  anyView: new Set(['readChunk', 'readManifest']),
   listings: new Set(['findParts', 'listObjects', 'listVersions', 'listUploads', 'listParts']),
   despiteLoss: new Set(['configuration', 'isClosed']),
   queries: {

@@ -9,7 +9,7 @@
  */
 import { nextTurn } from '../../../base/clock.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
-import { type BlobReader, isBlobCorruption } from '../../../blob-log/blob-log.ts'
+import type { BlobReader } from '../../../blob-log/blob-log.ts'
 import { VOLUME_READ_BYTES_MAX, VOLUME_WRITE_BYTES_MAX } from '../state/blocks.ts'
 import { VOLUME_BLOCK_BYTES } from '../state/header.ts'
 import type { Volume, VolumeMachine } from '../state/machine.ts'
@@ -106,7 +106,7 @@ export class VolumeDisk {
     return { offset, length, into, address: this.#session.address, snapshot: this.#export.snapshot }
   }
 
-  #query<Output>(query: (view: Pick<Reader, 'read'>) => Promise<Output>): Promise<Output> {
+  #query<Output>(query: (view: Reader) => Promise<Output>): Promise<Output> {
     const open = () => {
       this.#nextView = undefined
       return this.#export.volume.open()
@@ -118,9 +118,6 @@ export class VolumeDisk {
       const view = await shared.opened
       try {
         return await query(view)
-      } catch (error) {
-        if (!isBlobCorruption(error)) throw error
-        return await query(this.#export.volume) // which asks the other replicas
       } finally {
         if (--shared.users === 0) view.close()
       }

@@ -122,3 +122,20 @@ test('a full disk refuses writes with ENOSPC, and still attaches, reads and trim
     await cluster.pause(15_000)
     await disk.write(0, bytesOf(4_096))
   }))
+
+test('another replica serves a block that is damaged on the broker of the connection', () =>
+  playNbd(
+    async ({ open, cluster, volume }) => {
+      await (await open('db/a')).write(0, bytesOf(65_536))
+      await cluster.pause(1_000)
+      const { path } = cluster.brokers.get(1)!.context.cluster.partitions.require(volume.topic, 0).log
+        .segments[0]!
+      await cluster.brokers.get(1)!.close()
+      await cluster.start(1)
+      await cluster.pause(5_000)
+      const reader = await open('db')
+      cluster.hosts.get(1)!.disk.flip(path, 30_000)
+      expect((await reader.read(0, 65_536)).equals(bytesOf(65_536))).toBe(true)
+    },
+    { brokers: 3 },
+  ))

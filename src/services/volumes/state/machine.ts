@@ -37,6 +37,7 @@ export const volumeMachine = {
   idempotent: new Set(['describe', 'open', 'probe', 'attach', 'renew', 'detach', 'sweep']),
   // The first copy of a write could still arrive after newer data.
   fenced: new Set(['write', 'trim']),
+  anyView: new Set(['read', 'extents']),
   listings: new Set(['extents']),
   despiteLoss: new Set(['describe', 'inspect', 'open', 'probe', 'attach', 'renew', 'detach']),
   queries: { inspect, read, extents },
