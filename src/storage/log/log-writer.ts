@@ -389,6 +389,10 @@ export class LogWriter implements JournalSource {
     for (const flight of failed) abort(flight, answer)
   }
 
+  /**
+   * Does not wait in `#byPriority`. `requestWriteOut`, the sweep and the checkpoint have few turns for all
+   * logs, and Kafka's would then wait behind the syncs of services.
+   */
   async #writeOutAll(): Promise<void> {
     await this.#log.makeFolder()
     for (let run = this.tail.nextRun(); run; run = this.tail.nextRun()) {
