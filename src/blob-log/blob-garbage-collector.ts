@@ -29,6 +29,7 @@ import {
 import { isStorageDamage } from '../storage/log/damaged-segments.ts'
 import type { LogSegment } from '../storage/log/log-segment.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
+import { findSegmentAt } from '../storage/log/segment-search.ts'
 import { type BlobIndex, type IndexView, liveBytesOf } from './blob-index.ts'
 import type { BlobDiskSpace } from './command-runner.ts'
 import { type GarbagePlan, isWorthRewriting, planCollection } from './garbage-plan.ts'
@@ -268,7 +269,7 @@ export class BlobGarbageCollector implements LogCollector {
     const bytes = rewritten.sizeBytes - (counted > 0 ? liveBytes : 0)
     this.#residues.set(rewritten, { bytes, tombstoneBytes, countedFrom, liveShare })
     // After a restart, the first piece of a split seems to have the live bytes of all.
-    const head = log.segments.findLast(({ baseOffset }) => baseOffset <= countedFrom)
+    const head = findSegmentAt(log.segments, countedFrom)
     if (head && !this.#residues.has(head)) this.#residues.set(head, UNWEIGHED)
     result.cleanedTo = Math.max(result.cleanedTo, rewritten.endOffset!)
     result.bytesBefore += group.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)

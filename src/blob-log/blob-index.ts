@@ -31,6 +31,7 @@ import {
   type EntryVisitor,
   NO_VALUE,
 } from '../storage/engine.ts'
+import { findSegmentAt } from '../storage/log/segment-search.ts'
 import { copyOfRange } from '../storage/lsm/table/cursor.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
 import type { BlobEntry, BlobQueryView, BlockRead, KeyVisitor } from './blob-log.ts'
@@ -188,7 +189,7 @@ export class BlobIndex {
 
   /** Returns the start of the stretch for a new record. */
   #stretchOf(offset: number): number {
-    const segment = this.#options.partition.log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+    const segment = findSegmentAt(this.#options.partition.log.segments, offset)
     return Math.max(segment?.baseOffset ?? 0, this.live.lastStart)
   }
 }

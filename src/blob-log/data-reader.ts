@@ -13,7 +13,6 @@
  */
 
 import type { BufferPool } from '../base/buffer-pool.ts'
-import { partitionPoint } from '../base/collections/sorted-set.ts'
 import { crc32c, crc32cResetWord } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'
 import type { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
@@ -34,6 +33,7 @@ import { varintBytes } from '../protocol/record-writer.ts'
 import { readCommittedRecords } from '../state-machines/committed-records.ts'
 import type { LogSegment } from '../storage/log/log-segment.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
+import { findSegmentAt } from '../storage/log/segment-search.ts'
 
 /** A hint: checksum (4) │ position of the key (3) │ size of the batch (3) │ later offsets (2) */
 const [KEY_POSITION_AT, BATCH_BYTES_AT, LATER_OFFSETS_AT] = [4, 7, 10]
@@ -188,8 +188,7 @@ function addToRuns(runs: Run[], pointer: DataPointer, batch: Extent & { isExact:
 
 /** Finds a batch in the files without reading them. It had `batchBytes` once, and can only have shrunk. */
 function locateBatch(log: PartitionLog, lastOffset: number, batchBytes: number) {
-  const { segments } = log
-  const segment = segments[partitionPoint(segments, ({ baseOffset }) => baseOffset <= lastOffset) - 1]
+  const segment = findSegmentAt(log.segments, lastOffset)
   // A salvage needs whole batches. So all records that prevent it must fail, or nobody would replace them.
   if (!segment || log.damagedSegments.has(segment) || log.tailFrom(lastOffset)) return undefined
   const interval = segment.findInterval(lastOffset)

@@ -31,6 +31,7 @@ import { findBatch } from '../../storage/log/checked-batches.ts'
 import { SegmentGoneError } from '../../storage/log/log-segment.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { segmentName } from '../../storage/log/segment-names.ts'
+import { findSegmentAt } from '../../storage/log/segment-search.ts'
 import type { ViewContext } from './introspection-view.ts'
 
 interface RecordAddress {
@@ -94,7 +95,7 @@ async function locate(log: PartitionLog, offset: number) {
     }
     return undefined
   }
-  const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+  const segment = findSegmentAt(log.segments, offset)
   const position = segment && (await findBatch(segment, log.readableEnd(segment), offset))
   if (!segment || position === undefined) return undefined
   const head = await segment.read(position, HEAD_BYTES)

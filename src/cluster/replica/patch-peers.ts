@@ -15,6 +15,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { bytesCodec, peerMethod } from '../../protocol/peer-method.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { findSegmentAt } from '../../storage/log/segment-search.ts'
 import { encodePeerMessage, FrameKind, groupKey, type PeerFrame } from '../links/peer-frame.ts'
 import { DamagedReplicas, groupFields, namedGroup } from '../links/peer-messages.ts'
 import type { Peers } from '../links/peers.ts'
@@ -148,7 +149,7 @@ export class PatchPeers {
     const log = this.#options.find(groupKey(namedGroup(group)))?.log
     if (!log) return NOTHING
     // A blob log also has compacted segments above `cleanedTo`.
-    const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+    const segment = findSegmentAt(log.segments, offset)
     if (offset < Math.max(log.cleanedTo, log.segments[0]?.baseOffset ?? 0) || (await segment?.mayHaveGaps()))
       throw new KafkaError('OFFSET_OUT_OF_RANGE')
     const slice = await log.read(offset, ANSWER_BYTES, log.durableEnd, true)

@@ -23,6 +23,7 @@ import type { LogSegment } from '../log/log-segment.ts'
 import { markSegmentsDeleted, removeDeletedSegments, segmentsBelowStart } from '../log/log-start.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { findExpiredSegments, type TierOffsets, timeToExpiry } from '../log/retention.ts'
+import { findSegmentAt } from '../log/segment-search.ts'
 import type { LogDirectory } from './log-directory.ts'
 
 export interface RetentionOptions {
@@ -97,7 +98,7 @@ export class RetentionEnforcer {
     time.read()
     const ageAtRound = (timestampMs: number) => time.ageOf(timestampMs) + nextRoundInMs
     const { startOffset } = await findExpiredSegments(log, ageAtRound, firstSeen, this.#options.tierOf?.(log))
-    const oldest = log.segments.findLast(({ baseOffset }) => baseOffset <= startOffset)
+    const oldest = findSegmentAt(log.segments, startOffset)
     const isKept = oldest !== undefined && startOffset < log.endOffset && log.settings.isDeleted
     const leftMs = isKept ? await timeToExpiry(oldest, log.settings, time.ageOf, firstSeen) : Infinity
     const expiresInMs = leftMs < Number.MAX_SAFE_INTEGER ? Math.round(leftMs) : null

@@ -28,6 +28,7 @@ import { restoreAborted } from './recovery/restored-aborted.ts'
 import type { DurableLog } from './recovery/restored-files.ts'
 import type { AbortedSummary } from './replica-checkpoint.ts'
 import { segmentName } from './segment-names.ts'
+import { findSegmentAt } from './segment-search.ts'
 
 /** The members of `PartitionLog` that a search for aborted transactions uses. */
 interface SearchedLog extends ReadableLog {
@@ -149,7 +150,7 @@ export class AbortedIndex {
   addFrom(completed: readonly CompletedTransaction[], segments: readonly { baseOffset: number }[]): void {
     for (const transaction of completed) {
       if (!transaction.isAborted) continue
-      const { baseOffset } = segments.findLast(one => one.baseOffset <= transaction.lastOffset)!
+      const { baseOffset } = findSegmentAt(segments, transaction.lastOffset)!
       const part = this.#partOf(baseOffset)
       invariant(part.transactions, `the index of segment ${baseOffset} is open`)
       part.transactions.append(transaction)
@@ -163,7 +164,7 @@ export class AbortedIndex {
     fromOffset: number,
     endOffset: number,
   ): readonly AbortedTransaction[] | Promise<readonly AbortedTransaction[]> {
-    const first = log.segments.findLast(({ baseOffset }) => baseOffset <= fromOffset)?.baseOffset ?? 0
+    const first = findSegmentAt(log.segments, fromOffset)?.baseOffset ?? 0
     const found: AbortedTransaction[] = []
     let next = this.#parts.findLastIndex(({ segment }) => segment < first) + 1
     for (; next < this.#parts.length; next++) {

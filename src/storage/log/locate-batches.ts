@@ -3,6 +3,7 @@ import { CorruptionError, type FileExtent, isSystemError } from '../../base/disk
 import { findBatch } from './checked-batches.ts'
 import { SegmentGoneError } from './log-segment.ts'
 import type { PartitionLog } from './partition-log.ts'
+import { findSegmentAt } from './segment-search.ts'
 
 /**
  * Returns the committed rest of a segment, from the batch that contains `offset` on. The reader must check
@@ -12,7 +13,7 @@ import type { PartitionLog } from './partition-log.ts'
  * the files, which an ordinary read reports.
  */
 export async function locateBatches(log: PartitionLog, offset: number): Promise<FileExtent | undefined> {
-  const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
+  const segment = findSegmentAt(log.segments, offset)
   if (!segment || !log.isUsable || offset < log.startOffset || offset >= log.committedEnd) return undefined
   const committed = log.committedPlace
   const end = segment.baseOffset < committed.segment ? segment.sizeBytes : committed.position

@@ -24,6 +24,7 @@ import type { DamagedSegments } from './damaged-segments.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 import { type LogSegment, SegmentGoneError } from './log-segment.ts'
 import type { FilePiece, ReadAhead } from './read-ahead.ts'
+import { segmentsFrom } from './segment-search.ts'
 import type { TailEntry } from './tail-cache.ts'
 
 /** The result of a read: consecutive batches from a log. */
@@ -181,7 +182,7 @@ async function readSegments(
   limit: number,
   needsOne: boolean,
 ): Promise<LogSlice> {
-  for (const segment of segmentsFrom(log, offset)) {
+  for (const segment of segmentsFrom(log.segments, offset)) {
     // If the segment begins after `offset`, compaction has removed all records in between. The segment's
     // first records may exist only in memory, so the tail cache is searched first.
     const { baseOffset } = segment
@@ -200,18 +201,6 @@ async function readSegments(
     // segment.
   }
   return { parts: [], refs: [], bytes: 0, nextOffset: offset }
-}
-
-function segmentsFrom(log: ReadableLog, offset: number): LogSegment[] {
-  const { segments } = log
-  let low = 0
-  let high = segments.length - 1
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1
-    if (segments[middle]!.baseOffset <= offset) low = middle
-    else high = middle - 1
-  }
-  return segments.slice(low)
 }
 
 type FileSlice = LogSlice & { isBlocked: boolean }

@@ -28,6 +28,7 @@ import { findBatch } from './checked-batches.ts'
 import type { DamagedSegments } from './damaged-segments.ts'
 import type { LogEnvironment } from './log-environment.ts'
 import { LogSegment } from './log-segment.ts'
+import { findSegmentAt } from './segment-search.ts'
 
 /** The part of a `PartitionLog` that its truncation needs. */
 export interface TruncatedLog {
@@ -56,7 +57,7 @@ export async function truncateLog(
   await log.writeOut()
   log.dropTail()
   const { journal } = environment
-  const old = log.segments.findLast(({ baseOffset }) => baseOffset <= endOffset)!
+  const old = findSegmentAt(log.segments, endOffset)!
   const position = endOffset === old.baseOffset ? 0 : await findCut(log, old, endOffset)
   const place = { segment: old.baseOffset, position, offset: endOffset, epoch: log.term }
   // The new object loads them. A full disk must fail here, while the truncation can still be repeated.

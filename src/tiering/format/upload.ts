@@ -20,6 +20,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import { segmentsFrom } from '../../storage/log/segment-search.ts'
 import type { ManifestTransaction } from './manifest.ts'
 import type { ManifestBuilder } from './manifest-builder.ts'
 import { PieceBuilder, type PieceIndex } from './piece.ts'
@@ -97,11 +98,7 @@ export async function copyLagLimit(log: PartitionLog, offset: number, ageOf: Age
 /** Returns the number of bytes that a log has from the batch with this offset on. */
 export async function bytesFrom(log: PartitionLog, offset: number): Promise<number> {
   if (offset >= log.endOffset) return 0
-  const slot = Math.max(
-    0,
-    log.segments.findLastIndex(({ baseOffset }) => baseOffset <= offset),
-  )
-  const segments = log.segments.slice(slot)
+  const segments = segmentsFrom(log.segments, offset)
   const entry = await segments[0]!.entryBefore(offset)
   // The index is sparse. The batches between its entry and the offset are read to be counted.
   let bytesBefore = entry.position
