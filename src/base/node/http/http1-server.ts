@@ -38,6 +38,7 @@ import {
   connectionIdOf,
   STREAMING_BYTES,
 } from '../../rpc.ts'
+import { runsOnNode } from '../../runtime.ts'
 import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
@@ -288,6 +289,7 @@ export class Http1Server {
       return this.#sendWhole(response, reply, reply.bytes, received)
     }
     flushHead(writeHead(response, reply.status, reply.headers))
+    if (!response.chunkedEncoding && !('content-length' in reply.headers)) resetUnlessEnded(socket)
     await stream()
     if (response.destroyed) return
     response.setTimeout(stalledMs).end()
@@ -315,6 +317,20 @@ export class Http1Server {
 /** Returns whether a client may have the whole response. With TLS, Node reports its end some turns later. */
 function mayHaveArrived(response: ServerResponse): boolean {
   return response.writableEnded || (response.headersSent && !response.chunkedEncoding)
+}
+
+/**
+ * Lets whatever breaks off a connection reset it. HTTP/1.0, which proxies such as nginx use, has no chunks.
+ * So after an orderly close, its client would take a part of a body for the whole.
+ */
+function resetUnlessEnded(socket: Socket & { readonly _parent?: Socket | null }): void {
+  if (!runsOnNode()) return
+  const tcp = socket._parent ?? socket
+  const { destroy } = tcp
+  tcp.destroy = error => {
+    tcp.destroy = destroy
+    return socket.writableEnded || tcp.destroyed ? tcp.destroy(error) : tcp.resetAndDestroy()
+  }
 }
 
 const FREED_BYTES_MIN = 16 << 10

@@ -147,6 +147,37 @@ test.each([false, true])('a slow client gets parts that change once they are sen
   expect(parts.filter(part => part[0] !== 0)).toHaveLength(0)
 })
 
+describe.each([false, true])('a streamed body for a client of HTTP/1.0 (TLS: %s)', isTls => {
+  async function download() {
+    const end = Promise.withResolvers<void>()
+    const body = () => end.promise
+    const handler = async () => ({ status: 200, body })
+    const { open } = await serve({ handler }, undefined, isTls ? TLS : undefined)
+    const socket = isTls ? connectTls({ socket: open(), rejectUnauthorized: false }) : open()
+    socket.write('GET / HTTP/1.0\r\n\r\n')
+    await once(socket, 'readable')
+    return { end, outcome: text(socket).catch(error => error.code) }
+  }
+
+  test('ends with the connection', async () => {
+    const { end, outcome } = await download()
+    end.resolve()
+    expect(await outcome).toContain('200 OK')
+  })
+
+  test('does not look complete if it fails', async () => {
+    const { end, outcome } = await download()
+    end.reject(new Error('failed'))
+    expect(await outcome).toBe('ECONNRESET')
+  })
+
+  test('does not look complete if the server stops', async () => {
+    const { outcome } = await download()
+    await listeners.pop()!.close()
+    expect(await outcome).toBe('ECONNRESET')
+  })
+})
+
 describe('before the server knows that a download has ended', () => {
   async function askEarly(requests: number) {
     const steps: string[] = []
