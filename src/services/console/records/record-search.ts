@@ -87,11 +87,17 @@ export async function findBounds(
 ): Promise<SearchBounds> {
   const partitions = reader.partitions(partition)
   const answers = await Promise.all([
-    reader.offsets(partitions, from === 'time' ? at : OffsetSpec.START, 'read-committed'),
+    reader.offsets(partitions, OffsetSpec.START, 'read-committed'),
     // In this order, records that arrive between the two requests do not seem to be held back.
     reader.offsets(partitions, OffsetSpec.END, 'read-uncommitted'),
     reader.offsets(partitions, OffsetSpec.END, 'read-committed'),
   ])
+  if (from === 'time') {
+    // This may take longer, so it must neither hold up those requests nor wait for a frozen leader.
+    const [starts] = answers
+    const reachable = partitions.filter(one => !(starts.get(one) instanceof KafkaError))
+    for (const [one, start] of await reader.offsets(reachable, at, 'read-committed')) starts.set(one, start)
+  }
   const bounds = { ranges: [] as SearchRange[], heldBack: 0, failed: new Map<number, KafkaError>() }
   for (const partition of partitions) {
     const outcomes = answers.map(answer => answer.get(partition)!)

@@ -181,6 +181,12 @@ describe('a search', () => {
     }),
   )
 
+  test('waits as long for a time in a bucket as for its records', () =>
+    playTiered(2_000, async fixture => {
+      const found = await search(fixture, { topic: 't', from: 'time', at: 1 })
+      expect(found).toMatchObject({ cursor: [2], unavailable: [] })
+    }))
+
   test('exports all records of a slow bucket', () =>
     playTiered(700, async fixture => {
       const { body } = await fixture.fetch('POST /records/export', { topic: 't' })

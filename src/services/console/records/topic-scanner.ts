@@ -126,7 +126,8 @@ export class TopicScanner {
 
   offsets(partitions: readonly number[], timestamp: number, isolation?: Isolation) {
     const questions = partitions.map(partition => ({ topic: this.topic, partition }))
-    return this.#askEachLeader(questions, OFFSETS_TIMEOUT_MS, some =>
+    // To find a time, the leader reads records, which may be in its bucket.
+    return this.#askEachLeader(questions, timestamp < 0 ? OFFSETS_TIMEOUT_MS : FETCH_TIMEOUT_MS, some =>
       findOffsets(this.#client, some, timestamp, isolation),
     )
   }
