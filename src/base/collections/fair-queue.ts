@@ -4,15 +4,20 @@
  *
  * Invariant: the items of a flow leave in the order of their arrival.
  */
-import { addToSet } from './maps.ts'
+import { LinkedList, type ListNode } from './linked-list.ts'
+
 export class FairQueue<T, Flow = string> {
   /** The flows that have items. The first one is next. */
-  readonly #flows = new Map<Flow, Set<T>>()
+  readonly #order = new LinkedList<Flow>()
+  readonly #flows = new Map<Flow, { readonly items: LinkedList<T>; place: ListNode<Flow> }>()
   length = 0
 
-  push(flow: Flow, item: T): void {
-    addToSet(this.#flows, flow, item)
+  /** Adds an item, and returns the handle with which `delete` removes it. */
+  push(flow: Flow, item: T): ListNode<T> {
+    if (!this.#flows.has(flow))
+      this.#flows.set(flow, { items: new LinkedList(), place: this.#order.push(flow) })
     this.length++
+    return this.#flows.get(flow)!.items.push(item)
   }
 
   has(flow: Flow): boolean {
@@ -20,31 +25,32 @@ export class FairQueue<T, Flow = string> {
   }
 
   peek(): T | undefined {
-    const [items] = this.#flows.values()
-    return items?.values().next().value
+    return this.#flows.get(this.nextFlow!)?.items.first?.item
   }
 
   get nextFlow(): Flow | undefined {
-    return this.#flows.keys().next().value
+    return this.#order.first?.item
   }
 
   /** Removes the oldest item of a flow, which goes to the end of the line. */
-  shift(flow: Flow | undefined = this.nextFlow): T | undefined {
-    if (flow === undefined) return undefined
-    const items = this.#flows.get(flow)
-    if (!items) return undefined
-    const [item] = items
-    this.delete(flow, item!)
-    if (this.#flows.delete(flow)) this.#flows.set(flow, items)
-    return item
+  shift(flow: Flow = this.nextFlow!): T | undefined {
+    const queued = this.#flows.get(flow)
+    if (!queued) return undefined
+    const node = queued.items.first!
+    this.delete(flow, node)
+    if (this.#order.delete(queued.place)) queued.place = this.#order.push(flow)
+    return node.item
   }
 
   /** Removes an item, and returns whether it was still waiting. */
-  delete(flow: Flow, item: T): boolean {
-    const items = this.#flows.get(flow)
-    if (!items?.delete(item)) return false
-    if (items.size === 0) this.#flows.delete(flow)
+  delete(flow: Flow, node: ListNode<T>): boolean {
+    const queued = this.#flows.get(flow)
+    if (!queued?.items.delete(node)) return false
     this.length--
+    if (queued.items.length === 0) {
+      this.#flows.delete(flow)
+      this.#order.delete(queued.place)
+    }
     return true
   }
 }

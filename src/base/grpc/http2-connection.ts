@@ -19,6 +19,7 @@ import {
   type Settings,
 } from 'node:http2'
 import { type Clock, nextTurn } from '../clock.ts'
+import { LinkedList } from '../collections/linked-list.ts'
 import { failConnection, runGuarded } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import type { Connection } from '../network.ts'
@@ -77,7 +78,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
   readonly #socket: PacedStream
   readonly #limits: RpcLimits
   readonly #open: OpenStream
-  readonly #streams = new Set<Http2Stream>()
+  readonly #streams = new LinkedList<Http2Stream>()
   /** The streams that are cancelled, and whose work has not ended. */
   readonly #cancelled = new Set<Http2Stream>()
   readonly #uploading = new Set<Http2Stream>()
@@ -134,7 +135,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
    * the same as some time ago, the client has not used the connection since.
    */
   get idleUsage(): number | undefined {
-    return this.#streams.size === 0 ? this.requestCount : undefined
+    return this.#streams.length === 0 ? this.requestCount : undefined
   }
 
   get isOverloaded(): boolean {
@@ -159,14 +160,14 @@ export class Http2Connection implements StreamConnection, PacedReader {
       return
     }
     const stream = new Http2Stream(raw, this, headers)
-    this.#streams.add(stream)
+    stream.place = this.#streams.push(stream)
     stream.events = this.#open(stream, headers)
   }
 
   /** Returns the error code with which a new request is refused, if it is. */
   #resetCodeFor(headers: RequestHeaders): number | undefined {
     if (!headers.has(':path')) return constants.NGHTTP2_PROTOCOL_ERROR // CONNECT
-    const places = this.#limits.calls - this.#streams.size
+    const places = this.#limits.calls - this.#streams.length
     if (places <= 1) this.#limits.onCallLimit()
     if (this.memory.calls.roomBytes <= 0) this.throttle()
     else if (places > 0 && this.#state === 'open') return undefined
@@ -201,13 +202,13 @@ export class Http2Connection implements StreamConnection, PacedReader {
       void this.end(constants.NGHTTP2_ENHANCE_YOUR_CALM)
       return
     }
-    for (const stream of this.#streams) {
+    for (const { item: stream } of this.#streams.nodes()) {
       if (!stream.checkStall(this.#stall, isBlocked)) continue
       this.#limits.onFullMemory()
       // After this code, clients of etcd resume their watches.
       stream.reset(constants.NGHTTP2_INTERNAL_ERROR)
     }
-    if (this.#callsMax < this.#limits.calls) this.#limitCalls(this.#streams.size <= this.#callsMax / 2)
+    if (this.#callsMax < this.#limits.calls) this.#limitCalls(this.#streams.length <= this.#callsMax / 2)
   }
 
   /** After some protocol errors, Node sends GOAWAY and stops reading for good, but emits no event. */
@@ -229,7 +230,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     // A margin, because clients repeat a refused call only once.
     const more = Math.floor((Math.max(0, roomBytes) - heldBytes / 4) / SMALL_REQUEST_BYTES)
     const { calls } = this.#limits
-    this.#callsMax = isOver ? calls : Math.min(calls, Math.max(1, this.#streams.size + more))
+    this.#callsMax = isOver ? calls : Math.min(calls, Math.max(1, this.#streams.length + more))
     this.#announceSettings()
   }
 
@@ -277,7 +278,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     this.#state = 'closed'
     this.#socket.detach()
     this.countBuffers()
-    this.#cancelInSlices([...this.#streams])
+    this.#cancelInSlices(this.#streams.nodes().map(({ item }) => item))
   }
 
   #cancelInSlices(streams: Http2Stream[]): void {
@@ -288,11 +289,11 @@ export class Http2Connection implements StreamConnection, PacedReader {
 
   countCancelled(stream: Http2Stream): void {
     this.blocked.delete(stream)
-    if (this.#streams.has(stream)) this.#cancelled.add(stream)
+    if (this.#streams.has(stream.place)) this.#cancelled.add(stream)
   }
 
   remove(stream: Http2Stream): void {
-    this.#streams.delete(stream)
+    this.#streams.delete(stream.place)
     if (this.#cancelled.delete(stream) && this.#cancelled.size === CANCELLED_MAX)
       this.clock.soon(() => this.#socket.feed())
   }

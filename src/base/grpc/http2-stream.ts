@@ -5,8 +5,10 @@
  * the client can send only the beginning of a large request until there is room for all of it. So every
  * request that has got room can be finished, whatever the others do.
  */
+
 import { constants, type Http2Session, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../clock.ts'
+import type { ListNode } from '../collections/linked-list.ts'
 import { type OnFault, runGuarded } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import { STREAMING_BYTES } from '../rpc.ts'
@@ -119,6 +121,8 @@ export interface StreamConnection {
 
 export class Http2Stream {
   events!: StreamEvents
+  /** The stream's node in the list of its connection. */
+  place!: ListNode<Http2Stream>
   /** Length of the request's content, if the client has announced it. */
   readonly contentLength: number | undefined
   /** Whether the stream is reset, or the client has gone. */

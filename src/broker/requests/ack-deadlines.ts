@@ -5,7 +5,9 @@
  * Nearly all records are committed within milliseconds, so a timer for each would be wasteful. One timer
  * looks for overdue ones.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts'
+import { LinkedList } from '../../base/collections/linked-list.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
 const STEP_MS = 100
@@ -17,7 +19,7 @@ interface Waiting {
 
 export class AckDeadlines {
   readonly #clock: Clock
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new LinkedList<Waiting>()
   #timer: Timer | undefined
 
   constructor(clock: Clock) {
@@ -27,8 +29,7 @@ export class AckDeadlines {
   /** Returns a promise with the outcome of `done`, or a rejection if that takes longer than `timeoutMs`. */
   limit(done: Promise<void>, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const waiting = { deadline: this.#clock.mono() + timeoutMs, reject }
-      this.#waiting.add(waiting)
+      const waiting = this.#waiting.push({ deadline: this.#clock.mono() + timeoutMs, reject })
       this.#watch()
       const end = () => this.#waiting.delete(waiting)
       done.then(
@@ -51,12 +52,12 @@ export class AckDeadlines {
   #findOverdue(): void {
     this.#timer = undefined
     const now = this.#clock.mono()
-    for (const waiting of this.#waiting) {
-      if (waiting.deadline > now) continue
+    for (const waiting of this.#waiting.nodes()) {
+      if (waiting.item.deadline > now) continue
       this.#waiting.delete(waiting)
       const text = 'the record was appended, but not committed in time; it may still be committed'
-      waiting.reject(new KafkaError('NOT_ENOUGH_REPLICAS_AFTER_APPEND', text))
+      waiting.item.reject(new KafkaError('NOT_ENOUGH_REPLICAS_AFTER_APPEND', text))
     }
-    if (this.#waiting.size > 0) this.#watch()
+    if (this.#waiting.length > 0) this.#watch()
   }
 }

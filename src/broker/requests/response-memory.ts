@@ -115,9 +115,9 @@ export class ResponseMemory {
         stopWatching()
         resolve(this.#take(wantedBytes, 1))
       }
-      this.#waiting.push(flow, admit)
+      const waiter = this.#waiting.push(flow, admit)
       const stopWatching = connection.onClose(() => {
-        if (connection.isClosed && this.#waiting.delete(flow, admit)) resolve(this.#take(0, 0))
+        if (connection.isClosed && this.#waiting.delete(flow, waiter)) resolve(this.#take(0, 0))
       })
     })
   }

@@ -38,8 +38,7 @@ export class WorkingMemory {
    * Calls `admit` when the memory has been taken. The result ends the wait, and returns false if it is late.
    */
   wait(flow: string, bytes: number, admit: () => void): () => boolean {
-    const waiter = { bytes, admit }
-    this.#waiting.push(flow, waiter)
+    const waiter = this.#waiting.push(flow, { bytes, admit })
     this.admitWaiting()
     return () => {
       const wasWaiting = this.#waiting.delete(flow, waiter)
