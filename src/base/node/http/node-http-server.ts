@@ -4,6 +4,7 @@
  *
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
+
 import { createServer, type Server, type Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
 import type { GrpcServer } from '../../grpc/grpc-server.ts'
@@ -12,6 +13,7 @@ import type { Address, Listener } from '../../network.ts'
 import { runsOnNode } from '../../runtime.ts'
 import { admitSocket } from '../admitted-socket.ts'
 import { bindAddressOf } from '../dns-cache.ts'
+import { tuneHeapForHttp2 } from '../heap-tuning.ts'
 import { NodeClock } from '../node-clock.ts'
 import { NodeNetwork } from '../node-network.ts'
 import { faultHandlerOf, guardAccept } from '../socket-guard.ts'
@@ -31,21 +33,20 @@ const KEEP_ALIVE_MS = 60_000
 
 interface NodeHttpServerOptions extends Partial<Http1ServerLimits> {
   readonly silenceMs?: number
-  /** Whether only Loggerhead runs in this process, so that nobody can have faked its timers. */
+  /** Whether only Loggerhead runs in this process. Then its timers are real, and V8 may be tuned. */
   readonly ownsProcess?: boolean
 }
 
 export class NodeHttpServer implements HttpServer {
   readonly #limits: Partial<Http1ServerLimits>
   readonly #silenceMs: number
-  readonly #probesHttp2: boolean
+  readonly #ownsProcess: boolean
 
   /** Only tests change the limits. */
   constructor({ silenceMs = SILENCE_MS, ownsProcess = false, ...limits }: NodeHttpServerOptions = {}) {
     this.#limits = limits
     this.#silenceMs = silenceMs
-    // Other runtimes have their own HTTP/2.
-    this.#probesHttp2 = !ownsProcess && runsOnNode()
+    this.#ownsProcess = ownsProcess
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
@@ -69,7 +70,7 @@ export class NodeHttpServer implements HttpServer {
         const isHttp2 = await startsWithHttp2(socket, this.#silenceMs).catch(() => undefined)
         if (isHttp2 === undefined) return void socket.destroy()
         if (!isHttp2 || !http2) return http1.accept(socket)
-        opening ??= openHttp2(http2, handler, this.#probesHttp2, this.#limits.clock).catch(error => {
+        opening ??= openHttp2(http2, handler, this.#ownsProcess, this.#limits.clock).catch(error => {
           opening = undefined // the next client tries again
           throw error
         })
@@ -175,14 +176,16 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
 async function openHttp2(
   open: () => Promise<Http2Options>,
   handler: HttpHandler,
-  needsProbe: boolean,
+  ownsProcess: boolean,
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
   loadWithRealTimers('node:http2')
-  // The timers may be real again by now.
-  if (needsProbe) await requireWorkingHttp2()
+  // The timers may be real again by now. Other runtimes have their own HTTP/2.
+  if (!ownsProcess && runsOnNode()) await requireWorkingHttp2()
   const { methods, limits } = await open()
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
+  // Last, because V8 refuses cached code after a change of its flags.
+  if (ownsProcess && runsOnNode()) tuneHeapForHttp2()
   return new GrpcServer(methods, clock, limits, handler)
 }
 
