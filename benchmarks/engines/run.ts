@@ -85,7 +85,7 @@ async function main(): Promise<number> {
   )
   const failures = await runAll(runner, chosen)
   const findings = judge(figures, {
-    falsePositives: falsePositives(form.keys),
+    falsePositives: await falsePositives(form.keys),
     emptyProcessMiB: (await emptyProcessBytes()) / MIB,
     cacheMiB: MEMORY_CACHE_BYTES / MIB,
     memoryKeys: form.memoryKeys,

@@ -10,7 +10,8 @@ export const lsmMutants: readonly Mutant[] = [
   {
     breaks: 'the manifest names a table that is not synced',
     file: 'src/storage/lsm/table/file-writer.ts',
-    text: 'await this.#file.sync()',
+    text: 'freeNow(this.#buffer)\n    await this.#file.sync()',
+    instead: 'freeNow(this.#buffer)',
   },
   {
     breaks: 'a table points into a value file that is not synced',

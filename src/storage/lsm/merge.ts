@@ -9,7 +9,6 @@
  *   the next start removes it.
  */
 import { freeNow } from '../../base/buffer-pool.ts'
-import type { Clock } from '../../base/clock.ts'
 import type { DiskTask } from '../../base/disk.ts'
 import { commonPrefixLength, compareKeys } from '../engine/key-order.ts'
 import { lsmContext } from './lsm-context.ts'
@@ -78,7 +77,6 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
 }
 
 export interface MergeOptions extends TableWriterOptions {
-  clock: Clock
   signal: AbortSignal
 }
 
@@ -96,7 +94,7 @@ export async function mergeRuns(
   const visible = new VisibleEntries(visibility)
   const slices = new TimeSlices(clock, signal)
   const merged = new MergingCursor(runs, false)
-  const output = new MergeOutput(mergeFragments(deleted), visible, options)
+  const output = new MergeOutput(mergeFragments(deleted), visible, slices, options)
   try {
     await merged.seek(undefined)
     while (merged.current || output.fragment) {
@@ -135,13 +133,20 @@ class MergeOutput {
   fragment: TombstoneFragment | undefined
   readonly #fragments: TombstoneFragments
   readonly #visible: VisibleEntries
+  readonly #slices: TimeSlices
   readonly #options: MergeOptions
   /** Paths of the files that this merge has created. */
   readonly #created: string[] = []
 
-  constructor(fragments: TombstoneFragments, visible: VisibleEntries, options: MergeOptions) {
+  constructor(
+    fragments: TombstoneFragments,
+    visible: VisibleEntries,
+    slices: TimeSlices,
+    options: MergeOptions,
+  ) {
     this.#fragments = fragments
     this.#visible = visible
+    this.#slices = slices
     this.#options = options
     this.fragment = fragments.next().value
   }
@@ -173,7 +178,7 @@ class MergeOutput {
   }
 
   async endTable(): Promise<void> {
-    if (this.table) this.finished.push(await this.table.finish())
+    if (this.table) this.finished.push(await this.table.finish(() => this.#slices.pause()))
     this.table = undefined
   }
 

@@ -8,6 +8,7 @@
  * Files are created exclusively. If this process has lost the lock of the folder, a file with the same number
  * may belong to another process, and must be neither emptied nor removed.
  */
+import type { Clock } from '../../base/clock.ts'
 import { type Disk, type File, hasCode, removeIfExists } from '../../base/disk.ts'
 import type { LsmContext } from './lsm-context.ts'
 import { type LsmCursor, type PendingLoad, PUT, PUT_POINTER } from './table/cursor.ts'
@@ -33,6 +34,7 @@ export interface TableSizes {
 
 export interface TableWriterOptions {
   context: LsmContext
+  clock: Clock
   sizes: TableSizes
   numbers: FileNumbers
   /** Numbers of the value files that are being emptied. Their values are copied to the new value file. */
@@ -41,6 +43,7 @@ export interface TableWriterOptions {
 
 export class TableWriter {
   readonly #context: LsmContext
+  readonly #clock: Clock
   readonly #sizes: TableSizes
   readonly #number: number
   readonly #emptied: ReadonlySet<number>
@@ -50,18 +53,19 @@ export class TableWriter {
   #values: ValueWriter | undefined
 
   private constructor(
-    { context, sizes, emptied }: TableWriterOptions,
+    { context, clock, sizes, emptied }: TableWriterOptions,
     created: string[],
     number: number,
     file: File,
   ) {
     this.#context = context
+    this.#clock = clock
     this.#sizes = sizes
     this.#number = number
     this.#emptied = emptied
     this.#created = created
     this.#file = file
-    this.#table = new TableBuilder(file, number, sizes.tableOptions)
+    this.#table = new TableBuilder(file, clock, number, sizes.tableOptions)
   }
 
   /** Begins a table with the next free number. Adds the path of each new file to `created`. */
@@ -107,9 +111,9 @@ export class TableWriter {
   }
 
   /** Syncs and closes the files, and returns the description of the table. */
-  async finish(): Promise<TableDescription> {
+  async finish(pause: () => PendingLoad): Promise<TableDescription> {
     await this.#values?.finish()
-    const description = await this.#table.finish()
+    const description = await this.#table.finish(pause)
     await this.#file.close()
     return description
   }
@@ -132,7 +136,7 @@ export class TableWriter {
 
   async #beginValues(): Promise<ValueWriter> {
     const file = await create(this.#context, valueFileName(this.#number), this.#created)
-    return new ValueWriter(file, this.#number, this.#sizes.tableOptions.compression)
+    return new ValueWriter(file, this.#clock, this.#number, this.#sizes.tableOptions.compression)
   }
 }
 

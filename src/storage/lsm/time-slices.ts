@@ -25,11 +25,15 @@ export class TimeSlices {
    * must pause until the promise resolves.
    */
   next(): PendingLoad {
-    if (++this.#entries % ENTRIES_PER_LOOK !== 0) return undefined
-    return this.#group.hasTime ? undefined : this.#pause()
+    return ++this.#entries % ENTRIES_PER_LOOK === 0 ? this.pause() : undefined
   }
 
-  async #pause(): Promise<void> {
+  /** Like `next`, after a step that is longer than an entry. */
+  pause(): PendingLoad {
+    return this.#group.hasTime ? undefined : this.#yield()
+  }
+
+  async #yield(): Promise<void> {
     await this.#group.yield()
     if (this.#signal.aborted) throw new Error('the engine was closed')
   }

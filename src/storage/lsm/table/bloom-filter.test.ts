@@ -17,9 +17,9 @@ function keysOf(kind: string, first: number): Buffer[] {
 test.each(['counting', 'binary', 'random'])(
   'lets every key pass, and at most 1.2 of 100 others with 10 bits for each key: %s keys',
   { tags: 'system' },
-  kind => {
+  async kind => {
     const present = keysOf(kind, 0)
-    const filter = buildBloomFilter(
+    const filter = await buildBloomFilter(
       Uint32Array.from(present, key => hashKey(key)),
       FILTER_BITS_PER_KEY,
     )
@@ -32,7 +32,13 @@ test.each(['counting', 'binary', 'random'])(
   },
 )
 
-test('an empty filter lets nothing pass', () => {
-  const filter = buildBloomFilter(new Uint32Array(0), FILTER_BITS_PER_KEY)
+test('an empty filter lets nothing pass', async () => {
+  const filter = await buildBloomFilter(new Uint32Array(0), FILTER_BITS_PER_KEY)
   expect(keysOf('counting', 0).some(key => mayContain(filter, hashKey(key)))).toBe(false)
+})
+
+test.each([2_048, 20_480])('a filter for %i keys is built in steps of 512', async keys => {
+  let steps = 1
+  await buildBloomFilter(new Uint32Array(keys), FILTER_BITS_PER_KEY, () => void steps++)
+  expect(keys / steps).toBe(512)
 })

@@ -11,6 +11,7 @@ import { mixBits, murmur3 } from '../../../base/murmur3.ts'
 const SEED = 0x3c6ef372
 const PROBES_MAX = 30
 const BITS_MIN = 64
+const STEP_KEYS = 512
 const TWO_32 = 0x1_0000_0000
 
 /** Returns the hash of a key. Filters on disk depend on it. */
@@ -18,13 +19,24 @@ export function hashKey(key: Buffer, start = 0, end = key.length): number {
   return murmur3(key, start, end, SEED) >>> 0
 }
 
-/** Builds a filter from the hashes of all keys. */
-export function buildBloomFilter(hashes: Uint32Array, bitsPerKey: number): Buffer {
-  const probes = Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)))
-  const bytes = Math.ceil(Math.max(BITS_MIN, hashes.length * bitsPerKey) / 8)
-  const filter = Buffer.alloc(1 + bytes)
-  filter[0] = probes
-  const share = (bytes * 8) / TWO_32
+/** Builds a filter from the hashes of all keys. `pause` is called between the steps of the work. */
+export async function buildBloomFilter(
+  hashes: Uint32Array,
+  bitsPerKey: number,
+  pause?: () => Promise<void> | undefined,
+): Promise<Buffer> {
+  const filter = Buffer.alloc(1 + Math.ceil(Math.max(BITS_MIN, hashes.length * bitsPerKey) / 8))
+  filter[0] = Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)))
+  for (let at = 0; at < hashes.length; at += STEP_KEYS) {
+    if (at > 0) await pause?.()
+    addHashes(filter, hashes.subarray(at, at + STEP_KEYS))
+  }
+  return filter
+}
+
+function addHashes(filter: Buffer, hashes: Uint32Array): void {
+  const probes = filter[0]!
+  const share = ((filter.length - 1) * 8) / TWO_32
   // A `for…of` loop would create an object for each hash, and there may be millions of hashes.
   for (let at = 0; at < hashes.length; at++) {
     const hash = hashes[at]!
@@ -36,7 +48,6 @@ export function buildBloomFilter(hashes: Uint32Array, bitsPerKey: number): Buffe
       probe = (probe + step) >>> 0
     }
   }
-  return filter
 }
 
 /** Returns false if no key with this hash is in the table, and true if there may be one. */

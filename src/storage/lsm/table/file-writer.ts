@@ -2,21 +2,28 @@
  * Writes a new file that consists of many small parts. Collects the parts in a buffer, and writes the whole
  * buffer with one write.
  */
+
 import { freeNow } from '../../../base/buffer-pool.ts'
+import type { Clock } from '../../../base/clock.ts'
 import type { File } from '../../../base/disk.ts'
 
 const WRITE_BYTES = 256 << 10
 /** Extra space for parts that are added when the buffer is nearly full. */
 const SPARE_BYTES = 64 << 10
+/** While Kafka's clients are active, a file is synced in such steps. The journal waits behind each sync. */
+const SYNC_BYTES = 1 << 20
 
 export class FileWriter {
   readonly #file: File
+  readonly #clock: Clock
   #buffer: Buffer = Buffer.allocUnsafeSlow(WRITE_BYTES + SPARE_BYTES)
   #gathered = 0
   #written = 0
+  #synced = 0
 
-  constructor(file: File) {
+  constructor(file: File, clock: Clock) {
     this.#file = file
+    this.#clock = clock
   }
 
   /** Position of the next part in the file. */
@@ -52,6 +59,11 @@ export class FileWriter {
     const parts = this.#gathered > 0 ? [this.#buffer.subarray(0, this.#gathered)] : []
     if (part) parts.push(part)
     if (parts.length === 0) return
+    const clock = this.#clock
+    if (this.#written - this.#synced >= SYNC_BYTES && clock.scheduler.clients.isActive(clock.mono())) {
+      await this.#file.sync()
+      this.#synced = this.#written
+    }
     await this.#file.write(this.#written, parts)
     this.#written += this.#gathered + (part?.length ?? 0)
     this.#gathered = 0

@@ -3,12 +3,14 @@
  * the list of value files, the filter, the index and the footer. `add` is synchronous and only collects
  * bytes. The caller writes them to the file with `drain`.
  */
+
 import { freeNow, ownCopyOf } from '../../../base/buffer-pool.ts'
+import type { Clock } from '../../../base/clock.ts'
 import type { File } from '../../../base/disk.ts'
 import { successorOf } from '../../engine/key-order.ts'
 import { BlockBuilder } from './block.ts'
 import { buildBloomFilter, hashKey } from './bloom-filter.ts'
-import { DELETE, type LsmCursor } from './cursor.ts'
+import { DELETE, type LsmCursor, type PendingLoad } from './cursor.ts'
 import { FileWriter } from './file-writer.ts'
 import { type KeySpan, RangeTombstonesBuilder, type TombstoneFragment } from './range-tombstones.ts'
 import {
@@ -59,8 +61,8 @@ export class TableBuilder {
   #firstKey: Buffer | undefined
   #lastKey: Buffer | undefined
 
-  constructor(file: File, number: number, options: TableOptions) {
-    this.#writer = new FileWriter(file)
+  constructor(file: File, clock: Clock, number: number, options: TableOptions) {
+    this.#writer = new FileWriter(file, clock)
     this.#number = number
     this.#options = options
     this.#block = new BlockBuilder(options.blockBytes)
@@ -103,20 +105,18 @@ export class TableBuilder {
   }
 
   /** Writes the rest of the table, syncs the file, and describes the table, which must not be empty. */
-  async finish(): Promise<TableDescription> {
+  async finish(pause: () => PendingLoad): Promise<TableDescription> {
     if (!this.#block.isEmpty) this.#endBlock()
     const tombstones = this.#tombstones.finish()
-    const { compression } = this.#options
+    const { compression, filterBitsPerKey } = this.#options
+    const filter = await buildBloomFilter(this.#hashes.subarray(0, this.#keys), filterBitsPerKey, pause)
     const footer = {
       fileNumber: this.#number,
       entries: this.#entries,
       deletes: this.#deletes,
       tombstones: this.#put(tombstones.encoded, compression),
       values: this.#put(encodePointedBytes(this.#pointed), 'none'),
-      filter: this.#put(
-        buildBloomFilter(this.#hashes.subarray(0, this.#keys), this.#options.filterBitsPerKey),
-        'none',
-      ),
+      filter: this.#put(filter, 'none'),
       index: this.#put(this.#index.finish(), 'none'),
     }
     freeNow(this.#hashes)

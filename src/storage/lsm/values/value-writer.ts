@@ -1,4 +1,5 @@
 /** Writes a value file: first a header, and then one large value after another. */
+import type { Clock } from '../../../base/clock.ts'
 import type { File } from '../../../base/disk.ts'
 import { FileWriter } from '../table/file-writer.ts'
 import { sealBlock, type TableCompression } from '../table/table-format.ts'
@@ -14,9 +15,9 @@ export class ValueWriter {
   readonly #number: number
   readonly #compression: TableCompression
 
-  constructor(file: File, number: number, compression: TableCompression) {
+  constructor(file: File, clock: Clock, number: number, compression: TableCompression) {
     this.#file = file
-    this.#writer = new FileWriter(file)
+    this.#writer = new FileWriter(file, clock)
     this.#number = number
     this.#compression = compression
     this.#writer.add(sealValueHeader(number))
