@@ -6,6 +6,8 @@
  */
 
 import type { Clock, Timer } from '../clock.ts'
+import { runsOnNode } from '../runtime.ts'
+import type { SharedCore } from '../scheduling/run-queue.ts'
 import { Scheduler } from '../scheduling/scheduler.ts'
 import { realTime, type TimeSource } from './time/real-time.ts'
 
@@ -16,15 +18,20 @@ import { realTime, type TimeSource } from './time/real-time.ts'
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** Node has no `sched_yield`. The shortest sleep takes about 0.07 ms on Linux, but up to 15 ms on Windows. */
-const YIELD_MS = process.platform === 'linux' ? 0.02 : 0
+const YIELD_MS = 0.02
 let neverNotified: Int32Array | undefined
 
-function yieldCpu(): void {
-  neverNotified ??= new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
-  Atomics.wait(neverNotified, 0, 0, YIELD_MS)
+const linuxCore: SharedCore = {
+  offer() {
+    neverNotified ??= new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+    Atomics.wait(neverNotified, 0, 0, YIELD_MS)
+  },
+  // The fake timers of Bun stop the real ones too.
+  rest: (ms, resume) => (runsOnNode() ? realTime.start(Math.round(ms), resume, true) : realTime.soon(resume)),
 }
 
-const threadScheduler = new Scheduler({ mono: realTime.mono, soon: realTime.soon, yieldCpu })
+const core = process.platform === 'linux' ? linuxCore : undefined
+const threadScheduler = new Scheduler({ mono: realTime.mono, soon: realTime.soon, core })
 
 export class NodeClock implements Clock {
   readonly scheduler = threadScheduler

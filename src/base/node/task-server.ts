@@ -5,19 +5,23 @@
  * Only the main thread knows whether the folder is still locked. So a task asks it before it creates, renames
  * or removes a file. Writes to open files do not ask, because a task writes only to its own new files.
  */
+
 import { parentPort, workerData } from 'node:worker_threads'
 import type { DiskTask, WriteGuard } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
+import { runsOnNode } from '../runtime.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 import type { TaskRequest, TaskResponse, ThreadStart } from './task-thread.ts'
 
 export function serveTasks(tasks: readonly DiskTask<never, unknown>[]): void {
-  const { syncs, served } = workerData as ThreadStart
+  const { syncs, served, clients } = workerData as ThreadStart
   served[0] = 1
   const nodeDisk = new NodeDisk({ syncs: new SharedCount(syncs), isBlocking: true })
   const clock = new NodeClock()
+  // In other runtimes, the clock of each thread may begin at zero.
+  if (runsOnNode()) clock.scheduler.clients.lastMs = clients
   const underWay = new Map<number, { aborted: AbortController; guard: RemoteGuard }>()
   const answer = (message: TaskResponse) => parentPort!.postMessage(message)
   parentPort!.on('message', async (request: TaskRequest) => {

@@ -1,4 +1,5 @@
 /** @module-tag system */
+
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +8,7 @@ import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import type { DiskTask } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
+import { nodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { TaskThread } from './task-thread.ts'
 
@@ -139,3 +141,14 @@ test.each(['in a thread', 'on the event loop'])(
     await rm(folder, { recursive: true })
   },
 )
+
+test("a running thread learns when Kafka's clients become active, on the same clock", async () => {
+  const thread = threadWith(`{
+    name: 'look',
+    run: async ({ clock }, atMs) => [clock.scheduler.clients.isActive(atMs), clock.mono() >= atMs],
+  }`)
+  expect(await thread.run(taskNamed('look'), nodeClock.mono() + 1_000)).toMatchObject({ 0: false })
+  const nowMs = nodeClock.mono()
+  nodeClock.scheduler.clients.record(nowMs, nowMs)
+  expect(await thread.run(taskNamed('look'), nowMs)).toEqual([true, true])
+})

@@ -11,7 +11,8 @@ import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 import { programOf } from './threads/programs.ts'
 
-const IDLE_MS = 10_000
+/** A busy engine merges several times a minute, and a new thread would compile that code each time. */
+const IDLE_MS = 60_000
 /**
  * Size of the memory for short-lived objects, in MiB. Tasks create few such objects. With more memory, V8
  * would only wait longer before it frees unused objects.
@@ -41,6 +42,8 @@ export type TaskResponse =
 export interface ThreadStart {
   syncs: Int32Array
   served: Int32Array
+  /** See `ClientActivity.lastMs`. The thread may compete with Kafka's clients for a core. */
+  clients: Float64Array
 }
 
 export interface TaskThreadOptions {
@@ -145,8 +148,9 @@ export class TaskThread {
   #start(program: URL): Worker {
     // The module for worker threads is loaded on demand, because most processes never need it.
     const { Worker } = process.getBuiltinModule('node:worker_threads')
+    const clients = nodeClock.scheduler.clients.lastMs
     const worker = new Worker(program, {
-      workerData: { syncs: this.#syncs, served: this.#served } satisfies ThreadStart,
+      workerData: { syncs: this.#syncs, served: this.#served, clients } satisfies ThreadStart,
       // The thread does not get the options of the process. Options such as `--input-type` may be valid only
       // for the main program.
       execArgv: [],

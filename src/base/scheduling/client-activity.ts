@@ -13,16 +13,22 @@ const TURN_GROWTH = 4
 export class ClientActivity {
   /** The sum of all recorded times. */
   busyMs = 0
-  #lastMs = -Infinity
+  /**
+   * The time of the last request. A thread that takes over this memory gives way to the same clients. It must
+   * have the same monotonic clock.
+   */
+  lastMs: Float64Array = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT)).fill(
+    -Infinity,
+  )
 
   /** Notes the start of a request, or the arrival of its records on a follower. */
   record(beganMs: number, endedMs: number): void {
     this.busyMs += endedMs - beganMs
-    this.#lastMs = endedMs
+    this.lastMs[0] = endedMs
   }
 
   isActive(nowMs: number): boolean {
-    return nowMs - this.#lastMs < ACTIVE_MS
+    return nowMs - this.lastMs[0]! < ACTIVE_MS
   }
 
   /** Returns the target for a turn at whose beginning `busyMs` had the given value. */

@@ -8,7 +8,8 @@
  *
  * Invariants:
  * - The waiters of a flow resume in the order of their calls.
- * - At least one waiter resumes in every second turn, whatever else the event loop has to do.
+ * - At least one waiter resumes in every second turn or after a rest, whatever else the loop has to do.
+ * - A rest is shorter than the round before it.
  *
  * Hot path: a turn is observed only once in a share, so most calls allocate nothing here.
  */
@@ -20,8 +21,16 @@ import type { ClientActivity } from './client-activity.ts'
 export interface EventLoop {
   mono(): number
   soon(run: () => void): void
-  /** Lets the operating system run other threads that wait for this core. */
-  yieldCpu?(): void
+  /** Undefined if the loop does not compete for a core, or cannot sleep briefly enough. */
+  readonly core?: SharedCore | undefined
+}
+
+/** The ways in which a thread leaves its core to others. */
+export interface SharedCore {
+  /** Lets the operating system run the threads that wait for this core. */
+  offer(): void
+  /** Calls `resume` after a time in which the event loop only serves its other work. */
+  rest(ms: number, resume: () => void): void
 }
 
 export interface RunQueuePolicy {
@@ -43,6 +52,9 @@ export const TURN_MS_MAX = 20
 const SHARE_RATIO_MIN = 1 / 20
 /** Part of the target by which the share grows after a short turn. */
 const SHARE_RATIO_STEP = 1 / 80
+/** No timer is shorter than a millisecond, so a smaller excess of a round causes no rest. */
+const REST_MS_MIN = 0.5
+const REST_MS_MAX = 10
 const TASKS_MIN = 8
 const TASKS_MAX = 256
 
@@ -55,6 +67,7 @@ export class RunQueue {
   /** Whether the event loop is known to be in the same turn as at `#beganMs`. */
   #isSameTurn = false
   #isScheduled = false
+  #isResting = false
   /** When the last round of waiters ended, and `ClientActivity.busyMs` at that time. */
   #roundBeganMs = 0
   #busyBeforeMs = 0
@@ -67,6 +80,7 @@ export class RunQueue {
 
   /** Returns whether more work may begin in this turn. */
   hasTime(nowMs = this.#loop.mono()): boolean {
+    if (this.#isResting) return false
     if (nowMs - this.#beganMs < this.#shareMs) return true
     if (this.#isSameTurn) return false
     // Only rounds adapt the share, and work whose steps fit into it never waits for one.
@@ -144,19 +158,38 @@ export class RunQueue {
   }
 
   #endRound(resumed: number): void {
-    const loop = this.#loop
-    const nowMs = loop.mono()
+    const nowMs = this.#loop.mono()
+    const roundMs = nowMs - this.#roundBeganMs
+    const targetMs = this.#turnTargetMs(nowMs, this.#busyBeforeMs)
     this.#endShare()
-    this.#adaptShare(nowMs - this.#roundBeganMs, this.#turnTargetMs(nowMs, this.#busyBeforeMs))
+    this.#adaptShare(roundMs, targetMs)
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
     this.#beginRound(nowMs)
-    if (this.#policy.givesWayTo?.isActive(nowMs)) {
-      // A thread that never sleeps keeps its core for milliseconds, even from the journal's writer.
-      loop.yieldCpu?.()
-      // Tasks that find the share used up still cost time, which matters in such short turns.
-      loop.soon(() => this.#schedule(Math.min(TASKS_MAX, TASKS_MIN + 2 * resumed)))
-    } else this.#schedule(TASKS_MAX)
+    // Tasks that find the share used up still cost time, which matters in short turns.
+    if (this.#policy.givesWayTo?.isActive(nowMs))
+      this.#giveWay(roundMs - targetMs, Math.min(TASKS_MAX, TASKS_MIN + 2 * resumed))
+    else this.#schedule(TASKS_MAX)
+  }
+
+  /**
+   * Leaves the clients a turn, or the time by which the last round was too long. Often it has waited for a
+   * core. A smaller share alone would not free one, because the next round would only follow sooner.
+   */
+  #giveWay(excessMs: number, tasksMax: number): void {
+    const loop = this.#loop
+    // A thread that never sleeps keeps its core for milliseconds, even from the journal's writer.
+    loop.core?.offer()
+    if (!loop.core || excessMs < REST_MS_MIN) {
+      loop.soon(() => this.#schedule(tasksMax))
+      return
+    }
+    this.#isResting = true
+    loop.core.rest(Math.min(excessMs, REST_MS_MAX), () => {
+      this.#isResting = false
+      this.#beginRound(loop.mono())
+      this.#schedule(tasksMax)
+    })
   }
 
   #turnTargetMs(nowMs: number, busyBeforeMs?: number): number {

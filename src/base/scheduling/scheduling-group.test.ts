@@ -88,7 +88,12 @@ class CountedLoop {
   readonly #tasks: (() => void)[] = []
   mono = () => this.nowMs
   soon = (run: () => void) => void this.#tasks.push(run)
-  yieldCpu = () => void this.cpuYields++
+  /** The rests that have begun. The next turn waits for their end. */
+  readonly rests: { ms: number; resume(): void }[] = []
+  readonly core = {
+    offer: () => void this.cpuYields++,
+    rest: (ms: number, resume: () => void) => void this.rests.push({ ms, resume }),
+  }
 
   /** Starts endless loops in a new group. Returns the time that they have had. */
   work(priority: 'foreground' | 'background', loops = 1): { ms: number } {
@@ -107,6 +112,10 @@ class CountedLoop {
   /** Returns the time of the tasks in each turn. With `requestMs`, a turn begins with Kafka requests. */
   async turns(count: number, requestMs?: number): Promise<number[]> {
     return Array.fromAsync({ length: count }, async () => {
+      for (const { ms, resume } of this.rests.splice(0)) {
+        this.nowMs += ms
+        resume()
+      }
       const tasksBeginMs = this.nowMs + (requestMs ?? 0)
       if (requestMs !== undefined) this.scheduler.clients.record(this.nowMs, tasksBeginMs)
       this.nowMs = tasksBeginMs
@@ -160,4 +169,35 @@ test('a service with one client is not starved by another with five hundred', as
   const [flood, single] = [loop.work('background', 500), loop.work('background')]
   await loop.turns(1_000, 0)
   expect(single.ms / flood.ms).toBeCloseTo(1, 1)
+})
+
+test.each([
+  [5, 4, 6],
+  [500, 10, 10],
+])(
+  'after a wait of %i ms for a core, background work rests for %i to %i ms',
+  async (waitMs, minMs, maxMs) => {
+    const loop = new CountedLoop()
+    const used = loop.work('background')
+    await loop.turns(100, 0)
+    expect(loop.rests).toEqual([])
+    loop.nowMs += waitMs
+    for (let turn = 0; turn < 2 && loop.rests.length === 0; turn++) await loop.turns(1, 0)
+    expect(loop.rests[0]!.ms).toSatisfy(ms => ms >= minMs && ms <= maxMs)
+    expect(new SchedulingGroup(loop, 'background').hasTime).toBe(false)
+    expect(new SchedulingGroup(loop, 'foreground').hasTime).toBe(true)
+    const beforeMs = used.ms
+    await loop.turns(1, 0)
+    expect(used.ms).toBeGreaterThan(beforeMs)
+  },
+)
+
+test('without Kafka clients, background work never rests', async () => {
+  const loop = new CountedLoop()
+  loop.work('background')
+  for (let turn = 0; turn < 5; turn++) {
+    loop.nowMs += 100
+    await loop.turns(1)
+    expect(loop.rests).toEqual([])
+  }
 })
