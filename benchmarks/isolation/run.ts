@@ -15,6 +15,7 @@ import type { Load } from './loads.ts'
 import { type Comparison, type Service, services } from './services.ts'
 
 const PRODUCER = { topic: 'beside', records: 1, bytes: 100, rate: 1_000 }
+const WARM_UP_SECONDS = 12
 /** The time that a client of a service gets to start and connect. */
 const LEAD_SECONDS = 0.2
 /** A control that stays below this part of its rate is the slower side. */
@@ -42,14 +43,15 @@ async function measureRound({ folder, seconds }: Options, { ours, shared, separa
 }
 
 async function measureRow(row: Row, service: Service, nodes: number): Promise<void> {
-  const { options } = row
-  const comparison = await service(options, nodes, row)
-  const { ours, shared, separate, peer, unit, warmUpRuns = nodes + 1 } = comparison
+  const comparison = await service(row.options, nodes, row)
+  const { ours, shared, separate, peer, unit, timeFactor = 1 } = comparison
+  const options = { ...row.options, seconds: row.options.seconds * timeFactor }
   await ours.broker.createTopic(PRODUCER.topic)
-  const seconds = options.seconds * warmUpRuns
-  await load('produce', ours.broker, { ...PRODUCER, seconds: options.seconds, 'in-flight': 2 })
+  const warmUpSeconds = WARM_UP_SECONDS * Math.min(1, options.scale)
+  await load('produce', ours.broker, { ...PRODUCER, seconds: warmUpSeconds / 3, 'in-flight': 2 })
+  const seconds = warmUpSeconds * timeFactor
   await Promise.all([shared(seconds), load('latency', ours.broker, { ...PRODUCER, seconds })])
-  await separate(options.seconds / 2)
+  await separate(warmUpSeconds / 3)
   const rounds = await Array.fromAsync({ length: options.rounds }, () => measureRound(options, comparison))
   const place = nodes === 1 ? 'one node' : 'three nodes'
   const what = `${place}: a producer beside ${comparison.what}, against ${peer}`
@@ -71,9 +73,9 @@ await runGroup<Row>({
     ]),
   ),
   peers: [],
-  // A peer syncs only at the end of a file, so each run must contain a whole upload.
-  seconds: 5,
-  diskBytes: 15e9,
+  // A peer syncs only at the end of a file, so each run must contain several uploads.
+  seconds: 10,
+  diskBytes: 20e9,
   needs: 'It also needs Go, kcat, and what the benchmarks s3, volumes and files need.',
   open: options => Object.assign(new AsyncDisposableStack(), { options }),
 })

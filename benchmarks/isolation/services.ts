@@ -19,8 +19,8 @@ export interface Comparison {
   readonly ours: Ours
   readonly shared: Load
   readonly separate: Load
-  /** The length of the warm-up in runs, if the usual one is too short. */
-  readonly warmUpRuns?: number
+  /** Lengthens the warm-up and the runs, if the usual ones would miss work that recurs. */
+  readonly timeFactor?: number
 }
 
 /** Starts both sides. Disposing of `running` removes them. */
@@ -115,8 +115,8 @@ const kv: Service = async (options, nodes, running) => {
     what: 'puts of 100 clients',
     peer: etcd.name,
     unit: 'puts/s',
-    // V8 compiles the path of a put until each node has served about 25,000.
-    warmUpRuns: 3 * nodes,
+    // Each node merges its tables about every 20 s, and collects its whole heap about once a minute.
+    timeFactor: 4,
     ours,
     shared: puts((mode, shape) => generateKvLoad(ours.name, mode, { ...shape, endpoints })),
     separate: puts((mode, shape) => etcd.load(mode, shape)),
