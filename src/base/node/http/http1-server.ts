@@ -289,7 +289,7 @@ export class Http1Server {
       return this.#sendWhole(response, reply, reply.bytes, received)
     }
     flushHead(writeHead(response, reply.status, reply.headers))
-    if (!response.chunkedEncoding && !('content-length' in reply.headers)) resetUnlessEnded(socket)
+    if (!response.chunkedEncoding && !('content-length' in reply.headers)) resetUnlessEnded(response)
     await stream()
     if (response.destroyed) return
     response.setTimeout(stalledMs).end()
@@ -323,14 +323,17 @@ function mayHaveArrived(response: ServerResponse): boolean {
  * Lets whatever breaks off a connection reset it. HTTP/1.0, which proxies such as nginx use, has no chunks.
  * So after an orderly close, its client would take a part of a body for the whole.
  */
-function resetUnlessEnded(socket: Socket & { readonly _parent?: Socket | null }): void {
+function resetUnlessEnded(response: ServerResponse): void {
   if (!runsOnNode()) return
+  const socket: Socket & { readonly _parent?: Socket | null } = response.req.socket
   const tcp = socket._parent ?? socket
   const { destroy } = tcp
   tcp.destroy = error => {
     tcp.destroy = destroy
     return socket.writableEnded || tcp.destroyed ? tcp.destroy(error) : tcp.resetAndDestroy()
   }
+  // If the client closes its half, Node would end the other one in the middle of the body.
+  socket.prependOnceListener('end', () => response.writableEnded || tcp.destroy())
 }
 
 const FREED_BYTES_MIN = 16 << 10

@@ -156,7 +156,7 @@ describe.each([false, true])('a streamed body for a client of HTTP/1.0 (TLS: %s)
     const socket = isTls ? connectTls({ socket: open(), rejectUnauthorized: false }) : open()
     socket.write('GET / HTTP/1.0\r\n\r\n')
     await once(socket, 'readable')
-    return { end, outcome: text(socket).catch(error => error.code) }
+    return { end, socket, outcome: text(socket).catch(error => error.code) }
   }
 
   test('ends with the connection', async () => {
@@ -168,6 +168,12 @@ describe.each([false, true])('a streamed body for a client of HTTP/1.0 (TLS: %s)
   test('does not look complete if it fails', async () => {
     const { end, outcome } = await download()
     end.reject(new Error('failed'))
+    expect(await outcome).toBe('ECONNRESET')
+  })
+
+  test('does not look complete if the client closes its own half', async () => {
+    const { socket, outcome } = await download()
+    socket.end()
     expect(await outcome).toBe('ECONNRESET')
   })
 
