@@ -67,6 +67,18 @@ function listenerOf<Event extends unknown[]>(handle: (stream: Http2Stream, ...ev
   }
 }
 
+const NO_PROPERTIES: object = Object.create(null)
+/** V8 hashes very long strings by their length alone, so a client could make them collide. */
+const INTERNED_LENGTH_MAX = 256
+
+/**
+ * Hot path: Node keeps each header's value outside the heap, and only a full collection frees these, during
+ * its pause. V8 frees one at once if it is used as a property name, and an equal name exists.
+ */
+function intern(value: string): void {
+  if (value.length <= INTERNED_LENGTH_MAX) void (value in NO_PROPERTIES)
+}
+
 /** The headers of a request by name. Only the first of several headers with the same name is kept. */
 export class RequestHeaders extends Map<string, string> {
   /** Size of all headers, as RFC 9113 §6.5.2 counts it. */
@@ -77,6 +89,7 @@ export class RequestHeaders extends Map<string, string> {
     for (let i = 0; i < namesAndValues.length; i += 2) {
       const name = namesAndValues[i]!
       const value = namesAndValues[i + 1]!
+      intern(value)
       if (!this.has(name)) this.set(name, value)
       this.bytes += name.length + value.length + 32
     }
