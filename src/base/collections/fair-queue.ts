@@ -28,6 +28,10 @@ export class FairQueue<T, Flow = string> {
     return this.#flows.get(this.nextFlow!)?.items.first?.item
   }
 
+  get flows(): Flow[] {
+    return [...this.#flows.keys()]
+  }
+
   get nextFlow(): Flow | undefined {
     return this.#order.first?.item
   }

@@ -32,7 +32,7 @@ export class ClientActivity {
   }
 
   /** Returns the target for a turn at whose beginning `busyMs` had the given value. */
-  turnTargetMs(nowMs: number, busyBeforeMs = this.busyMs): number {
-    return this.isActive(nowMs) ? TURN_MS_MIN + TURN_GROWTH * (this.busyMs - busyBeforeMs) : Infinity
+  turnTargetMs(busyBeforeMs = this.busyMs): number {
+    return TURN_MS_MIN + TURN_GROWTH * (this.busyMs - busyBeforeMs)
   }
 }

@@ -40,7 +40,7 @@ export interface RunQueuePolicy {
   readonly turnMs: number
   /** After this time for others, the waiters leave out one turn, so that two long steps do not add up. */
   readonly skipAfterMs?: number
-  /** While these clients are active, they lower the target, and the waiters leave them every second turn. */
+  /** While these clients are active, they set the target. If it is lower, they also get every second turn. */
   readonly givesWayTo?: ClientActivity
 }
 
@@ -115,6 +115,11 @@ export class RunQueue {
     })
   }
 
+  /** Resolves when all who wait now have had their turn. */
+  async afterWaiters(): Promise<void> {
+    await Promise.all(this.#waiting.flows.map(flow => this.nextTurn(flow)))
+  }
+
   #beginShare(nowMs: number): void {
     this.#beganMs = nowMs
     this.#isSameTurn = true
@@ -166,9 +171,8 @@ export class RunQueue {
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
     this.#beginRound(nowMs)
-    // Tasks that find the share used up still cost time, which matters in short turns.
-    if (this.#policy.givesWayTo?.isActive(nowMs))
-      this.#giveWay(roundMs - targetMs, Math.min(TASKS_MAX, TASKS_MIN + 2 * resumed))
+    // Clients that fill the turns themselves gain little from a further one, and the waiters would starve.
+    if (targetMs < this.#policy.turnMs) this.#giveWay(roundMs - targetMs, resumed)
     else this.#schedule(TASKS_MAX)
   }
 
@@ -176,8 +180,10 @@ export class RunQueue {
    * Leaves the clients a turn, or the time by which the last round was too long. Often it has waited for a
    * core. A smaller share alone would not free one, because the next round would only follow sooner.
    */
-  #giveWay(excessMs: number, tasksMax: number): void {
+  #giveWay(excessMs: number, resumed: number): void {
     const loop = this.#loop
+    // Tasks that find the share used up still cost time, which matters in such short turns.
+    const tasksMax = Math.min(TASKS_MAX, TASKS_MIN + 2 * resumed)
     // A thread that never sleeps keeps its core for milliseconds, even from the journal's writer.
     loop.core?.offer()
     if (!loop.core || excessMs < REST_MS_MIN) {
@@ -194,7 +200,7 @@ export class RunQueue {
 
   #turnTargetMs(nowMs: number, busyBeforeMs?: number): number {
     const { turnMs, givesWayTo } = this.#policy
-    return Math.min(turnMs, givesWayTo?.turnTargetMs(nowMs, busyBeforeMs) ?? Infinity)
+    return givesWayTo?.isActive(nowMs) ? givesWayTo.turnTargetMs(busyBeforeMs) : turnMs
   }
 
   #adaptShare(turnMs: number, targetMs: number): void {

@@ -152,8 +152,10 @@ test('clients that fill the event loop leave background work its whole share', a
   const loop = new CountedLoop()
   loop.work('background')
   await loop.turns(100, 0)
-  await loop.turns(100, 4)
-  expect((await loop.turns(2, 4)).sort()).toEqual([0, 4])
+  await loop.turns(100, 2)
+  expect((await loop.turns(2, 2)).sort()).toEqual([0, 4])
+  await loop.turns(10, 30)
+  expect([await loop.turns(2, 30), loop.rests]).toEqual([[4, 4], []])
 })
 
 test('long work for a Kafka client keeps its share beside other clients and a flood of a service', async () => {
