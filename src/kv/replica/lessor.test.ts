@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Lessor } from './lessor.ts'
 
 function openLeases() {
@@ -133,4 +134,25 @@ test('a renewal waits for the decision about its lease, also after an ending tha
   void leases.renew(2n).then(() => (isAnswered = true))
   await clock.settle()
   expect([leases.isEnding(2n), isAnswered]).toEqual([true, false])
+})
+
+test('a renewal that has arrived in time counts, however long it waits behind other clients', async () => {
+  const { clock, leases, ended } = openLeases()
+  const [connections, streams] = [0, 1].map(() => new SchedulingGroup(clock, 'background'))
+  leases.add(1n, 2)
+  leases.add(2n, 2)
+  await clock.advance(1_900)
+  const serve = async (work: () => unknown) => {
+    await connections!.yield()
+    clock.freeze(4)
+    await streams!.yield()
+    clock.freeze(4)
+    await work()
+  }
+  for (let client = 0; client < 100; client++) void serve(() => {})
+  let isRenewed = false
+  void serve(() => leases.renew(1n).then(() => (isRenewed = true)))
+  while (!isRenewed) await clock.advance(1)
+  await clock.advance(1_000)
+  expect(ended).toEqual([2n])
 })

@@ -155,10 +155,15 @@ export class Lessor {
 
   async #run(): Promise<void> {
     this.#findTerm()
-    const last = Math.floor(this.#options.clock.mono() / ROUND_MS)
+    const { clock } = this.#options
+    const now = clock.mono()
+    // A renewal that has arrived in time may still wait for its turn: first its connection, then its stream.
+    const { background } = clock.scheduler
+    if (background.length > 0) await background.afterWaiters().then(() => background.afterWaiters())
+    const last = Math.floor(now / ROUND_MS)
     while (this.#nextRound <= last) {
       const round = this.#wheel.get(this.#nextRound++)
-      while (round?.size) await this.#endSome(round)
+      while (round?.size) await this.#endSome(round, now)
     }
     this.#timer = this.#leases.size > 0 ? this.#runLater() : undefined
   }
@@ -176,10 +181,9 @@ export class Lessor {
   }
 
   /** Ends some leases of a round, and puts those that go on into later rounds. */
-  async #endSome(round: Set<Lease>): Promise<void> {
+  async #endSome(round: Set<Lease>, now: number): Promise<void> {
     const { clock, revoke } = this.#options
     const term = this.#findTerm()
-    const now = clock.mono()
     const leases = this.#ending?.leases.filter(one => this.#leases.get(one.id) === one) ?? []
     // The last ending may have been applied late. Its decision says nothing about other leases.
     if (leases.length === 0) this.#giveUpEnding()
