@@ -286,6 +286,16 @@ test('a batch that comes too late for its turn gets the same verdict in a later 
   for (const valid of all) expect(await valid).toBe(batch)
 })
 
+test.each([8, 40])('%i dense batches of a request span turns, however fast the machine is', async length => {
+  const validator = new BatchValidator(new ManualClock())
+  const batch = batchOfHeaders(125_000)
+  const budget = new ProduceBudget(length * batch.length)
+  const check = () => validator.validate(batch, PLAIN_RULES, DECOMPRESSION_LIMITS, Date.now(), budget)
+  const { items, itemsMax } = await countWalkedItems(() => Promise.all(Array.from({ length }, check)))
+  expect(items).toBeGreaterThan(length * 125_000)
+  expect(itemsMax).toBeLessThan(5 * 125_000)
+})
+
 test('batches that still wait when their client disconnects are not decompressed', async () => {
   const validator = new BatchValidator(new ManualClock())
   const batch = batchOfHeaders(400_000)

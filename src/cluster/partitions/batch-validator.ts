@@ -15,7 +15,7 @@
 
 import { freeNow, lastingCopyOf } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { hasLinkedLz4Blocks } from '../../protocol/compression/lz4.ts'
 import { checkZstdBlocks, widenZstdWindows } from '../../protocol/compression/zstd.ts'
@@ -241,6 +241,8 @@ export class BatchValidator {
           budget?.requireLeft(limits)
           return this.#validateAtOnce(batch, rules, limits, nowMs, budget)
         }
+        // The scheduler does not know of the work that was done at once, and would add its share to it.
+        if (!needsSteps && this.#turnWork >= TURN_WORK_MAX) await nextTurn(this.#clock)
         const valid = needsSteps ? undefined : await this.#decompressor.inTurn(atOnce)
         return valid ?? validateInSteps(this.#decompressor, batch, rules, limits, nowMs, budget)
       }
