@@ -67,3 +67,12 @@ test('a task waits only for those with its key, also if they fail', async () => 
   await Promise.allSettled(tasks)
   expect(begun).toEqual(['b', 'a'])
 })
+
+test('a task without any bytes may outlast the others of its key', async () => {
+  const semaphore = new KeyedSemaphore<string>(100)
+  const slow = Promise.withResolvers<string>()
+  const empty = semaphore.run('a', () => slow.promise, 0)
+  await Promise.all([0, 10].map(bytes => semaphore.run('a', async () => {}, bytes)))
+  slow.resolve('done')
+  expect(await empty).toBe('done')
+})

@@ -100,16 +100,16 @@ export class KeyedSemaphore<Key> {
     }
   }
 
-  /** Takes at least one permit; see `Semaphore.acquire`. */
+  /** See `Semaphore.acquire`. A task takes at least one permit, which keeps its key from being forgotten. */
   acquire(key: Key, permits: number): Promise<void> | undefined {
     const semaphore = this.#semaphores.get(key) ?? new Semaphore(this.#permitsPerKey)
     this.#semaphores.set(key, semaphore)
-    return semaphore.acquire(permits)
+    return semaphore.acquire(Math.max(1, permits))
   }
 
   release(key: Key, permits: number): void {
     const semaphore = this.#semaphores.get(key)!
-    semaphore.release(permits)
+    semaphore.release(Math.max(1, permits))
     if (!semaphore.isBusy) this.#semaphores.delete(key)
   }
 }

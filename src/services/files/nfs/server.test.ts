@@ -270,6 +270,16 @@ test('FSSTAT shows the quota or the disk, and on a full disk only deletions work
     { quotaBytes: 1_000 },
   ))
 
+test('every broker answers several FSSTAT calls at once', { tags: ['system'] }, () =>
+  play(async ({ cluster, root }) => {
+    for (const nodeId of cluster.nodes) {
+      const nfs = await connect(cluster, nodeId)
+      const calls = [0, 1, 2].map(() => statusOf(nfs.call('FSSTAT', { handle: root })))
+      expect(await Promise.all(calls)).toEqual(['OK', 'OK', 'OK'])
+    }
+  }, 3),
+)
+
 test(
   'any broker takes a handle, a repeated call runs once, and a new leader is only a pause',
   { tags: ['system'] },
