@@ -64,8 +64,9 @@ export function apiFailureOf(
     return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log of the broker is damaged' }
   if (isError(error) && error.name === 'AbortError')
     return { status: 503, error: 'UNAVAILABLE', message: 'the request has ended' }
-  logBug(logger, `the service ${service}`, error)
-  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `the ${service} has a bug: see the log` }
+  const culprit = `the service ${service}`
+  logBug(logger, culprit, error)
+  return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `${culprit} has a bug: see the log` }
 }
 
 /** Returns the response to an error. It keeps the headers of an `HttpError`, such as a challenge. */
