@@ -468,6 +468,7 @@ test('a client with TLS that offers both protocols gets HTTP/2, as a proxy needs
     return socket.alpnProtocol
   }
   expect([await chosen('http/1.1', 'h2'), await chosen('http/1.1')]).toEqual(['h2', 'http/1.1'])
+  expect(await chosen('http/1.0')).toBe('http/1.0')
 })
 
 describe('a request with HTTP/2 that does not use gRPC', () => {

@@ -25,7 +25,7 @@ import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
 const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
 /** The protocols that clients with TLS can choose. A proxy offers both, and needs HTTP/2 for gRPC. */
-const PROTOCOLS = ['h2', 'http/1.1']
+const PROTOCOLS = ['h2', 'http/1.1', 'http/1.0']
 /** Time in milliseconds until a new client must have sent something. */
 const SILENCE_MS = 10_000
 /** Time in milliseconds until the operating system asks a silent client whether it still exists. */
