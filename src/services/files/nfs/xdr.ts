@@ -20,6 +20,7 @@ export class XdrError extends Error {
 }
 
 const CHUNK_BYTES = 2_048
+const SHORT_TEXT_MAX = 64
 
 /** Returns the size of opaque data with its padding. */
 export const padded = (bytes: number) => (bytes + 3) & ~3
@@ -76,11 +77,26 @@ export class XdrWriter {
       this.#nextChunk()
       this.#parts.push(bytes)
     }
-    for (let left = padding; left > 0; left--) this.#chunk[this.#used++] = 0
+    this.#pad(padding)
+  }
+
+  /** Writes a text in Latin-1. Hot path: a short one, such as a name in a listing, needs no buffer. */
+  text(text: string): void {
+    if (text.length > SHORT_TEXT_MAX) {
+      this.put(Buffer.from(text, 'latin1'))
+      return
+    }
+    if (this.#used + padded(text.length) > this.#chunk.length) this.#nextChunk()
+    for (let at = 0; at < text.length; at++) this.#chunk[this.#used++] = text.charCodeAt(at)
+    this.#pad(padded(text.length) - text.length)
   }
 
   finish(): Buffer[] {
     return this.#used > 0 ? [...this.#parts, this.#chunk.subarray(0, this.#used)] : this.#parts
+  }
+
+  #pad(bytes: number): void {
+    for (let left = bytes; left > 0; left--) this.#chunk[this.#used++] = 0
   }
 
   #nextChunk(): void {
@@ -106,9 +122,9 @@ export const uint64: Xdr<number> = {
 
 export const pair: Xdr<readonly [number, number]> = {
   read: reader => [reader.word(), reader.word()],
-  write(writer, [first, second]) {
-    writer.word(first)
-    writer.word(second)
+  write(writer, value) {
+    writer.word(value[0])
+    writer.word(value[1])
   },
 }
 
@@ -136,7 +152,10 @@ export function string(max: number): Xdr<string> {
   const bytes = opaque(max)
   return {
     read: reader => bytes.read(reader).toString('latin1'),
-    write: (writer, value) => bytes.write(writer, Buffer.from(value, 'latin1')),
+    write(writer, value) {
+      writer.word(value.length)
+      writer.text(value)
+    },
   }
 }
 
@@ -182,7 +201,8 @@ export function list<Value>(type: Xdr<Value>): Xdr<readonly Value[]> {
       return values
     },
     write(writer, values) {
-      for (const value of [...values, undefined]) link.write(writer, value)
+      for (const value of values) link.write(writer, value)
+      link.write(writer, undefined)
     },
   }
 }
@@ -204,10 +224,15 @@ export function struct<Types extends Fields>(
       for (const { key, type } of fields) value[key] = type.read(reader)
       return value as never
     },
-    write(writer, value) {
-      for (const { key, type } of fields) type.write(writer, (value as Record<string, unknown>)[key])
-    },
+    write: compileWrite(types),
   }
+}
+
+/** Hot path: in a loop that all structs share, V8 would look up each field and its `write` by name. */
+function compileWrite(types: Fields): Xdr<object>['write'] {
+  const calls = Object.keys(types).map((key, at) => `type${at}.write(writer, value[${JSON.stringify(key)}])`)
+  const names = calls.map((_, at) => `type${at}`)
+  return new Function(...names, `return (writer, value) => { ${calls.join('; ')} }`)(...Object.values(types))
 }
 
 export const nothing = struct({})
