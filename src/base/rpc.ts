@@ -60,6 +60,11 @@ export interface RpcStream {
   send(response: RpcMessage): Promise<void>
   /** Aborted when the client has gone or has cancelled the call. */
   readonly signal: AbortSignal
+  /**
+   * Keeps the call's further messages from waiting behind the other calls of services. It is for heartbeats,
+   * which are cheap, and whose delay does harm. Missing where the transport has no such priority.
+   */
+  readonly prioritize?: (() => void) | undefined
 }
 
 /** The client that waits for the response of a procedure. */

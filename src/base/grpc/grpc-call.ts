@@ -61,6 +61,8 @@ export interface CallOptions {
   readonly methods: RpcMethods
   readonly clock: Clock
   readonly budget: SchedulingGroup
+  /** See `RpcStream.prioritize`. Returns the group that replaces `budget`. */
+  readonly prioritize: () => SchedulingGroup
   readonly limits: Pick<RpcLimits, 'messageBytes' | 'requireLogin'>
   readonly client: Pick<Connection, 'remote' | 'certificateSubject'>
 }
@@ -79,6 +81,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   readonly #options: CallOptions
   readonly #received: MessageReader
   readonly #requests = new FifoQueue<Buffer>()
+  #budget: SchedulingGroup
   #method: RpcMethod | undefined
   #hasAllRequests = false
   /** Size of the largest request of a stream. A procedure that waits may still have it in memory. */
@@ -98,6 +101,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
 
   constructor(options: CallOptions) {
     this.#options = options
+    this.#budget = options.budget
     this.#received = new MessageReader(options.limits.messageBytes)
     const { headers, methods, clock } = options
     try {
@@ -192,7 +196,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     this.hasBegun = true
     const response = await unary(this.#requests.shift()!, name => this.#header(name), this)
     // The calls of a batch end together.
-    const turn = this.#options.budget.wait()
+    const turn = this.#budget.wait()
     if (turn) await turn
     if (!Buffer.isBuffer(response)) await this.#sendInOrder(response)
     else if (stream.mayHold(response.length)) this.#sendWhole(response, true)
@@ -221,6 +225,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
         return this.#whenReady()
       },
       signal: stream.signal,
+      prioritize: () => {
+        this.#budget = this.#options.prioritize()
+      },
     })
     await this.#sending
     this.#finish(RESPONSE_END)
@@ -241,7 +248,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
         this.hasBegun = true
         if (!this.#hasEnded) yield request
         // A procedure that sends nothing would otherwise take all buffered requests in one turn.
-        if (this.#requests.length > 0) await this.#options.budget.pause()
+        if (this.#requests.length > 0) await this.#budget.pause()
       } else if (this.#hasAllRequests) return
       else {
         // Only now, because a request that the procedure does not take would keep the room.
@@ -253,8 +260,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
 
   /** Resolves when the client is ready for more, and other work has had its turn. */
   #whenReady(): Promise<void> {
-    const { stream, budget } = this.#options
-    return budget.pause()?.then(() => stream.whenReady()) ?? stream.whenReady()
+    const { stream } = this.#options
+    return this.#budget.pause()?.then(() => stream.whenReady()) ?? stream.whenReady()
   }
 
   #start(): void {

@@ -17,7 +17,7 @@ import {
 import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
 import { nextTurn } from '../clock.ts'
 import { SeededRandom } from '../random.ts'
-import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod } from '../rpc.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod, type RpcStream } from '../rpc.ts'
 import { STALL_CHECK_MS } from '../stall-monitor.ts'
 import { frameMessage } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'
@@ -118,6 +118,47 @@ describe('a connection', () => {
     send(numberFrame(FrameType.RST_STREAM, 1, Http2Error.NO_ERROR))
     await receive()
     expect(later.length).toBe(waiting)
+  })
+
+  test.each([100, 400])('lets heartbeats overtake the requests and responses of %i clients', async count => {
+    const clock = new Http2Clock()
+    const change = Promise.withResolvers<void>()
+    const stepsBeforeBeats: number[] = []
+    let steps = 0
+    const step = async (message: Buffer) => {
+      steps++
+      clock.freeze(2)
+      return message
+    }
+    const watch = async ({ send }: RpcStream) => {
+      await change.promise
+      clock.freeze(4)
+      await send(Buffer.of(1))
+      await step(Buffer.of(1))
+    }
+    const beat = async ({ requests, send, prioritize }: RpcStream) => {
+      for await (const request of requests) {
+        prioritize!()
+        stepsBeforeBeats.push(steps)
+        clock.freeze(1)
+        await send(request)
+      }
+    }
+    const methods = { '/a/Work': { unary: step }, '/a/Watch': { stream: watch }, '/a/Beat': { stream: beat } }
+    const server = new GrpcServer(new Map(Object.entries(methods)), clock, limits)
+    const beats = (length: number) =>
+      frameOf(FrameType.DATA, 0, 1, Buffer.concat(Array(length).fill(frameMessage(Buffer.of(1)))))
+    const [beating, ...busy] = Array.from({ length: 1 + count }, () => new FrameClient(server))
+    for (const client of busy) client.send(PREFACE, callHeaders(1, '/a/Watch'))
+    beating!.send(PREFACE, callHeaders(1, '/a/Beat'), beats(1))
+    await clock.advance(10)
+    change.resolve()
+    await change.promise
+    for (const client of busy) client.send(...callFrames(3, '/a/Work', Buffer.of(1)))
+    beating!.send(beats(20))
+    await clock.advance(10)
+    expect([steps, stepsBeforeBeats.length]).toEqual([2 * count, 21])
+    expect(stepsBeforeBeats.at(-1)).toBeLessThan(40)
   })
 
   test('sends the small messages of a stream in one frame', async () => {

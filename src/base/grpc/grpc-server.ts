@@ -38,6 +38,9 @@ export class GrpcServer {
   readonly #handler: HttpHandler
   readonly #budget: SchedulingGroup
   readonly #turns: SchedulingGroup
+  readonly #heartbeats: SchedulingGroup
+  /** For connections with heartbeats. They may carry any other call too, so they stay background work. */
+  readonly #heartbeatTurns: SchedulingGroup
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
@@ -49,6 +52,8 @@ export class GrpcServer {
     this.#turns = new SchedulingGroup(clock, 'background')
     this.#handler = request => this.#turns.run(() => handleUnlessAbandoned(handler, request))
     this.#budget = new SchedulingGroup(clock, 'background')
+    this.#heartbeats = new SchedulingGroup(clock, 'foreground')
+    this.#heartbeatTurns = new SchedulingGroup(clock, 'background')
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
@@ -57,9 +62,13 @@ export class GrpcServer {
     const methods = this.#methods
     const budget = this.#budget
     const limits = this.#limits
+    const prioritize = () => {
+      http2.readIn(this.#heartbeatTurns)
+      return this.#heartbeats
+    }
     const open: OpenStream = (stream, headers) =>
       isGrpc(headers)
-        ? new GrpcCall({ stream, headers, methods, clock, budget, limits, client })
+        ? new GrpcCall({ stream, headers, methods, clock, budget, prioritize, limits, client })
         : new HttpCall(stream, headers, this.#handler, client, budget)
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, this.#turns)
     this.#checkStallsLater()

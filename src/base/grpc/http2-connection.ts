@@ -138,6 +138,11 @@ export class Http2Connection implements StreamConnection, PacedReader {
     return this.#streams.length === 0 ? this.requestCount : undefined
   }
 
+  /** Lets the client's further bytes wait in another group. */
+  readIn(turns: SchedulingGroup): void {
+    this.#socket.turns = turns
+  }
+
   get isOverloaded(): boolean {
     return this.#cancelled.size > CANCELLED_MAX
   }

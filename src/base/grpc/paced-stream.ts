@@ -28,8 +28,9 @@ export interface PacedReader {
 }
 
 export class PacedStream extends ConnectionStream {
+  /** The group in which received bytes wait. */
+  turns: SchedulingGroup
   readonly #connection: Connection
-  readonly #turns: SchedulingGroup
   readonly #reader: PacedReader
   #unread = NOTHING
   #isFeeding = false
@@ -39,7 +40,7 @@ export class PacedStream extends ConnectionStream {
   constructor(connection: Connection, turns: SchedulingGroup, reader: PacedReader) {
     super(connection)
     this.#connection = connection
-    this.#turns = turns
+    this.turns = turns
     this.#reader = reader
   }
 
@@ -63,7 +64,7 @@ export class PacedStream extends ConnectionStream {
 
   feed(): void {
     if (!this.#isFeeding && this.#canFeed) {
-      const turn = this.#turns.wait()
+      const turn = this.turns.wait()
       if (turn) this.#feedAfter(turn)
       else this.#feedSlices()
     }
@@ -87,10 +88,10 @@ export class PacedStream extends ConnectionStream {
       const bytes = this.#unread
       this.#unread = bytes.length > SLICE_BYTES ? bytes.subarray(SLICE_BYTES) : NOTHING
       this.push(bytes.length > SLICE_BYTES ? bytes.subarray(0, SLICE_BYTES) : bytes)
-      if (requestsMax === 0 || !this.#turns.hasTime || this.#reader.requestCount >= requestsMax) break
+      if (requestsMax === 0 || !this.turns.hasTime || this.#reader.requestCount >= requestsMax) break
     }
     this.#isFeeding = false
-    if (this.#canFeed) this.#feedAfter(this.#turns.yield())
+    if (this.#canFeed) this.#feedAfter(this.turns.yield())
     this.#pauseOrResume()
   }
 
@@ -106,7 +107,7 @@ export class PacedStream extends ConnectionStream {
   /** Node has taken a slice that had to wait. */
   override read(size?: number): Buffer | null {
     const slice = super.read(size)
-    if (slice && !this.#isFeeding && this.#canFeed) this.#feedAfter(this.#turns.wait() ?? Promise.resolve())
+    if (slice && !this.#isFeeding && this.#canFeed) this.#feedAfter(this.turns.wait() ?? Promise.resolve())
     return slice
   }
 

@@ -6,6 +6,17 @@ import { SeededRandom } from '../../../base/random.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
 import { leaseMethods } from './lease-service.ts'
+import { rpcMethodOf } from './method.ts'
+
+function keepAliveOf(store: KvServingNode['store']) {
+  const { LeaseKeepAlive } = leaseMethods(
+    { store, term: 1 } as KvServingNode,
+    new SeededRandom(1),
+    new KvAuthorizer(new MemoryAccounts(new ManualClock())),
+  )
+  if (!LeaseKeepAlive || !('stream' in LeaseKeepAlive)) throw new Error('renewals need a stream')
+  return LeaseKeepAlive
+}
 
 test('the renewals of one stream share their round trips to the leader, and are answered in order', async () => {
   const { store, log, region } = await MemoryStore.open()
@@ -21,14 +32,8 @@ test('the renewals of one stream share their round trips to the leader, and are 
     await roundTrip
     return region.answer(question)
   }
-  const { LeaseKeepAlive } = leaseMethods(
-    { store, term: 1 } as KvServingNode,
-    new SeededRandom(1),
-    new KvAuthorizer(new MemoryAccounts(new ManualClock())),
-  )
-  if (!LeaseKeepAlive || !('stream' in LeaseKeepAlive)) throw new Error('renewals need a stream')
   const answers: unknown[] = []
-  await LeaseKeepAlive.stream({
+  await keepAliveOf(store).stream({
     headers: () => undefined,
     requests: ReadableStream.from(ids.map(id => ({ id }))),
     send: async answer => void answers.push(answer),
@@ -36,4 +41,19 @@ test('the renewals of one stream share their round trips to the leader, and are 
   })
   expect(answers).toMatchObject(ids.map(id => ({ id, ttl: id === 1n ? 0 : 5 })))
   expect(roundTrips).toBe(3)
+})
+
+test.each([0, 1])('a stream with %i renewals gets priority only once it has one', async length => {
+  const { store } = await MemoryStore.open()
+  const method = rpcMethodOf(keepAliveOf(store))
+  if (!('stream' in method)) throw new Error('renewals need a stream')
+  let hasPriority = false
+  await method.stream({
+    headers: () => undefined,
+    requests: ReadableStream.from(Array.from({ length }, () => Buffer.of(8, 1))),
+    send: async () => {},
+    signal: new AbortController().signal,
+    prioritize: () => (hasPriority = true),
+  })
+  expect(hasPriority).toBe(length > 0)
 })

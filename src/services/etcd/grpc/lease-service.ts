@@ -59,15 +59,21 @@ export function leaseMethods(node: KvServingNode, random: Random, authorizer: Kv
     LeaseRevoke: unary(LeaseRequest, LeaseRevokeResponse, async ({ id }) => {
       return { header: headerOf(node, await store.revoke(id)) }
     }),
-    LeaseKeepAlive: streaming(LeaseRequest, LeaseKeepAliveResponse, async ({ requests, send }) => {
-      for await (const batch of batchesOf(requests, () => region.pause())) {
-        const times = await renew(batch)
-        for (const [index, { id }] of batch.entries()) {
-          const { left, granted } = times[index]!
-          await send({ header: headerOf(node), id, ttl: left < 0 ? 0 : granted })
+    LeaseKeepAlive: streaming(
+      LeaseRequest,
+      LeaseKeepAliveResponse,
+      async ({ requests, send, prioritize }) => {
+        for await (const batch of batchesOf(requests, () => region.pause())) {
+          // Only after a renewal that was allowed, so that a stranger gets no priority.
+          prioritize?.()
+          const times = await renew(batch)
+          for (const [index, { id }] of batch.entries()) {
+            const { left, granted } = times[index]!
+            await send({ header: headerOf(node), id, ttl: left < 0 ? 0 : granted })
+          }
         }
-      }
-    }),
+      },
+    ),
     LeaseTimeToLive: unary(
       LeaseTimeToLiveRequest,
       LeaseTimeToLiveResponse,

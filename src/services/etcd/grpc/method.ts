@@ -2,7 +2,7 @@
  * Describes the procedures of etcd's API by the schemas of their messages. gRPC and JSON both serve them from
  * these descriptions.
  */
-import type { RpcCaller, RpcHeaders, RpcMessage, RpcMethod } from '../../../base/rpc.ts'
+import type { RpcCaller, RpcHeaders, RpcMessage, RpcMethod, RpcStream } from '../../../base/rpc.ts'
 import {
   type DecodedMessage,
   decodeMessage,
@@ -20,13 +20,10 @@ import {
 export interface MessageStream<
   Request extends ProtobufFields = ProtobufFields,
   Response extends ProtobufFields = ProtobufFields,
-> {
-  readonly headers: RpcHeaders
+> extends Omit<RpcStream, 'requests' | 'send'> {
   readonly requests: AsyncIterable<DecodedMessage<Request>>
   /** Sends a response. Resolves when the client is ready for more. */
   send(response: StreamableMessage<Response>): Promise<void>
-  /** Aborted when the client has gone or has cancelled the call. */
-  readonly signal: AbortSignal
 }
 
 type Serve<Request extends ProtobufFields, Response extends ProtobufFields> = (
@@ -166,12 +163,11 @@ export function rpcMethodOf(method: EtcdMethod): RpcMethod {
     return encodings.get(response)!
   }
   return {
-    stream: ({ headers, requests, send, signal }) =>
+    stream: call =>
       method.stream({
-        headers,
-        requests: decodeAll(requestFields, requests),
-        send: response => send(encodeOnce(response)),
-        signal,
+        ...call,
+        requests: decodeAll(requestFields, call.requests),
+        send: response => call.send(encodeOnce(response)),
       }),
   }
 }
