@@ -3,12 +3,9 @@
 /** Time after a request for which another one is expected. */
 const ACTIVE_MS = 250
 /** The target for a turn while the clients need little time themselves. */
-const TURN_MS_MIN = 1.75
-/**
- * The target grows by this multiple of the recorded time, which is about half of what requests cost. So
- * clients that fill the event loop do not starve the services.
- */
-const TURN_GROWTH = 4
+const TURN_MS_MIN = 2.25
+/** What requests cost, for each millisecond that is recorded. The rest comes after a read or a sync. */
+const COST_FACTOR = 2
 
 export class ClientActivity {
   /** The sum of all recorded times. */
@@ -31,8 +28,13 @@ export class ClientActivity {
     return nowMs - this.lastMs[0]! < ACTIVE_MS
   }
 
-  /** Returns the target for a turn at whose beginning `busyMs` had the given value. */
-  turnTargetMs(busyBeforeMs = this.busyMs): number {
-    return TURN_MS_MIN + TURN_GROWTH * (this.busyMs - busyBeforeMs)
+  /** Estimates the time that requests have taken since `busyMs` had the given value. */
+  costMsSince(busyBeforeMs: number): number {
+    return COST_FACTOR * (this.busyMs - busyBeforeMs)
+  }
+
+  /** Returns the target for a turn. It has room for what requests have cost in it, and as much for others. */
+  turnTargetMs(costMs: number): number {
+    return TURN_MS_MIN + 2 * costMs
   }
 }

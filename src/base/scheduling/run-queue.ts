@@ -10,6 +10,7 @@
  * - The waiters of a flow resume in the order of their calls.
  * - At least one waiter resumes in every second turn or after a rest, whatever else the loop has to do.
  * - A rest is shorter than the round before it.
+ * - Up to its limit, a share is at least the time that the clients have taken in the round before it.
  *
  * Hot path: a turn is observed only once in a share, so most calls allocate nothing here.
  */
@@ -165,9 +166,10 @@ export class RunQueue {
   #endRound(resumed: number): void {
     const nowMs = this.#loop.mono()
     const roundMs = nowMs - this.#roundBeganMs
-    const targetMs = this.#turnTargetMs(nowMs, this.#busyBeforeMs)
+    const clientsMs = this.#policy.givesWayTo?.costMsSince(this.#busyBeforeMs) ?? 0
+    const targetMs = this.#turnTargetMs(nowMs, clientsMs)
     this.#endShare()
-    this.#adaptShare(roundMs, targetMs)
+    this.#adaptShare(roundMs, targetMs, clientsMs)
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
     this.#beginRound(nowMs)
@@ -198,16 +200,17 @@ export class RunQueue {
     })
   }
 
-  #turnTargetMs(nowMs: number, busyBeforeMs?: number): number {
+  #turnTargetMs(nowMs: number, clientsMs = 0): number {
     const { turnMs, givesWayTo } = this.#policy
-    return givesWayTo?.isActive(nowMs) ? givesWayTo.turnTargetMs(busyBeforeMs) : turnMs
+    return givesWayTo?.isActive(nowMs) ? givesWayTo.turnTargetMs(clientsMs) : turnMs
   }
 
-  #adaptShare(turnMs: number, targetMs: number): void {
+  #adaptShare(turnMs: number, targetMs: number, clientsMs: number): void {
     const nextMs =
       turnMs > targetMs
         ? Math.max(this.#shareMs / 2, turnMs * SHARE_RATIO_MIN)
         : this.#shareMs + targetMs * SHARE_RATIO_STEP
-    this.#shareMs = Math.min(this.#policy.shareMs, nextMs)
+    // A flood that waits for a core misses the target whatever the share is, and would starve the services.
+    this.#shareMs = Math.min(this.#policy.shareMs, Math.max(nextMs, clientsMs))
   }
 }

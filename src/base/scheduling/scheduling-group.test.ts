@@ -126,13 +126,13 @@ class CountedLoop {
 }
 
 test.each([1, 50])(
-  'beside a Kafka client, %i groups take at most 2 ms of every second turn',
+  'beside a Kafka client, %i groups take at most 2.5 ms of every second turn',
   async groups => {
     const loop = new CountedLoop()
     for (let count = 0; count < groups; count++) loop.work('background', 10)
     await loop.turns(10, 0)
     const turns = await loop.turns(200, 0)
-    expect(Math.max(...turns)).toBeLessThanOrEqual(2)
+    expect(Math.max(...turns)).toBeLessThanOrEqual(2.5)
     expect(turns.filter(ms => ms > 0)).toHaveLength(100)
     expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
   },
@@ -156,6 +156,21 @@ test('clients that fill the event loop leave background work its whole share', a
   expect((await loop.turns(2, 2)).sort()).toEqual([0, 4])
   await loop.turns(10, 30)
   expect([await loop.turns(2, 30), loop.rests]).toEqual([[4, 4], []])
+})
+
+test('beside a flood on a busy machine, background work keeps as much time as the requests cost', async () => {
+  const loop = new CountedLoop()
+  const used = loop.work('background')
+  const flood = async (turns: number) => {
+    for (let turn = 0; turn < turns; turn++) {
+      loop.nowMs += 5
+      await loop.turns(1, 0.5)
+    }
+  }
+  await flood(100)
+  const [usedMs, recordedMs] = [used.ms, loop.scheduler.clients.busyMs]
+  await flood(100)
+  expect(used.ms - usedMs).toBeGreaterThanOrEqual(2 * (loop.scheduler.clients.busyMs - recordedMs))
 })
 
 test('long work for a Kafka client keeps its share beside other clients and a flood of a service', async () => {
