@@ -166,6 +166,27 @@ test('files that a scan needs are kept until it ends, and then removed', async (
   await engine.close()
 })
 
+test('the tables that a compaction has replaced are removed one at a time', async () => {
+  const disk = emptyDisk()
+  const engine = await open(disk, { levelBytes: 1 << 20 })
+  await fill(engine, 'old')
+  await settle(engine)
+  let removals = 0
+  const stalled = Promise.withResolvers<void>()
+  const wait = () => {
+    removals++
+    return stalled.promise
+  }
+  disk.fail({ on: 'remove', path: '.table', times: Number.POSITIVE_INFINITY, wait })
+  for (let i = 0; removals === 0; i++)
+    await fill(engine, `new ${i}`, 10).then(() => new ManualClock().settle())
+  await settle(engine)
+  expect(removals).toBe(1)
+  stalled.resolve()
+  await engine.close()
+  expect(removals).toBeGreaterThan(2)
+})
+
 test('a scan that is closed during a fetch still gets the right entries', async () => {
   const disk = emptyDisk()
   const engine = await open(disk, { cacheBytes: 0 })

@@ -91,11 +91,23 @@ export class LsmVersion {
    * the obsolete ones from the disk. Resolves when this is done.
    */
   release(): Promise<unknown> {
-    if (--this.#references === 0) {
-      // A file that cannot be removed now is removed when the tree is opened again.
-      this.#released = Promise.allSettled([...this.tables()].map(table => table.release()))
-    }
+    if (--this.#references === 0) this.#released = this.#releaseTables()
     return this.#released
+  }
+
+  /**
+   * Removes the obsolete tables one after another. Together they would take all threads of the pool, and a
+   * disk that discards their blocks would stall the journal for all of them.
+   */
+  #releaseTables(): Promise<unknown> {
+    const releases: Promise<void>[] = []
+    let removing = Promise.resolve()
+    for (const table of this.tables()) {
+      // A file that cannot be removed now is removed when the tree is opened again.
+      if (table.isObsolete) removing = removing.then(() => table.release()).catch(() => {})
+      else releases.push(table.release())
+    }
+    return Promise.allSettled([...releases, removing])
   }
 
   /** Returns a new version, without the tables in `removed` and with those in `added`. */
