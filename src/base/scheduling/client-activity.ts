@@ -3,7 +3,7 @@
 /** Time after a request for which another one is expected. */
 const ACTIVE_MS = 250
 /** The target for a turn while the clients need little time themselves. */
-const TURN_MS_MIN = 2.25
+const TURN_MS_MIN = 1.75
 /** What requests cost, for each millisecond that is recorded. The rest comes after a read or a sync. */
 const COST_FACTOR = 2
 
