@@ -96,6 +96,10 @@ export class RunQueue {
     return !this.hasTime(nowMs) && nowMs - this.#beganMs > TURN_MS_MAX
   }
 
+  get nowMs(): number {
+    return this.#loop.mono()
+  }
+
   get length(): number {
     return this.#waiting.length
   }
@@ -114,6 +118,13 @@ export class RunQueue {
       // A task that is added while sockets are read still runs in the same turn.
       this.#loop.soon(() => this.#schedule(TASKS_MAX))
     })
+  }
+
+  /** Resolves after `ms`. Returns undefined if no clients compete for the core. */
+  rest(ms: number): Promise<void> | undefined {
+    const { core } = this.#loop
+    if (!core || ms < REST_MS_MIN || !this.#policy.givesWayTo?.isActive(this.#loop.mono())) return undefined
+    return new Promise(resolve => core.rest(ms, resolve))
   }
 
   /** Resolves when all who wait now have had their turn. */

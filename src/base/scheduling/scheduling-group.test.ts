@@ -126,13 +126,13 @@ class CountedLoop {
 }
 
 test.each([1, 50])(
-  'beside a Kafka client, %i groups take at most 2.5 ms of every second turn',
+  'beside a Kafka client, %i groups take at most 2 ms of every second turn',
   async groups => {
     const loop = new CountedLoop()
     for (let count = 0; count < groups; count++) loop.work('background', 10)
     await loop.turns(10, 0)
     const turns = await loop.turns(200, 0)
-    expect(Math.max(...turns)).toBeLessThanOrEqual(2.5)
+    expect(Math.max(...turns)).toBeLessThanOrEqual(2)
     expect(turns.filter(ms => ms > 0)).toHaveLength(100)
     expect(loop.cpuYields).toBeGreaterThanOrEqual(100)
   },
@@ -217,4 +217,20 @@ test('without Kafka clients, background work never rests', async () => {
     await loop.turns(1)
     expect(loop.rests).toEqual([])
   }
+})
+
+test('throttled work rests in proportion to its slices, and only beside Kafka clients', async () => {
+  const loop = new CountedLoop()
+  const group = new SchedulingGroup(loop, 'background')
+  expect(group.throttle(8)).toBeUndefined()
+  loop.scheduler.clients.record(0, 0)
+  expect(group.throttle(0)).toBeUndefined()
+  const rest = group.throttle(8)
+  await loop.turns(1)
+  await rest
+  expect(loop.nowMs).toBe(16)
+  loop.nowMs += 1
+  expect(group.throttle(8)).toBeUndefined()
+  loop.nowMs += 1
+  expect(group.throttle(8)).toBeDefined()
 })

@@ -17,10 +17,13 @@ import type { RunQueue } from './run-queue.ts'
 
 /** Largest number of callers that begin at once before any of their promises has run. */
 const BURST_MAX = 8
+/** The time for which throttled work runs between two rests. */
+const THROTTLED_SLICE_MS = 2
 
 export class SchedulingGroup {
   readonly #queue: RunQueue
   #burst = 0
+  #restEndMs = -Infinity
 
   constructor({ scheduler }: Pick<Clock, 'scheduler'>, priority: 'foreground' | 'background') {
     this.#queue = scheduler[priority]
@@ -47,6 +50,18 @@ export class SchedulingGroup {
    */
   yield(): Promise<void> {
     return this.#queue.nextTurn(this)
+  }
+
+  /**
+   * Spreads one long task that nobody waits for. While Kafka's clients are active, it rests `restRatio` times
+   * as long as it works. Call it after each step, and wait for the promise if there is one.
+   */
+  throttle(restRatio: number): Promise<void> | undefined {
+    const queue = this.#queue
+    if (queue.nowMs - this.#restEndMs < THROTTLED_SLICE_MS) return undefined
+    return queue.rest(restRatio * THROTTLED_SLICE_MS)?.then(() => {
+      this.#restEndMs = queue.nowMs
+    })
   }
 
   /** Like `pause`, for new work: it does not overtake the callers that wait. */

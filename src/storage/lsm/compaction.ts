@@ -8,14 +8,21 @@ import type { TableWork } from './flush.ts'
 import { mergeTables, type TableMerge } from './merge.ts'
 import type { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
+import { newRestRatio } from './time-slices.ts'
 import { pickFilesToCollect } from './values/value-garbage.ts'
 import { LSM_LEVELS } from './version.ts'
+import { SLOW_FACTOR } from './write-controller.ts'
 
 /**
  * Merges that write at least this many bytes run in a thread, which needs 25 MiB of memory. Smaller merges
  * run on the event loop, in short slices that add up to at most a tenth of a second.
  */
 const THREAD_BYTES_MIN = 16 << 20
+/**
+ * Beside Kafka's clients, a merge rests up to this many times as long as it works. The replicas of a store
+ * merge at the same time, and at full speed they would take the cores of a small machine for seconds.
+ */
+const REST_RATIO_MAX = 8
 
 interface PickedTable extends LevelTable {
   table: SsTable
@@ -37,6 +44,7 @@ export class Compactor {
   readonly #limits: LevelLimits
   /** For each level, the key at which its last compaction ended. The next compaction begins there. */
   readonly #turns: (Buffer | undefined)[] = new Array(LSM_LEVELS).fill(undefined)
+  readonly #restRatio = newRestRatio()
   #running: PickedCompaction | undefined
 
   constructor(work: TableWork, limits: LevelLimits) {
@@ -62,10 +70,21 @@ export class Compactor {
     return picked && { ...picked, emptied: emptied.all }
   }
 
+  /**
+   * Must be called when level 0 has changed. Merges rest less with each table beyond its limit, and not at all
+   * before writers have to slow down.
+   */
+  adaptPace(): void {
+    const { level0Tables } = this.#limits
+    const slack = (SLOW_FACTOR * level0Tables - 1 - this.#work.levels.level0Tables) / level0Tables
+    this.#restRatio[0] = REST_RATIO_MAX * Math.max(0, Math.min(1, slack))
+  }
+
   async run(compaction: PickedCompaction): Promise<void> {
     const { levels } = this.#work
     const { level, target, inputs, overlapped, isMove } = compaction
     this.#running = compaction
+    this.adaptPace()
     try {
       if (isMove) await levels.move(inputs[0]!.table, target)
       else {
@@ -113,6 +132,7 @@ export class Compactor {
       isBottom,
       emptied,
       numbers: levels.numbers,
+      restRatio: this.#restRatio,
     }
     const { disk } = context
     const isLong = writtenBytes([...inputs, ...overlapped], emptied) >= THREAD_BYTES_MIN

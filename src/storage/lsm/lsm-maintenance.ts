@@ -99,6 +99,7 @@ export class LsmMaintenance {
         const { walEnd } = full
         await flushMemtable(full, this.#work)
         memtables.dropOldest()
+        this.#compactor.adaptPace()
         this.#recordProgress()
         this.start()
         // If a segment of the log cannot be removed now, a later flush or the next start removes it.

@@ -21,7 +21,7 @@ import { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { TableCursor } from './table/table-cursor.ts'
 import { type FileNumbers, type TableSizes, TableWriter, type TableWriterOptions } from './table-writer.ts'
-import { TimeSlices } from './time-slices.ts'
+import { type RestRatio, TimeSlices } from './time-slices.ts'
 import { type SnapshotVisibility, VisibleEntries } from './visible-entries.ts'
 
 /** The input of a merge, as plain data that can be sent to a thread. */
@@ -37,6 +37,7 @@ export interface TableMerge {
   /** Numbers of the value files that are being emptied. The merge copies their values to new files. */
   emptied: ReadonlySet<number>
   numbers: FileNumbers
+  restRatio: RestRatio
 }
 
 /** Merges tables, and returns the new ones. The old tables must not be removed before the merge has ended. */
@@ -44,7 +45,7 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
   name: 'merge tables',
 
   async run({ disk, clock }, merge, signal) {
-    const { folder, sizes, above, below, numbers, emptied } = merge
+    const { folder, sizes, above, below, numbers, emptied, restRatio } = merge
     // Each block is read only once, so caching would not help.
     const context = lsmContext(disk, folder, 0)
     const all = [...above, ...below]
@@ -66,6 +67,7 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
         clock,
         numbers,
         emptied,
+        restRatio,
         signal,
       })
       for (const { memory } of runs) if (memory) freeNow(memory)
@@ -78,6 +80,8 @@ export const mergeTables: DiskTask<TableMerge, TableDescription[]> = {
 
 export interface MergeOptions extends TableWriterOptions {
   signal: AbortSignal
+  /** Missing for a flush, because its memtable takes memory until it ends. */
+  restRatio?: RestRatio
 }
 
 /**
@@ -92,7 +96,7 @@ export async function mergeRuns(
 ): Promise<TableDescription[]> {
   const { context, clock, signal } = options
   const visible = new VisibleEntries(visibility)
-  const slices = new TimeSlices(clock, signal)
+  const slices = new TimeSlices(clock, signal, options.restRatio)
   const merged = new MergingCursor(runs, false)
   const output = new MergeOutput(mergeFragments(deleted), visible, slices, options)
   try {

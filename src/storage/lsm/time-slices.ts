@@ -10,14 +10,26 @@ import type { PendingLoad } from './table/cursor.ts'
 /** Number of entries after which the clock is read again. Reading it takes longer than handling an entry. */
 const ENTRIES_PER_LOOK = 64
 
+/**
+ * How many times as long as it works a merge rests beside Kafka's clients. It is in shared memory, so that the
+ * event loop can speed up a merge in a thread.
+ */
+export type RestRatio = Float64Array
+
+export function newRestRatio(): RestRatio {
+  return new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT))
+}
+
 export class TimeSlices {
   readonly #group: SchedulingGroup
   readonly #signal: AbortSignal
+  readonly #restRatio: RestRatio | undefined
   #entries = 0
 
-  constructor(clock: Clock, signal: AbortSignal) {
+  constructor(clock: Clock, signal: AbortSignal, restRatio?: RestRatio) {
     this.#group = new SchedulingGroup(clock, 'background')
     this.#signal = signal
+    this.#restRatio = restRatio
   }
 
   /**
@@ -30,11 +42,12 @@ export class TimeSlices {
 
   /** Like `next`, after a step that is longer than an entry. */
   pause(): PendingLoad {
-    return this.#group.hasTime ? undefined : this.#yield()
+    const turn = (this.#restRatio && this.#group.throttle(this.#restRatio[0]!)) ?? this.#group.pause()
+    return turn && this.#resumeAfter(turn)
   }
 
-  async #yield(): Promise<void> {
-    await this.#group.yield()
+  async #resumeAfter(turn: Promise<void>): Promise<void> {
+    await turn
     if (this.#signal.aborted) throw new Error('the engine was closed')
   }
 }

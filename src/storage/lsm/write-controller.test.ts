@@ -37,3 +37,32 @@ test('a loop of writes lets other work run, although the tree has no log to wait
   for (let i = 0; i < 30; i++) await engine.write(batch)
   expect(hasRun).toBe(true)
 })
+
+test('beside Kafka clients a merge rests, but less with each new table, and not before writers slow down', async () => {
+  const rests: { ms: number; resume(): void }[] = []
+  const core = { offer() {}, rest: (ms: number, resume: () => void) => void rests.push({ ms, resume }) }
+  const clock = Object.assign(new ManualClock(), { core })
+  const disk = new MemoryDisk({ folders: ['/engine'] })
+  const engine = await openLsm({ disk, clock, folder: '/engine', isLogged: false })
+  const flush = async () => {
+    const keys = Array.from({ length: 300 }, (_, index) => Buffer.from(`key ${index}`))
+    await engine.write(keys.map(key => ({ type: 'put', key, value: key })))
+    await engine.sync()
+    for (let i = 0; i < 20; i++) await clock.settle()
+  }
+  for (let tables = 1; tables < 4; tables++) await flush()
+  const restsMs: (number | undefined)[] = []
+  for (let tables = 4; tables < 8; tables++) {
+    clock.scheduler.clients.record(clock.mono(), clock.mono())
+    await flush()
+    clock.freeze(2)
+    if (tables > 4) rests.shift()!.resume()
+    // The merge works for some milliseconds.
+    await Promise.resolve()
+    clock.freeze(2)
+    for (let i = 0; i < 20; i++) await clock.settle()
+    restsMs.push(rests[0]?.ms)
+  }
+  expect(restsMs).toEqual([12, 8, 4, undefined])
+  await engine.close()
+})

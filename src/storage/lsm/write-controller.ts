@@ -15,7 +15,7 @@ import type { VersionSet } from './version-set.ts'
 /** Maximum number of full memtables that wait for their flush. If there are more, writers must wait. */
 const FULL_MEMTABLES_MAX = 2
 /** Writers slow down if the number of tables in level 0 reaches this multiple of `level0Tables`. */
-const SLOW_FACTOR = 2
+export const SLOW_FACTOR = 2
 /** Writers must wait if the number of tables in level 0 reaches this multiple of `level0Tables`. */
 const STOP_FACTOR = 3
 /** Number of operations after which writers wait for the next turn. They take a few milliseconds. */
