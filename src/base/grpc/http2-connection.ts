@@ -143,6 +143,10 @@ export class Http2Connection implements StreamConnection, PacedReader {
     this.#socket.turns = turns
   }
 
+  expectTrailers(): void {
+    this.#socket.joinNextWrites()
+  }
+
   get isOverloaded(): boolean {
     return this.#cancelled.size > CANCELLED_MAX
   }
@@ -271,6 +275,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     try {
       if (!this.session.destroyed) this.session.goaway(code)
       for (let turn = 0; turn < FLUSH_TURNS; turn++) await nextTurn(this.clock)
+      this.#socket.flush()
       this.#connection.end()
       this.close()
     } catch (error) {

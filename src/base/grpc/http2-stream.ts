@@ -125,6 +125,8 @@ export interface StreamConnection {
   /** Tells the client to make fewer calls at once, because there is no memory. */
   throttle(): void
   setInflow(stream: Http2Stream, inflow: Inflow): void
+  /** Notes that Node gets the last bytes of a response, so that its trailers will follow. */
+  expectTrailers(): void
   countCancelled(stream: Http2Stream): void
   /** Forgets a stream, because its work has ended. */
   remove(stream: Http2Stream): void
@@ -515,6 +517,7 @@ export class Http2Stream {
       length += piece.length
       if (length === bytesMax) break
     }
+    if (length > 0 && length === this.#unsentBytes && this.#trailers) this.#connection.expectTrailers()
     if (length > 0) this.#writePieces(pieces, length)
     else if (this.#trailers && !this.#raw.writableEnded) this.#raw.end()
   }

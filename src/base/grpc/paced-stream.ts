@@ -6,8 +6,10 @@
  * - Received bytes wait while the port's other clients have used up the turn of the event loop.
  * - At most one slice waits for Node, which reads nothing until its last write has ended. So a client that
  *   does not read its responses is not read either.
+ * - At most one small write is held back, for at most `HOLD_TURNS`. It leaves before any later one.
  */
 
+import type { Clock } from '../clock.ts'
 import { ConnectionStream } from '../connection-stream.ts'
 import type { Connection } from '../network.ts'
 import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
@@ -16,8 +18,12 @@ const NOTHING: Buffer = Buffer.alloc(0)
 const SLICE_BYTES = 16 << 10
 /** The number of new requests after which a client waits for the next turn. */
 const TURN_REQUESTS_MAX = 200
+const HELD_BYTES_MAX = 4 << 10
+/** Turns of the event loop from the last bytes of a response until Node has written its trailers. */
+const HOLD_TURNS = 4
 
 export interface PacedReader {
+  readonly clock: Pick<Clock, 'soon'>
   /** Number of requests that the client has begun so far. */
   readonly requestCount: number
   /** Whether the client must not be read. Call `feed` when that changes. */
@@ -33,6 +39,8 @@ export class PacedStream extends ConnectionStream {
   readonly #connection: Connection
   readonly #reader: PacedReader
   #unread = NOTHING
+  #holdsNextWrite = false
+  #held: Buffer | undefined
   #isFeeding = false
   #isPaused = false
   #isDetached = false
@@ -60,6 +68,33 @@ export class PacedStream extends ConnectionStream {
   detach(): void {
     this.#isDetached = true
     this.#unread = NOTHING
+    this.#held = undefined
+  }
+
+  /**
+   * Lets Node's next write wait for the one after it, if it is small. Node writes trailers some turns after
+   * the body, and each write costs both sides a system call.
+   */
+  joinNextWrites(): void {
+    this.#holdsNextWrite = true
+  }
+
+  /** Sends the write that is held back, if there is one. */
+  flush(): void {
+    const held = this.#held
+    this.#held = undefined
+    if (held) this.#connection.send([held])
+  }
+
+  #hold(bytes: Buffer): void {
+    this.#held = bytes
+    let turns = HOLD_TURNS
+    const wait = () => {
+      if (this.#held !== bytes) return
+      if (turns-- > 0) this.#reader.clock.soon(wait)
+      else this.flush()
+    }
+    wait()
   }
 
   feed(): void {
@@ -111,6 +146,11 @@ export class PacedStream extends ConnectionStream {
     return slice
   }
 
+  override _final(done: () => void): void {
+    this.flush()
+    super._final(done)
+  }
+
   /** Only `feed` decides when the connection is read. */
   override _read(): void {}
 
@@ -119,9 +159,16 @@ export class PacedStream extends ConnectionStream {
       this.#reader.countBuffers()
       done()
     }
+    const held = this.#held
+    const mayHold = this.#holdsNextWrite && !held && this.#connection.pendingBytes === 0
+    this.#holdsNextWrite = false
+    this.#held = undefined
     try {
       if (this.#isDetached) done()
-      else super._writev(writes, onSent)
+      else if (mayHold && writes.reduce((sum, { chunk }) => sum + chunk.length, 0) <= HELD_BYTES_MAX) {
+        this.#hold(Buffer.concat(writes.map(({ chunk }) => chunk)))
+        done()
+      } else super._writev(held ? [{ chunk: held }, ...writes] : writes, onSent)
       this.#reader.countBuffers()
     } catch (error) {
       this.#reader.fail(error)

@@ -40,6 +40,8 @@ export class FrameClient {
   isPaused = false
   /** The most bytes that the server has sent at once. */
   largestWriteBytes = 0
+  /** How often the server has sent bytes. */
+  writes = 0
 
   constructor(server: GrpcServer, certificateSubject?: string) {
     const close = () => {
@@ -61,6 +63,7 @@ export class FrameClient {
       },
       send: (parts: readonly Uint8Array[], onSent?: () => void) => {
         const bytes = Buffer.concat(parts)
+        this.writes++
         reader.read(bytes)
         this.largestWriteBytes = Math.max(this.largestWriteBytes, bytes.length)
         connection.sendProgress += bytes.length
