@@ -2,8 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
-import { runOrThrow } from '../test/support/harness/process.ts'
+import { runOrThrow, sleep } from '../test/support/harness/process.ts'
 import { node } from './install.ts'
+
+const SETTLE_LOOK_MS = 250
+const SETTLE_LOOKS_MAX = 40
 
 /** Returns lines of text about the machine. `others` names the software that Loggerhead is compared with. */
 export async function hostFacts(folder: string, others: string): Promise<string[]> {
@@ -34,4 +37,14 @@ export function watchSteal(): () => number {
 /** Writes all dirty pages to disk. Otherwise these writes would slow down the next measurement. */
 export async function settleDisk(folder: string): Promise<void> {
   await runOrThrow('sync', ['-f', folder], { timeoutMs: 600_000 })
+}
+
+/** Waits until the cores are almost idle, so that the last run's background work does not slow the next. */
+export async function settleCores(): Promise<void> {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length
+  for (let looks = 0; looks < SETTLE_LOOKS_MAX; looks++) {
+    const beforeMs = idleMs()
+    await sleep(SETTLE_LOOK_MS)
+    if (idleMs() - beforeMs > 0.8 * SETTLE_LOOK_MS) return
+  }
 }

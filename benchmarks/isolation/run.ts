@@ -9,7 +9,7 @@ import type { Options } from '../blobs/bench.ts'
 import { runGroup } from '../blobs/command.ts'
 import { printFinding } from '../figure-text.ts'
 import { load } from '../load.ts'
-import { settleDisk } from '../machine.ts'
+import { settleCores, settleDisk } from '../machine.ts'
 import { atLeast, atMost, finding } from '../rounds.ts'
 import type { Load } from './loads.ts'
 import { type Comparison, type Service, services } from './services.ts'
@@ -24,9 +24,10 @@ const RATE_TOLERANCE = 0.85
 type Row = AsyncDisposableStack & { readonly options: Options }
 
 async function measureRound({ folder, seconds }: Options, { ours, shared, separate }: Comparison) {
-  const alone = (work: Load) => settleDisk(folder).then(() => work(seconds + LEAD_SECONDS))
+  const settle = () => settleCores().then(() => settleDisk(folder))
+  const alone = (work: Load) => settle().then(() => work(seconds + LEAD_SECONDS))
   const besideProducer = async (work: Load, rate?: number) => {
-    await settleDisk(folder)
+    await settle()
     // The producer does not follow a new leader, so an election fails the row.
     const [perSecond, { p50Ms, p99Ms }] = await Promise.all([
       work(seconds + LEAD_SECONDS, rate),
