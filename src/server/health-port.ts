@@ -18,6 +18,7 @@ import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
 const SETTING = 'loggerhead.http.port'
+const PROBE_PATH = /^\/(?:health|livez|readyz)(?:\/|$)/
 const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
@@ -63,6 +64,7 @@ export function openHealthPort(
     admit: limiter.admitFromReserve,
     http1: { ...LIMITS, connectionsMax: limiter.fitReserve(LIMITS.connectionsMax) },
     evicts: { prefers: url => MONITORING_PATH.test(pathOf(url)) },
+    isUrgent: url => PROBE_PATH.test(pathOf(url)),
     async handler(request) {
       const response = await guarded(request)
       return { ...response, headers: { 'cache-control': 'no-store', ...response.headers } }

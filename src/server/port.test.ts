@@ -178,3 +178,10 @@ test('only the health and metrics that a port has are served under any name, and
   expect([await ask(foreign, '/health?a'), await ask(foreign, '/metrics')]).toEqual([200, 203])
   expect([await ask(foreign, '/health', 'POST'), await ask(foreign, '/metrics/push')]).toEqual([403, 403])
 })
+
+test('the probes and heartbeats of a service are urgent, and its metrics are not', async () => {
+  const paths = { servesMetrics: true, healthPaths: /^\/health$/, heartbeatPaths: /^\/renew$/ }
+  const { served } = await open({}, {}, [], paths)
+  const urls = ['/health?a', '/renew', '/metrics', '/put?/renew']
+  expect(urls.map(served[0]!.isUrgent!)).toEqual([true, true, false, false])
+})

@@ -12,6 +12,7 @@ import {
   HTTP1_CONNECTIONS_MAX,
   type HttpHandler,
   type HttpServer,
+  pathOf,
   type ServeOptions,
 } from '../base/http/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'
@@ -101,6 +102,7 @@ export function openPort(
       isMonitoringPath,
       origins: setting === undefined ? undefined : { setting, allowed: config.anyValue(setting) as string[] },
     }),
+    isUrgent: url => [port.healthPaths, port.heartbeatPaths].some(paths => paths?.test(pathOf(url))),
     async http2() {
       const { grpc = new Map(), limits } = await load()
       const wanted = config.value('connections.max.idle.ms')

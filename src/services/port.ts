@@ -51,6 +51,8 @@ export interface PortDescription {
   readonly servesMetrics?: boolean
   /** The paths on the port for health and metrics that this service answers, for the same reason. */
   readonly healthPaths?: RegExp
+  /** The paths at which clients show that they are alive. Like probes, they overtake other requests. */
+  readonly heartbeatPaths?: RegExp
   /** The body of status 503 if the service cannot be opened, for clients that parse their own errors. */
   readonly unavailable?: { readonly contentType: string; readonly body: string }
 }

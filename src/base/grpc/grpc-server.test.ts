@@ -7,8 +7,9 @@ import {
   PREFACE,
 } from '../../../test/support/clients/frame-client.ts'
 import { HeaderDecoder } from '../../../test/support/clients/http2/header-decoder.ts'
-import type { HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
+import { encodeHeaders, type HeaderList } from '../../../test/support/clients/http2/header-encoder.ts'
 import {
+  Flag,
   FrameType,
   frameOf,
   Http2Error,
@@ -16,6 +17,7 @@ import {
 } from '../../../test/support/clients/http2/http2-frames.ts'
 import { untilLoopIsIdle } from '../../../test/support/harness/idle-loop.ts'
 import { nextTurn } from '../clock.ts'
+import type { HttpHandler } from '../http/http.ts'
 import { SeededRandom } from '../random.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod, type RpcStream } from '../rpc.ts'
 import { STALL_CHECK_MS } from '../stall-monitor.ts'
@@ -159,6 +161,44 @@ describe('a connection', () => {
     await clock.advance(10)
     expect([steps, stepsBeforeBeats.length]).toEqual([2 * count, 21])
     expect(stepsBeforeBeats.at(-1)).toBeLessThan(40)
+  })
+
+  test('lets urgent requests without gRPC overtake the requests of other clients', async () => {
+    const clock = new Http2Clock()
+    const begun: string[] = []
+    const handler: HttpHandler = async ({ url }) => {
+      begun.push(url)
+      clock.freeze(2)
+      return { status: 200 }
+    }
+    const server = new GrpcServer(methods, clock, limits, { handler, isUrgent: url => url === '/urgent' })
+    const get = (stream: number, path: string) => {
+      const head = { ':method': 'GET', ':scheme': 'http', ':authority': 'a', ':path': path }
+      const flags = Flag.END_HEADERS | Flag.END_STREAM
+      return frameOf(FrameType.HEADERS, flags, stream, encodeHeaders(Object.entries(head)))
+    }
+    const [prober, ...busy] = Array.from({ length: 200 }, () => new FrameClient(server))
+    prober!.send(PREFACE, get(1, '/urgent'))
+    for (const client of busy) client.send(PREFACE)
+    await clock.advance(10)
+    for (const client of busy) client.send(get(1, '/other'))
+    prober!.send(get(3, '/urgent'))
+    await clock.advance(10)
+    expect(begun).toHaveLength(201)
+    expect(begun.lastIndexOf('/urgent')).toBeLessThan(20)
+  })
+
+  test('sends a small response and its trailers in one write', async () => {
+    const clock = new Http2Clock()
+    const client = new FrameClient(new GrpcServer(methods, clock, limits))
+    client.send(PREFACE)
+    await clock.advance(10)
+    client.receive()
+    const before = client.writes
+    client.send(...requestFrames(1, 'Repeat'))
+    await clock.advance(10)
+    expect(typesOf(client.receive())).toEqual([FrameType.HEADERS, FrameType.DATA, FrameType.HEADERS])
+    expect(client.writes - before).toBe(1)
   })
 
   test('sends the small messages of a stream in one frame', async () => {

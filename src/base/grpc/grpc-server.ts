@@ -10,7 +10,7 @@
 
 import type { Clock, Timer } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
-import type { HttpHandler } from '../http/http.ts'
+import type { HttpHandler, ServeOptions } from '../http/http.ts'
 import { handleUnlessAbandoned } from '../http/http-exchange.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
@@ -28,32 +28,49 @@ import { accountsOf, type Memory, poolsOf } from './http2-memory.ts'
  */
 const FIRST_CALL_MS = 60_000
 
-const ONLY_GRPC: HttpHandler = async () => ({ status: 415 })
+/** How the requests without gRPC are served. */
+type PlainHttp = Pick<ServeOptions, 'handler' | 'isUrgent'>
+
+const ONLY_GRPC: PlainHttp = { handler: async () => ({ status: 415 }) }
+
+/** The groups in which calls overtake the others. */
+interface FastLane {
+  readonly calls: SchedulingGroup
+  /** Reads their connections. These may carry any other call too, so they stay background work. */
+  readonly connections: SchedulingGroup
+}
+
+function newFastLane(clock: Clock): FastLane {
+  return {
+    calls: new SchedulingGroup(clock, 'foreground'),
+    connections: new SchedulingGroup(clock, 'background'),
+  }
+}
 
 export class GrpcServer {
   readonly memory: Memory<MemoryPool>
   readonly #methods: RpcMethods
   readonly #clock: Clock
   readonly #limits: RpcLimits
-  readonly #handler: HttpHandler
+  readonly #http: PlainHttp
   readonly #budget: SchedulingGroup
   readonly #turns: SchedulingGroup
-  readonly #heartbeats: SchedulingGroup
-  /** For connections with heartbeats. They may carry any other call too, so they stay background work. */
-  readonly #heartbeatTurns: SchedulingGroup
+  readonly #heartbeats: FastLane
+  /** For urgent requests without gRPC. Anybody can send those, so they do not share a lane with heartbeats. */
+  readonly #urgent: FastLane
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
-  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits, handler = ONLY_GRPC) {
+  constructor(methods: RpcMethods, clock: Clock, limits: RpcLimits, http = ONLY_GRPC) {
     this.memory = poolsOf(clock, limits.memoryBytes)
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
+    this.#http = http
     this.#turns = new SchedulingGroup(clock, 'background')
-    this.#handler = request => this.#turns.run(() => handleUnlessAbandoned(handler, request))
     this.#budget = new SchedulingGroup(clock, 'background')
-    this.#heartbeats = new SchedulingGroup(clock, 'foreground')
-    this.#heartbeatTurns = new SchedulingGroup(clock, 'background')
+    this.#heartbeats = newFastLane(clock)
+    this.#urgent = newFastLane(clock)
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
@@ -62,14 +79,20 @@ export class GrpcServer {
     const methods = this.#methods
     const budget = this.#budget
     const limits = this.#limits
-    const prioritize = () => {
-      http2.readIn(this.#heartbeatTurns)
-      return this.#heartbeats
+    const enter = ({ calls, connections }: FastLane) => {
+      http2.readIn(connections)
+      return calls
     }
-    const open: OpenStream = (stream, headers) =>
-      isGrpc(headers)
-        ? new GrpcCall({ stream, headers, methods, clock, budget, prioritize, limits, client })
-        : new HttpCall(stream, headers, this.#handler, client, budget)
+    const prioritize = () => enter(this.#heartbeats)
+    const open: OpenStream = (stream, headers) => {
+      if (isGrpc(headers))
+        return new GrpcCall({ stream, headers, methods, clock, budget, prioritize, limits, client })
+      const { handler, isUrgent } = this.#http
+      const urgent = isUrgent?.(headers.get(':path')!) ? enter(this.#urgent) : undefined
+      const handle: HttpHandler = request =>
+        (urgent ?? this.#turns).run(() => handleUnlessAbandoned(handler, request))
+      return new HttpCall(stream, headers, handle, client, urgent ?? budget)
+    }
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, this.#turns)
     this.#checkStallsLater()
     this.#connections.add(http2)

@@ -43,7 +43,7 @@ function serve(method: RpcMethod, handler?: HttpHandler) {
     ...{ calls: 5_000, memoryBytes: MEMORY_BYTES, messageBytes: 2 << 20, idleMs: 600_000 },
     ...{ onCallLimit() {}, onFullMemory() {}, onIdle() {} },
   }
-  const server = new GrpcServer(methods, clock, limits, handler)
+  const server = new GrpcServer(methods, clock, limits, handler && { handler })
   const used = () => Object.values(server.memory).reduce((sum, { usedBytes }) => sum + usedBytes, 0)
   let peakBytes = 0
   const connect = (window = 65_535) => {

@@ -165,6 +165,11 @@ export interface ServeOptions {
    * last whose newest request it `prefers`.
    */
   readonly evicts?: { readonly prefers: (url: string) => boolean }
+  /**
+   * Returns whether a request is cheap, and does harm if it is late, like a probe or the renewal of a lease.
+   * It does not wait behind the other requests of services.
+   */
+  readonly isUrgent?: ((url: string) => boolean) | undefined
   /** Called when the first client connects with HTTP/2. Without it, only HTTP/1.1 is served. */
   readonly http2?: (() => Promise<Http2Options>) | undefined
   readonly tls?: TlsServer | undefined

@@ -23,6 +23,7 @@ export const etcd = {
     // etcd has its probes and its metrics on both of its ports.
     servesMetrics: true,
     healthPaths: /^\/(?:health|(?:livez|readyz)(?:\/\w+)?)$/,
+    heartbeatPaths: /^\/v3(?:beta)?\/lease\/keepalive$/,
   },
   // Dashboards expect the metrics of etcd from every member, also from one without clients.
   loadsWith: [KV_TOPIC],

@@ -25,7 +25,7 @@ export class MemoryHttpServer implements HttpServer {
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
-    const { admit, handler, http2 = withoutGrpc, tls } = options
+    const { admit, http2 = withoutGrpc, tls } = options
     const connections = new Set<Connection>()
     const schedule = this.#clock instanceof VirtualClock ? this.#clock.schedule : undefined
     let opening: Promise<GrpcServer> | undefined
@@ -33,7 +33,7 @@ export class MemoryHttpServer implements HttpServer {
     const open = async () => {
       const { methods, limits } = await http2()
       if (schedule) schedule.awaitsImmediates = true
-      server = new GrpcServer(methods, this.#clock, limits, handler)
+      server = new GrpcServer(methods, this.#clock, limits, options)
       return server
     }
     const accept = (connection: Connection): ConnectionEvents => {

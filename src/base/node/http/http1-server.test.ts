@@ -6,8 +6,10 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { admitAll } from '../../../../test/support/fakes/admit-all.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import type { HttpRequest, HttpResponse, ServeOptions } from '../../http/http.ts'
 import type { Listener } from '../../network.ts'
+import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import type { Http1ServerLimits } from './http1-server.ts'
 import { NodeHttpServer } from './node-http-server.ts'
 
@@ -245,4 +247,26 @@ test('clients that hang up cannot queue any number of requests, nor keep out hea
   expect((await fetch(`${url}/health`)).status).toBe(200)
   work.resolve(hello)
   expect((await fetch(url)).status).toBe(200)
+})
+
+test('answers an urgent request while background work has to wait', async () => {
+  const rest = Promise.withResolvers<() => void>()
+  const core = { offer() {}, rest: (_ms: number, resume: () => void) => rest.resolve(resume) }
+  const clock = Object.assign(new ManualClock(), { core })
+  const begun: string[] = []
+  const respond = ({ url }: HttpRequest): HttpResponse => {
+    begun.push(url)
+    return { status: 200, body: write => write('a').then(() => write('b')) }
+  }
+  const { url } = await serve(respond, { clock, isUrgent: path => path === '/urgent' })
+  clock.scheduler.clients.record(0, 0)
+  const group = new SchedulingGroup(clock, 'background')
+  for (let step = 0; step < 2; step++) void group.yield().then(() => clock.freeze(10))
+  const resume = await rest.promise
+  const other = fetch(`${url}/other`)
+  expect(await (await fetch(`${url}/urgent`)).text()).toBe('ab')
+  expect(begun).toEqual(['/urgent'])
+  clock.freeze(1_000)
+  resume()
+  expect(await (await other).text()).toBe('ab')
 })

@@ -19,6 +19,7 @@ import {
   HttpError,
   type HttpHandler,
   type HttpResponse,
+  type ServeOptions,
 } from '../../http/http.ts'
 import {
   type BodySink,
@@ -63,6 +64,7 @@ export interface Http1ServerLimits extends Http1Limits {
   readonly unreadBytesMax: number
   /** Returns whether a request is served however many others are under way, as a health check is. */
   readonly prefers?: (url: string) => boolean
+  readonly isUrgent?: ServeOptions['isUrgent']
   /** The clock by which a client is late with a body, or stalls in one. */
   readonly clock: Clock
 }
@@ -101,6 +103,8 @@ export class Http1Server {
   readonly #unread: UnreadResponses
   readonly #budget: SchedulingGroup
   readonly #turns: SchedulingGroup
+  /** Replaces both groups for urgent requests. */
+  readonly #urgent: SchedulingGroup
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   readonly #paddings = new WeakMap<Socket, PaddingLimit>()
   readonly #pieces: ChunkFloodLimiter
@@ -120,6 +124,7 @@ export class Http1Server {
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
     this.#budget = new SchedulingGroup(clock, 'background')
     this.#turns = new SchedulingGroup(clock, 'background')
+    this.#urgent = new SchedulingGroup(clock, 'foreground')
     this.#pieces = new ChunkFloodLimiter(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
 
@@ -228,13 +233,15 @@ export class Http1Server {
     // A lock may take any time, and so may the next change of a stream.
     response.setTimeout(0)
     const clientHost = request.socket.remoteAddress ?? ''
+    const urgent = this.#limits.isUrgent?.(request.url ?? '') ? this.#urgent : undefined
+    const budget = urgent ?? this.#budget
     let answer: HttpResponse
     this.#requests++
     try {
       // Otherwise a client that hangs up after each request could queue any amount of work.
       if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
         throw new HttpError(refusalOf(503))
-      await this.#turns.wait()
+      await (urgent ?? this.#turns).wait()
       if (request.httpVersion === '1.1' && request.headers.host === undefined) {
         response.shouldKeepAlive = false
         throw new HttpError(refusalOf(400))
@@ -249,7 +256,7 @@ export class Http1Server {
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },
         headerNames: () => Object.keys(request.headers),
-        body: bodyOf(body, this.#budget, gone.signal),
+        body: bodyOf(body, budget, gone.signal),
         signal: gone.signal,
         free: freeOwn,
         disconnect: () => void response.destroy(),
@@ -261,7 +268,7 @@ export class Http1Server {
     // A stream may last for days, and does not need the body any more.
     body.release()
     try {
-      await this.#send(response, answer, body, gone)
+      await this.#send(response, answer, body, budget, gone)
     } catch {
       response.destroy()
     }
@@ -272,13 +279,14 @@ export class Http1Server {
     response: ServerResponse,
     answer: HttpResponse,
     received: Http1Body,
+    budget: SchedulingGroup,
     gone: AbortController,
   ): Promise<void> {
     const { socket, method = '' } = response.req
     const { clock, stalledMs } = this.#limits
     const reply = replyOf(answer, method)
     const stream = () => {
-      const pacing = { clock, budget: this.#budget, stallMs: answer.stallMs }
+      const pacing = { clock, budget, stallMs: answer.stallMs }
       return streamBody(answer, reply, sinkOf(response, new MemoryAccount(this.#parts), pacing, gone))
     }
     if (reply.bytes) {

@@ -8,7 +8,7 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
 import type { GrpcServer } from '../../grpc/grpc-server.ts'
-import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../../http/http.ts'
+import type { Http2Options, HttpServer, ServeOptions } from '../../http/http.ts'
 import type { Address, Listener } from '../../network.ts'
 import { runsOnNode } from '../../runtime.ts'
 import { admitSocket } from '../admitted-socket.ts'
@@ -50,11 +50,11 @@ export class NodeHttpServer implements HttpServer {
   }
 
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
-    const { handler, http2, tls, evicts } = options
+    const { handler, http2, tls, evicts, isUrgent } = options
     // Otherwise the test's own client would load it first, with the fake.
     if (http2 && areImmediatesFaked()) loadWithRealTimers('node:http2')
     const sockets = new Set<Socket>()
-    const http1 = new Http1Server(handler, { ...options.http1, ...evicts, ...this.#limits })
+    const http1 = new Http1Server(handler, { ...options.http1, ...evicts, isUrgent, ...this.#limits })
     const network = new NodeNetwork()
     let opening: Promise<GrpcServer> | undefined
     let grpc: GrpcServer | undefined
@@ -70,7 +70,7 @@ export class NodeHttpServer implements HttpServer {
         const isHttp2 = await startsWithHttp2(socket, this.#silenceMs).catch(() => undefined)
         if (isHttp2 === undefined) return void socket.destroy()
         if (!isHttp2 || !http2) return http1.accept(socket)
-        opening ??= openHttp2(http2, handler, this.#ownsProcess, this.#limits.clock).catch(error => {
+        opening ??= openHttp2(http2, options, this.#ownsProcess, this.#limits.clock).catch(error => {
           opening = undefined // the next client tries again
           throw error
         })
@@ -175,7 +175,7 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
 
 async function openHttp2(
   open: () => Promise<Http2Options>,
-  handler: HttpHandler,
+  http: ServeOptions,
   ownsProcess: boolean,
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
@@ -186,7 +186,7 @@ async function openHttp2(
   const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   // Last, because V8 refuses cached code after a change of its flags.
   if (ownsProcess && runsOnNode()) tuneHeapForHttp2()
-  return new GrpcServer(methods, clock, limits, handler)
+  return new GrpcServer(methods, clock, limits, http)
 }
 
 async function requireWorkingHttp2(): Promise<void> {
