@@ -192,8 +192,12 @@ function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<
     yield message
 }
 
-async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {
-  yield* messages
+/** A body can have thousands of messages, and nothing else limits the work for a client that has gone. */
+async function* untilGone<T>(messages: Iterable<T>, gone: AbortSignal): AsyncIterable<T> {
+  for (const message of messages) {
+    yield message
+    if (gone.aborted) return
+  }
 }
 
 /**
@@ -212,13 +216,15 @@ async function answerStream(
   const send: MessageStream['send'] = async response => {
     started.resolve()
     const write = await writer.promise
+    if (signal.aborted) return response instanceof StreamedMessage ? response.release() : undefined
     if (!(response instanceof StreamedMessage))
       return write(`${JSON.stringify({ result: protobufToJson(method.response, response) })}\n`)
     await write('{"result":')
     await writeStreamed(method.response, response, write)
     await write('}\n')
   }
-  const served = method.stream({ headers: header, requests: allOf(messagesOf(method, text)), send, signal })
+  const requests = untilGone(messagesOf(method, text), signal)
+  const served = method.stream({ headers: header, requests, send, signal })
   try {
     await Promise.race([started.promise, served])
   } catch (error) {

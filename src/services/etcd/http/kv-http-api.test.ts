@@ -2,10 +2,12 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { begin, openWeb } from '../../../../test/support/clients/store-web.ts'
 import { seed } from '../../../../test/support/harness/seeds.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { AlarmType } from '../../../kv/machine/alarms.ts'
 import { id64, string } from '../../../protocol/protobuf/protobuf-message.ts'
 import { blockingUnary, streaming } from '../grpc/method.ts'
+import { serveGateway } from './gateway.ts'
 
 test('health, version and unknown paths do not start the store', async () => {
   const { ask, countOpened } = await openWeb()
@@ -352,6 +354,20 @@ test('the gateway ends a stream with its error, or answers with the error if not
     body: '{"text":"mine"}',
   })
   expect((await ask('POST /v3/lock/unlock', { body: '{}' })).status).toBe(501)
+})
+
+test('the gateway passes on no more messages of a stream when its client has gone', async () => {
+  const Message = { id: id64(1, { name: 'ID' }) }
+  const gone = new AbortController()
+  let taken = 0
+  const LeaseKeepAlive = streaming(Message, Message, async ({ requests }) => {
+    for await (const _ of requests) if (++taken === 3) gone.abort()
+  })
+  const request = { method: 'POST', body: Buffer.from('{}'.repeat(1_000)), signal: gone.signal }
+  await serveGateway('/v3/lease/keepalive', request as HttpRequest<Buffer>, async () => ({
+    'etcdserverpb.Lease': { LeaseKeepAlive },
+  }))
+  expect(taken).toBe(3)
 })
 
 test('the gateway refuses a stream with a large body, which it would keep for as long as it lasts', async () => {
