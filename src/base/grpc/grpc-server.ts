@@ -11,7 +11,7 @@
 import type { Clock, Timer } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler, ServeOptions } from '../http/http.ts'
-import { handleUnlessAbandoned } from '../http/http-exchange.ts'
+import { handleUnlessAbandoned, mayBeUrgent } from '../http/http-exchange.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
@@ -88,7 +88,8 @@ export class GrpcServer {
       if (isGrpc(headers))
         return new GrpcCall({ stream, headers, methods, clock, budget, prioritize, limits, client })
       const { handler, isUrgent } = this.#http
-      const urgent = isUrgent?.(headers.get(':path')!) ? enter(this.#urgent) : undefined
+      const isSmall = mayBeUrgent(headers.get(':method'), stream.contentLength)
+      const urgent = isSmall && isUrgent?.(headers.get(':path')!) ? enter(this.#urgent) : undefined
       const handle: HttpHandler = request =>
         (urgent ?? this.#turns).run(() => handleUnlessAbandoned(handler, request))
       return new HttpCall(stream, headers, handle, client, urgent ?? budget)

@@ -20,6 +20,7 @@ import {
 } from './http.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
+const URGENT_BYTES_MAX = 128
 /** The syntax of values (RFC 9110 §5). HTTP/2 also forbids space around one. */
 const INVALID_VALUE = /[^\t -~\x80-\xff]|^[\t ]|[\t ]$/
 /** The headers that belong to the server, because they describe the connection (RFC 9113 §8.2.2). */
@@ -41,6 +42,16 @@ export function refusalOf(status: keyof typeof REASONS): HttpResponse {
 /** Returns the response for what a handler has thrown. Other errors may have secrets in their messages. */
 export function responseTo(error: unknown): HttpResponse {
   return error instanceof HttpError ? error.response : refusalOf(500)
+}
+
+/**
+ * Returns whether a request is small enough to be urgent. Otherwise a few large ones would keep the others
+ * of their kind waiting.
+ */
+export function mayBeUrgent(method: string | undefined, contentLength: number | undefined): boolean {
+  return contentLength === undefined
+    ? method === 'GET' || method === 'HEAD'
+    : contentLength <= URGENT_BYTES_MAX
 }
 
 /** Calls a handler after its request has waited, unless the request only reads and its client has gone. */

@@ -167,7 +167,7 @@ export interface ServeOptions {
   readonly evicts?: { readonly prefers: (url: string) => boolean }
   /**
    * Returns whether a request is cheap, and does harm if it is late, like a probe or the renewal of a lease.
-   * It does not wait behind the other requests of services.
+   * Unless its body is large, it does not wait behind the other requests of services.
    */
   readonly isUrgent?: ((url: string) => boolean) | undefined
   /** Called when the first client connects with HTTP/2. Without it, only HTTP/1.1 is served. */

@@ -249,7 +249,7 @@ test('clients that hang up cannot queue any number of requests, nor keep out hea
   expect((await fetch(url)).status).toBe(200)
 })
 
-test('answers an urgent request while background work has to wait', async () => {
+test('answers an urgent request while background work has to wait, unless its body is large', async () => {
   const rest = Promise.withResolvers<() => void>()
   const core = { offer() {}, rest: (_ms: number, resume: () => void) => rest.resolve(resume) }
   const clock = Object.assign(new ManualClock(), { core })
@@ -263,10 +263,11 @@ test('answers an urgent request while background work has to wait', async () => 
   const group = new SchedulingGroup(clock, 'background')
   for (let step = 0; step < 2; step++) void group.yield().then(() => clock.freeze(10))
   const resume = await rest.promise
-  const other = fetch(`${url}/other`)
+  const others = [fetch(`${url}/other`), fetch(`${url}/urgent`, { method: 'POST', body: 'x'.repeat(1_000) })]
+  await expect.poll(() => clock.scheduler.background.length).toBe(3)
   expect(await (await fetch(`${url}/urgent`)).text()).toBe('ab')
   expect(begun).toEqual(['/urgent'])
   clock.freeze(1_000)
   resume()
-  expect(await (await other).text()).toBe('ab')
+  for (const other of others) expect(await (await other).text()).toBe('ab')
 })

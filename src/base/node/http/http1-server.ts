@@ -25,6 +25,7 @@ import {
   type BodySink,
   bodyOf,
   handleUnlessAbandoned,
+  mayBeUrgent,
   type Reply,
   refusalOf,
   replyOf,
@@ -233,7 +234,8 @@ export class Http1Server {
     // A lock may take any time, and so may the next change of a stream.
     response.setTimeout(0)
     const clientHost = request.socket.remoteAddress ?? ''
-    const urgent = this.#limits.isUrgent?.(request.url ?? '') ? this.#urgent : undefined
+    const isSmall = mayBeUrgent(request.method, body.contentLength)
+    const urgent = isSmall && this.#limits.isUrgent?.(request.url ?? '') ? this.#urgent : undefined
     const budget = urgent ?? this.#budget
     let answer: HttpResponse
     this.#requests++
