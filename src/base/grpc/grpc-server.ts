@@ -56,7 +56,7 @@ export class GrpcServer {
   readonly #budget: SchedulingGroup
   readonly #turns: SchedulingGroup
   readonly #heartbeats: FastLane
-  /** For urgent requests without gRPC. Anybody can send those, so they do not share a lane with heartbeats. */
+  /** For urgent requests without gRPC. Anybody can send those, so heartbeats do not share their lane. */
   readonly #urgent: FastLane
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined

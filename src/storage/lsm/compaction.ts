@@ -5,13 +5,13 @@
 import type { LsmShape } from '../engine-shape.ts'
 import { type LevelLimits, type LevelTable, type LsmCompaction, pickCompaction } from './compaction-picker.ts'
 import type { TableWork } from './flush.ts'
+import { SLOW_FACTOR } from './lsm-options.ts'
 import { mergeTables, type TableMerge } from './merge.ts'
 import type { SsTable } from './table/table.ts'
 import type { TableDescription } from './table/table-builder.ts'
 import { newRestRatio } from './time-slices.ts'
 import { pickFilesToCollect } from './values/value-garbage.ts'
 import { LSM_LEVELS } from './version.ts'
-import { SLOW_FACTOR } from './write-controller.ts'
 
 /**
  * Merges that write at least this many bytes run in a thread, which needs 25 MiB of memory. Smaller merges
@@ -71,7 +71,7 @@ export class Compactor {
   }
 
   /**
-   * Must be called when level 0 has changed. Merges rest less with each table beyond its limit, and not at all
+   * Must be called when level 0 has changed. Merges rest less with each further table, and stop resting
    * before writers have to slow down.
    */
   adaptPace(): void {

@@ -48,6 +48,11 @@ export interface LsmOptions {
   manifestBytes?: number
 }
 
+/** Writers slow down if the number of tables in level 0 reaches this multiple of `level0Tables`. */
+export const SLOW_FACTOR = 2
+/** Writers must wait if the number of tables in level 0 reaches this multiple of `level0Tables`. */
+export const STOP_FACTOR = 3
+
 type Defaults = Required<Omit<LsmOptions, 'disk' | 'clock' | 'folder' | 'walSegmentBytes'>>
 
 const DEFAULTS: Defaults = {

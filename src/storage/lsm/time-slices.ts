@@ -11,8 +11,8 @@ import type { PendingLoad } from './table/cursor.ts'
 const ENTRIES_PER_LOOK = 64
 
 /**
- * How many times as long as it works a merge rests beside Kafka's clients. It is in shared memory, so that the
- * event loop can speed up a merge in a thread.
+ * How many times as long as it works a merge rests beside Kafka's clients. It is in shared memory, so that
+ * the event loop can speed up a merge in a thread.
  */
 export type RestRatio = Float64Array
 

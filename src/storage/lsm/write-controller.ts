@@ -9,15 +9,12 @@
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import type { LsmMaintenance } from './lsm-maintenance.ts'
+import { SLOW_FACTOR, STOP_FACTOR } from './lsm-options.ts'
 import type { Memtables } from './memtables.ts'
 import type { VersionSet } from './version-set.ts'
 
 /** Maximum number of full memtables that wait for their flush. If there are more, writers must wait. */
 const FULL_MEMTABLES_MAX = 2
-/** Writers slow down if the number of tables in level 0 reaches this multiple of `level0Tables`. */
-export const SLOW_FACTOR = 2
-/** Writers must wait if the number of tables in level 0 reaches this multiple of `level0Tables`. */
-const STOP_FACTOR = 3
 /** Number of operations after which writers wait for the next turn. They take a few milliseconds. */
 const OPERATIONS_PER_TURN = 1_024
 
