@@ -50,6 +50,8 @@ export const floods: Record<string, (stage: Stage, node: ClusterNode, name: stri
       const body = await response.text()
       if (!response.ok) throw new Error(`${response.status} ${body}`)
     }
+    // The first request for a page loads its code and opens its service, which would take most of the flood.
+    for (const number of paths.keys()) await send(number).catch(() => {})
     return { send, close: () => closing.abort() }
   },
   'the key-value store': async (stage, node, name) =>
