@@ -184,7 +184,7 @@ function clockOf(life: Life, clock: Clock): Clock {
       return { cancel }
     },
     // Work that waits must stop with its process.
-    scheduler: new Scheduler(loop, clock.scheduler.clients),
+    scheduler: new Scheduler(loop, clock.scheduler),
   }
 }
 

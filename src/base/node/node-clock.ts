@@ -7,7 +7,7 @@
 
 import type { Clock, Timer } from '../clock.ts'
 import { runsOnNode } from '../runtime.ts'
-import type { SharedCore } from '../scheduling/run-queue.ts'
+import type { SharedCore } from '../scheduling/event-loop.ts'
 import { Scheduler } from '../scheduling/scheduler.ts'
 import { realTime, type TimeSource } from './time/real-time.ts'
 

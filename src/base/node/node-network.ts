@@ -8,7 +8,7 @@
  */
 
 import { writeSync, writevSync } from 'node:fs'
-import { createServer, connect as dial, type Socket } from 'node:net'
+import { connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { joinInto } from '../buffer-pool.ts'
 import { guardEvents, guardScheduler, type OnFault, runGuarded } from '../connection-fault.ts'
@@ -22,20 +22,18 @@ import {
   SOCKET_READ_BYTES_MIN,
 } from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
-import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './dns-cache.ts'
+import { DIAL_OPTIONS, ipAddressesOf } from './dns-cache.ts'
 import { socketAddressesOf } from './node-address.ts'
-import { NodeClock } from './node-clock.ts'
 import { withoutFirst } from './node-file.ts'
 import { onFirstByte } from './plain-or-tls.ts'
 import { isNodeSocket, readInto } from './read-into.ts'
-import { faultHandlerOf, guardAccept, guardSocket, inheritGuard } from './socket-guard.ts'
-import { afterTick, areTicksFaked } from './time/real-time.ts'
+import { faultHandlerOf, guardSocket, inheritGuard } from './socket-guard.ts'
+import { listenOnTcp, TCP_KEEP_ALIVE_MS } from './tcp-listener.ts'
+import { afterTick } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
 import { adoptSecured, channelBindingOf, serveWithTls } from './tls-connection.ts'
 
-const BACKLOG = 1_024
-const KEEP_ALIVE_MS = 60_000
 /**
  * Buffers with fewer bytes than this are joined into one buffer before they are sent. Copying them takes less
  * time than passing each of them to the system call separately.
@@ -49,10 +47,6 @@ const DIRECT_BYTES_MAX = 512 << 10
 const NOTHING: readonly Uint8Array[] = []
 /** The acceptors for `startTls`. Each one has parsed its certificates. */
 const acceptors = new WeakMap<TlsServer, TlsAcceptor>()
-const STUCK_MS = 1_000
-const FAKED_TICKS =
-  'process.nextTick is faked, and no socket of Node works without it; ' +
-  "leave it out of the fake timers, as in useFakeTimers({ toNotFake: ['nextTick'] })"
 
 export class NodeNetwork implements Network {
   #readBuffer: Buffer | undefined
@@ -60,49 +54,21 @@ export class NodeNetwork implements Network {
   async listen(
     address: Address,
     accept: (connection: Connection) => ConnectionEvents,
-    failed: (error: Error) => void = () => {},
+    failed?: (error: Error) => void,
     tls?: TlsServer,
   ): Promise<Listener> {
-    const host = await bindAddressOf(address.host)
-    const options = {
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: KEEP_ALIVE_MS,
-      pauseOnConnect: true,
-    }
-    return new Promise((resolve, reject) => {
-      const acceptor = tls && new TlsAcceptor(tls)
-      const begin = (accepted: Socket) => {
-        if (!acceptor) return this.#begin(accepted, accept)
-        if (!tls.acceptsPlain) return void serveWithTls(accepted, acceptor, accept)
-        onFirstByte(accepted, tls.handshakeMs, isTls => {
-          if (isTls) serveWithTls(accepted, acceptor, accept)
-          else this.adopt(accepted, accept)
-        })
-      }
-      const server = createServer(options, guardAccept(begin, failed))
-      server.once('error', reject)
-      // jest fakes only its own copy of `process`, which does no harm. So the fake alone is no reason to
-      // fail.
-      const stuck =
-        areTicksFaked() &&
-        new NodeClock({ keepsAlive: true }).after(STUCK_MS, () => reject(new Error(FAKED_TICKS)))
-      server.listen({ host, port: address.port, backlog: BACKLOG }, () => {
-        // After the server has started, an error affects only a single connection, and must not end the
-        // process.
-        if (stuck) stuck.cancel()
-        server.off('error', reject)
-        server.on('error', failed)
-        const bound = server.address()
-        if (bound === null || typeof bound === 'string') return reject(new Error('no address was bound'))
-        resolve({
-          address: { host: bound.address, port: bound.port },
-          // `server.close` frees the port immediately. Its callback is not used, because it would also wait
-          // until all connections have ended.
-          close: async () => void server.close(),
-        })
+    const acceptor = tls && new TlsAcceptor(tls)
+    const begin = (accepted: Socket) => {
+      if (!acceptor) return this.#begin(accepted, accept)
+      if (!tls.acceptsPlain) return void serveWithTls(accepted, acceptor, accept)
+      onFirstByte(accepted, tls.handshakeMs, isTls => {
+        if (isTls) serveWithTls(accepted, acceptor, accept)
+        else this.adopt(accepted, accept)
       })
-    })
+    }
+    const { server, bound } = await listenOnTcp(address, { accept: begin, failed, pauseOnConnect: true })
+    // `server.close` frees the port immediately. Its callback would wait for the end of all connections.
+    return { address: bound, close: async () => void server.close() }
   }
 
   connect(
@@ -124,7 +90,7 @@ export class NodeNetwork implements Network {
       socket.once(tls ? 'secureConnect' : 'connect', () => {
         socket.off('error', fail)
         signal?.removeEventListener('abort', abort)
-        socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)
+        socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS)
         let reason: Error | undefined
         guardSocket(socket, fault => {
           reason = fault

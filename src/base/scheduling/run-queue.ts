@@ -8,7 +8,8 @@
  *
  * Invariants:
  * - The waiters of a flow resume in the order of their calls.
- * - At least one waiter resumes in every second turn or after a rest, whatever else the loop has to do.
+ * - At least one waiter resumes in every second turn, whatever else the loop has to do. Only a rest and a
+ *   drain of the `AcceptBacklog` postpone that.
  * - A rest is shorter than the round before it.
  * - Up to its limit, a share is at least the time that the clients have taken in the round before it.
  *
@@ -16,23 +17,9 @@
  */
 
 import { FairQueue } from '../collections/fair-queue.ts'
+import type { AcceptBacklog } from './accept-backlog.ts'
 import type { ClientActivity } from './client-activity.ts'
-
-/** The part of a `Clock` that scheduling is built on. */
-export interface EventLoop {
-  mono(): number
-  soon(run: () => void): void
-  /** Undefined if the loop does not compete for a core, or cannot sleep briefly enough. */
-  readonly core?: SharedCore | undefined
-}
-
-/** The ways in which a thread leaves its core to others. */
-export interface SharedCore {
-  /** Lets the operating system run the threads that wait for this core. */
-  offer(): void
-  /** Calls `resume` after a time in which the event loop only serves its other work. */
-  rest(ms: number, resume: () => void): void
-}
+import type { EventLoop } from './event-loop.ts'
 
 export interface RunQueuePolicy {
   /** The largest time of a turn for new work, and again for the work that has waited. */
@@ -56,11 +43,14 @@ const SHARE_RATIO_STEP = 1 / 80
 /** No timer is shorter than a millisecond, so a smaller excess of a round causes no rest. */
 const REST_MS_MIN = 0.5
 const REST_MS_MAX = 10
+/** The share of new work during a drain. A client that sends little does not notice the drain. */
+const DRAIN_SHARE_MS = 0.25
 const TASKS_MIN = 8
 const TASKS_MAX = 256
 
 export class RunQueue {
   readonly #loop: EventLoop
+  readonly #accepts: AcceptBacklog
   readonly #policy: RunQueuePolicy
   readonly #waiting = new FairQueue<() => void, Flow>()
   #shareMs: number
@@ -73,8 +63,9 @@ export class RunQueue {
   #roundBeganMs = 0
   #busyBeforeMs = 0
 
-  constructor(loop: EventLoop, policy: RunQueuePolicy) {
+  constructor(loop: EventLoop, accepts: AcceptBacklog, policy: RunQueuePolicy) {
     this.#loop = loop
+    this.#accepts = accepts
     this.#policy = policy
     this.#shareMs = policy.shareMs
   }
@@ -82,7 +73,7 @@ export class RunQueue {
   /** Returns whether more work may begin in this turn. */
   hasTime(nowMs = this.#loop.mono()): boolean {
     if (this.#isResting) return false
-    if (nowMs - this.#beganMs < this.#shareMs) return true
+    if (nowMs - this.#beganMs < (this.#accepts.isDraining ? DRAIN_SHARE_MS : this.#shareMs)) return true
     if (this.#isSameTurn) return false
     // Only rounds adapt the share, and work whose steps fit into it never waits for one.
     if (!this.#isScheduled) this.#shareMs = Math.min(this.#shareMs, this.#turnTargetMs(nowMs) / 2)
@@ -144,6 +135,13 @@ export class RunQueue {
   /** Each waiter continues in a task of its own, so that the clock includes the promises of those before. */
   #schedule(tasksMax: number, hasSkipped = false): void {
     const loop = this.#loop
+    if (this.#accepts.isDraining) {
+      this.#accepts.afterDrain(() => {
+        this.#beginRound(loop.mono())
+        this.#schedule(tasksMax, true)
+      })
+      return
+    }
     const scheduledMs = loop.mono()
     let flow: Flow | undefined
     let quantumEndMs = 0
@@ -160,6 +158,7 @@ export class RunQueue {
     }
     loop.soon(() => {
       const nowMs = loop.mono()
+      if (this.#accepts.isDraining) return
       if (!hasSkipped && nowMs - scheduledMs > (this.#policy.skipAfterMs ?? Infinity)) return
       this.#beginShare(nowMs)
       resume(nowMs)
