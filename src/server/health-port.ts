@@ -19,7 +19,8 @@ import { bindPort, type OpenPort, type PortContext, type PortTexts } from './por
 
 const SETTING = 'loggerhead.http.port'
 const PROBE_PATH = /^\/(?:health|livez|readyz)(?:\/|$)/
-const MONITORING_PATH = /^\/(?:health|livez|readyz|metrics)(?:\/|$)/
+/** A scrape is too much work to be urgent, but the port keeps room for it. */
+const METRICS_PATH = /^\/metrics(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
 const TEXTS: Omit<PortTexts, 'isOpen'> = {
@@ -32,7 +33,7 @@ const TEXTS: Omit<PortTexts, 'isOpen'> = {
 }
 
 export function isMonitoringPath(path: string): boolean {
-  return MONITORING_PATH.test(path)
+  return PROBE_PATH.test(path) || METRICS_PATH.test(path)
 }
 
 function openNoticeOf(config: Config, port: number): string {
@@ -63,7 +64,7 @@ export function openHealthPort(
   return bindPort(context, { name: 'http', setting: SETTING, endpoints }, texts, {
     admit: limiter.admitFromReserve,
     http1: { ...LIMITS, connectionsMax: limiter.fitReserve(LIMITS.connectionsMax) },
-    evicts: { prefers: url => MONITORING_PATH.test(pathOf(url)) },
+    evicts: { prefers: url => isMonitoringPath(pathOf(url)) },
     isUrgent: url => PROBE_PATH.test(pathOf(url)),
     async handler(request) {
       const response = await guarded(request)

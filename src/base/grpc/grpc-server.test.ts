@@ -188,6 +188,27 @@ describe('a connection', () => {
     expect(begun.lastIndexOf('/urgent')).toBeLessThan(20)
   })
 
+  test.each([100, 400])(
+    'serves the first call of a connection before the backlog of %i others',
+    async count => {
+      const clock = new Http2Clock()
+      const sizes: number[] = []
+      const unary = async (message: Buffer) => {
+        sizes.push(message.length)
+        clock.freeze(2)
+        return Buffer.of(1)
+      }
+      const server = new GrpcServer(new Map([['/a/Work', { unary }]]), clock, limits)
+      const busy = Array.from({ length: count }, () => new FrameClient(server))
+      for (const client of busy) client.send(PREFACE)
+      for (const client of busy) client.send(...callFrames(1, '/a/Work', Buffer.alloc(3_000)))
+      new FrameClient(server).send(PREFACE, ...callFrames(1, '/a/Work', Buffer.of(1)))
+      await clock.advance(10)
+      expect(sizes).toHaveLength(count + 1)
+      expect(sizes.indexOf(1)).toBeLessThan(20)
+    },
+  )
+
   test('sends a small response and its trailers in one write', async () => {
     const clock = new Http2Clock()
     const client = new FrameClient(new GrpcServer(methods, clock, limits))

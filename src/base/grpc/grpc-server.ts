@@ -11,7 +11,8 @@
 import type { Clock, Timer } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler, ServeOptions } from '../http/http.ts'
-import { handleUnlessAbandoned, mayBeUrgent } from '../http/http-exchange.ts'
+import { handleUnlessAbandoned } from '../http/http-exchange.ts'
+import { HttpLanes } from '../http/http-lanes.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
@@ -27,37 +28,25 @@ import { accountsOf, type Memory, poolsOf } from './http2-memory.ts'
  * cluster, and use some of the connections later, or never.
  */
 const FIRST_CALL_MS = 60_000
+/** The bytes of a new connection that overtake the backlog of others: enough for a login and a first call. */
+const FIRST_BYTES = 2 << 10
 
 /** How the requests without gRPC are served. */
 type PlainHttp = Pick<ServeOptions, 'handler' | 'isUrgent'>
 
 const ONLY_GRPC: PlainHttp = { handler: async () => ({ status: 415 }) }
 
-/** The groups in which calls overtake the others. */
-interface FastLane {
-  readonly calls: SchedulingGroup
-  /** Reads their connections. These may carry any other call too, so they stay background work. */
-  readonly connections: SchedulingGroup
-}
-
-function newFastLane(clock: Clock): FastLane {
-  return {
-    calls: new SchedulingGroup(clock, 'foreground'),
-    connections: new SchedulingGroup(clock, 'background'),
-  }
-}
-
 export class GrpcServer {
   readonly memory: Memory<MemoryPool>
   readonly #methods: RpcMethods
   readonly #clock: Clock
   readonly #limits: RpcLimits
-  readonly #http: PlainHttp
-  readonly #budget: SchedulingGroup
-  readonly #turns: SchedulingGroup
-  readonly #heartbeats: FastLane
-  /** For urgent requests without gRPC. Anybody can send those, so heartbeats do not share their lane. */
-  readonly #urgent: FastLane
+  readonly #handler: HttpHandler
+  readonly #lanes: HttpLanes
+  /** Anybody can send urgent requests, so heartbeats do not share their groups. */
+  readonly #heartbeats: SchedulingGroup
+  /** The groups for connections that overtake others. They may carry any call, so this is background work. */
+  readonly #readers: { readonly [Kind in 'new' | 'heartbeats' | 'urgent']: SchedulingGroup }
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
@@ -66,40 +55,44 @@ export class GrpcServer {
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
-    this.#http = http
-    this.#turns = new SchedulingGroup(clock, 'background')
-    this.#budget = new SchedulingGroup(clock, 'background')
-    this.#heartbeats = newFastLane(clock)
-    this.#urgent = newFastLane(clock)
+    this.#handler = http.handler
+    this.#lanes = new HttpLanes(clock, http.isUrgent)
+    this.#heartbeats = new SchedulingGroup(clock, 'foreground')
+    const newReader = () => new SchedulingGroup(clock, 'background')
+    this.#readers = { new: newReader(), heartbeats: newReader(), urgent: newReader() }
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
   accept(client: Connection): ConnectionEvents {
     const clock = new ConnectionClock(this.#clock, error => failConnection(client, error))
     const methods = this.#methods
-    const budget = this.#budget
+    const budget = this.#lanes.transfers
     const limits = this.#limits
-    const enter = ({ calls, connections }: FastLane) => {
-      http2.readIn(connections)
-      return calls
+    let receivedBytes = 0
+    let reader: SchedulingGroup | undefined
+    const turns = () => reader ?? (receivedBytes <= FIRST_BYTES ? this.#readers.new : this.#lanes.starts)
+    const prioritize = () => {
+      reader = this.#readers.heartbeats
+      return this.#heartbeats
     }
-    const prioritize = () => enter(this.#heartbeats)
     const open: OpenStream = (stream, headers) => {
       if (isGrpc(headers))
         return new GrpcCall({ stream, headers, methods, clock, budget, prioritize, limits, client })
-      const { handler, isUrgent } = this.#http
-      const isSmall = mayBeUrgent(headers.get(':method'), stream.contentLength)
-      const urgent = isSmall && isUrgent?.(headers.get(':path')!) ? enter(this.#urgent) : undefined
+      const lane = this.#lanes.laneOf(headers.get(':path')!, stream.contentLength)
+      if (lane.isUrgent) reader ??= this.#readers.urgent
       const handle: HttpHandler = request =>
-        (urgent ?? this.#turns).run(() => handleUnlessAbandoned(handler, request))
-      return new HttpCall(stream, headers, handle, client, urgent ?? budget)
+        lane.start.run(() => handleUnlessAbandoned(this.#handler, request))
+      return new HttpCall(stream, headers, handle, client, lane)
     }
-    const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, this.#turns)
+    const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, turns)
     this.#checkStallsLater()
     this.#connections.add(http2)
     const watch = this.#watchIdle(http2)
     return {
-      data: bytes => http2.data(bytes),
+      data(bytes) {
+        receivedBytes += bytes.length
+        http2.data(bytes)
+      },
       drain() {},
       close: () => {
         watch.cancel()

@@ -18,9 +18,9 @@ import {
   responseTo,
   streamBody,
 } from '../http/http-exchange.ts'
+import type { RequestLane } from '../http/http-lanes.ts'
 import type { Connection } from '../network.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, CONNECTION_ID, connectionIdOf } from '../rpc.ts'
-import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import {
   type Http2Stream,
@@ -40,7 +40,7 @@ export class HttpCall implements StreamEvents, BodySource {
   readonly #stream: Http2Stream
   readonly #headers: RequestHeaders
   readonly #client: Client
-  readonly #budget: SchedulingGroup
+  readonly #lane: RequestLane
   /** The bytes of the body that the handler has not taken yet. */
   #unread = new GrowingBuffer()
   #hasWholeBody = false
@@ -53,9 +53,9 @@ export class HttpCall implements StreamEvents, BodySource {
     headers: RequestHeaders,
     handler: HttpHandler,
     client: Client,
-    budget: SchedulingGroup,
+    lane: RequestLane,
   ) {
-    this.#budget = budget
+    this.#lane = lane
     this.#stream = stream
     this.#headers = headers
     this.#client = client
@@ -169,7 +169,7 @@ export class HttpCall implements StreamEvents, BodySource {
       clientHost,
       header,
       headerNames,
-      body: bodyOf(this, this.#budget, signal),
+      body: bodyOf(this, this.#lane, signal),
       signal,
     })
   }
@@ -190,7 +190,7 @@ export class HttpCall implements StreamEvents, BodySource {
     stream.stallMs = response.stallMs
     await streamBody(response, reply, {
       signal: stream.signal,
-      budget: this.#budget,
+      budget: this.#lane.transfer,
       write(part) {
         stream.send(bufferOf(part))
         return stream.whenReady()

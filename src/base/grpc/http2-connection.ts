@@ -100,7 +100,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     limits: RpcLimits,
     memory: Memory<MemoryAccount>,
     open: OpenStream,
-    turns: SchedulingGroup,
+    turns: () => SchedulingGroup,
   ) {
     this.#connection = connection
     this.clock = clock
@@ -136,11 +136,6 @@ export class Http2Connection implements StreamConnection, PacedReader {
    */
   get idleUsage(): number | undefined {
     return this.#streams.length === 0 ? this.requestCount : undefined
-  }
-
-  /** Lets the client's further bytes wait in another group. */
-  readIn(turns: SchedulingGroup): void {
-    this.#socket.turns = turns
   }
 
   expectTrailers(): void {

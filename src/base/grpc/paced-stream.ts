@@ -34,8 +34,8 @@ export interface PacedReader {
 }
 
 export class PacedStream extends ConnectionStream {
-  /** The group in which received bytes wait. */
-  turns: SchedulingGroup
+  /** Returns the group in which received bytes wait now. */
+  readonly #turns: () => SchedulingGroup
   readonly #connection: Connection
   readonly #reader: PacedReader
   #unread = NOTHING
@@ -45,10 +45,10 @@ export class PacedStream extends ConnectionStream {
   #isPaused = false
   #isDetached = false
 
-  constructor(connection: Connection, turns: SchedulingGroup, reader: PacedReader) {
+  constructor(connection: Connection, turns: () => SchedulingGroup, reader: PacedReader) {
     super(connection)
     this.#connection = connection
-    this.turns = turns
+    this.#turns = turns
     this.#reader = reader
   }
 
@@ -99,7 +99,7 @@ export class PacedStream extends ConnectionStream {
 
   feed(): void {
     if (!this.#isFeeding && this.#canFeed) {
-      const turn = this.turns.wait()
+      const turn = this.#turns().wait()
       if (turn) this.#feedAfter(turn)
       else this.#feedSlices()
     }
@@ -112,7 +112,11 @@ export class PacedStream extends ConnectionStream {
 
   #feedAfter(turn: Promise<void>): void {
     this.#isFeeding = true
-    turn.then(() => this.#feedSlices()).catch(error => this.#reader.fail(error))
+    const group = this.#turns()
+    // The bytes that arrive meanwhile may cost the connection its priority.
+    const resume = () =>
+      this.#turns() === group ? this.#feedSlices() : this.#feedAfter(this.#turns().yield())
+    turn.then(resume).catch(error => this.#reader.fail(error))
   }
 
   #feedSlices(): void {
@@ -123,10 +127,10 @@ export class PacedStream extends ConnectionStream {
       const bytes = this.#unread
       this.#unread = bytes.length > SLICE_BYTES ? bytes.subarray(SLICE_BYTES) : NOTHING
       this.push(bytes.length > SLICE_BYTES ? bytes.subarray(0, SLICE_BYTES) : bytes)
-      if (requestsMax === 0 || !this.turns.hasTime || this.#reader.requestCount >= requestsMax) break
+      if (requestsMax === 0 || !this.#turns().hasTime || this.#reader.requestCount >= requestsMax) break
     }
     this.#isFeeding = false
-    if (this.#canFeed) this.#feedAfter(this.turns.yield())
+    if (this.#canFeed) this.#feedAfter(this.#turns().yield())
     this.#pauseOrResume()
   }
 
@@ -142,7 +146,7 @@ export class PacedStream extends ConnectionStream {
   /** Node has taken a slice that had to wait. */
   override read(size?: number): Buffer | null {
     const slice = super.read(size)
-    if (slice && !this.#isFeeding && this.#canFeed) this.#feedAfter(this.turns.wait() ?? Promise.resolve())
+    if (slice && !this.#isFeeding && this.#canFeed) this.#feedAfter(this.#turns().wait() ?? Promise.resolve())
     return slice
   }
 

@@ -18,9 +18,9 @@ import {
   isHeaderName,
   type WritePart,
 } from './http.ts'
+import type { RequestLane } from './http-lanes.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
-const URGENT_BYTES_MAX = 128
 /** The syntax of values (RFC 9110 §5). HTTP/2 also forbids space around one. */
 const INVALID_VALUE = /[^\t -~\x80-\xff]|^[\t ]|[\t ]$/
 /** The headers that belong to the server, because they describe the connection (RFC 9113 §8.2.2). */
@@ -42,16 +42,6 @@ export function refusalOf(status: keyof typeof REASONS): HttpResponse {
 /** Returns the response for what a handler has thrown. Other errors may have secrets in their messages. */
 export function responseTo(error: unknown): HttpResponse {
   return error instanceof HttpError ? error.response : refusalOf(500)
-}
-
-/**
- * Returns whether a request is small enough to be urgent. Otherwise a few large ones would keep the others
- * of their kind waiting.
- */
-export function mayBeUrgent(method: string | undefined, contentLength: number | undefined): boolean {
-  return contentLength === undefined
-    ? method === 'GET' || method === 'HEAD'
-    : contentLength <= URGENT_BYTES_MAX
 }
 
 /** Calls a handler after its request has waited, unless the request only reads and its client has gone. */
@@ -83,7 +73,7 @@ export interface BodySource {
 }
 
 /** Returns the body that a handler gets. */
-export function bodyOf(source: BodySource, budget: SchedulingGroup, gone: AbortSignal): HttpBody {
+export function bodyOf(source: BodySource, lane: RequestLane, gone: AbortSignal): HttpBody {
   let isUsed = false
   const begin = () => {
     // The rest of a body must not look like the whole.
@@ -96,9 +86,11 @@ export function bodyOf(source: BodySource, budget: SchedulingGroup, gone: AbortS
       if ((source.contentLength ?? 0) > bytesMax) throw new HttpError(refusalOf(413))
       begin()
       const body = await source.readWhole(bytesMax)
+      const turn = lane.recordBody(body.length)
+      if (turn) await turn
       if (body.length <= SMALL_MESSAGE_BYTES) return body
       // The handler parses it next, and hundreds of bodies may have ended in this turn.
-      await budget.yield()
+      await lane.transfer.yield()
       if (gone.aborted) throw new HttpError(refusalOf(400))
       return body
     },

@@ -254,7 +254,8 @@ test('answers an urgent request while background work has to wait, unless its bo
   const core = { offer() {}, rest: (_ms: number, resume: () => void) => rest.resolve(resume) }
   const clock = Object.assign(new ManualClock(), { core })
   const begun: string[] = []
-  const respond = ({ url }: HttpRequest): HttpResponse => {
+  const respond = async ({ url, body }: HttpRequest): Promise<HttpResponse> => {
+    await body.read(1_000)
     begun.push(url)
     return { status: 200, body: write => write('a').then(() => write('b')) }
   }
@@ -263,10 +264,14 @@ test('answers an urgent request while background work has to wait, unless its bo
   const group = new SchedulingGroup(clock, 'background')
   for (let step = 0; step < 2; step++) void group.yield().then(() => clock.freeze(10))
   const resume = await rest.promise
-  const others = [fetch(`${url}/other`), fetch(`${url}/urgent`, { method: 'POST', body: 'x'.repeat(1_000) })]
-  await expect.poll(() => clock.scheduler.background.length).toBe(3)
+  const post = (body: string | ReadableStream) =>
+    fetch(`${url}/urgent`, { method: 'POST', body, duplex: 'half' })
+  const chunked = (bytes: number) => ReadableStream.from([Buffer.alloc(bytes)])
+  const others = [fetch(`${url}/other`), post('x'.repeat(1_000)), post(chunked(1_000))]
+  await expect.poll(() => clock.scheduler.background.length).toBe(4)
   expect(await (await fetch(`${url}/urgent`)).text()).toBe('ab')
-  expect(begun).toEqual(['/urgent'])
+  expect(await (await post(chunked(20))).text()).toBe('ab')
+  expect(begun).toEqual(['/urgent', '/urgent'])
   clock.freeze(1_000)
   resume()
   for (const other of others) expect(await (await other).text()).toBe('ab')

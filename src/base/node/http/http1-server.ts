@@ -25,13 +25,13 @@ import {
   type BodySink,
   bodyOf,
   handleUnlessAbandoned,
-  mayBeUrgent,
   type Reply,
   refusalOf,
   replyOf,
   responseTo,
   streamBody,
 } from '../../http/http-exchange.ts'
+import { HttpLanes } from '../../http/http-lanes.ts'
 import { MemoryAccount, MemoryPool } from '../../memory-pool.ts'
 import {
   CERTIFICATE_SUBJECT,
@@ -41,7 +41,7 @@ import {
   STREAMING_BYTES,
 } from '../../rpc.ts'
 import { runsOnNode } from '../../runtime.ts'
-import { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
+import type { SchedulingGroup } from '../../scheduling/scheduling-group.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
 import { NodeClock } from '../node-clock.ts'
@@ -102,10 +102,7 @@ export class Http1Server {
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
   readonly #unread: UnreadResponses
-  readonly #budget: SchedulingGroup
-  readonly #turns: SchedulingGroup
-  /** Replaces both groups for urgent requests. */
-  readonly #urgent: SchedulingGroup
+  readonly #lanes: HttpLanes
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   readonly #paddings = new WeakMap<Socket, PaddingLimit>()
   readonly #pieces: ChunkFloodLimiter
@@ -123,14 +120,17 @@ export class Http1Server {
     this.#bodies = { clock, requestMs, drops: new Semaphore(DROPS_PER_TURN), freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
-    this.#budget = new SchedulingGroup(clock, 'background')
-    this.#turns = new SchedulingGroup(clock, 'background')
-    this.#urgent = new SchedulingGroup(clock, 'foreground')
+    this.#lanes = new HttpLanes(clock, this.#limits.isUrgent)
     this.#pieces = new ChunkFloodLimiter(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
 
   get connectionsMax(): number {
     return this.#limits.connectionsMax
+  }
+
+  /** Whether a burst of connections would still be served. Some are accepted, but not handed over yet. */
+  get hasRoom(): boolean {
+    return this.#connections < 0.9 * this.connectionsMax
   }
 
   lastRequestOf(socket: Socket): Readonly<LastRequest> | undefined {
@@ -234,16 +234,14 @@ export class Http1Server {
     // A lock may take any time, and so may the next change of a stream.
     response.setTimeout(0)
     const clientHost = request.socket.remoteAddress ?? ''
-    const isSmall = mayBeUrgent(request.method, body.contentLength)
-    const urgent = isSmall && this.#limits.isUrgent?.(request.url ?? '') ? this.#urgent : undefined
-    const budget = urgent ?? this.#budget
+    const lane = this.#lanes.laneOf(request.url ?? '', body.contentLength)
     let answer: HttpResponse
     this.#requests++
     try {
       // Otherwise a client that hangs up after each request could queue any amount of work.
       if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
         throw new HttpError(refusalOf(503))
-      await (urgent ?? this.#turns).wait()
+      await lane.start.wait()
       if (request.httpVersion === '1.1' && request.headers.host === undefined) {
         response.shouldKeepAlive = false
         throw new HttpError(refusalOf(400))
@@ -258,7 +256,7 @@ export class Http1Server {
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },
         headerNames: () => Object.keys(request.headers),
-        body: bodyOf(body, budget, gone.signal),
+        body: bodyOf(body, lane, gone.signal),
         signal: gone.signal,
         free: freeOwn,
         disconnect: () => void response.destroy(),
@@ -270,7 +268,7 @@ export class Http1Server {
     // A stream may last for days, and does not need the body any more.
     body.release()
     try {
-      await this.#send(response, answer, body, budget, gone)
+      await this.#send(response, answer, body, lane.transfer, gone)
     } catch {
       response.destroy()
     }

@@ -5,18 +5,18 @@
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
 
-import { createServer, type Server, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
 import type { GrpcServer } from '../../grpc/grpc-server.ts'
 import type { Http2Options, HttpServer, ServeOptions } from '../../http/http.ts'
 import type { Address, Listener } from '../../network.ts'
 import { runsOnNode } from '../../runtime.ts'
 import { admitSocket } from '../admitted-socket.ts'
-import { bindAddressOf } from '../dns-cache.ts'
 import { tuneHeapForHttp2 } from '../heap-tuning.ts'
 import { NodeClock } from '../node-clock.ts'
 import { NodeNetwork } from '../node-network.ts'
-import { faultHandlerOf, guardAccept } from '../socket-guard.ts'
+import { faultHandlerOf } from '../socket-guard.ts'
+import { listenOnTcp } from '../tcp-listener.ts'
 import { areImmediatesFaked, loadWithRealTimers } from '../time/real-time.ts'
 import { TlsAcceptor } from '../tls-acceptor.ts'
 import { ConnectionEvictor } from './connection-evictor.ts'
@@ -28,8 +28,6 @@ const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
 const PROTOCOLS = ['h2', 'http/1.1', 'http/1.0']
 /** Time in milliseconds until a new client must have sent something. */
 const SILENCE_MS = 10_000
-/** Time in milliseconds until the operating system asks a silent client whether it still exists. */
-const KEEP_ALIVE_MS = 60_000
 
 interface NodeHttpServerOptions extends Partial<Http1ServerLimits> {
   readonly silenceMs?: number
@@ -94,14 +92,15 @@ export class NodeHttpServer implements HttpServer {
     }
     const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
     const begin = admission(options, http1, acceptor, accept)
-    const server = createServer(
-      { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
-      guardAccept(begin, options.failed),
-    )
+    const { server, bound } = await listenOnTcp(address, {
+      accept: begin,
+      failed: options.failed,
+      hasRoom: () => http1.hasRoom,
+    })
     // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
     if (!http2 && !evicts) server.maxConnections = http1.connectionsMax
     return {
-      address: await listen(server, address),
+      address: bound,
       close: async () => {
         server.close()
         acceptor?.close()
@@ -135,22 +134,6 @@ function admission(
       void accept(secured)
     })
   }
-}
-
-/** Returns the address that the operating system has bound. */
-async function listen(server: Server, { host, port }: Address): Promise<Address> {
-  const ip = await bindAddressOf(host)
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject)
-    server.listen({ host: ip, port }, () => {
-      server.off('error', reject)
-      server.on('error', () => {}) // a connection could not be accepted
-      resolve()
-    })
-  })
-  const bound = server.address()
-  if (bound === null || typeof bound === 'string') throw new Error('no address was bound')
-  return { host: bound.address, port: bound.port }
 }
 
 /** Resolves when the first bytes of a client show which protocol it uses. They can be read again. */
