@@ -38,8 +38,8 @@ export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leap of the wall clock ends all leases',
     file: 'src/kv/replica/lessor.ts',
-    text: 'const now = clock.mono()',
-    instead: 'const now = clock.wall()',
+    text: 'this.#endSome(round, now)',
+    instead: 'this.#endSome(round, this.#options.clock.wall())',
   },
   {
     breaks: 'a leader that was replaced lets its successor end a lease that was renewed there',

@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Lessor } from './lessor.ts'
 
-function openLeases() {
+function openLeases(reportLag = (_lagMs: number) => {}) {
   const clock = new ManualClock()
   const state: { term: number | undefined; hasFailed: boolean } = { term: 1, hasFailed: false }
   const ended: bigint[] = []
@@ -11,6 +11,7 @@ function openLeases() {
   const leases = new Lessor({
     clock,
     leadingTerm: () => state.term,
+    reportLag,
     revoke: async ids => {
       if (state.hasFailed) throw new Error('no leader')
       batches.push(ids.length)
@@ -121,6 +122,7 @@ test('a renewal waits for the decision about its lease, also after an ending tha
   const leases = new Lessor({
     clock,
     leadingTerm: () => 1,
+    reportLag() {},
     revoke: async (ids, _, onCommitted) => {
       if (!ids.includes(1n)) return new Promise(() => {})
       onCommitted()
@@ -153,6 +155,51 @@ test('a renewal that has arrived in time counts, however long it waits behind ot
   let isRenewed = false
   void serve(() => leases.renew(1n).then(() => (isRenewed = true)))
   while (!isRenewed) await clock.advance(1)
-  await clock.advance(1_000)
+  // The lag of a second still counts for as long, and then comes the next round.
+  await clock.advance(1_500)
   expect(ended).toEqual([2n])
+})
+
+test('a leader that was paused first reads the renewals that have arrived meanwhile', async () => {
+  const { clock, leases, ended } = openLeases()
+  leases.add(1n, 5)
+  leases.add(2n, 5)
+  await clock.advance(1_000)
+  clock.freeze(8_000)
+  await clock.advance(100)
+  await leases.renew(1n)
+  await clock.advance(3_500)
+  expect(ended).toEqual([2n])
+})
+
+test('a follower that keeps up reports nothing, also after a time without leases', async () => {
+  const reports: number[] = []
+  const { clock, state, leases } = openLeases(lagMs => reports.push(lagMs))
+  state.term = undefined
+  await clock.advance(60_000)
+  leases.add(1n, 2)
+  await clock.advance(10_000)
+  expect(reports).toEqual([])
+})
+
+test.each([
+  [4_000, 12_000],
+  [3_600_000, 35_000],
+])('while a follower stays %i ms behind, a lease of 5 s ends after about %i ms', async (lagMs, endMs) => {
+  const { clock, leases, ended } = openLeases()
+  leases.add(1n, 5)
+  while (ended.length === 0 && clock.mono() < 60_000) {
+    leases.watermark.recordLag(lagMs)
+    await clock.advance(500)
+  }
+  expect(clock.mono()).toSatisfy(ms => Math.abs(ms - endMs) <= 500)
+})
+
+test('a follower that fails after a report delays no lease for more than 3 s', async () => {
+  const { clock, leases, ended } = openLeases()
+  leases.add(1n, 5)
+  await clock.advance(4_500)
+  leases.watermark.recordLag(20_000)
+  await clock.advance(3_000)
+  expect(ended).toEqual([1n])
 })

@@ -2,7 +2,7 @@
  * Tracks when leases end, on every replica. Only the leader of the region ends them, by a command.
  *
  * The time is not in the log. With a new leader, every lease therefore begins its full time again, so no
- * lease ends too early.
+ * lease ends too early. Nor does one whose renewal waits in an overloaded broker: see `RenewalWatermark`.
  *
  * A timing wheel has each lease in the round in which it may end. A renewal does not move it: that round
  * finds it alive, and puts it into a later one. So a round costs as much as the leases that are due in it.
@@ -10,6 +10,7 @@
 import { type Clock, nextTurn, pause, type Timer } from '../../base/clock.ts'
 import { addToSet, deleteNested } from '../../base/collections/maps.ts'
 import { isFairShare, OwnerQuota, type QuotaOwner } from '../../base/owner-quota.ts'
+import { RenewalWatermark } from './renewal-watermark.ts'
 
 interface Lease {
   readonly id: bigint
@@ -36,6 +37,8 @@ export interface LessorOptions {
    * Settles when they are applied, or have failed. Leases that are left are tried again.
    */
   revoke: (leases: readonly bigint[], term: number, onCommitted: () => void) => Promise<unknown>
+  /** Tells the leader by how much this broker is behind with its clients' requests. */
+  reportLag: (lagMs: number) => void
 }
 
 const ROUND_MS = 500
@@ -45,6 +48,7 @@ const ENDED_TOGETHER = 100
 const SEEN_TOGETHER = 5_000
 
 export class Lessor {
+  readonly watermark: RenewalWatermark
   readonly #options: LessorOptions
   readonly #leases = new Map<bigint, Lease>()
   /** The rounds that have leases, by their number. A round is due at its number times `ROUND_MS`. */
@@ -53,14 +57,16 @@ export class Lessor {
   #quota = new OwnerQuota()
   #nextRound = 0
   #ending: Ending | undefined
-  /** Exists while a round is planned or runs. */
+  /** Exists while there are leases. */
   #timer: Timer | undefined
+  #isSweeping = false
   /** The term in which this node led at the last look, and the time of the first look in that term. */
   #term: number | undefined
   #termBeganAt = -Infinity
 
   constructor(options: LessorOptions) {
     this.#options = options
+    this.watermark = new RenewalWatermark(options.clock)
   }
 
   get count(): number {
@@ -81,10 +87,13 @@ export class Lessor {
     this.#quota.add(owner, 1)
     const now = this.#options.clock.mono()
     const lease = { id, owner, ttlMs: ttl * 1_000, renewedAt: now, round: 0 }
-    if (!this.#timer) this.#nextRound = Math.ceil(now / ROUND_MS)
+    if (!this.#timer) {
+      this.#nextRound = Math.ceil(now / ROUND_MS)
+      this.watermark.restart()
+    }
     this.#leases.set(id, lease)
     this.#plan(lease, now + lease.ttlMs)
-    this.#timer ??= this.#runLater()
+    this.#timer ??= this.#tickLater()
   }
 
   remove(id: bigint): void {
@@ -148,24 +157,34 @@ export class Lessor {
     deleteNested(this.#wheel, lease.round, lease)
   }
 
-  #runLater(): Timer {
+  #tickLater(): Timer {
     const { clock } = this.#options
-    return clock.after(ROUND_MS - (clock.mono() % ROUND_MS), () => void this.#run(), 'leases')
+    return clock.after(ROUND_MS - (clock.mono() % ROUND_MS), () => this.#tick(), 'leases')
   }
 
-  async #run(): Promise<void> {
-    this.#findTerm()
-    const { clock } = this.#options
-    const now = clock.mono()
-    // A renewal that has arrived in time may still wait for its turn: first its connection, then its stream.
-    const { background } = clock.scheduler
-    if (background.length > 0) await background.afterWaiters().then(() => background.afterWaiters())
-    const last = Math.floor(now / ROUND_MS)
-    while (this.#nextRound <= last) {
+  #tick(): void {
+    this.#timer = this.#leases.size > 0 ? this.#tickLater() : undefined
+    const isLeading = this.#findTerm() !== undefined
+    const lagMs = this.watermark.localLagMs
+    if (lagMs !== undefined) {
+      this.watermark.recordLag(lagMs)
+      if (!isLeading) this.#options.reportLag(lagMs)
+      void this.#sweep() // the lag has a limit, even if no measurement ends
+    }
+    void this.watermark.measure().then(() => this.#sweep())
+  }
+
+  /** Looks at the rounds that the watermark has passed. */
+  async #sweep(): Promise<void> {
+    if (this.#isSweeping) return
+    this.#isSweeping = true
+    while (this.#leases.size > 0) {
+      const now = this.watermark.timeMs
+      if (this.#nextRound * ROUND_MS > now) break
       const round = this.#wheel.get(this.#nextRound++)
       while (round?.size) await this.#endSome(round, now)
     }
-    this.#timer = this.#leases.size > 0 ? this.#runLater() : undefined
+    this.#isSweeping = false
   }
 
   /** Returns the term in which this node leads. In an earlier one, clients may have renewed with another. */

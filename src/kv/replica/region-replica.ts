@@ -53,8 +53,8 @@ export interface RegionReplicaOptions {
   onFailed?: (error: Error) => void
 }
 
-/** A question to the leader: about which lease, and whether to renew it. */
-const LeaseQuestion = { lease: id64(1), isRenewal: bool(2) }
+/** A question to the leader: about which lease, and whether to renew it. Or only a report of lag. */
+const LeaseQuestion = { lease: id64(1), isRenewal: bool(2), lagMs: int64(3) }
 /** The time that a lease has left, and its full time, in seconds. −1 if there is no such lease. */
 const LeaseTime = { left: int64(1), granted: int64(2) }
 export type LeaseTime = DecodedMessage<typeof LeaseTime>
@@ -138,6 +138,8 @@ export class RegionReplica {
       clock: options.clock,
       leadingTerm: () => (options.log.isLeading ? options.log.term : undefined),
       revoke: (leases, term, onCommitted) => this.#revoke(leases, term, onCommitted),
+      // The next report replaces one that is lost.
+      reportLag: lagMs => void this.ask(encodeMessage(LeaseQuestion, { lagMs })).catch(() => {}),
     })
     this.#leaseCommands = new LeaseCommands({ ...options, pause: () => this.pause() }, machine.appliedEnd)
     const { clock, log } = options
@@ -327,7 +329,11 @@ export class RegionReplica {
 
   /** Answers a question of another node, because this one leads the region. */
   async answer(question: Buffer): Promise<Buffer> {
-    const { lease, isRenewal } = decodeMessage(LeaseQuestion, question)
+    const { lease, isRenewal, lagMs } = decodeMessage(LeaseQuestion, question)
+    if (lagMs > 0) {
+      this.leases.watermark.recordLag(lagMs)
+      return Buffer.alloc(0)
+    }
     await this.#whenApplied(await this.#leaseCommands.read())
     const reading = this.#readingLeases
     await reading
