@@ -8,7 +8,7 @@ import type { Clock } from '../clock.ts'
 import { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import type { ServeOptions } from './http.ts'
 
-const URGENT_BYTES_MAX = 128
+export const URGENT_BYTES_MAX = 128
 
 export class HttpLanes {
   /** The starts of ordinary requests. */

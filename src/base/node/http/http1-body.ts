@@ -8,6 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Clock, nextTurn } from '../../clock.ts'
 import { HttpError } from '../../http/http.ts'
 import { type BodySource, refusalOf } from '../../http/http-exchange.ts'
+import { URGENT_BYTES_MAX } from '../../http/http-lanes.ts'
 import type { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallMonitor } from '../../stall-monitor.ts'
 
@@ -65,8 +66,11 @@ export class Http1Body implements BodySource {
     const parts: Buffer[] = []
     try {
       await this.#readInTime(part => {
-        if (this.#heldBytes + part.length > bytesMax) throw new HttpError(refusalOf(413))
-        if (part.length > this.#bodies.freeBytes) throw new HttpError(refusalOf(503))
+        const bytes = this.#heldBytes + part.length
+        if (bytes > bytesMax) throw new HttpError(refusalOf(413))
+        // Stalled uploads must not keep renewals out. The number of requests bounds such small bodies.
+        if (bytes > URGENT_BYTES_MAX && part.length > this.#bodies.freeBytes)
+          throw new HttpError(refusalOf(503))
         this.#bodies.freeBytes -= part.length
         this.#heldBytes += part.length
         parts.push(part)

@@ -237,7 +237,11 @@ test('clients that hang up cannot queue any number of requests, nor keep out hea
     disconnect!()
     return work.promise
   }
-  const { url, listener } = await serve(respond, { connectionsMax: 10, prefers: path => path === '/health' })
+  const { url, listener } = await serve(respond, {
+    connectionsMax: 10,
+    prefers: path => path === '/health',
+    isUrgent: path => path === '/renew',
+  })
   for (let count = 0; count < 110; count++) {
     const socket = connect(listener.address.port, '127.0.0.1').resume()
     socket.write('GET /slow HTTP/1.1\r\nhost: a\r\n\r\n')
@@ -245,6 +249,7 @@ test('clients that hang up cannot queue any number of requests, nor keep out hea
   }
   expect((await fetch(url)).status).toBe(503)
   expect((await fetch(`${url}/health`)).status).toBe(200)
+  expect((await fetch(`${url}/renew`)).status).toBe(200)
   work.resolve(hello)
   expect((await fetch(url)).status).toBe(200)
 })

@@ -111,7 +111,7 @@ export class Http1Server {
   #server: Server | undefined
   #connections = 0
   /** The requests whose handler has not returned, including those whose client has gone. */
-  #requests = 0
+  readonly #requests = { urgent: 0, ordinary: 0 }
 
   constructor(handler: HttpHandler, limits: Partial<Http1ServerLimits>) {
     this.#handler = handler
@@ -236,11 +236,11 @@ export class Http1Server {
     const clientHost = request.socket.remoteAddress ?? ''
     const lane = this.#lanes.laneOf(request.url ?? '', body.contentLength)
     let answer: HttpResponse
-    this.#requests++
+    const kind = lane.isUrgent ? 'urgent' : 'ordinary'
+    const isOverLimit = ++this.#requests[kind] > this.connectionsMax + ABANDONED_MAX
     try {
       // Otherwise a client that hangs up after each request could queue any amount of work.
-      if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
-        throw new HttpError(refusalOf(503))
+      if (isOverLimit && !this.#limits.prefers?.(request.url ?? '')) throw new HttpError(refusalOf(503))
       await lane.start.wait()
       if (request.httpVersion === '1.1' && request.headers.host === undefined) {
         response.shouldKeepAlive = false
@@ -264,7 +264,7 @@ export class Http1Server {
     } catch (error) {
       answer = responseTo(error)
     }
-    this.#requests--
+    this.#requests[kind]--
     // A stream may last for days, and does not need the body any more.
     body.release()
     try {

@@ -411,6 +411,12 @@ test('a body that is too large is refused, and so are more bodies than fit into 
   expect(await statusOf(900)).toBe(200)
 })
 
+test('a body of the size of a renewal is served while others take all the memory', async () => {
+  const { url } = await serve({ handler: echoUpTo(1_000) }, { bodiesBytesMax: 0 })
+  expect((await fetch(url, { method: 'POST', body: 'x'.repeat(100) })).status).toBe(200)
+  expect((await fetch(url, { method: 'POST', body: 'x'.repeat(200) })).status).toBe(503)
+})
+
 test('a stream does not take the room for the bodies of others', async () => {
   const { url } = await serve(
     {
