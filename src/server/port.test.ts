@@ -184,4 +184,5 @@ test('the probes and heartbeats of a service are urgent, and its metrics are not
   const { served } = await open({}, {}, [], paths)
   const urls = ['/health?a', '/renew', '/metrics', '/put?/renew']
   expect(urls.map(served[0]!.isUrgent!)).toEqual([true, true, false, false])
+  expect(served[0]!.carriesHeartbeats).toBe(true)
 })

@@ -103,6 +103,7 @@ export function openPort(
       origins: setting === undefined ? undefined : { setting, allowed: config.anyValue(setting) as string[] },
     }),
     isUrgent: url => [port.healthPaths, port.heartbeatPaths].some(paths => paths?.test(pathOf(url))),
+    carriesHeartbeats: port.heartbeatPaths !== undefined,
     async http2() {
       const { grpc = new Map(), limits } = await load()
       const wanted = config.value('connections.max.idle.ms')

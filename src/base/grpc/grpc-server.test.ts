@@ -209,6 +209,35 @@ describe('a connection', () => {
     },
   )
 
+  test.each([50, 200])('counts a heartbeat behind %i requests of its own client as backlog', async count => {
+    const clock = new Http2Clock()
+    let beats = 0
+    const unary = async () => {
+      clock.freeze(2)
+      return Buffer.of(1)
+    }
+    const stream = async ({ requests, prioritize }: RpcStream) => {
+      for await (const _ of requests) {
+        prioritize!()
+        beats++
+      }
+    }
+    const methods = new Map(Object.entries({ '/a/Work': { unary }, '/a/Beat': { stream } }))
+    const client = new FrameClient(new GrpcServer(methods, clock, limits))
+    const beat = frameOf(FrameType.DATA, 0, 1, frameMessage(Buffer.of(1)))
+    client.send(PREFACE, callHeaders(1, '/a/Beat'), beat)
+    await clock.advance(10)
+    clock.msPerReading = 1
+    const calls = Array.from({ length: count }, (_, i) =>
+      callFrames(3 + 2 * i, '/a/Work', Buffer.alloc(4_000)),
+    )
+    client.send(...calls.flat(), beat)
+    await clock.scheduler.afterBacklog()
+    expect(beats).toBe(2)
+    client.close()
+    expect(clock.scheduler.heartbeatQueues.size).toBe(0)
+  })
+
   test('sends a small response and its trailers in one write', async () => {
     const clock = new Http2Clock()
     const client = new FrameClient(new GrpcServer(methods, clock, limits))

@@ -73,6 +73,7 @@ export class GrpcServer {
     const turns = () => reader ?? (receivedBytes <= FIRST_BYTES ? this.#readers.new : this.#lanes.starts)
     const prioritize = () => {
       reader = this.#readers.heartbeats
+      http2.expectHeartbeats()
       return this.#heartbeats
     }
     const open: OpenStream = (stream, headers) => {

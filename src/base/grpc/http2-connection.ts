@@ -138,6 +138,11 @@ export class Http2Connection implements StreamConnection, PacedReader {
     return this.#streams.length === 0 ? this.requestCount : undefined
   }
 
+  /** Notes that a heartbeat may wait behind the client's other requests from now on. */
+  expectHeartbeats(): void {
+    if (this.#state === 'open') this.clock.scheduler.heartbeatQueues.add(this.#socket)
+  }
+
   expectTrailers(): void {
     this.#socket.joinNextWrites()
   }
@@ -282,6 +287,7 @@ export class Http2Connection implements StreamConnection, PacedReader {
     if (this.#state === 'closed') return
     this.#state = 'closed'
     this.#socket.detach()
+    this.clock.scheduler.heartbeatQueues.delete(this.#socket)
     this.countBuffers()
     this.#cancelInSlices(this.#streams.nodes().map(({ item }) => item))
   }

@@ -9,9 +9,10 @@
  * - At most one small write is held back, for at most `HOLD_TURNS`. It leaves before any later one.
  */
 
-import type { Clock } from '../clock.ts'
+import { type Clock, nextTurn } from '../clock.ts'
 import { ConnectionStream } from '../connection-stream.ts'
 import type { Connection } from '../network.ts'
+import type { HeartbeatQueue } from '../scheduling/scheduler.ts'
 import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
@@ -23,7 +24,7 @@ const HELD_BYTES_MAX = 4 << 10
 const HOLD_TURNS = 4
 
 export interface PacedReader {
-  readonly clock: Pick<Clock, 'soon'>
+  readonly clock: Clock
   /** Number of requests that the client has begun so far. */
   readonly requestCount: number
   /** Whether the client must not be read. Call `feed` when that changes. */
@@ -33,7 +34,7 @@ export interface PacedReader {
   fail(error: unknown): void
 }
 
-export class PacedStream extends ConnectionStream {
+export class PacedStream extends ConnectionStream implements HeartbeatQueue {
   /** Returns the group in which received bytes wait now. */
   readonly #turns: () => SchedulingGroup
   readonly #connection: Connection
@@ -41,6 +42,8 @@ export class PacedStream extends ConnectionStream {
   #unread = NOTHING
   #holdsNextWrite = false
   #held: Buffer | undefined
+  /** Exists while somebody waits for the end of `#isBehind`. */
+  #caughtUp: PromiseWithResolvers<void> | undefined
   #isFeeding = false
   #isPaused = false
   #isDetached = false
@@ -64,11 +67,36 @@ export class PacedStream extends ConnectionStream {
     this.feed()
   }
 
+  /** Waits for the buffered bytes, and then for the next read, which has waited in the socket. */
+  afterWaiters(): Promise<void> | undefined {
+    return this.#whenCaughtUp()
+      ?.then(() => nextTurn(this.#reader.clock))
+      .then(() => this.#whenCaughtUp())
+  }
+
+  #whenCaughtUp(): Promise<void> | undefined {
+    if (this.#isBehind) this.#caughtUp ??= Promise.withResolvers()
+    return this.#caughtUp?.promise
+  }
+
+  /** Whether several slices wait, and not because the client reads too little or cancels too much. */
+  get #isBehind(): boolean {
+    const isBlocked = this.readableLength > 0 && this.#connection.pendingBytes > 0
+    return this.#unread.length >= SLICE_BYTES && !isBlocked && !this.#reader.isOverloaded
+  }
+
+  #notifyIfCaughtUp(): void {
+    if (!this.#caughtUp || this.#isBehind) return
+    this.#caughtUp.resolve()
+    this.#caughtUp = undefined
+  }
+
   /** Drops all further bytes, in both directions. */
   detach(): void {
     this.#isDetached = true
     this.#unread = NOTHING
     this.#held = undefined
+    this.#notifyIfCaughtUp()
   }
 
   /**
@@ -136,6 +164,7 @@ export class PacedStream extends ConnectionStream {
 
   #pauseOrResume(): void {
     this.#reader.countBuffers()
+    this.#notifyIfCaughtUp()
     const mustWait = this.#unread.length >= SLICE_BYTES || this.#reader.isOverloaded
     if (this.#isDetached || mustWait === this.#isPaused) return
     this.#isPaused = mustWait
@@ -174,6 +203,7 @@ export class PacedStream extends ConnectionStream {
         done()
       } else super._writev(held ? [{ chunk: held }, ...writes] : writes, onSent)
       this.#reader.countBuffers()
+      this.#notifyIfCaughtUp()
     } catch (error) {
       this.#reader.fail(error)
     }

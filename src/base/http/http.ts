@@ -170,6 +170,8 @@ export interface ServeOptions {
    * Unless its body is large, it does not wait behind the other requests of services.
    */
   readonly isUrgent?: ((url: string) => boolean) | undefined
+  /** Whether a new connection may bring a heartbeat, so that `Scheduler.afterBacklog` must wait for it. */
+  readonly carriesHeartbeats?: boolean
   /** Called when the first client connects with HTTP/2. Without it, only HTTP/1.1 is served. */
   readonly http2?: (() => Promise<Http2Options>) | undefined
   readonly tls?: TlsServer | undefined

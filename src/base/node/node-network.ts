@@ -66,9 +66,7 @@ export class NodeNetwork implements Network {
         else this.adopt(accepted, accept)
       })
     }
-    const { server, bound } = await listenOnTcp(address, { accept: begin, failed, pauseOnConnect: true })
-    // `server.close` frees the port immediately. Its callback would wait for the end of all connections.
-    return { address: bound, close: async () => void server.close() }
+    return listenOnTcp(address, { accept: begin, failed, pauseOnConnect: true })
   }
 
   connect(

@@ -1,7 +1,7 @@
 /** Opens the listening socket of a port, whatever its protocol. All accepted sockets are guarded. */
-import { createServer, type Server, type Socket } from 'node:net'
-import type { Address } from '../network.ts'
-import { ACCEPT_BACKLOG_MAX } from '../scheduling/accept-backlog.ts'
+import { createServer, type Socket } from 'node:net'
+import type { Address, Listener } from '../network.ts'
+import { BacklogProbe } from './backlog-probe.ts'
 import { bindAddressOf } from './dns-cache.ts'
 import { NodeClock, nodeClock } from './node-clock.ts'
 import { guardAccept } from './socket-guard.ts'
@@ -9,6 +9,8 @@ import { areTicksFaked } from './time/real-time.ts'
 
 /** Time until the operating system asks a silent peer whether it still exists. */
 export const TCP_KEEP_ALIVE_MS = 60_000
+/** The number of connections that may wait. Linux allows no more by default. */
+const BACKLOG = 4_096
 const STUCK_MS = 1_000
 const FAKED_TICKS =
   'process.nextTick is faked, and no socket of Node works without it; ' +
@@ -20,28 +22,57 @@ interface TcpListenerOptions {
   readonly failed: ((error: Error) => void) | undefined
   /** Returns false if the port would soon refuse connections. */
   readonly hasRoom?: () => boolean
+  readonly connectionsMax?: number | undefined
+  /** See `ServeOptions.carriesHeartbeats`. */
+  readonly carriesHeartbeats?: boolean | undefined
   readonly pauseOnConnect?: boolean
 }
 
-/** Resolves with the server, and the address that the operating system has bound. */
 export async function listenOnTcp(
   { host, port }: Address,
-  { accept, failed = () => {}, hasRoom, pauseOnConnect = false }: TcpListenerOptions,
-): Promise<{ readonly server: Server; readonly bound: Address }> {
+  {
+    accept,
+    failed = () => {},
+    hasRoom,
+    connectionsMax,
+    carriesHeartbeats,
+    pauseOnConnect = false,
+  }: TcpListenerOptions,
+): Promise<Listener> {
   const ip = await bindAddressOf(host)
+  const { accepts, heartbeatQueues } = nodeClock.scheduler
+  let probe: BacklogProbe | undefined
+  const begin = (socket: Socket) => {
+    accepts.record(hasRoom?.())
+    // Without an address, the client has already gone, and must not count towards a limit.
+    if (probe?.record(socket) || socket.remoteAddress === undefined) socket.destroy()
+    else accept(socket)
+  }
   const server = createServer(
     { noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS, pauseOnConnect },
-    guardAccept(accept, failed),
+    guardAccept(begin, failed),
   )
-  server.on('connection', () => nodeClock.scheduler.accepts.record(hasRoom?.()))
   const { promise: listening, resolve, reject } = Promise.withResolvers<void>()
-  server.once('error', reject).listen({ host: ip, port, backlog: ACCEPT_BACKLOG_MAX }, resolve)
+  server.once('error', reject).listen({ host: ip, port, backlog: BACKLOG }, resolve)
   // jest fakes only its own copy of `process`, which does no harm. So the fake alone is no reason to fail.
   const stuck = areTicksFaked()
     ? new NodeClock({ keepsAlive: true }).after(STUCK_MS, () => reject(new Error(FAKED_TICKS)))
     : undefined
   await listening.finally(() => stuck?.cancel())
-  const bound = server.off('error', reject).on('error', failed).address()
-  if (bound === null || typeof bound === 'string') throw new Error('no address was bound')
-  return { server, bound: { host: bound.address, port: bound.port } }
+  const name = server.off('error', reject).on('error', failed).address()
+  if (name === null || typeof name === 'string') throw new Error('no address was bound')
+  const bound = { host: name.address, port: name.port }
+  if (carriesHeartbeats) {
+    probe = new BacklogProbe(bound)
+    heartbeatQueues.add(probe)
+  }
+  if (connectionsMax !== undefined) server.maxConnections = connectionsMax
+  return {
+    address: bound,
+    async close() {
+      if (probe) heartbeatQueues.delete(probe)
+      // This frees the port immediately. Its callback would wait for the end of all connections.
+      server.close()
+    },
+  }
 }

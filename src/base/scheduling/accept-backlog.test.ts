@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { ACCEPT_BACKLOG_MAX } from './accept-backlog.ts'
 import { Scheduler } from './scheduler.ts'
 
 const QUEUES = ['requests', 'foreground', 'background'] as const
@@ -87,17 +86,4 @@ test.each([
   Object.assign(loop, state)
   await loop.runUntil(() => loop.scheduler.accepts.isDraining || loop.nowMs > 500)
   expect(loop.scheduler.accepts.isDraining).toBe(false)
-})
-
-test.each([
-  [100, 100],
-  [Infinity, ACCEPT_BACKLOG_MAX],
-])('with %d waiting connections, the backlog has passed after %i of them', async (waiting, count) => {
-  const loop = new AcceptingLoop()
-  loop.waiting = waiting
-  await loop.turn()
-  let hasPassed = false
-  void loop.scheduler.afterBacklog().then(() => (hasPassed = true))
-  await loop.runUntil(() => hasPassed)
-  expect(loop.nowMs / ACCEPT_MS).toSatisfy(accepted => accepted >= count && accepted < count + 20)
 })

@@ -12,8 +12,6 @@
  */
 import type { EventLoop } from './event-loop.ts'
 
-/** The number of connections that may wait at a listener. Linux allows no more by default. */
-export const ACCEPT_BACKLOG_MAX = 4_096
 /** Shorter turns accept connections about as fast as they can be served. */
 const LONG_TURN_MS = 2
 /** More than 1, because the first turns of a drain still finish the requests that began before it. */
@@ -23,16 +21,18 @@ const DRAIN_MS_MAX = 50
 export class AcceptBacklog {
   readonly #loop: EventLoop
   readonly #held: (() => void)[] = []
-  /** The callers of `afterWaiters`, each with the turn in which even a full backlog has passed. */
-  readonly #marks: { readonly turn: number; readonly resolve: () => void }[] = []
-  #turn = 0
-  #isWatching = false
+  #isAccepting = false
   #hasAccepted = false
   #hasRoom = false
   #drainEndMs: number | undefined
 
   constructor(loop: EventLoop) {
     this.#loop = loop
+  }
+
+  /** Whether this turn or the last one has accepted a connection. Otherwise none waits. */
+  get isAccepting(): boolean {
+    return this.#isAccepting
   }
 
   get isDraining(): boolean {
@@ -46,15 +46,9 @@ export class AcceptBacklog {
   record(hasRoom = true): void {
     this.#hasAccepted = true
     this.#hasRoom ||= hasRoom
-    if (this.#isWatching) return
-    this.#isWatching = true
+    if (this.#isAccepting) return
+    this.#isAccepting = true
     this.#loop.soon(() => this.#endTurn())
-  }
-
-  /** Resolves when the connections that wait now are accepted. Returns undefined if none seem to wait. */
-  afterWaiters(): Promise<void> | undefined {
-    if (!this.#isWatching) return undefined
-    return new Promise(resolve => this.#marks.push({ turn: this.#turn + ACCEPT_BACKLOG_MAX, resolve }))
   }
 
   /** Calls `resume` when this drain ends. What it schedules for the next turn precedes the next drain. */
@@ -71,11 +65,9 @@ export class AcceptBacklog {
       for (const resume of this.#held.splice(0)) resume()
     } else if (turnMs >= LONG_TURN_MS)
       this.#drainEndMs ??= nowMs + Math.min(DRAIN_RATIO * turnMs, DRAIN_MS_MAX)
-    this.#isWatching = this.#hasAccepted
+    this.#isAccepting = this.#hasAccepted
     this.#hasAccepted = false
     this.#hasRoom = false
-    const passed = this.#isWatching ? ++this.#turn : Infinity
-    while (this.#marks[0] && this.#marks[0].turn <= passed) this.#marks.shift()!.resolve()
-    if (this.#isWatching) this.#loop.soon(() => this.#endTurn(nowMs))
+    if (this.#isAccepting) this.#loop.soon(() => this.#endTurn(nowMs))
   }
 }

@@ -10,6 +10,12 @@ import { ClientActivity } from './client-activity.ts'
 import type { EventLoop } from './event-loop.ts'
 import { RunQueue, TURN_MS_MAX } from './run-queue.ts'
 
+/** A place outside the run queues in which a heartbeat may wait, such as the renewal of a lease. */
+export interface HeartbeatQueue {
+  /** Resolves when all that waits there now has moved on. Returns undefined if nothing waits. */
+  afterWaiters(): Promise<unknown> | undefined
+}
+
 export class Scheduler {
   /** The starts of Kafka requests, with one flow for each API and client. */
   readonly requests: RunQueue
@@ -19,7 +25,7 @@ export class Scheduler {
   readonly background: RunQueue
   readonly clients: ClientActivity
   readonly accepts: AcceptBacklog
-  readonly #loop: EventLoop
+  readonly heartbeatQueues: Set<HeartbeatQueue>
 
   /** A scheduler that shares its event loop with a `parent` sees the same clients and listeners. */
   constructor(loop: EventLoop, parent?: Scheduler) {
@@ -30,15 +36,15 @@ export class Scheduler {
     this.background = new RunQueue(loop, accepts, { shareMs: 4, turnMs: TURN_MS_MAX, givesWayTo: clients })
     this.accepts = accepts
     this.clients = clients
-    this.#loop = loop
+    this.heartbeatQueues = parent?.heartbeatQueues ?? new Set()
   }
 
   /**
-   * Resolves when the requests for services that have reached this process have begun. It takes the same way
-   * as they do: a connection is accepted, its bytes are read, and a request starts, urgent or not.
+   * Resolves when the heartbeats that have reached this process have begun. It takes the same way as they
+   * do: a connection is accepted, its bytes are read, and a request starts, urgent or not.
    */
   async afterBacklog(): Promise<void> {
-    await this.accepts.afterWaiters()?.then(() => new Promise<void>(resolve => this.#loop.soon(resolve)))
+    await Promise.all([...this.heartbeatQueues].flatMap(queue => queue.afterWaiters() ?? []))
     for (const queue of [this.background, this.foreground, this.background]) await queue.afterWaiters()
   }
 }

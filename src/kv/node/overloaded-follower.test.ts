@@ -1,7 +1,7 @@
 /**
  * @module-tag system
  */
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 test.each([false, true])(
@@ -17,8 +17,8 @@ test.each([false, true])(
       for (const lease of [1n, 2n]) await store.propose({ grant: { lease, ttl: 5 } })
       // Work takes no virtual time, so no real flood can cause a backlog here.
       const backlog = cluster.pause(12_000)
-      vi.spyOn(scheduler.accepts, 'afterWaiters').mockReturnValue(backlog)
-      expect(nodes.filter(node => node.scheduler.accepts === scheduler.accepts)).toHaveLength(1)
+      scheduler.heartbeatQueues.add({ afterWaiters: () => backlog })
+      expect(nodes.filter(node => node.scheduler.heartbeatQueues.size > 0)).toHaveLength(1)
       await backlog
       expect(await store.region.askForLease(1n, true)).toMatchObject({ granted: 5 })
       await cluster.pause(4_500)

@@ -92,17 +92,18 @@ export class NodeHttpServer implements HttpServer {
     }
     const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
     const begin = admission(options, http1, acceptor, accept)
-    const { server, bound } = await listenOnTcp(address, {
+    const listener = await listenOnTcp(address, {
       accept: begin,
       failed: options.failed,
       hasRoom: () => http1.hasRoom,
+      // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
+      connectionsMax: http2 || evicts ? undefined : http1.connectionsMax,
+      carriesHeartbeats: options.carriesHeartbeats,
     })
-    // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
-    if (!http2 && !evicts) server.maxConnections = http1.connectionsMax
     return {
-      address: bound,
+      address: listener.address,
       close: async () => {
-        server.close()
+        void listener.close()
         acceptor?.close()
         http1.close()
         // Procedures that are still opening may take any time. Their clients are only disconnected.
