@@ -19,6 +19,7 @@ const REPORT_MS_MAX = 3_000
 
 export class RenewalWatermark {
   readonly #clock: Clock
+  readonly #checks = new Set<Promise<void>>()
   #localMs = 0
   #reports: { readonly watermarkMs: number; readonly expiresMs: number }[] = []
 
@@ -50,7 +51,14 @@ export class RenewalWatermark {
   async measure(): Promise<void> {
     const beganMs = this.#clock.mono()
     await this.#clock.scheduler.afterBacklog()
+    await Promise.allSettled(this.#checks)
     this.#localMs = Math.max(this.#localMs, beganMs)
+  }
+
+  /** Counts the check of a renewal's permission as backlog. With regions, it may wait for other brokers. */
+  track(check: Promise<void>): Promise<void> {
+    this.#checks.add(check)
+    return check.finally(() => this.#checks.delete(check))
   }
 
   /** Notes that a broker may not have served what reached it in the last `lagMs`. */

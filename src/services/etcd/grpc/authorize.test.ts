@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory-region.ts'
 import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
+import { pause } from '../../../base/clock.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, KvStatus } from '../../../kv/errors.ts'
@@ -77,7 +78,7 @@ async function openStore() {
     while (!isDone) await clock.advance(100)
     return done
   }
-  return { accounts, services, call, store, streamed }
+  return { accounts, services, call, store, streamed, clock }
 }
 
 async function callMethod(
@@ -264,5 +265,52 @@ describe('a client that loses its right while it waits', () => {
     await call('Election.Proclaim', 'root', { leader, value: key('secret') })
     expect(await observing).toMatch(DENIED_PATTERN)
     expect(streamed).toHaveLength(1)
+  })
+})
+
+describe('while the keys of a lease are slow to list, as in a busy region', () => {
+  /** Renews the leases 1 to `count` in one stream of `alice`. Only `foreign` has a key of others. */
+  async function renewAll(count: number, foreign?: bigint, listMs = 1_000) {
+    const { accounts, services, store, clock } = await openStore()
+    const ids = Array.from({ length: count }, (_, index) => BigInt(index + 1))
+    await Promise.all(ids.map(lease => store.propose({ grant: { lease, ttl: 5 } })))
+    accounts.decide({ login: { isEnabled: true } })
+    vi.spyOn(store, 'keysOf').mockImplementation(async function* (lease) {
+      await pause(clock, listMs, 'region')
+      yield [key(lease === foreign ? 'x' : 'b')]
+    })
+    vi.spyOn(store.region, 'ask').mockImplementation(question => store.region.answer(question))
+    const renew = vi.spyOn(store.region.leases, 'renew')
+    const method = services['etcdserverpb.Lease']!.LeaseKeepAlive as Extract<EtcdMethod, { stream: unknown }>
+    const token = await accounts.tokens.issue('alice')
+    const responses: unknown[] = []
+    let outcome: string | undefined
+    method
+      .stream({
+        headers: name => (name === 'token' ? token : undefined),
+        requests: ReadableStream.from(ids.map(id => ({ id }))),
+        send: async response => void responses.push(response),
+        signal: new AbortController().signal,
+      })
+      .then(
+        () => (outcome = 'done'),
+        (error: KvError) => (outcome = error.error),
+      )
+    while (!outcome) await clock.advance(100)
+    return { ids, outcome, responses, renewed: renew.mock.calls.flat(), tookMs: clock.mono() }
+  }
+
+  test.each([20, 200])('%i renewals of a stream are checked together, and answered in order', async count => {
+    const { ids, responses, tookMs } = await renewAll(count)
+    expect(responses).toMatchObject(ids.map(id => ({ id, ttl: 5 })))
+    expect(tookMs).toBeLessThan(4_000)
+  })
+
+  test('a renewal without permission ends the stream, and none after it takes effect', async () => {
+    expect(await renewAll(20, 4n)).toMatchObject({ outcome: DENIED, renewed: [1n, 2n, 3n] })
+  })
+
+  test('a lease does not expire during the check of its renewal', async () => {
+    expect((await renewAll(1, undefined, 10_000)).responses).toMatchObject([{ id: 1n, ttl: 5 }])
   })
 })

@@ -19,12 +19,16 @@ import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { waiterRangeOf } from '../../../kv/server/lock-waiters.ts'
 import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
+import { CheckPipeline } from './check-pipeline.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
 import type { LeaseRequest, LeaseTimeToLiveRequest } from './lease-service.ts'
 import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } from './method.ts'
 
 /** Throws the error for a client that has no right to make a request. */
 type Rule = (rights: ClientRights, request: never, store: KvStore) => void | Promise<void>
+
+/** Number of renewals of a stream that are checked beside the next one. Other requests may be large. */
+const RENEWALS_AHEAD_MAX = 256
 
 /** No login is checked here, so that a client with an old one can get a new one. */
 const everyone: Rule = () => {}
@@ -102,7 +106,8 @@ const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, 
 /** A renewal must not wait until this broker has applied the log, or the lease could end meanwhile. */
 const renewal: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
   rights.requireLogin()
-  await checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' })
+  const checking = checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' })
+  await store.region.leases.watermark.track(checking)
 }
 
 const timeToLive: Rule = async (
@@ -242,7 +247,7 @@ export function authorizeServices(
     }
     if ('unary' in method) return guardUnary(method, isOpen, checkFor, rule === range)
     if ('wait' in method) return guardWait(method, checkFor, services[service]![returns[name] ?? ''])
-    return guardStream(method, checkFor)
+    return guardStream(method, checkFor, rule === renewal ? RENEWALS_AHEAD_MAX : 0)
   })
 }
 
@@ -298,14 +303,24 @@ function guardWait(
   return { ...method, wait }
 }
 
-function guardStream(method: Extract<EtcdMethod, { stream: unknown }>, checkFor: CheckFor): EtcdMethod {
+function guardStream(
+  method: Extract<EtcdMethod, { stream: unknown }>,
+  checkFor: CheckFor,
+  aheadMax: number,
+): EtcdMethod {
+  const pipeline = new CheckPipeline(aheadMax)
   const stream = (one: MessageStream) => {
     let check: AccessPermit['check'] | undefined
+    const permitted = pipeline.run(one.requests, async request => {
+      const check = checkFor(request, one.headers)
+      await check()
+      return { request, check }
+    })
     async function* allowed() {
-      for await (const request of one.requests) {
-        check = checkFor(request, one.headers)
-        await check()
-        yield request
+      for await (const next of permitted) {
+        check = next.check
+        await check() // the rights may have changed while the request waited
+        yield next.request
       }
     }
     const send: typeof one.send = response => {
