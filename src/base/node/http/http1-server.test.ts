@@ -254,6 +254,26 @@ test('clients that hang up cannot queue any number of requests, nor keep out hea
   expect((await fetch(url)).status).toBe(200)
 })
 
+test('abandoned requests that only claim to be urgent do not keep out those that are', async () => {
+  const work = Promise.withResolvers<HttpResponse>()
+  const respond = ({ method, disconnect }: HttpRequest) => {
+    if (method === 'GET') return hello
+    disconnect!()
+    return work.promise
+  }
+  const { url, listener } = await serve(respond, { connectionsMax: 10, isUrgent: () => true })
+  for (let count = 0; count < 110; count++) {
+    const { socket, closed } = await dial(
+      listener,
+      'POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n',
+    )
+    socket.resume()
+    await closed
+  }
+  expect((await fetch(url)).status).toBe(200)
+  work.resolve(hello)
+})
+
 test('answers an urgent request while background work has to wait, unless its body is large', async () => {
   const rest = Promise.withResolvers<() => void>()
   const core = { offer() {}, rest: (_ms: number, resume: () => void) => rest.resolve(resume) }

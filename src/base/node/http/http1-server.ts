@@ -111,7 +111,7 @@ export class Http1Server {
   #server: Server | undefined
   #connections = 0
   /** The requests whose handler has not returned, including those whose client has gone. */
-  readonly #requests = { urgent: 0, ordinary: 0 }
+  readonly #requests = { urgent: 0, undecided: 0, ordinary: 0 }
 
   constructor(handler: HttpHandler, limits: Partial<Http1ServerLimits>) {
     this.#handler = handler
@@ -236,7 +236,8 @@ export class Http1Server {
     const clientHost = request.socket.remoteAddress ?? ''
     const lane = this.#lanes.laneOf(request.url ?? '', body.contentLength)
     let answer: HttpResponse
-    const kind = lane.isUrgent ? 'urgent' : 'ordinary'
+    // A body without a length may turn out large, and must not take the place of an urgent request then.
+    const kind = !lane.isUrgent ? 'ordinary' : body.contentLength === undefined ? 'undecided' : 'urgent'
     const isOverLimit = ++this.#requests[kind] > this.connectionsMax + ABANDONED_MAX
     try {
       // Otherwise a client that hangs up after each request could queue any amount of work.
