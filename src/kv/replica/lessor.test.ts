@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { pause } from '../../base/clock.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { Lessor } from './lessor.ts'
 
@@ -200,6 +201,17 @@ test('a follower that fails after a report delays no lease for more than 3 s', a
   leases.add(1n, 5)
   await clock.advance(4_500)
   leases.watermark.recordLag(20_000)
+  await clock.advance(3_000)
+  expect(ended).toEqual([1n])
+})
+
+test('the long check of one renewal delays no other lease while it makes progress', async () => {
+  const { clock, leases, ended } = openLeases()
+  leases.add(1n, 2)
+  async function* pages() {
+    for (let page = 0; page < 200; page++) yield await pause(clock, 50, 'page')
+  }
+  void Array.fromAsync(leases.watermark.track(pages()))
   await clock.advance(3_000)
   expect(ended).toEqual([1n])
 })

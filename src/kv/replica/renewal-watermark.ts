@@ -19,7 +19,7 @@ const REPORT_MS_MAX = 3_000
 
 export class RenewalWatermark {
   readonly #clock: Clock
-  readonly #checks = new Set<Promise<void>>()
+  readonly #reads = new Set<Promise<unknown>>()
   #localMs = 0
   #reports: { readonly watermarkMs: number; readonly expiresMs: number }[] = []
 
@@ -51,14 +51,27 @@ export class RenewalWatermark {
   async measure(): Promise<void> {
     const beganMs = this.#clock.mono()
     await this.#clock.scheduler.afterBacklog()
-    await Promise.allSettled(this.#checks)
+    await Promise.allSettled(this.#reads)
     this.#localMs = Math.max(this.#localMs, beganMs)
   }
 
-  /** Counts the check of a renewal's permission as backlog. With regions, it may wait for other brokers. */
-  track(check: Promise<void>): Promise<void> {
-    this.#checks.add(check)
-    return check.finally(() => this.#checks.delete(check))
+  /**
+   * Yields the pages that a renewal needs, and counts the wait for each as backlog. Their number does not
+   * count, or one user's large lease would postpone all expiries.
+   */
+  async *track<Page>(pages: AsyncIterable<Page>): AsyncIterable<Page> {
+    const iterator = pages[Symbol.asyncIterator]()
+    try {
+      for (;;) {
+        const read = iterator.next()
+        this.#reads.add(read)
+        const { done, value } = await read.finally(() => this.#reads.delete(read))
+        if (done) return
+        yield value
+      }
+    } finally {
+      await iterator.return?.()
+    }
   }
 
   /** Notes that a broker may not have served what reached it in the last `lagMs`. */

@@ -17,7 +17,11 @@ import { checkTxn } from '../../../kv/mvcc/check.ts'
 import type { ReadConsistency } from '../../../kv/replica/read-barrier.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { waiterRangeOf } from '../../../kv/server/lock-waiters.ts'
-import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import {
+  type DecodedMessage,
+  decodeMessage,
+  type ProtobufFields,
+} from '../../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../../protocol/protobuf/streamed-message.ts'
 import { CheckPipeline } from './check-pipeline.ts'
 import type { KvServingNode } from './kv-serving-node.ts'
@@ -26,9 +30,6 @@ import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } fr
 
 /** Throws the error for a client that has no right to make a request. */
 type Rule = (rights: ClientRights, request: never, store: KvStore) => void | Promise<void>
-
-/** Number of renewals of a stream that are checked beside the next one. Other requests may be large. */
-const RENEWALS_AHEAD_MAX = 256
 
 /** No login is checked here, so that a client with an old one can get a new one. */
 const everyone: Rule = () => {}
@@ -92,10 +93,11 @@ async function checkLeased(
   store: KvStore,
   check: (key: Buffer) => void,
   reading: ReadConsistency = { level: 'index' },
+  pages?: AsyncIterable<Buffer[]>,
 ): Promise<void> {
   if (isRoot || lease === 0n) return
   await store.region.whenReadable(reading)
-  for await (const keys of store.keysOf(lease)) keys.forEach(check)
+  for await (const keys of pages ?? store.keysOf(lease)) keys.forEach(check)
 }
 
 const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
@@ -106,8 +108,8 @@ const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, 
 /** A renewal must not wait until this broker has applied the log, or the lease could end meanwhile. */
 const renewal: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
   rights.requireLogin()
-  const checking = checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' })
-  await store.region.leases.watermark.track(checking)
+  const pages = store.region.leases.watermark.track(store.keysOf(id))
+  await checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' }, pages)
 }
 
 const timeToLive: Rule = async (
@@ -247,7 +249,7 @@ export function authorizeServices(
     }
     if ('unary' in method) return guardUnary(method, isOpen, checkFor, rule === range)
     if ('wait' in method) return guardWait(method, checkFor, services[service]![returns[name] ?? ''])
-    return guardStream(method, checkFor, rule === renewal ? RENEWALS_AHEAD_MAX : 0)
+    return guardStream(method, checkFor, rule === renewal ? ({ id }) => id : undefined)
   })
 }
 
@@ -306,9 +308,9 @@ function guardWait(
 function guardStream(
   method: Extract<EtcdMethod, { stream: unknown }>,
   checkFor: CheckFor,
-  aheadMax: number,
+  subjectOf?: (request: DecodedMessage<ProtobufFields>) => unknown,
 ): EtcdMethod {
-  const pipeline = new CheckPipeline(aheadMax)
+  const pipeline = new CheckPipeline(subjectOf)
   const stream = (one: MessageStream) => {
     let check: AccessPermit['check'] | undefined
     const permitted = pipeline.run(one.requests, async request => {

@@ -5,44 +5,50 @@
  * Invariants:
  * - A request is passed on only after its own check, and in the order of arrival.
  * - A stream reads ahead only after a check has passed, and never waits for the checks of another.
+ * - The concurrent checks of a stream have different subjects, so repeating a costly one gains nothing.
  */
 
-/** Number of checks that run ahead in all streams together. */
-const RUNNING_MAX = 4_096
+/** Number of checks that run ahead: those of one stream, and those of all. */
+const AHEAD_MAX = 256
+const RUNNING_MAX = 16 * AHEAD_MAX
 
-export class CheckPipeline {
-  readonly #aheadMax: number
+export class CheckPipeline<Request> {
+  readonly #subjectOf: ((request: Request) => unknown) | undefined
   #running = 0
 
-  /** `aheadMax` is the number of requests by which one stream may read ahead. */
-  constructor(aheadMax: number) {
-    this.#aheadMax = aheadMax
+  /** `subjectOf` returns what a request is about. Without it, nothing is read ahead. */
+  constructor(subjectOf?: (request: Request) => unknown) {
+    this.#subjectOf = subjectOf
   }
 
   /** Yields what `check` returns for each request. Throws the first error, in its place. */
-  async *run<Request, Checked>(
+  async *run<Checked>(
     requests: AsyncIterable<Request>,
     check: (request: Request) => Promise<Checked>,
   ): AsyncIterable<Checked> {
     const iterator = requests[Symbol.asyncIterator]()
-    const checks: Promise<Checked>[] = []
+    const subjectOf = this.#subjectOf
+    /** The checks in the order of their requests, by subject. */
+    const checks = new Map<unknown, Promise<Checked>>()
     let next: Promise<IteratorResult<Request>> | undefined
     for (let hasPassed = false; ; hasPassed = true) {
-      if (checks.length === 0) {
+      if (checks.size === 0) {
         const { done, value } = await (next ?? iterator.next())
         if (done) return
         next = undefined
-        checks.push(check(value))
+        checks.set(subjectOf?.(value), check(value))
       }
-      const first = checks[0]!.then(ignore, ignore)
-      while (hasPassed && checks.length <= this.#aheadMax && this.#running < RUNNING_MAX) {
+      const [subject, checking] = checks.entries().next().value!
+      const first = checking.then(ignore, ignore)
+      while (subjectOf && hasPassed && checks.size <= AHEAD_MAX && this.#running < RUNNING_MAX) {
         next ??= iterator.next()
         const arrived = await Promise.race([first, next]).catch(ignore)
-        if (!arrived || arrived.done) break
+        if (!arrived || arrived.done || checks.has(subjectOf(arrived.value))) break
         next = undefined
-        checks.push(this.#count(check(arrived.value)))
+        checks.set(subjectOf(arrived.value), this.#count(check(arrived.value)))
       }
-      yield await checks.shift()!
+      checks.delete(subject)
+      yield await checking
     }
   }
 
