@@ -77,6 +77,12 @@ function connect(calls = limits.calls) {
 const requestFrames = (stream: number, method: string, content = 'x') =>
   callFrames(stream, `/test.Echo/${method}`, Buffer.from(content))
 
+const get = (stream: number, path: string) => {
+  const head = { ':method': 'GET', ':scheme': 'http', ':authority': 'a', ':path': path }
+  const flags = Flag.END_HEADERS | Flag.END_STREAM
+  return frameOf(FrameType.HEADERS, flags, stream, encodeHeaders(Object.entries(head)))
+}
+
 const typesOf = (frames: readonly { type: number }[]) => frames.map(({ type }) => type)
 
 describe('a connection', () => {
@@ -172,11 +178,6 @@ describe('a connection', () => {
       return { status: 200 }
     }
     const server = new GrpcServer(methods, clock, limits, { handler, isUrgent: url => url === '/urgent' })
-    const get = (stream: number, path: string) => {
-      const head = { ':method': 'GET', ':scheme': 'http', ':authority': 'a', ':path': path }
-      const flags = Flag.END_HEADERS | Flag.END_STREAM
-      return frameOf(FrameType.HEADERS, flags, stream, encodeHeaders(Object.entries(head)))
-    }
     const [prober, ...busy] = Array.from({ length: 200 }, () => new FrameClient(server))
     prober!.send(PREFACE, get(1, '/urgent'))
     for (const client of busy) client.send(PREFACE)
@@ -236,6 +237,24 @@ describe('a connection', () => {
     expect(beats).toBe(2)
     client.close()
     expect(clock.scheduler.heartbeatQueues.size).toBe(0)
+  })
+
+  test('counts a heartbeat without gRPC behind the requests of its own client as backlog', async () => {
+    const clock = new Http2Clock()
+    let beats = 0
+    const handler: HttpHandler = async ({ prioritize }) => {
+      prioritize?.()
+      beats++
+      return { status: 200 }
+    }
+    const client = new FrameClient(new GrpcServer(methods, clock, limits, { handler, isUrgent: () => true }))
+    client.send(PREFACE, get(1, '/beat'))
+    await clock.advance(10)
+    clock.msPerReading = 1
+    const calls = Array.from({ length: 200 }, (_, i) => requestFrames(3 + 2 * i, 'Never', 'x'.repeat(4_000)))
+    client.send(...calls.flat(), get(403, '/beat'))
+    await clock.scheduler.afterBacklog()
+    expect(beats).toBe(2)
   })
 
   test('sends a small response and its trailers in one write', async () => {

@@ -82,7 +82,7 @@ export class GrpcServer {
       const lane = this.#lanes.laneOf(headers.get(':path')!, stream.contentLength)
       if (lane.isUrgent) reader ??= this.#readers.urgent
       const handle: HttpHandler = request =>
-        lane.start.run(() => handleUnlessAbandoned(this.#handler, request))
+        lane.start.run(() => handleUnlessAbandoned(this.#handler, { ...request, prioritize }))
       return new HttpCall(stream, headers, handle, client, lane)
     }
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, turns)

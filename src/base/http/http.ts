@@ -33,6 +33,8 @@ export interface HttpRequest<Body = HttpBody> {
   readonly free?: (part: Buffer) => void
   /** Closes the connection without a response. Only HTTP/1.1 over a socket has this. */
   readonly disconnect?: () => void
+  /** Notes that the connection carries heartbeats. Only HTTP/2 has this, where requests share one. */
+  readonly prioritize?: () => void
 }
 
 /**

@@ -207,7 +207,7 @@ async function* untilGone<T>(messages: Iterable<T>, gone: AbortSignal): AsyncIte
 async function answerStream(
   method: Streaming,
   text: string,
-  { header, signal }: HttpRequest<Buffer>,
+  { header, signal, prioritize = () => {} }: HttpRequest<Buffer>,
 ): Promise<HttpResponse> {
   // An invalid message refuses the whole request. Decoded messages take too much memory to keep them.
   for (const _ of messagesOf(method, text));
@@ -224,7 +224,7 @@ async function answerStream(
     await write('}\n')
   }
   const requests = untilGone(messagesOf(method, text), signal)
-  const served = method.stream({ headers: header, requests, send, signal })
+  const served = method.stream({ headers: header, requests, send, signal, prioritize })
   try {
     await Promise.race([started.promise, served])
   } catch (error) {

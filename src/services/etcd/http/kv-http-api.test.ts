@@ -370,6 +370,24 @@ test('the gateway passes on no more messages of a stream when its client has gon
   expect(taken).toBe(3)
 })
 
+test('the gateway lets a procedure mark the connection of its heartbeats', async () => {
+  let hasPriority = false
+  const LeaseKeepAlive = streaming({}, {}, async ({ prioritize }) => prioritize?.())
+  const prioritize = () => {
+    hasPriority = true
+  }
+  const request = {
+    method: 'POST',
+    body: Buffer.from('{}'),
+    signal: new AbortController().signal,
+    prioritize,
+  }
+  await serveGateway('/v3/lease/keepalive', request as HttpRequest<Buffer>, async () => ({
+    'etcdserverpb.Lease': { LeaseKeepAlive },
+  }))
+  expect(hasPriority).toBe(true)
+})
+
 test('the gateway refuses a stream with a large body, which it would keep for as long as it lasts', async () => {
   const { ask } = await openWeb()
   const keepAlive = (bytes: number) => ask('POST /v3/lease/keepalive', { body: ' '.repeat(bytes) })
