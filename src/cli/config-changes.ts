@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { AdminConfigChange } from '../client/admin/configs.ts'
 import { UsageError } from './failure.ts'
-import { collectRepeated, parsePair } from './repeated.ts'
+import { collectRepeated, parseSettingPair } from './repeated.ts'
 
 /** The values of the options that change settings. */
 export interface ChangeOptions {
@@ -29,7 +29,7 @@ export function withChangeOptions(command: Command): Command {
 export function changesFrom(options: ChangeOptions, pairs: readonly string[] = []): AdminConfigChange[] {
   const withValue = (operation: 'set' | 'append' | 'subtract', texts: readonly string[], what: string) =>
     texts.map((text): AdminConfigChange => {
-      const [name, value] = parsePair(text, what)
+      const [name, value] = parseSettingPair(text, what)
       return { operation, name, value }
     })
   const changes = [

@@ -2,6 +2,7 @@
  * Turns an error into one line that says what to do. An unexpected error is a bug in Loggerhead, and is
  * printed with its stack trace.
  */
+
 import { dirname } from 'node:path'
 import { isError } from '../base/built-ins.ts'
 import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/disk.ts'
@@ -11,6 +12,7 @@ import { type ErrorName, KafkaError } from '../protocol/errors.ts'
 import { DecodeError } from '../protocol/reader.ts'
 import { PortError } from '../server/port.ts'
 import { ConfigError } from '../settings/load.ts'
+import { UnitError } from '../settings/units.ts'
 import { DataFolderError } from '../storage/directory/data-folder.ts'
 import { LogRefusedError } from '../storage/log/recovery/log-refused-error.ts'
 import { StoreError } from '../store/store-error.ts'
@@ -34,7 +36,8 @@ export class InputError extends Error {
 /** Returns the lines to print for an error, and the exit code. */
 export function cliFailureOf(error: unknown): CliFailure {
   if (error instanceof ConfigError) return { lines: error.problems, exitCode: 2 }
-  if (error instanceof UsageError) return { lines: [error.message], exitCode: 2 }
+  if (error instanceof UsageError || error instanceof UnitError)
+    return { lines: [error.message], exitCode: 2 }
   if (error instanceof InputError) return failed(error.message)
   if (error instanceof DataFolderError) return failed(error.message)
   if (error instanceof PortError) return failed(error.message)

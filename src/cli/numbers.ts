@@ -1,4 +1,5 @@
-/** Parses whole numbers from a command line. */
+/** Parses whole numbers and sizes from a command line. */
+import { parseSize } from '../base/quantities.ts'
 import { UsageError } from './failure.ts'
 
 /** Parses a whole number that must be at least 1. */
@@ -12,6 +13,15 @@ export function parseCount(text: string, option: string): number {
 export function parseNonNegative(text: string, option: string): number {
   if (!/^\d{1,15}$/.test(text)) throw new UsageError(`${option} ${text}: must be a whole number`)
   return Number(text)
+}
+
+/** Parses a size such as `4096` or `20GiB`, and returns its bytes. */
+export function parseBytes(text: string, option: string, min = 0): number {
+  const bytes = parseSize(text) ?? Number.NaN
+  if (!Number.isSafeInteger(bytes))
+    throw new UsageError(`${option} ${text}: must be a whole number of bytes, such as 4096, 512MiB or 20GiB`)
+  if (bytes < min) throw new UsageError(`${option} ${text}: must be at least ${min}`)
+  return bytes
 }
 
 /** Parses numbers separated by commas, such as partitions. */

@@ -18,12 +18,14 @@ type AllSettings = typeof kafkaSettings &
   typeof unneededSettings &
   ServiceSettings
 
+type Unit = 'B' | `${'K' | 'M' | 'G' | 'T'}iB` | 'ms' | 's' | 'm' | 'h' | 'd'
+
 type Written<T> = T extends null
   ? never
   : T extends boolean
     ? boolean | `${boolean}`
     : T extends number
-      ? number | bigint | `${number}`
+      ? number | bigint | `${number}` | `${number}${Unit}`
       : T extends readonly (infer Word)[]
         ? readonly Word[] | string
         : T
@@ -31,7 +33,8 @@ type Written<T> = T extends null
 type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
 
 /**
- * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`.
+ * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`, and a size or
+ * a duration may have a unit: `'4GiB'`, `'7d'`.
  *
  * @example
  * ```ts
@@ -42,7 +45,7 @@ type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
  */
 export type BrokerSettings = { readonly [N in keyof AllSettings]?: WrittenFor<AllSettings[N]> | undefined }
 
-/** Settings of one topic, by Kafka's names, such as `{ 'retention.ms': 60_000 }`. */
+/** Settings of one topic, by Kafka's names, such as `{ 'retention.ms': '7d' }`. */
 export type TopicSettings = { readonly [N in TopicSettingName]?: Written<TopicValueOf<N>> | undefined } & {
   readonly [N in keyof typeof schemaSettings]?: WrittenFor<(typeof schemaSettings)[N]> | undefined
 }

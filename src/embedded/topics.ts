@@ -1,8 +1,10 @@
 /** Reads, creates and deletes the topics of a broker in this process. */
+
 import { rejectArgument, requireOptions } from '../base/arguments.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ConfigResourceCode, type TopicImage } from '../cluster/metadata/metadata-image.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { toPlainNumber } from '../settings/units.ts'
 import type { LiveNodes } from './live-nodes.ts'
 import { settingTextsOf, type TopicSettings } from './settings.ts'
 
@@ -86,7 +88,10 @@ export async function createTopicsOnController(
     partitions,
     replicationFactor: -1,
     assignments: new Map<number, readonly number[]>(),
-    configs: Object.entries(settingTextsOf(config)).map(([name, value]) => ({ name, value })),
+    configs: Object.entries(settingTextsOf(config)).map(([name, value]) => ({
+      name,
+      value: toPlainNumber(name, value),
+    })),
   }))
   const results = await topicCreation.create(wanted, false)
   for (const [index, result] of results.entries()) {

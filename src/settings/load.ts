@@ -42,11 +42,12 @@ import {
 import { certificateProblems } from './security/certificate-sources.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { userListProblems } from './security/user-list.ts'
-import { type Setting, SettingError } from './setting.ts'
+import { type ParsedSetting, type Setting, SettingError } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
 import { withObjectStoreSynonyms } from './tiering/object-store-synonyms.ts'
 import { validateTierDefaults } from './tiering/topic-rules.ts'
+import { findUnit, toPlainNumber, UnitError } from './units.ts'
 
 export interface ConfigFile {
   path: string
@@ -140,9 +141,9 @@ export function loadConfig(sources: ConfigSources = {}): Config {
   for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
     const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
-    const parsed = entry && !isOneItem ? entry.setting.parse(raw) : unparsed
-    if (parsed) given.set(name, { name, raw, origin, isDefault, ...parsed })
-    else problems.push(problemLine(name, raw, origin, entry!.setting))
+    const parsed = entry && !isOneItem ? parseWithUnit(entry, raw) : unparsed
+    if (typeof parsed !== 'string') given.set(name, { name, raw, origin, isDefault, ...parsed })
+    else problems.push(`${name}=${isSecretSetting(name, table) ? '[hidden]' : raw} (${origin}): ${parsed}`)
   }
   if (problems.length > 0) throw new ConfigError(problems)
   const config = new Config(given, table)
@@ -394,8 +395,16 @@ function fileSettings({ path, text }: ConfigFile, problems: string[]): RawSettin
   }
 }
 
-function problemLine(name: string, raw: string, origin: string, { type, allowed }: Setting): string {
-  return `${name}=${type === 'PASSWORD' ? '[hidden]' : raw} (${origin}): must be ${allowed}`
+/** Parses a value that may have a unit. If the value is not allowed, returns the reason. */
+function parseWithUnit({ name, setting }: SettingsTableEntry, raw: string): ParsedSetting<unknown> | string {
+  try {
+    const plain = toPlainNumber(name, raw)
+    const converted = plain === raw ? '' : `is ${plain} ${findUnit(name)}, but `
+    return setting.parse(plain) ?? `${converted}must be ${setting.allowed}`
+  } catch (error) {
+    if (!(error instanceof UnitError)) throw error
+    return error.problem
+  }
 }
 
 /**

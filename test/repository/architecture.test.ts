@@ -264,6 +264,7 @@ describe('a service', () => {
       'kv/node/kv-node',
       'settings/schema-settings',
       'settings/setting',
+      'settings/units',
       'cluster/metadata/feature-level',
       'state-machines/replicated-log',
     ].map(name => `src/${name}.ts`)

@@ -6,7 +6,7 @@ import type { PartitionFetcherOptions } from '../../client/partition-fetcher.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
 import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
 import { kafkaText, UsageError } from '../failure.ts'
-import { parseCount, parseList, parseNonNegative } from '../numbers.ts'
+import { parseBytes, parseList, parseNonNegative } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
@@ -195,9 +195,9 @@ function readingFrom(options: ConsumeOptions): PartitionFetcherOptions {
   const { fetchMaxBytes, fetchMaxPartitionBytes, fetchMaxWait, rack } = options
   return {
     isolation: options.readCommitted ? 'read-committed' : 'read-uncommitted',
-    ...(fetchMaxBytes !== undefined && { maxBytes: parseCount(fetchMaxBytes, '--fetch-max-bytes') }),
+    ...(fetchMaxBytes !== undefined && { maxBytes: parseBytes(fetchMaxBytes, '--fetch-max-bytes', 1) }),
     ...(fetchMaxPartitionBytes !== undefined && {
-      partitionBytesMax: parseCount(fetchMaxPartitionBytes, '--fetch-max-partition-bytes'),
+      partitionBytesMax: parseBytes(fetchMaxPartitionBytes, '--fetch-max-partition-bytes', 1),
     }),
     ...(fetchMaxWait !== undefined && { maxWaitMs: parseDurationMs(fetchMaxWait) }),
     ...(rack !== undefined && { rackId: rack }),

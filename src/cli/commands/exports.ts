@@ -138,15 +138,6 @@ export function parseAllowRules({ allow = [] }: Options): ExportRule[] | undefin
   return rules.length > 0 ? rules : undefined
 }
 
-/** Parses a size such as `20G`. All units are binary. */
-export function parseSize(text: string, what: string): number {
-  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?)(?:([KMGTP])i?)?B?$/i.exec(text) ?? []
-  const bytes = Number(digits) * 1024 ** (unit ? 'KMGTP'.indexOf(unit.toUpperCase()) + 1 : 0)
-  if (!Number.isSafeInteger(bytes))
-    throw new UsageError(`${what} ${text}: must be a whole number of bytes, such as 4096, 512M or 20G`)
-  return bytes
-}
-
 function columnsOf(kind: ExportCommandKind): [string, (view: ExportView) => TableCell][] {
   return [...Object.entries(kind.columns), ['on disk', view => bytesText(view.logBytes)]]
 }

@@ -1,14 +1,10 @@
 /** `loggerhead files …`: manages the shared folders that Linux mounts over NFS. */
+
 import type { Command } from 'commander'
+import { parseBytes } from '../numbers.ts'
 import { bytesText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
-import {
-  commandsFor,
-  type ExportCommandKind,
-  type ExportCommandRun,
-  parseAllowRules,
-  parseSize,
-} from './exports.ts'
+import { commandsFor, type ExportCommandKind, type ExportCommandRun, parseAllowRules } from './exports.ts'
 
 const FILE_SYSTEMS: ExportCommandKind = {
   noun: 'file system',
@@ -43,7 +39,7 @@ export function register(program: Command, terminal: Terminal): void {
   )
   addShared()
   add('resize <quota>', 'set the most that it may hold, such as 50G, or none', ({ argument, change }) => {
-    const quotaBytes = argument === 'none' ? null : parseSize(argument, 'the quota')
+    const quotaBytes = argument === 'none' ? null : parseBytes(argument, 'the quota')
     return change(
       'configure',
       { quotaBytes },
@@ -58,7 +54,7 @@ export function register(program: Command, terminal: Terminal): void {
 }
 
 async function create({ name, options, send, print }: ExportCommandRun): Promise<void> {
-  const quotaBytes = options.quota === undefined ? undefined : parseSize(options.quota, '--quota')
+  const quotaBytes = options.quota === undefined ? undefined : parseBytes(options.quota, '--quota')
   await send('PUT', '', { quotaBytes, rules: parseAllowRules(options) })
   await print({ name }, `file system ${name} is created`)
 }

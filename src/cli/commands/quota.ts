@@ -12,7 +12,7 @@ import { UsageError } from '../failure.ts'
 import { printOutcomes } from '../output/outcomes.ts'
 import { printResult } from '../output/results.ts'
 import { tableLines } from '../output/table.ts'
-import { collectRepeated, parsePair } from '../repeated.ts'
+import { collectRepeated, parsePair, parseSettingPair } from '../repeated.ts'
 import type { CommandRun, Terminal } from '../terminal.ts'
 
 interface GetOptions extends ClusterFlags {
@@ -130,7 +130,7 @@ function requireType(type: string): string {
 }
 
 function parseQuota(text: string): [string, number] {
-  const [key, digits] = parsePair(text, 'quota')
+  const [key, digits] = parseSettingPair(text, 'quota')
   const value = digits.trim() === '' ? Number.NaN : Number(digits)
   if (!Number.isFinite(value)) throw new UsageError(`quota ${text}: must be a number`)
   return [key, value]

@@ -1,5 +1,7 @@
 /** `loggerhead volume …`: manages the replicated disks that Linux attaches over NBD. */
+
 import type { Command } from 'commander'
+import { parseBytes } from '../numbers.ts'
 import { bytesText } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import {
@@ -8,7 +10,6 @@ import {
   type ExportCommandRun,
   listExports,
   parseAllowRules,
-  parseSize,
 } from './exports.ts'
 
 const VOLUMES: ExportCommandKind = {
@@ -41,7 +42,7 @@ export function register(program: Command, terminal: Terminal): void {
   const { add, withRules, addShared, addDelete } = commandsFor(parent, VOLUMES, terminal)
   const creating = add('create', 'create a volume; it takes space only for what is written', async run => {
     const { name, options, send, print } = run
-    const size = parseSize(options.size!, '--size')
+    const size = parseBytes(options.size!, '--size')
     await send('PUT', '', { size, rules: parseAllowRules(options) })
     await print({ name, size }, `volume ${name} is created, with ${bytesText(size)}`)
     await warnOfSpace(run, terminal)
@@ -52,7 +53,7 @@ export function register(program: Command, terminal: Terminal): void {
   )
   addShared()
   add('resize <size>', 'let it grow; a client sees the size when it connects again', async run => {
-    const size = parseSize(run.argument, 'the size')
+    const size = parseBytes(run.argument, 'the size')
     await run.change('configure', { size }, `has ${bytesText(size)}`)
     await warnOfSpace(run, terminal)
   })

@@ -7,6 +7,7 @@ import { logBug } from '../../base/logger.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, KvStatus } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { UnitError } from '../../settings/units.ts'
 import { httpStatusOfError, jsonResponse } from '../router.ts'
 import type { ServiceHost } from '../service.ts'
 
@@ -51,6 +52,7 @@ export function apiFailureOf(
   if (error instanceof HttpError) return { status: error.response.status, ...bodyOf(error) }
   if (error instanceof KafkaError)
     return { status: statusOfKafka(error), error: error.error, message: sentenceOf(error) }
+  if (error instanceof UnitError) return { status: 400, error: 'INVALID_CONFIG', message: error.message }
   if (error instanceof KvError) {
     const message = error.message.replace(/^etcdserver: /, '')
     return { status: STORE_STATUSES[error.code] ?? 400, error: error.error, message }

@@ -8,7 +8,7 @@ import { copiesOf, type PartitionMove } from '../../../cluster/balance/plan.ts'
 import { readPlanFile } from '../../balance/plan-file.ts'
 import { type ClusterFlags, type ClusterRun, clusterAction } from '../../connect/cluster-flags.ts'
 import { InputError, UsageError } from '../../failure.ts'
-import { parseCount, parseList } from '../../numbers.ts'
+import { parseBytes, parseList } from '../../numbers.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { tableLines } from '../../output/table.ts'
@@ -33,7 +33,7 @@ changes the replication factor.
 
 Examples:
   loggerhead cluster reassign start orders -p 0 --to 2,3,4
-  loggerhead cluster reassign start --file plan.json --throttle 50000000
+  loggerhead cluster reassign start --file plan.json --throttle 50MiB
   loggerhead cluster reassign list
   loggerhead cluster reassign wait
   loggerhead cluster reassign cancel orders`
@@ -74,7 +74,7 @@ export function registerReassign(cluster: Command, terminal: Terminal): void {
 
 async function start(run: ClusterRun<StartOptions>, topics: readonly string[]): Promise<void> {
   const { client, terminal, options } = run
-  const rate = options.throttle === undefined ? undefined : parseCount(options.throttle, '--throttle')
+  const rate = options.throttle === undefined ? undefined : parseBytes(options.throttle, '--throttle', 1)
   const moves = await movesFrom(client, topics, options)
   if (options.dry)
     return printResult(run, moves, () =>

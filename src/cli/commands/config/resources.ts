@@ -25,7 +25,7 @@ Examples:
   loggerhead config get topic greetings
   loggerhead config get topic greetings retention.ms
   loggerhead config get broker 1 --changed
-  loggerhead config set topic greetings retention.ms=86400000
+  loggerhead config set topic greetings retention.ms=1d
   loggerhead config set broker default log.cleaner.threads=2
   loggerhead config set topic greetings --delete retention.ms`
 

@@ -13,7 +13,7 @@ import { ProgressLine } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, timeText } from '../../output/table.ts'
 import { parseTime } from '../../records/time-text.ts'
-import { collectRepeated, parsePair } from '../../repeated.ts'
+import { collectRepeated, parseSettingPair } from '../../repeated.ts'
 import type { RestoreReport, RestoreSnapshot } from '../../restore/plan.ts'
 import { restoreCluster } from '../../restore/restore.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -102,7 +102,7 @@ async function restore(
     undeletes: options.undelete,
     beforeMs,
     skipsDamage: options.skipDamaged,
-    configs: new Map(options.topicConfig.map(pair => parsePair(pair, '--topic-config'))),
+    configs: new Map(options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))),
     replicationFactor:
       options.replicas === undefined ? undefined : parseCount(options.replicas, '--replicas'),
     onProgress: (done, total) =>

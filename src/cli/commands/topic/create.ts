@@ -3,7 +3,7 @@ import { createTopics, waitForMetadata } from '../../../client/topics.ts'
 import type { ClusterFlags, ClusterRun } from '../../connect/cluster-flags.ts'
 import { parseCount } from '../../numbers.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
-import { parsePair } from '../../repeated.ts'
+import { parseSettingPair } from '../../repeated.ts'
 import { printWarnings, twoReplicasWarning } from '../../replica-warnings.ts'
 
 interface CreateOptions extends ClusterFlags {
@@ -22,7 +22,7 @@ export async function createTopic(run: ClusterRun<CreateOptions>, names: readonl
   const shape = {
     partitions: partitions === undefined ? BROKERS_DEFAULT : parseCount(partitions, '--partitions'),
     replicationFactor: replicas === undefined ? BROKERS_DEFAULT : parseCount(replicas, '--replicas'),
-    configs: new Map(options.topicConfig.map(pair => parsePair(pair, '--topic-config'))),
+    configs: new Map(options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))),
   }
   const topics = names.map(name => ({ name, ...shape }))
   const created = await createTopics(client, topics, { validateOnly: dry })

@@ -1,5 +1,6 @@
 /** `loggerhead user token …`: creates, lists, renews and expires delegation tokens. */
 import type { Command } from 'commander'
+import { parseDuration } from '../../../base/quantities.ts'
 import {
   createToken,
   type DescribedToken,
@@ -13,7 +14,6 @@ import { InputError, UsageError } from '../../failure.ts'
 import { printOutcomes } from '../../output/outcomes.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines, timeText } from '../../output/table.ts'
-import { parseDuration } from '../../records/time-text.ts'
 import { collectRepeated } from '../../repeated.ts'
 import type { CommandRun, Terminal } from '../../terminal.ts'
 
@@ -104,7 +104,7 @@ async function requireToken(client: KafkaClient, id: string): Promise<DescribedT
 
 function durationFrom(text: string | undefined, option: string): number | undefined {
   if (text === undefined) return undefined
-  const ms = parseDuration(text)
+  const ms = Math.round(parseDuration(text) ?? 0)
   if (!ms) throw new UsageError(`${option} ${text}: must be a duration such as 90s, 15m, 12h or 7d`)
   return ms
 }

@@ -1,16 +1,16 @@
 /** Defines the requests and the responses of the subscriptions' routes. The tools use the same types. */
+
 import * as v from 'valibot'
+import { parseDuration } from '../../../base/quantities.ts'
 import { integerBetween, topicName } from '../../api/input.ts'
 import { filtersSchema } from '../events/event-filter.ts'
 
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 }
 const DURATION = /^(\d{1,9})(ms|s|m|h|d)$/
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d)$/
 
 /** Returns the milliseconds of a duration such as `5m`, or NaN. */
 export function durationMsOf(text: string): number {
-  const [, amount, unit = ''] = DURATION.exec(text) ?? []
-  return Number(amount) * UNITS_MS[unit]!
+  return parseDuration(text) ?? Number.NaN
 }
 
 const duration = (least: string, most: string) => {

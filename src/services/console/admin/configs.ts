@@ -1,6 +1,8 @@
 /** Reads and changes the settings of a topic, a group or a broker. Kafka's API never returns a secret. */
+
 import * as v from 'valibot'
 import { alterConfigs, documentConfigs } from '../../../client/admin/configs.ts'
+import { toPlainNumber } from '../../../settings/units.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
 
@@ -27,7 +29,8 @@ export const configRoutes = {
     input: v.strictObject({ ...RESOURCE, setting: kafkaString, value: v.nullable(kafkaString) }),
     right: 'delegated',
     async serve({ setting, value, ...resource }, { client }) {
-      const change = { operation: value === null ? 'delete' : 'set', name: setting, value } as const
+      const plain = value && toPlainNumber(setting, value)
+      const change = { operation: value === null ? 'delete' : 'set', name: setting, value: plain } as const
       const error = await alterConfigs(await client(), resource, [change])
       if (error) throw error
     },

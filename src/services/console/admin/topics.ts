@@ -1,4 +1,5 @@
 /** Lists, describes and changes topics. Reading needs no controller, and waits for no silent broker. */
+
 import * as v from 'valibot'
 import type { KnownTopic } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -6,6 +7,7 @@ import { topicPartitionKey } from '../../../client/topic-partition.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { AclOperation } from '../../../security/acl.ts'
+import { toPlainNumber } from '../../../settings/units.ts'
 import { nonNegativeInteger, partitionNumber } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
@@ -90,7 +92,7 @@ export const topicRoutes = {
     }),
     right: 'delegated',
     serve({ name, partitions = -1, replicas: replicationFactor = -1, configs: pairs }, call) {
-      const configs = new Map(pairs.map(({ name, value }) => [name, value]))
+      const configs = new Map(pairs.map(({ name, value }) => [name, toPlainNumber(name, value)]))
       return changeTopic(call, client =>
         createTopics(client, [{ name, partitions, replicationFactor, configs }]),
       )
