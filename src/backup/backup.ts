@@ -41,6 +41,7 @@ import { listJournalFiles } from '../storage/journal/journal-files.ts'
 import { readJournal } from '../storage/journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../storage/log/partition-metadata.ts'
 import { folderName, parseFolderName, segmentBasesIn } from '../storage/log/segment-names.ts'
+import { type BackupManifest, writeManifest } from './backup-manifest.ts'
 import { type CopiedDirectory, copyCut } from './cut-backup.ts'
 import { NoCutError, requestSnapshot, SNAPSHOT_FILE } from './cut-files.ts'
 import { type CopyWork, copyFile, PartitionBackup } from './partition-backup.ts'
@@ -68,6 +69,8 @@ export interface BackupOptions {
 }
 
 export interface BackupResult {
+  /** Time at which the backup began, in milliseconds since 1970. */
+  timeMs: number
   /** The folders of the copy, in the order of `from`. */
   directories: string[]
   partitions: RestoredPartition[]
@@ -93,7 +96,7 @@ type Copied = Pick<BackupResult, 'flaws' | 'snapshot' | 'elsewhere'>
 
 /** The logs of the key-value store. */
 const STORE_FOLDERS = /^__kv(_regions)?-\d+$/
-const SNAPSHOT_COPY = 'kv-snapshot.db'
+export const SNAPSHOT_COPY = 'kv-snapshot.db'
 /**
  * Maximum number of searches for new partitions. The directories are searched again because clients may
  * create topics during the backup. Topics that appear after the last search are not copied.
@@ -107,6 +110,7 @@ const JOURNAL_TRIES = 5
 
 export async function backUp(options: BackupOptions): Promise<BackupResult> {
   const { disk, clock } = options
+  const timeMs = clock.wall()
   let bytes = 0
   const work: CopyWork = {
     disk,
@@ -120,6 +124,7 @@ export async function backUp(options: BackupOptions): Promise<BackupResult> {
   const wasRunning = await isInUse(disk, directories[0]!.from)
   const copied = await (wasRunning ? copyRunning : copyStopped)(work, directories)
   const done: BackupResult = {
+    timeMs,
     directories: directories.map(({ to }) => to),
     partitions: [],
     damaged: [],
@@ -129,7 +134,21 @@ export async function backUp(options: BackupOptions): Promise<BackupResult> {
     ...copied,
   }
   for (const directory of directories) await finish(options, directory, done)
+  for (const { to } of directories) {
+    await writeManifest(disk, to, manifestOf(done))
+    await disk.remove(`${to}/${INCOMPLETE_FILE}`)
+    await disk.syncDirectory(to)
+  }
   return done
+}
+
+export function manifestOf({ timeMs, flaws, damaged, wasRunning, brokers }: BackupResult): BackupManifest {
+  return {
+    timeMs,
+    // The replicas of a stopped broker may have lagged by different amounts.
+    isConsistent: flaws.length === 0 && (wasRunning || brokers === 1),
+    problems: [...damaged.map(({ name }) => `${name} is damaged`), ...flaws],
+  }
 }
 
 async function begin({ disk, from, to }: BackupOptions): Promise<CopiedDirectory[]> {
@@ -308,8 +327,6 @@ async function finish(
   // If no partition is damaged, the folder `copy-remains` has only records that arrived after the backup
   // began. They are not needed.
   if (damaged.length === 0) await disk.removeDirectory(`${root}/${REMAINS_FOLDER}`)
-  await disk.remove(`${root}/${INCOMPLETE_FILE}`)
-  await disk.syncDirectory(root)
   done.partitions.push(...partitions)
   done.damaged.push(...damaged)
   const { replicas } = (await readCheckpoint(disk, root))!

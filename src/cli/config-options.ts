@@ -4,7 +4,13 @@ import { readWhole } from '../base/disk.ts'
 import { formatAddress } from '../base/network.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { allSettings } from '../services/catalogue.ts'
-import type { Config, ConfigFile, ConfigSources, SettingFlag } from '../settings/load.ts'
+import {
+  type Config,
+  type ConfigFile,
+  type ConfigSources,
+  loadConfig,
+  type SettingFlag,
+} from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 import { UsageError } from './failure.ts'
 import { collectRepeated } from './repeated.ts'
@@ -62,6 +68,11 @@ export function withSettingsOptions(command: Command): Command {
  */
 export async function configFrom(options: ConfigOptions): Promise<Config> {
   return loadConfigWithSecrets(await sourcesOf(options), new NodeDisk())
+}
+
+/** Loads only the id and the folders of a broker. So a command needs neither secrets nor key files. */
+export async function folderConfigFrom(options: ConfigOptions): Promise<Config> {
+  return loadConfig({ ...(await sourcesOf(options)), only: ['node.id', 'broker.id', 'log.dirs', 'log.dir'] })
 }
 
 export async function sourcesOf(options: ConfigOptions): Promise<ConfigSources> {

@@ -56,6 +56,7 @@ const verbs: Record<string, Verb> = {
   acl: { group: 'cluster', load: () => import('./commands/acl.ts') },
   certificate: { group: 'cluster', load: () => import('./commands/certificate.ts') },
   backup: { group: 'folders', load: () => import('./commands/backup.ts') },
+  restore: { group: 'folders', load: () => import('./commands/restore.ts') },
   check: { group: 'folders', load: () => import('./commands/check.ts') },
   repair: { group: 'folders', load: () => import('./commands/repair.ts') },
   import: { group: 'folders', load: () => import('./commands/import.ts') },
@@ -82,6 +83,7 @@ Examples:
   loggerhead kv put greeting hello                  write to the key-value store, as etcdctl does
   loggerhead dump data/greetings-0/00000000000000000000.log
   loggerhead backup /backups/monday --data data     copy a broker's data while it runs
+  loggerhead restore /backups/monday --data data    restore a broker, a cluster or a topic
   loggerhead check data                             check a data folder for damage
   loggerhead import /var/lib/kafka/data             take over the data folder of a stopped Apache Kafka
   loggerhead decode HeartbeatResponse 1 00000000001b

@@ -103,7 +103,7 @@ async function hideUnneededJournal(overlay: Disk, root: string): Promise<void> {
  * Replays the whole metadata log, and rejects if this build does not support its feature level. A killed node
  * does not know that its newest records are committed, and one of them may have raised the level.
  */
-async function readMetadata(
+export async function readMetadata(
   holder: LogDirectory,
   { nodeId, levels, toleratesDamage }: { nodeId: number; levels: LevelRange; toleratesDamage: boolean },
 ): Promise<{ metadata: MetadataImage; log: PartitionLog }> {

@@ -55,6 +55,8 @@ export interface ConfigFile {
 }
 
 export interface ConfigSources {
+  /** The names of the settings to read. All others keep their defaults. */
+  only?: readonly string[]
   /** The settings that exist. The default has none of a service. */
   table?: SettingsTable
   /** The files in the format of `server.properties`. Later ones take precedence. */
@@ -139,6 +141,7 @@ export function loadConfig(sources: ConfigSources = {}): Config {
   const given = new Map<string, GivenSetting>()
   const all: readonly RawSetting[] = withObjectStoreSynonyms(rawSettings(sources, problems), problems)
   for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
+    if (sources.only?.includes(name) === false) continue
     const entry = findMeantSetting(name, table)
     const unparsed = { text: raw, value: isOneItem ? [raw] : raw }
     const parsed = entry && !isOneItem ? parseWithUnit(entry, raw) : unparsed

@@ -3,7 +3,7 @@
  * `docs/guides/backup.md`. Another node is killed when the backup begins. The clients live through the
  * restore.
  */
-import { cp, mkdir, rm } from 'node:fs/promises'
+import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { BackupWitness } from '../support/checkers/backup-witness.ts'
 import { withClient } from '../support/clients/rotating-client.ts'
@@ -73,14 +73,9 @@ async function play({ nodes }: Cluster, options: RestoreOptions): Promise<string
       await witness.beginTransactions()
       await killAll(nodes)
       for (const { logFolder } of nodes) await rm(logFolder, { recursive: true, force: true })
-      await cp(backup, node.logFolder, { recursive: true })
-      await run('cluster', 'recover', '--data', node.logFolder, '--yes')
-      await node.start()
-      const bootstrap = ['-b', `${host}:${node.port}`]
-      await run('cluster', 'recover', '--yes', ...bootstrap)
-      await startAll(nodes.filter(one => one !== node))
-      // The internal topics need two replicas in sync.
-      await run('cluster', 'balance', '--replicas', '3', '--yes', ...bootstrap)
+      await run('restore', backup, '--data', node.logFolder)
+      await startAll(nodes)
+      await run('cluster', 'health', '--exit-when-healthy', '--timeout', '100', '-b', `${host}:${node.port}`)
       problems.push(...(await witness.findFaults(promised)))
     }
     return problems

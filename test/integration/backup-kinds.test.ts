@@ -5,7 +5,7 @@
  * @module-tag system
  */
 import { globSync, readFileSync } from 'node:fs'
-import { cp, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { STATE_KINDS } from '../../src/embedded/reset/kinds.ts'
 import { createCluster } from '../../src/index.ts'
@@ -53,7 +53,7 @@ test('a restored broker has each kind that the reference promises', async () => 
   await original.broker.close()
 
   await rm(`${folder}/data`, { recursive: true })
-  await cp(`${folder}/monday`, `${folder}/data`, { recursive: true })
+  await loggerhead(`restore ${folder}/monday --data ${folder}/data`)
   const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
   await loggerhead('remote adopt --yes', restored.broker.address)
   await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(documented)
@@ -94,11 +94,10 @@ test('three brokers that are restored from one have the same kinds, also when th
   await first.close()
 
   await rm(`${folder}/data`, { recursive: true })
-  await cp(`${folder}/monday`, `${folder}/data/3`, { recursive: true })
-  await loggerhead(`cluster recover --data ${folder}/data/3 --yes`)
+  await loggerhead(`restore ${folder}/monday --data ${folder}/data --nodes 3`)
   const cluster = await createCluster(optionsOf({ folder, notes: original.notes }))
   onTestFinished(() => cluster.close())
-  for (const line of ['cluster recover --yes', 'cluster balance --replicas 3 --yes', 'remote adopt --yes'])
+  for (const line of ['cluster health --exit-when-healthy --timeout 60', 'remote adopt --yes'])
     await loggerhead(line, cluster.brokers.join())
   await cluster.stop(3)
   const restored = await enter(cluster.node(2), original.notes)

@@ -1,12 +1,13 @@
 /**
- * `loggerhead backup DIR`: copies the data of a broker, even while the broker runs. A broker can start on a
- * copy of the backup.
+ * `loggerhead backup DIR`: copies the data of a broker, even while the broker runs.
+ * `loggerhead restore` is its counterpart.
  */
 import type { Command } from 'commander'
 import type { BackupResult } from '../../backup/backup.ts'
+import { parentOf } from '../../base/disk.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
+import { type ConfigOptions, folderConfigFrom, withFolderOptions } from '../config-options.ts'
 import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { printResult } from '../output/results.ts'
@@ -24,9 +25,7 @@ Examples:
   loggerhead backup /backups/monday --config server.properties    all log.dirs in this file
   loggerhead backup /backups/monday --data cluster/1              a broker of start --nodes 3 --data cluster
 
-A broker writes to its data folder, so restore from a copy of the backup:
-  cp -a /backups/monday restored
-  loggerhead start --data restored`
+loggerhead restore brings a backup back.`
 
 const FLAWS_SHOWN = 5
 
@@ -45,7 +44,7 @@ async function backup(run: CommandRun<ConfigOptions & { json?: boolean }>, dir: 
   const { terminal, options } = run
   const { backUp } = await import('../../backup/backup.ts')
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
-  const { logDirs } = await configFrom(options)
+  const { logDirs } = await folderConfigFrom(options)
   const to = disk.absolute(dir)
   const from = logDirs.map(name => disk.absolute(name))
   const progress = new ReadProgress(disk, terminal, clock)
@@ -104,7 +103,8 @@ async function report(
     ...(tiered.length > 0 && { tiered }),
   }
   const copied = `${partitionsText(full.length)}, ${bytesText(bytes)}`
-  const copies = directories.length === 1 ? 'COPY' : directories.map((_, i) => `COPY/${i + 1}`).join(',')
+  const path = directories.length === 1 ? directories[0]! : parentOf(directories[0]!)
+  const advice = `to restore it: ${terminal.command} restore ${path} --data ${directories.map(() => 'FOLDER')}`
   await printResult(run, result, () =>
     brokers > 1
       ? [
@@ -112,12 +112,9 @@ async function report(
             ? `${copied}, with every record acknowledged before ${since}`
             : `${copied}, with every record that this broker of the cluster had at ${since}`,
           ...(snapshot ? [`${snapshot} has all regions of the key-value store`] : []),
-          'docs/guides/backup.md shows how to restore the cluster from it',
+          advice,
         ]
-      : [
-          `${copied}, with every record acknowledged before ${since}`,
-          `to restore, copy it, and start a broker on the copy: ${terminal.command} start --data ${copies}`,
-        ],
+      : [`${copied}, with every record acknowledged before ${since}`, advice],
   )
   if (elsewhere)
     terminal.note(`the backup lacks ${partitionsText(elsewhere)} of other brokers: back up every broker`)

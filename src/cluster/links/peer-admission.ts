@@ -11,6 +11,9 @@
  * Of two brokers that disagree, neither knows who has the wrong folder. So a broker gives up only while it
  * starts, and only if a majority of all brokers has proved to belong to one other cluster. Even then it
  * goes on if its own voters are a majority without those brokers, as after the removal of its founders.
+ *
+ * A broker that has just been restored votes alone, so it gives way even to one other broker. Otherwise,
+ * three hosts that each restore their own backup would become three clusters.
  */
 import { type ClusterIdentity, formatClusterIdentity } from '../../base/cluster-identity.ts'
 import type { ClusterId } from './cluster-id.ts'
@@ -45,6 +48,8 @@ export interface PeerAdmissionOptions {
   brokers: () => number
   /** Returns whether the cluster of this broker's folders can go on without some nodes. */
   canDoWithout?: (nodeIds: readonly number[]) => boolean
+  /** Returns whether this broker starts for the first time after it was restored to continue a cluster. */
+  isRestored?: () => boolean
   /** Called whenever a twin has proved the secret. */
   onTwin?: (twin: ConflictingNode) => void
   /** Called with the text for the operator if a majority belongs to another cluster. */
@@ -133,6 +138,7 @@ export class PeerAdmission {
     const majority = this.#findMajority(other => this.isForeign(other))
     if (majority && !this.#options.canDoWithout?.(majority.map(one => one.nodeId)))
       this.#options.onOutvoted(this.#describeOutvoted(majority))
+    else if (this.#options.isRestored?.()) this.#checkRival()
   }
 
   /** Like `note`, for the answer at a seed. It may come from another machine than the member with its id. */
@@ -159,6 +165,17 @@ export class PeerAdmission {
     const differs = (other: ClusterIdentity) =>
       other.clusterId !== clusterId || other.clusterUuid !== clusterUuid
     return this.#findMajority(claim => differs(identityOf(claim))) !== undefined
+  }
+
+  #checkRival(): void {
+    const { clusterId, canDoWithout, onOutvoted } = this.#options
+    const rival = this.#claims
+      .values()
+      .find(one => this.isForeign(one) && one.clusterId === clusterId.value && !this.#silent.has(one.nodeId))
+    if (!rival || canDoWithout?.([rival.nodeId])) return
+    onOutvoted(
+      `${this.#roots} was restored from a backup, but node ${rival.nodeId} runs with other data: its old folder, or another backup. A cluster continues from one restore. Stop the node whose data you do not want, put its folder aside, and start it with an empty one.`,
+    )
   }
 
   /** Finds brokers of one cluster that pass a test, and are a majority of all. */

@@ -142,6 +142,7 @@ export class Quorum {
       roots: options.directories.map(({ root }) => root),
       brokers: () => Math.max(options.servers.length, options.registrations().size),
       canDoWithout: nodeIds => this.#canDoWithout(nodeIds),
+      isRestored: () => options.directories.some(({ rollback }) => rollback.isPrimary),
       onTwin: twin => this.twins.met(twin),
       onOutvoted: text => this.#giveUp(text),
     })

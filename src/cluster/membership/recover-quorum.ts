@@ -47,19 +47,20 @@ type Decide = (state: QuorumState) => Promise<boolean>
 
 /**
  * Calls `decide` with what the broker knows, and lets it vote alone if the result is true. Returns undefined
- * if the folder has no metadata.
+ * if the folder has no metadata. The new UUID is random, unless `clusterUuid` is given.
  */
 export function recoverQuorum(
   folder: OfflineDirectory,
   decide: Decide,
   random: Random,
+  clusterUuid?: string,
 ): Promise<RecoveredQuorum | undefined> {
   const { clusterUuid: formerUuid } = folder.identity
   return changeQuorum(folder, async (state, { version }, own) => {
     if (!(await decide(state))) return undefined
     const { newestTerm, endOffset } = state
     return {
-      point: { clusterUuid: newClusterUuid(random), formerUuid, newestTerm, endOffset },
+      point: { clusterUuid: clusterUuid ?? newClusterUuid(random), formerUuid, newestTerm, endOffset },
       voters: { version: version + FORCED_STEP, members: [own], learners: [] },
     }
   })

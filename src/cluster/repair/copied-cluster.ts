@@ -61,6 +61,6 @@ export function copiedFolderWarning({
 /** Ends the note. If a checkpoint fails, the next start takes the folder for a copy again. */
 export async function forgetCopy(directories: readonly LogDirectory[]): Promise<void> {
   const copies = directories.filter(({ rollback }) => rollback.isCopy)
-  for (const { rollback } of copies) rollback.isCopy = rollback.wasLive = undefined
+  for (const { rollback } of copies) rollback.isCopy = rollback.wasLive = rollback.isPrimary = undefined
   await Promise.allSettled(copies.map(directory => directory.checkpoint()))
 }

@@ -23,6 +23,8 @@ export interface RollbackState {
   isCopy?: boolean | undefined
   /** True if, in addition, `loggerhead repair` has found that it was copied while its broker ran. */
   wasLive?: boolean | undefined
+  /** True if, in addition, `loggerhead restore` has made its broker the one that continues a cluster. */
+  isPrimary?: boolean | undefined
   /** True if the directory may lack replicas altogether, because it is older than what it has confirmed. */
   isPending?: boolean | undefined
   /** Grows with each rollback that was noticed, so that other brokers do not report the same one again. */

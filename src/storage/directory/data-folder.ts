@@ -33,6 +33,8 @@ import {
 
 /** Name of the file that marks an unfinished backup. */
 export const INCOMPLETE_FILE = 'backup-incomplete'
+/** Name of the file that marks a folder which `loggerhead restore` has not finished. */
+export const RESTORING_FILE = 'restore-incomplete'
 const KAFKA_BOOTSTRAP_FILE = 'bootstrap.checkpoint'
 
 export interface DataFolder {
@@ -61,7 +63,7 @@ export class NotSingleError extends DataFolderError {}
 export function requireStandalone(root: string, brokers: number): void {
   if (brokers < 2) return
   throw new NotSingleError(
-    `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, docs/guides/backup.md shows how to restore it.`,
+    `${root} belongs to a cluster of ${brokers} nodes. Start it as before: with --nodes ${brokers}, or with the secret and controller.quorum.voters or controller.quorum.bootstrap.servers. If it is a backup, use loggerhead restore.`,
   )
 }
 
@@ -196,7 +198,7 @@ export async function requireIdentity(disk: Disk, root: string): Promise<FolderI
 }
 
 /** Throws `LockedError` if a process has locked the folder. Changes no file. */
-async function requireUnused(disk: Disk, root: string, holder: string): Promise<void> {
+export async function requireUnused(disk: Disk, root: string, holder: string): Promise<void> {
   if (await disk.exists(`${root}/.lock`)) await (await disk.lock(root, holder, { isShared: true })).release()
 }
 
@@ -235,7 +237,7 @@ async function refuseTwoNames(disk: Disk, root: string, holder: string): Promise
 
 /**
  * Finds out which program wrote a data folder. Throws DataFolderError if this cannot be determined, if a
- * newer version of Loggerhead wrote the folder, or if the folder is an unfinished backup.
+ * newer version of Loggerhead wrote the folder, or if the folder is an unfinished backup or restore.
  */
 export async function findFolderOwner(disk: Disk, root: string): Promise<FolderOwner> {
   if (await disk.exists(`${root}/${INCOMPLETE_FILE}`)) {
@@ -243,6 +245,8 @@ export async function findFolderOwner(disk: Disk, root: string): Promise<FolderO
       `${root} is an unfinished backup. Make another one with \`loggerhead backup\`, in an empty folder.`,
     )
   }
+  if (await disk.exists(`${root}/${RESTORING_FILE}`))
+    throw new DataFolderError(`${root} is an unfinished restore. Run \`loggerhead restore\` again.`)
   const bytes = await readIfExists(disk, `${root}/${META_FILE}`)
   const meta = bytes && parseMetaProperties(bytes)
   if (meta?.writer === 'loggerhead') {

@@ -203,7 +203,7 @@ test('cluster recover --data refuses the folder of a broker that has never joine
   expect(refused).toMatchObject({ code: 1, notes: [expect.stringContaining('has no metadata')] })
 })
 
-test('a cluster is restored from the backup of one broker, as docs/guides/backup.md shows', {
+test('a cluster goes on from the only folder that is left, even if that is a backup', {
   tags: 'system',
 }, async () => {
   const [old, dataDir] = [await temporaryFolder(), await temporaryFolder()]
@@ -217,16 +217,16 @@ test('a cluster is restored from the backup of one broker, as docs/guides/backup
   await cluster.kv.put('color', 'green')
   await expect.poll(async () => (await cli('cluster health')).code, { timeout: 20_000 }).toBe(0)
   const backup = await runCommand(['backup', `${dataDir}/1`, '--data', `${old}/1`])
-  expect(backup.lines[1]).toBe('docs/guides/backup.md shows how to restore the cluster from it')
+  expect(backup.lines[1]).toMatch(/^to restore it: loggerhead restore /)
   await cluster.produce('orders', [{ value: 'too late' }])
   await cluster.close()
 
   const alone = () => createBroker({ dataDir: `${dataDir}/1` })
-  await expect(alone()).rejects.toThrow('If it is a backup, docs/guides/backup.md shows how to restore it.')
+  await expect(alone()).rejects.toThrow('If it is a backup, use loggerhead restore.')
   expect(
     (await runCommand(['cluster', 'recover', '--data', `${dataDir}/other,${dataDir}/1`, '--yes'])).code,
   ).toBe(0)
-  await expect(alone()).rejects.toThrow('If it is a backup, docs/guides/backup.md shows how to restore it.')
+  await expect(alone()).rejects.toThrow('If it is a backup, use loggerhead restore.')
 
   const restored = await start({ dataDir })
   const { code, lines } = await restored.cli('cluster recover --yes')

@@ -1,0 +1,183 @@
+/**
+ * Restores clusters of three brokers in virtual time. Nobody runs a command after the start.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
+import { OperatedCluster } from '../../../test/support/fixtures/operated-cluster.ts'
+import { backUpHost, type KeptBackup, snapshotOf } from '../../../test/support/fixtures/simulated-restore.ts'
+import { withFile } from '../../base/disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { targetNodesOf } from '../../cluster/metadata/metadata-image.ts'
+import { findFolderOwner } from '../../storage/directory/data-folder.ts'
+import { inspectTargets, restoreFolders } from './restore-folders.ts'
+import { planRestore } from './restore-plan.ts'
+import { openBackups } from './stored-backup.ts'
+
+const ALL = [1, 2, 3]
+const backUp = (world: OperatedCluster, id: number, roots = ['/data']) =>
+  backUpHost({ disk: world.host(id).disk, clock: world.cluster.client.clock }, roots)
+
+/** Gives a host a new disk, on which there are only the backups. */
+async function replaceDisk(world: OperatedCluster, id: number, backups: readonly KeptBackup[]) {
+  const disk = new MemoryDisk()
+  for (const [at, { disk: kept, roots }] of backups.entries())
+    for (const [index, root] of roots.entries())
+      await copyFolder(kept, root, disk, `/backups/of-${at}${roots.length > 1 ? `/${index + 1}` : ''}`)
+  await syncAll(disk, '/')
+  world.host(id).disk = disk
+}
+
+async function syncAll(disk: MemoryDisk, path: string): Promise<void> {
+  const names = await disk.list(path).catch(() => undefined)
+  for (const name of names ?? []) await syncAll(disk, `${path}/${name}`)
+  await (names ? disk.syncDirectory(path) : withFile(disk, path, 'write', file => file.sync()))
+}
+
+/** Does what `loggerhead restore /backups` does. */
+async function restore(world: OperatedCluster, id: number, roots = ['/data']) {
+  const { disk, clock, random } = world.host(id).boot()
+  const plan = planRestore(await openBackups({ disk, clock }, ['/backups'], () => {}))
+  const targets = [{ nodeId: id, roots }]
+  if ((await inspectTargets(disk, plan, targets)) !== undefined)
+    await restoreFolders({ disk, clock, random, onBytes() {} }, plan, targets)
+  world.host(id).kill()
+  return plan
+}
+
+async function restoreAll(world: OperatedCluster, backups: readonly KeptBackup[], roots?: string[]) {
+  world.kill(...ALL)
+  for (const id of ALL) await replaceDisk(world, id, backups)
+  for (const id of [1, 2]) await restore(world, id, roots)
+  return restore(world, 3, roots)
+}
+
+const replicasOf = (world: OperatedCluster, topic: string) =>
+  world.node(1).metadata.findTopic(topic)!.partitions.map(targetNodesOf)
+
+async function expectWorking(world: OperatedCluster): Promise<void> {
+  await world.expectNothingLost()
+  expect(replicasOf(world, 't')).toEqual([ALL])
+  await world.write()
+  await world.expectNothingLost()
+}
+
+test('the same restore on each host brings back all replicas, and offsets jump', () =>
+  OperatedCluster.play(async world => {
+    await restoreAll(world, [await backUp(world, 3)])
+    expect(await world.host(1).disk.exists('/data/meta.properties')).toBe(false)
+    await world.start(...ALL)
+    await expectWorking(world)
+    expect(world.node(1).partitions.require('t', 0).log.endOffset).toBeGreaterThan(1e9)
+  }))
+
+test('the other brokers get their replicas although they start much later, and the first has restarted', () =>
+  OperatedCluster.play(async world => {
+    await restoreAll(world, [await backUp(world, 2)])
+    await world.start(2)
+    await world.cluster.pause(3_000)
+    world.kill(2)
+    await world.start(2)
+    await world.cluster.pause(20_000)
+    await world.start(3)
+    await world.start(1)
+    await expectWorking(world)
+  }))
+
+test('of the backups of all brokers, one is enough if it has every partition', () =>
+  OperatedCluster.play(async world => {
+    const older = [await backUp(world, 1), await backUp(world, 3)]
+    await world.write()
+    const plan = await restoreAll(world, [...older, await backUp(world, 2)])
+    expect(plan.backups.map(({ nodeId }) => nodeId)).toEqual([2])
+    await world.start(...ALL)
+    await expectWorking(world)
+  }))
+
+test('partitions that the newest backup lacks continue from those of other brokers', () =>
+  OperatedCluster.play(async world => {
+    const placed = { one: [1], two: [2], pair: [2, 1] }
+    for (const [name, nodes] of Object.entries(placed)) {
+      await world.cluster.createTopic(name, [nodes])
+      await world.append(name, 'kept')
+    }
+    const backups = [await backUp(world, 1), await backUp(world, 2), await backUp(world, 3)]
+    expect(await restoreAll(world, backups)).toMatchObject({ primary: { nodeId: 3 }, missing: [] })
+    await world.start(...ALL)
+    await expectWorking(world)
+    for (const [name, nodes] of Object.entries(placed)) {
+      expect(replicasOf(world, name)).toEqual([nodes])
+      for (const id of nodes) expect(await world.countOn(id, name)).toBe(1)
+    }
+  }))
+
+test('a partition that no backup has is named, and begins again if the restore goes on', () =>
+  OperatedCluster.play(async world => {
+    await world.cluster.createTopic('elsewhere', [[1, 2]])
+    await world.append('elsewhere', 'lost')
+    expect((await restoreAll(world, [await backUp(world, 3)])).missing).toEqual(['elsewhere-0'])
+    await world.start(...ALL)
+    await expectWorking(world)
+    await world.append('elsewhere', 'new')
+    expect(replicasOf(world, 'elsewhere')[0]).toHaveLength(2)
+  }))
+
+test('brokers with two log directories are restored', () =>
+  OperatedCluster.play(
+    async world => {
+      const roots = ['/data', '/b']
+      await restoreAll(world, [await backUp(world, 2, roots)], roots)
+      await world.start(...ALL)
+      await expectWorking(world)
+    },
+    { 'log.dirs': '/data,/b' },
+  ))
+
+test.each(['stop', 'kill'] as const)('the copy of a broker after a %s is restored like a backup', end =>
+  OperatedCluster.play(async world => {
+    await world[end](1)
+    await restoreAll(world, [await snapshotOf(world.host(1).boot().disk, ['/data'])])
+    await world.start(...ALL)
+    await expectWorking(world)
+    expect(world.node(1).partitions.require('t', 0).log.endOffset).toBeGreaterThan(1e9)
+  }),
+)
+
+test('hosts that each restore their own backup do not become several clusters', () =>
+  OperatedCluster.play(async world => {
+    const backups = [await backUp(world, 1), await backUp(world, 2)]
+    world.kill(...ALL)
+    for (const id of [1, 2]) {
+      await replaceDisk(world, id, [backups[id - 1]!])
+      await restore(world, id)
+    }
+    await world.start(1)
+    await world.expectRefusal(2, /was restored from a backup, but node 1 runs with other data/)
+    for (const id of [2, 3]) await replaceDisk(world, id, [])
+    await world.start(2, 3)
+    await expectWorking(world)
+  }))
+
+test('after a power cut at any step, no broker starts on a part of the data, and a second run finishes', () =>
+  OperatedCluster.play(async world => {
+    const backup = await backUp(world, 1)
+    world.kill(...ALL)
+    await replaceDisk(world, 1, [backup])
+    const host = world.host(1)
+    const identify = () => findFolderOwner(host.disk, '/data').then(({ kind }) => kind, String)
+    const found = new Set<string>()
+    for (let skip = 0; !found.has('loggerhead'); skip += 1 + (skip >> 3)) {
+      const reached = Promise.withResolvers<void>()
+      const wait = () => new Promise(() => reached.resolve())
+      const cancel = host.disk.fail({ on: ['write', 'rename', 'syncDirectory'], skip, wait })
+      await Promise.race([restore(world, 1), reached.promise])
+      cancel()
+      host.cutPower()
+      found.add(await identify())
+    }
+    expect([...found]).toEqual(['none', expect.stringContaining('unfinished restore'), 'loggerhead'])
+    for (const id of [2, 3]) await replaceDisk(world, id, [])
+    await world.start(...ALL)
+    await expectWorking(world)
+  }))

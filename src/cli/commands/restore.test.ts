@@ -1,0 +1,142 @@
+/**
+ * Runs `loggerhead restore` on real folders. `backup/restore/restore-folders.test.ts` has the clusters.
+ *
+ * @module-tag system
+ */
+import { globSync, readFileSync, statSync } from 'node:fs'
+import { chown, cp, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { describe, expect, test } from 'vitest'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { createBroker, createCluster } from '../../index.ts'
+
+const SEGMENT = 'fruit-0/00000000000000000000.log'
+const loggerhead = (line: string) => runCommand(line.split(' '))
+
+async function succeed(line: string): Promise<string[]> {
+  const { code, notes, lines } = await loggerhead(line)
+  expect(code, notes.join('\n')).toBe(0)
+  return lines
+}
+
+async function expectRefusal(line: string, reason: RegExp): Promise<void> {
+  const { code, notes } = await loggerhead(line)
+  expect([code, notes.join('\n')]).toEqual([1, expect.stringMatching(reason)])
+}
+
+function filesIn(folder: string) {
+  const paths = globSync(`${folder}/**/{*,.*}`).filter(path => statSync(path).isFile())
+  return paths.sort().map(path => [path, readFileSync(path).toString('base64')])
+}
+
+/** Returns a folder in which `monday` is the backup of a broker with one record, and `old` its data. */
+async function backedUp(): Promise<string> {
+  const folder = await temporaryFolder()
+  await using broker = await createBroker({ dataDir: `${folder}/old`, topics: ['fruit'] })
+  await runCommand(['produce', 'fruit', '-b', broker.address], { input: 'apples\n' })
+  await succeed(`backup ${folder}/monday --data ${folder}/old`)
+  return folder
+}
+
+async function fruitIn(dataDir: string): Promise<string[]> {
+  await using broker = await createBroker({ dataDir })
+  return await succeed(`consume fruit --exit -b ${broker.address}`)
+}
+
+test('shows the plan, restores a broker, and leaves the backup as it is', async () => {
+  const folder = await backedUp()
+  const [before, line] = [filesIn(`${folder}/monday`), `restore ${folder}/monday --data ${folder}/new`]
+  expect((await succeed(`${line} --dry-run`)).join('\n')).toMatch(
+    /monday \(broker 1, 20.*new gets its backup/s,
+  )
+  expect(filesIn(`${folder}/new`)).toEqual([])
+
+  expect(JSON.parse((await succeed(`${line} --json`)).join())).toMatchObject({ restored: true, topics: 1 })
+  expect((await succeed(line))[0]).toContain('restored already')
+  expect(await fruitIn(`${folder}/new`)).toEqual(['apples'])
+  expect(filesIn(`${folder}/monday`)).toEqual(before)
+  await expectRefusal(line, /new is not empty, and a restore never overwrites data/)
+})
+
+test('changes no folder that has data, that a broker uses, or that overlaps the backup', async () => {
+  const folder = await backedUp()
+  const before = filesIn(folder)
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/old`, /old is not empty/)
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/monday/new`, /overlaps the backup/)
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/a,${folder}/b`, /has 1 log directory/)
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/a --set node.id=2`, /set node.id=1/)
+  expect(filesIn(folder)).toEqual(before)
+  await using _ = await createBroker({ dataDir: `${folder}/old` })
+  await expectRefusal(`restore ${folder}/monday --data ${folder}/old`, /old is in use/)
+  await expectRefusal(`restore ${folder}/old --data ${folder}/new`, /in use .* so it is not a backup/)
+})
+
+test('refuses a backup that is unfinished, incomplete, damaged or of a newer version', async () => {
+  const folder = await backedUp()
+  const copy = `${folder}/copy`
+  const edit = async (name: string, change: (text: string) => string) =>
+    writeFile(`${copy}/${name}`, change(await readFile(`${copy}/${name}`, 'latin1')), 'latin1')
+  const harms: [() => Promise<unknown>, RegExp][] = [
+    [() => writeFile(`${copy}/backup-incomplete`, ''), /unfinished backup/],
+    [() => rm(`${copy}/loggerhead-checkpoint`), /incomplete/],
+    [() => rm(`${copy}/fruit-0`, { recursive: true }), /fruit-0 is damaged.*missing/],
+    [() => rm(`${copy}/${SEGMENT}`), /fruit-0.* is damaged/],
+    [() => truncate(`${copy}/${SEGMENT}`, 0), /fruit-0.* is damaged/],
+    [() => edit(SEGMENT, text => text.replace('apples', 'maples')), /log is damaged.*--partial/s],
+    [() => edit('meta.properties', text => text.replace(/(format.*=)1/, '$19')), /has format version 9/],
+    [() => rm(`${copy}/__cluster_metadata-0`, { recursive: true }), /__cluster_metadata-0/],
+  ]
+  for (const [harm, reason] of harms) {
+    await rm(copy, { recursive: true, force: true })
+    await cp(`${folder}/monday`, copy, { recursive: true })
+    await harm()
+    await expectRefusal(`restore ${copy} --data ${folder}/new`, reason)
+    expect(filesIn(`${folder}/new`)).toEqual([])
+  }
+})
+
+test('refuses to choose between backups of different clusters, or two that are named', async () => {
+  const [first, second] = [await backedUp(), await backedUp()]
+  await succeed(`backup ${first}/tuesday --data ${first}/old`)
+  const target = `--data ${first}/new`
+  await expectRefusal(`restore ${first}/monday ${second}/monday ${target}`, /of different clusters/)
+  await expectRefusal(`restore ${first}/monday ${first}/tuesday ${target}`, /both backups of broker 1/)
+})
+
+test('needs none of the secrets and key files that the settings name', async () => {
+  const folder = await backedUp()
+  const settings = `log.dirs=${folder}/new\nlisteners=SSL://:9092\nssl.keystore.location=/nowhere\n`
+  await writeFile(`${folder}/server.properties`, settings)
+  await succeed(`restore ${folder}/monday --config ${folder}/server.properties`)
+  expect(await fruitIn(`${folder}/new`)).toEqual(['apples'])
+})
+
+test.runIf(process.getuid?.() === 0)('as root, gives the files to the owner of the folder', async () => {
+  const folder = await backedUp()
+  await mkdir(`${folder}/service`)
+  await chown(`${folder}/service`, 10_001, 10_001)
+  await succeed(`restore ${folder}/monday --data ${folder}/service/data`)
+  const owners = globSync(`${folder}/service/**/{*,.*}`).map(path => statSync(path).uid)
+  expect(new Set(owners)).toEqual(new Set([10_001]))
+})
+
+describe('with more brokers than replicas', () => {
+  test('needs the backups of all brokers, and restores them in one command', async () => {
+    const folder = await temporaryFolder()
+    const options = { nodes: 2, dev: true, config: { 'default.replication.factor': 1 } }
+    {
+      const topics = [{ name: 'fruit', partitions: 2 }]
+      await using cluster = await createCluster({ ...options, dataDir: `${folder}/old`, topics })
+      for (const partition of ['0', '1'])
+        await runCommand(['produce', 'fruit', '-p', partition, '-b', cluster.brokers[0]!], {
+          input: `${partition}\n`,
+        })
+      for (const id of [1, 2]) await succeed(`backup ${folder}/monday/${id} --data ${folder}/old/${id}`)
+    }
+    const target = `--data ${folder}/new --nodes 2`
+    await expectRefusal(`restore ${folder}/monday/1 ${target}`, /no backup has 1 partition.*fruit-/)
+    await succeed(`restore ${folder}/monday ${target}`)
+    await using cluster = await createCluster({ ...options, dataDir: `${folder}/new` })
+    expect((await succeed(`consume fruit --exit -b ${cluster.brokers[0]}`)).sort()).toEqual(['0', '1'])
+  })
+})

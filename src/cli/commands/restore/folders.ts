@@ -1,0 +1,242 @@
+/** `loggerhead restore` without `--topic`: checks the backups, shows the plan, and fills the data folders. */
+import { SNAPSHOT_COPY } from '../../../backup/backup.ts'
+import {
+  inspectTargets,
+  type RestoreTarget,
+  restoreFolders,
+} from '../../../backup/restore/restore-folders.ts'
+import { planRestore, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
+import { openBackups } from '../../../backup/restore/stored-backup.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { type Disk, parentOf } from '../../../base/disk.ts'
+import { findServiceOwner, giveFolder, makeOwnedFolder } from '../../../base/node/file-owner.ts'
+import { NodeClock } from '../../../base/node/node-clock.ts'
+import { NodeDisk } from '../../../base/node/node-disk.ts'
+import { NodeRandom } from '../../../base/node/node-random.ts'
+import { ConfigResourceCode } from '../../../cluster/metadata/metadata-image.ts'
+import { isTiered } from '../../../cluster/metadata/tier-table.ts'
+import { checkDirectory } from '../../../storage/directory/check.ts'
+import { type ConfigOptions, folderConfigFrom } from '../../config-options.ts'
+import { InputError } from '../../failure.ts'
+import { parseCount } from '../../numbers.ts'
+import { durationText, ProgressLine } from '../../output/progress.ts'
+import { ReadProgress } from '../../output/read-progress.ts'
+import { printResult } from '../../output/results.ts'
+import { bytesText, namesText, pairLines, partitionsText, timeText } from '../../output/table.ts'
+import type { CommandRun, Terminal } from '../../terminal.ts'
+
+export interface FolderRestoreOptions extends ConfigOptions {
+  nodes?: string
+  workers?: string
+  dryRun?: boolean
+  partial?: boolean
+  json?: boolean
+}
+
+type Run = CommandRun<FolderRestoreOptions>
+
+/** Backups of one round are closer together than this. Otherwise, two days were probably mixed up. */
+const ROUND_MS_MAX = 6 * 3_600_000
+const FINDINGS_SHOWN = 10
+
+export async function restoreBrokers(run: Run, paths: readonly string[]): Promise<void> {
+  const { terminal, options } = run
+  const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
+  const absolute = paths.map(path => disk.absolute(path))
+  const plan = planRestore(await openBackups({ disk, clock }, absolute, terminal.note))
+  const targets = await findTargets(disk, options, plan)
+  const bytes = await inspectTargets(disk, plan, targets)
+  const own = plan.backups.filter(backup => targets.some(({ nodeId }) => nodeId === backup.nodeId))
+  const steps = await nextSteps(disk, plan, terminal.command)
+  const summary = summaryOf(plan, targets)
+  if (bytes === undefined) {
+    const lines = ['This backup is restored already. Next:', ...steps]
+    return printResult(run, { ...summary, restored: true, steps }, () => lines)
+  }
+  const roots = targets.flatMap(({ roots }) => roots)
+  const owner = await findServiceOwner([...roots, ...roots.map(parentOf), plan.primary.path])
+  const planned = planLines(plan, targets, bytes, owner?.uid)
+  if (!options.json) await printResult(run, undefined, () => [...planned, ''])
+  const checked = (options.dryRun ? plan.backups : own).flatMap(({ folders }) => folders)
+  const gaps = [...gapsOf(plan), ...(await findDamage(disk, clock, terminal, checked))]
+  requireWhole(run, gaps)
+  for (const { path, problems } of plan.backups)
+    if (problems.length > 0) terminal.note(`${path} was made with a problem: ${problems[0]}`)
+  const result = { ...summary, bytes, gaps, restored: !options.dryRun, steps }
+  if (options.dryRun)
+    return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
+  if (owner) for (const root of roots) await makeOwnedFolder(root, owner)
+  await withProgress(terminal, clock, bytes, onBytes => {
+    const onFilled = async (root: string) => owner && giveFolder(root, owner)
+    return restoreFolders({ disk, clock, random: new NodeRandom(), onBytes, onFilled }, plan, targets)
+  })
+  if (!owner && own.length > 0 && process.getuid?.() === 0)
+    terminal.note(
+      `the files belong to root. If the broker runs as another user: chown -R USER: ${roots.join(' ')}`,
+    )
+  const outcome = own.length > 0 ? 'The backup is restored.' : 'This broker needs no data from the backup.'
+  await printResult(run, result, () => [`${outcome} Next:`, ...steps])
+}
+
+/** Returns the brokers that `loggerhead start` would run with the same options. */
+async function findTargets(
+  disk: Disk,
+  options: FolderRestoreOptions,
+  { primary, backups }: RestorePlan,
+): Promise<RestoreTarget[]> {
+  const config = await folderConfigFrom(options)
+  const roots = config.logDirs.map(name => disk.absolute(name))
+  const { nodes, workers } = options
+  if (nodes !== undefined || workers !== undefined) {
+    const length = nodes === undefined ? parseCount(workers!, '--workers') : parseCount(nodes, '--nodes')
+    const firstId = nodes === undefined ? config.nodeId : 1
+    const left = nodes === undefined ? undefined : backups.find(({ nodeId }) => nodeId > length)
+    if (left) throw new InputError(`${left.path} is of broker ${left.nodeId}, but --nodes is ${length}`)
+    return Array.from({ length }, (_, index) => ({
+      nodeId: firstId + index,
+      roots: roots.map(root => `${root}/${index + 1}`),
+    }))
+  }
+  const hasId = config.isGiven('node.id') || config.isGiven('broker.id')
+  if (!hasId && backups.length > 1)
+    throw new InputError(
+      `the backups are of the brokers ${namesText(backups.map(one => one.nodeId))}: say which one this is, with --config FILE or --set node.id=ID. For all brokers on this machine, add --nodes or --workers`,
+    )
+  const nodeId = hasId ? config.nodeId : primary.nodeId
+  if (nodeId !== primary.nodeId && !primary.hasOthers)
+    throw new InputError(
+      `${primary.path} is the backup of broker ${primary.nodeId}, which ran alone, but node.id is ${nodeId}: set node.id=${primary.nodeId}`,
+    )
+  return [{ nodeId, roots }]
+}
+
+/** Describes what the backups lack as a set. */
+function gapsOf({ backups, missing }: RestorePlan): string[] {
+  const gaps: string[] = []
+  if (missing.length > 0)
+    gaps.push(
+      `no backup has ${partitionsText(missing.length)}, which would lose all records: ${namesText(missing)}. Name the backups of the other brokers and log directories too`,
+    )
+  const byTime = backups.toSorted((a, b) => a.timeMs - b.timeMs)
+  const [oldest, newest] = [byTime[0]!, byTime.at(-1)!]
+  if (newest.timeMs - oldest.timeMs > ROUND_MS_MAX)
+    gaps.push(
+      `${oldest.path} is ${durationText(newest.timeMs - oldest.timeMs)} older than ${newest.path}. Name backups that were made together`,
+    )
+  return gaps
+}
+
+/** Reads every file of some folders, as `loggerhead check` does. */
+async function findDamage(
+  disk: Disk,
+  clock: Clock,
+  terminal: Terminal,
+  folders: readonly { root: string }[],
+): Promise<string[]> {
+  const progress = new ReadProgress(disk, terminal, clock)
+  const roots = folders.map(({ root }) => root)
+  const found: string[] = []
+  try {
+    void progress.begin('checking', roots)
+    for (const root of roots)
+      for await (const { kind, file, position, reason } of checkDirectory(progress.disk, root)) {
+        if (kind === 'damage') found.push(`${file} is damaged at position ${position}: ${reason}`)
+        if (kind === 'missing') found.push(`${file} lacks ${reason}`)
+      }
+  } finally {
+    progress.end()
+  }
+  return found
+}
+
+/** Reports the records that a restore would lack. Throws if there are any, unless the user accepts that. */
+export function requireWhole(run: CommandRun<{ partial?: boolean }>, gaps: readonly string[]): void {
+  for (const gap of gaps.slice(0, FINDINGS_SHOWN)) run.terminal.note(gap)
+  if (gaps.length > FINDINGS_SHOWN) run.terminal.note(`and ${gaps.length - FINDINGS_SHOWN} more`)
+  if (gaps.length > 0 && !run.options.partial)
+    throw new InputError(
+      'nothing was changed, because the backup is not whole: choose another one, or add --partial to restore what it has',
+    )
+}
+
+/** Shows the progress of a copy, and lets Ctrl-C end it at its next report of bytes. */
+async function withProgress<Result>(
+  terminal: Terminal,
+  clock: Clock,
+  total: number,
+  copy: (onBytes: (bytes: number) => void) => Promise<Result>,
+): Promise<Result> {
+  const progress = new ProgressLine(terminal, clock)
+  let [done, isInterrupted] = [0, false]
+  const stopListening = terminal.onInterrupt(() => {
+    isInterrupted = true
+  })
+  try {
+    return await copy(bytes => {
+      if (isInterrupted) throw new InputError('interrupted: run the same command again to finish the restore')
+      done += bytes
+      progress.show(() => ({ name: 'copying', done, total, amountText: bytesText }))
+    })
+  } finally {
+    progress.end()
+    stopListening()
+  }
+}
+
+function summaryOf({ primary, backups }: RestorePlan, targets: readonly RestoreTarget[]) {
+  const { metadata } = primary
+  return {
+    cluster: primary.cluster,
+    topics: [...metadata.topics].length,
+    partitions: metadata.counts.partitions,
+    backups: backups.map(({ path, nodeId, timeMs }) => ({ path, broker: nodeId, time: timeText(timeMs) })),
+    brokers: targets.map(({ nodeId, roots }) => {
+      return { id: nodeId, folders: roots, backup: backups.find(one => one.nodeId === nodeId)?.path ?? null }
+    }),
+  }
+}
+
+function planLines(
+  plan: RestorePlan,
+  targets: readonly RestoreTarget[],
+  bytes: number,
+  uid: number | undefined,
+): string[] {
+  const { cluster, topics, partitions, backups, brokers } = summaryOf(plan, targets)
+  return pairLines([
+    ...backups.map(({ path, broker, time }) => ['BACKUP', `${path} (broker ${broker}, ${time})`] as const),
+    [
+      'CONTENTS',
+      `${topics} ${topics === 1 ? 'topic' : 'topics'}, ${partitionsText(partitions)} of ${cluster}`,
+    ],
+    ...brokers.map(
+      ({ id, folders, backup }) =>
+        [
+          `BROKER ${id}`,
+          `${folders} ${backup ? 'gets its backup' : 'stays empty, and is filled by the cluster'}`,
+        ] as const,
+    ),
+    ['TO COPY', `${bytesText(bytes)}${uid === undefined || bytes === 0 ? '' : `, for user id ${uid}`}`],
+  ])
+}
+
+async function nextSteps(disk: Disk, { primary, backups }: RestorePlan, command: string): Promise<string[]> {
+  const { metadata, hasOthers } = primary
+  const restored = backups.map(({ nodeId }) => nodeId)
+  const empty = [...metadata.registrations.keys()].filter(id => !restored.includes(id)).sort((a, b) => a - b)
+  const brokers = (ids: readonly number[]) => `${ids.length === 1 ? 'broker' : 'brokers'} ${namesText(ids)}`
+  const steps = hasOthers
+    ? [
+        `Check that ${brokers(restored)} ${restored.length === 1 ? 'is' : 'are'} restored${empty.length > 0 ? `, and that ${brokers(empty)} will start empty` : ''}. Do not restore any other backup.`,
+        'Start all brokers with the same settings as before, in any order.',
+        `Wait until all replicas are back: ${command} cluster health --exit-when-healthy --timeout 3600`,
+      ]
+    : ['Start the broker with the same settings as before.']
+  const topics = [...metadata.topics]
+  if (topics.some(({ name }) => isTiered(metadata.configsOf(ConfigResourceCode.TOPIC, name))))
+    steps.push(`If the original is gone for good, take over its tiered storage: ${command} remote adopt`)
+  const snapshot = `${primary.folders[0]!.root}/${SNAPSHOT_COPY}`
+  if (backups.length > 1 && (await disk.exists(snapshot)))
+    steps.push(`Restore the regions of the key-value store: ${command} kv restore --replace ${snapshot}`)
+  return steps.map((step, index) => `${index + 1}. ${step}`)
+}
