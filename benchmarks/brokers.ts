@@ -24,7 +24,7 @@ export type Settings = Record<string, string>
 /** Settings that make Loggerhead acknowledge records before they are synced, as Kafka does by default. */
 export const unsynced: Settings = {
   'log.flush.interval.messages': '9223372036854775807',
-  'loggerhead.unsynced.acks': 'true',
+  'loggerhead.unsynced.acks.enable': 'true',
 }
 
 export interface Recipe {

@@ -13,8 +13,10 @@ import { ACCEPTED_LOSS } from '../src/cluster/partitions/loss-record.ts'
 import { apis } from '../src/protocol/catalogue.ts'
 import { isOwnApi } from '../src/protocol/schema.ts'
 import { AclOperation } from '../src/security/acl.ts'
-import { allSettings } from '../src/services/catalogue.ts'
+import { allPorts, allSettings } from '../src/services/catalogue.ts'
+import { parseEndpoint } from '../src/services/endpoints.ts'
 import { OPERATIONS } from '../src/services/objects/s3/operations/index.ts'
+import type { PortDescription } from '../src/services/port.ts'
 import type { SettingsTableEntry } from '../src/settings/broker-settings.ts'
 import { clientMetricsSettings } from '../src/settings/client-metrics-settings.ts'
 import { findGroupDefault, groupSettings } from '../src/settings/group-settings.ts'
@@ -124,7 +126,7 @@ function operationName(operation: number): string {
 }
 
 function configurationPage(): string {
-  const all = [...allSettings().values()]
+  const all = [...allSettings().values()].filter(({ setting }) => !setting.internal)
   const ignoredAs = (reason: SettingsTableEntry['ignored']) => all.filter(({ ignored }) => ignored === reason)
   const isOwn = ({ name }: SettingsTableEntry) => name.startsWith('loggerhead.')
   return `${generated}# Configuration
@@ -136,11 +138,36 @@ take precedence:
 2. a file in the format of \`server.properties\` (\`--config FILE\`);
 3. environment variables: \`KAFKA_LOG_DIRS\` is \`log.dirs\`, \`__\` means \`_\`, and \`___\` means \`-\`. Variables that Kubernetes sets for services
    are ignored;
-4. options: \`--set name=value\`, and \`--port\`, \`--host\`, \`--http-port\`, \`--data\`, \`--dev\`, \`--log-level\`;
+4. options: \`--set name=value\`, and \`--port\`, \`--host\`, \`--http-port\`, \`--data\`, \`--dev\`, \`--log-level\`, \`--enable\`, \`--disable\`;
 5. the options of \`createBroker\`, for an embedded broker.
 
 \`loggerhead config\` prints the settings in force and where each was set. An invalid value prevents the start, and the error names the setting,
 its value, where it was set, and the allowed values. A name that neither Kafka nor Loggerhead knows is accepted, and logged once.
+
+## Sizes and durations
+
+| | Units | Examples |
+| --- | --- | --- |
+| size | \`KiB\`, \`MiB\`, \`GiB\`, \`TiB\`. All sizes are powers of 1024: \`4G\`, \`4GB\` and \`4Gi\` also mean \`4GiB\` | \`log.retention.bytes=4GiB\` |
+| duration | \`ms\`, \`s\`, \`m\` (minutes), \`h\`, \`d\` | \`retention.ms=1d12h\`, \`log.retention.hours=7d\` |
+
+A plain number has the unit in the setting's name. Any other value is converted to that unit, and is refused if the result is not a whole number.
+Units work in all the places above, in the console, and in the commands that set topic settings, group settings and quotas, also against Apache Kafka.
+Brokers store and report plain numbers, and other Kafka clients must send plain numbers.
+
+## Switching services on and off
+
+| Service | NAME | Port | Default |
+| --- | --- | --- | --- |
+${allPorts().map(switchRow).join('\n')}
+| the console | \`console\` | that of \`http\` | on |
+| health and metrics | \`http\` | ${allSettings().get('loggerhead.http.port')!.setting.default} | on |
+
+Set \`loggerhead.NAME.enable\` to \`true\` or \`false\`, or name the services in \`loggerhead start --enable s3,events --disable kv\`. The Helm chart has
+\`NAME.enabled\`, and \`createBroker\` has [an option](embedding.md) for each service.
+
+\`false\` closes the port, whatever its other settings say, and keeps the service's data. \`true\` opens it on \`localhost\`, or in the image on all addresses.
+To choose the addresses or to use TLS, set \`loggerhead.NAME.listeners\`, which also switches the service on.
 
 ## Changing settings while the broker runs
 
@@ -172,7 +199,7 @@ ${all
 
 The most important difference is \`log.flush.interval.messages\`: every acknowledged record is on disk. Other counts have the same meaning as in
 Kafka. With 2^63−1, or with only a timer, records would be acknowledged before they are on disk. This takes effect only with
-\`loggerhead.unsynced.acks=true\` or \`--dev\`; otherwise it is logged and ignored. In a cluster, every
+\`loggerhead.unsynced.acks.enable=true\` or \`--dev\`; otherwise it is logged and ignored. In a cluster, every
 acknowledged record is on disk, whatever the settings say. Only [a local cluster in development mode](performance.md#on-macos) skips its syncs.
 
 ## Settings of Loggerhead
@@ -222,6 +249,12 @@ ${names(ignoredAs('unneeded'))}
 }
 
 const generated = '<!-- Written by `npm run docs`; change the source instead. -->\n\n'
+
+function switchRow({ name, title, setting }: PortDescription): string {
+  const { default: fallback, devDefault, usualAddress } = allSettings().get(setting)!.setting
+  const state = fallback ? 'on' : devDefault ? 'off, but on with `--dev`' : 'off'
+  return `| ${title} | \`${name}\` | ${parseEndpoint(usualAddress!.plain).port} | ${state} |`
+}
 
 function differenceRow({ name, setting, ignored }: SettingsTableEntry): string {
   const note = ignored ? 'no effect yet' : ''

@@ -48,7 +48,7 @@ const assets: Row = async ({ folder }) => {
 }
 
 const unasked: Row = async ({ folder, baseFolder, rounds }) => {
-  const off = { 'loggerhead.console.mode': 'off' }
+  const off = { 'loggerhead.console.enable': 'false' }
   const sides = [
     () => prepareBroker('unasked', { kind: 'loggerhead' }, folder),
     () =>

@@ -5,7 +5,7 @@ import { type MetadataChange, newPartition } from '../../src/cluster/metadata/me
 import type { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 
 /** Settings with which nothing moves unless a scenario causes it. */
-export const QUIET = { 'loggerhead.balance': 'off' } as const
+export const QUIET = { 'loggerhead.balance.mode': 'off' } as const
 
 const TOPICS_PER_CHANGE = 50
 

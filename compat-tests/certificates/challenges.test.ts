@@ -22,7 +22,7 @@ const WAYS: Record<string, AcmeClusterOptions> = {
     settings: ({ service }) => ({
       ...ALPN,
       'loggerhead.http.port': `${service}`,
-      'loggerhead.http.tls': 'true',
+      'loggerhead.http.tls.enable': 'true',
     }),
     validatedPort: 'service',
   },

@@ -110,8 +110,8 @@ export class Pebble {
     return {
       'loggerhead.certificates.source': 'acme',
       'loggerhead.acme.terms.accepted': 'true',
-      'loggerhead.acme.directory': this.directory,
-      'loggerhead.acme.authority': this.path('authority.pem'),
+      'loggerhead.acme.directory.url': this.directory,
+      'loggerhead.acme.ca.file': this.path('authority.pem'),
       'loggerhead.acme.dns.command': this.path('change-zone.mjs'),
       'loggerhead.acme.dns.servers': `${DNS_HOST}:${this.#ports.dns}`,
     }

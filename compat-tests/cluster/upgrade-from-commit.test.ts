@@ -340,7 +340,7 @@ test(`a cluster of ${COMMIT} keeps its data, and grows by a seed while clients w
   await useLaterServices(cluster.node(2))
   await cluster.node(NEW_ID).start()
   await untilMembers('3 vote, 2 observe')
-  await loggerhead('config set broker default loggerhead.balance=all loggerhead.balance.delay.ms=1000')
+  await loggerhead('config set broker default loggerhead.balance.mode=all loggerhead.balance.delay.ms=1000')
   await until('the new broker to have replicas', async () =>
     (await partitionsOf(cluster.node(1), 'events')).some(({ isrNodes }) => isrNodes.includes(NEW_ID)),
   )

@@ -23,10 +23,17 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
 
   test('turn the console off where a network policy keeps clients out, unless the user wants it', async () => {
     const policy = 'networkPolicy.enabled=true,networkPolicy.clients[0].podSelector.matchLabels.app=shop'
-    expect(await statefulSet('networkPolicy.enabled=true')).not.toContain('console.mode')
-    expect(await statefulSet(policy)).toContain('console.mode=off')
-    const wanted = await statefulSet(`${policy},settings.loggerhead\\.console\\.mode=read-only`)
-    expect(wanted.match(/console.mode=[\w-]+/g)).toEqual(['console.mode=read-only'])
+    expect(await statefulSet('networkPolicy.enabled=true')).not.toContain('console.enable')
+    expect(await statefulSet(policy)).toContain('console.enable=false')
+    for (const wish of ['console.enabled=true', String.raw`settings.loggerhead\.console\.enable=true`]) {
+      const wanted = await statefulSet(`${policy},${wish}`)
+      expect(wanted.match(/console.enable=\w+/g)).toEqual(['console.enable=true'])
+    }
+  })
+
+  test.each(['kv', 'schemas', 'console'])('switch %s off, which a broker serves by default', async name => {
+    expect(await statefulSet(`${name}.enabled=false`)).toContain(`loggerhead.${name}.enable=false`)
+    expect(await statefulSet(`${name}.enabled=true`)).not.toContain(`loggerhead.${name}.enable=false`)
   })
 
   test.each([

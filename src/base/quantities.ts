@@ -22,8 +22,8 @@ export function parseSize(text: string): number | undefined {
 }
 
 /**
- * Returns the milliseconds of a duration such as `90s`, `1.5h` or `1d12h`, or undefined if the text is not one.
- * The result may be a fraction, or too large to be exact.
+ * Returns the milliseconds of a duration such as `90s`, `1.5h` or `1d12h`, or undefined if the text is not
+ * one. The result may be a fraction, or too large to be exact.
  */
 export function parseDuration(text: string): number | undefined {
   if (text === '' || text.replace(DURATION_PART, '') !== '') return undefined

@@ -501,7 +501,7 @@ function contextOf(
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
   const clientMemory = (share: number) => {
-    const responses = new ResponseMemory(Math.ceil(share * config.value('loggerhead.response.memory.bytes')))
+    const responses = new ResponseMemory(Math.ceil(share * config.value('loggerhead.responses.memory.bytes')))
     return { responses, resources: new RequestResources(clock.scheduler.requests, responses) }
   }
   const context: BrokerContext = {

@@ -75,13 +75,13 @@ export function controllerOf(config: Config): OpenClusterOptions['controller'] {
 
 /** Returns the present settings of the balancer. */
 export function balanceOf(settings: EffectiveSettings, metadata: MetadataImage): BalanceSettings {
-  const mode = settings.value('loggerhead.balance') ?? (metadata.predatesBalancer ? 'leaders' : 'all')
+  const mode = settings.value('loggerhead.balance.mode') ?? (metadata.predatesBalancer ? 'leaders' : 'all')
   const delayMs = settings.value('loggerhead.balance.delay.ms')
   const returns = mode !== 'off' && settings.value('auto.leader.rebalance.enable')
   return {
     mode,
     delayMs,
-    rebuildMs: settings.value('loggerhead.balance.rebuild.ms'),
+    rebuildMs: settings.value('loggerhead.balance.rebuild.delay.ms'),
     bytesPerSecond: settings.value('loggerhead.balance.bytes.per.second'),
     returnMs: returns
       ? Math.min(delayMs, settings.value('leader.imbalance.check.interval.seconds') * 1_000)

@@ -64,7 +64,7 @@ test('a broker stops acknowledging when its folder was moved away', { tags: 'sys
 
 test.each([
   ['syncs each record', {}],
-  ['does not sync', { 'loggerhead.unsynced.acks': true, 'log.flush.interval.messages': 1_000_000 }],
+  ['does not sync', { 'loggerhead.unsynced.acks.enable': true, 'log.flush.interval.messages': 1_000_000 }],
 ])('a broker that %s changes no file after it has lost its lock in a pause', async (_, config) => {
   let pausedMs = 0
   const clock = new NodeClock()

@@ -160,7 +160,7 @@ export class AcmeCertificate {
   #wish(): DesiredCertificate {
     const { config } = this.#options
     const names = this.names.slice(0, ACME_NAMES_MAX)
-    const issuer = `${config.value('loggerhead.acme.directory')} ${config.value('loggerhead.acme.profile') ?? ''}`
+    const issuer = `${config.value('loggerhead.acme.directory.url')} ${config.value('loggerhead.acme.profile') ?? ''}`
     const others = ['challenge', 'email', 'eab.key.id'].map(name => config.text(`loggerhead.acme.${name}`))
     const settingsHash = fingerprint('sha256', JSON.stringify([names, issuer, others])).slice(0, 16)
     return { names, issuer: issuer.trim(), settingsHash }
@@ -212,7 +212,7 @@ export class AcmeCertificate {
     const servers = config.value('loggerhead.acme.dns.servers')
     const needsDns = config.value('loggerhead.acme.challenge') === 'dns-01'
     const dns = needsDns ? await openDns!({ command, servers }, clock) : undefined
-    this.#open = { client: new AcmeClient(http, clock, config.value('loggerhead.acme.directory')), dns }
+    this.#open = { client: new AcmeClient(http, clock, config.value('loggerhead.acme.directory.url')), dns }
     return use(this.#open).finally(() => this.#disconnect())
   }
 

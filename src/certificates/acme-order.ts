@@ -153,7 +153,7 @@ export class AcmeOrder {
   }
 
   get #accountName(): `acme ${string}` {
-    return `acme ${this.#options.config.value('loggerhead.acme.directory')}`
+    return `acme ${this.#options.config.value('loggerhead.acme.directory.url')}`
   }
 
   async #create(account: AcmeAccount): Promise<void> {

@@ -36,7 +36,7 @@ const commandMethod = peerMethod<CertificateCommand>('certificate-renewer.run')
 export interface CertificateRenewerOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
   readonly config: Config
   readonly logger: Logger
-  /** The certificates of `loggerhead.acme.authority`. */
+  /** The certificates of `loggerhead.acme.ca.file`. */
   readonly authorities: string | undefined
   /** Returns the names and addresses of this broker. */
   readonly hosts: () => readonly string[]

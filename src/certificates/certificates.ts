@@ -156,7 +156,9 @@ export class Certificates {
 
   /** Calls `send` with each managed certificate of the HTTP port, which the supervisor of workers serves. */
   lend(send: (identity: KeyStoreIdentity) => void): void {
-    const managed = this.#config.value('loggerhead.http.tls') ? this.#managedOf('http', true) : undefined
+    const managed = this.#config.value('loggerhead.http.tls.enable')
+      ? this.#managedOf('http', true)
+      : undefined
     this.#lend = () => {
       const identity = managed?.identity()
       if (identity) send(identity)
@@ -222,10 +224,10 @@ export class Certificates {
     const { config, disk } = this.#options
     loadAsn1() // must precede the import
     const { CertificateRenewer } = await import('./certificate-renewer.ts')
-    const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.authority') : null
+    const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.ca.file') : null
     const read = (file: Buffer) => parseAuthorities(String(file))
     const authorities = path
-      ? await readKeyStoreFile('loggerhead.acme.authority', path, disk, 'PEM', read).catch(({ message }) => {
+      ? await readKeyStoreFile('loggerhead.acme.ca.file', path, disk, 'PEM', read).catch(({ message }) => {
           throw new ConfigError([message])
         })
       : undefined
@@ -261,7 +263,7 @@ export class Certificates {
       ...this.#hostsOfPorts,
       // A worker does not open the HTTP port itself.
       config.value('loggerhead.http.host'),
-      ...config.value('loggerhead.http.names').filter(name => !name.startsWith('*')),
+      ...config.value('loggerhead.http.allowed.hosts').filter(name => !name.startsWith('*')),
       ...config.value('loggerhead.certificates.names'),
       host?.machineName ?? '',
       ...LOCAL_HOSTS,

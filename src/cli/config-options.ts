@@ -1,4 +1,5 @@
 /** The command-line options for a broker's settings, and the `Config` that results from them. */
+
 import type { Command } from 'commander'
 import { readWhole } from '../base/disk.ts'
 import { formatAddress } from '../base/network.ts'
@@ -12,6 +13,8 @@ import {
   type SettingFlag,
 } from '../settings/load.ts'
 import { loadConfigWithSecrets } from '../settings/secret-files.ts'
+import { switchedServicesOf, switchOf } from '../settings/service-switches.ts'
+import { splitCommaList } from '../settings/setting.ts'
 import { UsageError } from './failure.ts'
 import { collectRepeated } from './repeated.ts'
 
@@ -25,13 +28,18 @@ export interface ConfigOptions {
   httpPort?: string
   dev?: boolean
   logLevel?: string
+  /** The names of the services to switch on, and to switch off. */
+  enable?: string[]
+  disable?: string[]
 }
 
 export function withConfigOptions(command: Command): Command {
   return withFolderOptions(command)
     .option('-p, --port <port>', 'listen on this port; 0 for any free port')
     .option('--host <host>', 'listen on this address; 0.0.0.0 or :: for all, localhost for both loopbacks')
-    .option('--http-port <port>', 'serve health and metrics on this port; 0 for any free port, -1 for none')
+    .option('--http-port <port>', 'serve health and metrics on this port; 0 for any free port')
+    .option('--enable <services>', `switch on some of ${serviceNames().join(', ')}`, collectServices)
+    .option('--disable <services>', 'switch off some of them, such as kv,schemas', collectServices)
     .option(
       '--dev',
       'for development: no syncs to disk, no delay for groups, the event bus, and faults in the console',
@@ -98,7 +106,8 @@ export function withSettings<Options extends ConfigOptions>(
   return { ...options, set: [...options.set, ...added] }
 }
 
-function flagsOf({ set, host, port, httpPort, data, dev, logLevel }: ConfigOptions): SettingFlag[] {
+function flagsOf(options: ConfigOptions): SettingFlag[] {
+  const { set, host, port, httpPort, data, dev, logLevel } = options
   const flags: SettingFlag[] = []
   if (host !== undefined || port !== undefined) {
     const text = `PLAINTEXT://${formatAddress({ host: host ?? 'localhost', port: port ?? 9092 })}`
@@ -110,7 +119,28 @@ function flagsOf({ set, host, port, httpPort, data, dev, logLevel }: ConfigOptio
   if (dev) flags.push({ name: 'loggerhead.dev', text: 'true', flag: '--dev' })
   if (logLevel !== undefined)
     flags.push({ name: 'loggerhead.log.level', text: logLevel, flag: '--log-level' })
-  return [...flags, ...set]
+  return [...flags, ...switchesOf(options), ...set]
+}
+
+/** Returns the settings that `--enable` and `--disable` stand for. */
+export function switchesOf({ enable = [], disable = [] }: ConfigOptions): SettingFlag[] {
+  const both = enable.find(name => disable.includes(name))
+  if (both) throw new UsageError(`${both} is in --enable and in --disable: choose one`)
+  return [
+    ...enable.map(name => ({ name: switchOf(name), text: 'true', flag: '--enable' })),
+    ...disable.map(name => ({ name: switchOf(name), text: 'false', flag: '--disable' })),
+  ]
+}
+
+function serviceNames(): string[] {
+  return switchedServicesOf(allSettings())
+}
+
+function collectServices(text: string, earlier: string[] = []): string[] {
+  const names = splitCommaList(text)
+  const unknown = names.find(name => !serviceNames().includes(name))
+  if (unknown) throw new UsageError(`${unknown} is not a service: choose from ${serviceNames().join(', ')}`)
+  return [...earlier, ...names]
 }
 
 export function collectSetting(pair: string, earlier: SettingFlag[]): SettingFlag[] {

@@ -20,7 +20,7 @@ test('the ready line has an address of the console that a browser can open', () 
 })
 
 test('the ready line names no console if it is off', () => {
-  expect(textOf('127.0.0.1', { 'loggerhead.console.mode': 'off' })).not.toContain('console')
+  expect(textOf('127.0.0.1', { 'loggerhead.console.enable': 'false' })).not.toContain('console')
 })
 
 test('a port for STARTTLS has its own scheme in the ready line, and its certificates cause no warning', () => {

@@ -24,7 +24,7 @@ import { isReassigning, type TopicImage } from './metadata/metadata-image.ts'
 import type { PartitionImage, ReplicaImage } from './metadata/metadata-records.ts'
 import { logIdentityOf } from './partitions/partitions.ts'
 
-export const IGNORE_LOST = 'loggerhead.readiness.ignore.lost.partitions'
+export const IGNORE_LOST = 'loggerhead.readiness.lost.partitions.ignored'
 
 export interface ReadinessOptions {
   cluster: Cluster

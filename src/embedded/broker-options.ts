@@ -226,6 +226,7 @@ export function brokerConfigOf(
     'loggerhead.dev': dev,
     ...(dataDir === undefined && { 'loggerhead.offsets.engine': 'memory' }),
     'loggerhead.http.port': httpPort,
+    ...(options.console === false && { 'loggerhead.console.enable': false }),
     ...closedPorts(services),
     ...serviceListenersOf(host, servicePortsOf(options)),
     ...fixedKeyOf(options, optionalPortOf(options, 's3')),

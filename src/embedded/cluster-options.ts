@@ -118,7 +118,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     // The brokers have names in their own network, but clients find all of them on this machine.
     ...Object.fromEntries(advertised.map(name => [name, 'http://localhost:0'])),
     // Tests expect a partition to stay on the brokers where they have seen it.
-    'loggerhead.balance': 'leaders',
+    'loggerhead.balance.mode': 'leaders',
     'loggerhead.node.host': peerHostOf(nodeId),
     'default.replication.factor': replicas,
     // A record is then acknowledged when a majority has it, so it survives the end of any one broker.

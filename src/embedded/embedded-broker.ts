@@ -265,7 +265,9 @@ export class LiveBroker extends LiveContents implements EmbeddedBroker {
 
   get consoleUrl(): string {
     if (this.http && !this.#consoleUrl)
-      throw new Error('the console is not served: do not set loggerhead.console.mode to off')
+      throw new Error(
+        'the console is not served: it is switched off by the option console or by loggerhead.console.enable',
+      )
     return this.#consoleUrl ?? notServed('the console', 'console', '--console')
   }
 

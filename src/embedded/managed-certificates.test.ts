@@ -11,7 +11,7 @@ const config = {
 } as const
 const acme = {
   'loggerhead.acme.terms.accepted': true,
-  'loggerhead.acme.directory': 'https://127.0.0.1:1/directory',
+  'loggerhead.acme.directory.url': 'https://127.0.0.1:1/directory',
   'loggerhead.acme.names': 'kafka.example.test',
   'loggerhead.acme.http.port': 0,
 } as const

@@ -33,8 +33,8 @@ type Written<T> = T extends null
 type WrittenFor<S> = S extends Setting<infer T> ? Written<T> : never
 
 /**
- * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`, and a size or
- * a duration may have a unit: `'4GiB'`, `'7d'`.
+ * Settings of the broker, by Kafka's names. A value may also be text, as in `server.properties`. A size
+ * or a duration may have a unit: `'4GiB'`, `'7d'`.
  *
  * @example
  * ```ts

@@ -15,8 +15,6 @@ export interface KvLimitValues {
   /** Transactions that clients have begun over HTTP. */
   readonly transactions: number
   readonly watchers: number
-  /** Watchers in one stream. */
-  readonly streamWatchers: number
   /** Memory for the changes that wait for slow watchers. */
   readonly watchMemory: number
   /** Size of the store. Infinite if there is no limit. */

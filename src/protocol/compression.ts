@@ -60,8 +60,8 @@ export interface DecompressionLimits {
   readonly limitsBlocks?: boolean
 }
 
-const BYTES_SETTING = 'loggerhead.decompressed.batch.bytes'
-const RATIO_SETTING = 'loggerhead.decompressed.batch.ratio'
+const BYTES_SETTING = 'loggerhead.decompressed.batch.max.bytes'
+const RATIO_SETTING = 'loggerhead.decompressed.batch.max.ratio'
 
 /** Default limits: the output may have 32 MiB, and may be 1,000 times as large as the input. */
 export const DECOMPRESSION_LIMITS: DecompressionLimits = { outputBytesMax: 32 * 1024 * 1024, ratioMax: 1000 }

@@ -85,7 +85,7 @@ test("on the HTTP port, that port's authorities count, and not those of the serv
   const settings = {
     'loggerhead.http.host': '127.0.0.1',
     'loggerhead.http.port': '0',
-    'loggerhead.http.tls': 'true',
+    'loggerhead.http.tls.enable': 'true',
     'loggerhead.volumes.listeners': 'nbd://127.0.0.1:0',
     'listener.name.http.ssl.client.auth': 'requested',
   }

@@ -64,19 +64,21 @@ test.each([
 ])('a web site can have the name %s, so it is refused with a remedy', async host => {
   expect(await ask({ host, 'sec-fetch-site': 'same-origin' })).toMatchObject({
     status: 403,
-    body: expect.stringContaining('add the name to loggerhead.http.names'),
+    body: expect.stringContaining('add the name to loggerhead.http.allowed.hosts'),
   })
   expect(await statusOf({ ':authority': host, host: 'localhost' })).toBe(403)
 })
 
 test('the names in the settings are served', async () => {
   const settings = {
-    'loggerhead.http.names': 'a.example, *.b.example',
+    'loggerhead.http.allowed.hosts': 'a.example, *.b.example',
   }
   const hosts = ['kv.example.com', 'a.example:1', 'x.b.example', 'x.a.example', 'xb.example']
   const statuses = await Promise.all(hosts.map(host => statusOf({ host }, { settings })))
   expect(statuses).toEqual([200, 200, 200, 403, 403])
-  expect(await statusOf({ host: 'c.example' }, { settings: { 'loggerhead.http.names': '*' } })).toBe(200)
+  expect(await statusOf({ host: 'c.example' }, { settings: { 'loggerhead.http.allowed.hosts': '*' } })).toBe(
+    200,
+  )
 })
 
 test('if clients log in, any name is served, but no page of another site', async () => {
@@ -111,7 +113,7 @@ test.each<Texts>([{ 'user-agent': 'Mozilla/5.0' }, { 'user-agent': 'Prometheus',
 test.each(['kv.example.com:2379', 'http://kv.example.com'])(
   'the name %s could never match, and is refused',
   name => {
-    expect(() => loadConfig({ overrides: { 'loggerhead.http.names': name } })).toThrow(
+    expect(() => loadConfig({ overrides: { 'loggerhead.http.allowed.hosts': name } })).toThrow(
       'without scheme and port',
     )
   },

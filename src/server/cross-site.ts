@@ -19,7 +19,7 @@ import { canonicalName } from '../base/network.ts'
 import { isOfOtherSite, type Port } from '../services/port.ts'
 import type { Config } from '../settings/load.ts'
 
-const SETTING = 'loggerhead.http.names'
+const SETTING = 'loggerhead.http.allowed.hosts'
 /** The names that no web site can have, although they have a dot. */
 const PRIVATE_NAMES = ['*.localhost', '*.svc', '*.cluster.local', '*.docker.internal']
 /** Addresses that lead to this machine, but to which browsers send no `Sec-Fetch-Site`. */

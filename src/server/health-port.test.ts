@@ -26,7 +26,7 @@ test('another site can link to the page, but cannot frame it or reach the API', 
 test.each([
   ['on all addresses', { settings: { 'loggerhead.http.host': '0.0.0.0' } }, 403],
   ['with ACLs but without logins', { settings: AUTHORIZER }, 403],
-  ['with that name', { settings: { 'loggerhead.http.names': 'a.example' } }, 200],
+  ['with that name', { settings: { 'loggerhead.http.allowed.hosts': 'a.example' } }, 200],
   ['with logins', { users: {} }, 401],
 ])('a port %s answers the name of a web site with the right status', (_, options, status) =>
   ConsoleFixture.play(async fixture => {
@@ -38,7 +38,7 @@ test.each([
 
 test.each([
   [{}, true],
-  [{ 'loggerhead.console.mode': 'off' }, false],
+  [{ 'loggerhead.console.enable': 'false' }, false],
   [{ listeners: 'PLAINTEXT://localhost:9092,CONTROLLER://broker-1:9093' }, false],
 ])('with %j, the notice of the open port names the console: %s', async (settings, isNamed) => {
   const { logger, lines } = loggedLines()

@@ -12,7 +12,7 @@ import { errorMessageOf } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
 import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/admission.ts'
 import { httpScheme } from '../services/endpoints.ts'
-import { httpPortModeOf, OPEN_SERVICES_TEXT } from '../services/http-port-mode.ts'
+import { OPEN_SERVICES_TEXT } from '../services/http-port-texts.ts'
 import type { Config } from '../settings/load.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
@@ -24,12 +24,12 @@ const METRICS_PATH = /^\/metrics(?:\/|$)/
 const LIMITS: Http1Limits = { connectionsMax: 100, requestMs: 10_000 }
 
 const TEXTS: Omit<PortTexts, 'isOpen'> = {
-  tlsSetting: 'loggerhead.http.tls',
+  tlsSetting: 'loggerhead.http.tls.enable',
   notServed: 'health and metrics are not served over HTTP',
   isInUse: ({ port }) =>
-    `${SETTING}=${port} is in use: stop the program that uses it, or choose another port, 0 for any free port, or -1 for none`,
+    `${SETTING}=${port} is in use: stop the program that uses it, or choose another port or 0 for any free one, or set loggerhead.http.enable=false`,
   cannotListen: ({ host, port }, error) =>
-    `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${errorMessageOf(error)}): choose another address, or port -1 for none`,
+    `cannot listen on loggerhead.http.host=${host} with ${SETTING}=${port} (${errorMessageOf(error)}): choose another address, or set loggerhead.http.enable=false`,
 }
 
 export function isMonitoringPath(path: string): boolean {
@@ -39,7 +39,7 @@ export function isMonitoringPath(path: string): boolean {
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
   const { isOpen } = admissionPolicyOf({ config, settings: config }).remote
-  return isOpen && httpPortModeOf(config) !== 'off' ? `${text}. ${OPEN_SERVICES_TEXT}` : text
+  return isOpen && config.value('loggerhead.console.enable') ? `${text}. ${OPEN_SERVICES_TEXT}` : text
 }
 
 /**

@@ -116,7 +116,7 @@ test('the advice for a high port that is in use names a port that exists', async
 
 test('a port that the user has chosen must be free', async () => {
   await expect(open({ [SETTING]: 'http://localhost:2379' }, { '127.0.0.1': 'EADDRINUSE' })).rejects.toThrow(
-    `${SETTING}=http://localhost:2379 (createBroker) is in use: stop the program that uses the port, choose another one such as http://localhost:12379, or leave the setting empty`,
+    `${SETTING}=http://localhost:2379 (createBroker) is in use: stop the program that uses the port, choose another one such as http://localhost:12379, or set loggerhead.kv.enable=false`,
   )
   await expect(
     open({ [SETTING]: 'http://203.0.113.1:1' }, { '203.0.113.1': 'EADDRNOTAVAIL' }),

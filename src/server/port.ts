@@ -6,6 +6,7 @@
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
  */
+
 import { logListenerError } from '../base/connection-fault.ts'
 import { hasCode } from '../base/disk.ts'
 import {
@@ -28,6 +29,7 @@ import { type Port, type PortHandlers, WEBHOOK_HEADER } from '../services/port.t
 import { jsonResponse } from '../services/router.ts'
 import { bindHosts, isLoopback } from '../settings/listeners.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
+import { switchOf } from '../settings/service-switches.ts'
 import { refuseCrossSite } from './cross-site.ts'
 
 /** The status of gRPC after which a client tries another server. */
@@ -191,7 +193,7 @@ async function openTls(context: PortContext, name: string, setting: string): Pro
 export function textsOf(port: Port, config: Config): PortTexts {
   const { title, setting, clients = 'clients', protection = 'authorizer.class.name is set' } = port
   const origin = config.isChosen(setting) ? ` (${config.origin(setting)})` : ''
-  const remedy = `or leave the setting empty to serve no ${clients}`
+  const remedy = `or set ${switchOf(port.name)}=false to serve no ${clients}`
   return {
     tlsSetting: setting,
     notServed: `${title} is not served`,

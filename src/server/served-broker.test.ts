@@ -123,7 +123,7 @@ test('a port in use prevents the start, and the error says what to do', async ()
   const dataDir = await temporaryFolder()
   const refused = createBroker({ httpPort: port, dataDir })
   await expect(refused).rejects.toThrow(
-    `loggerhead.http.port=${port} is in use: stop the program that uses it, or choose another port, 0 for any free port, or -1 for none`,
+    `loggerhead.http.port=${port} is in use: stop the program that uses it, or choose another port or 0 for any free one, or set loggerhead.http.enable=false`,
   )
   await expect(createBroker({ port, dataDir })).rejects.toMatchObject({
     code: 'EADDRINUSE',
@@ -283,7 +283,7 @@ test('metrics and the key-value store can be served with TLS', async () => {
     httpPort: 0,
     config: {
       'loggerhead.http.host': '127.0.0.1',
-      'loggerhead.http.tls': true,
+      'loggerhead.http.tls.enable': true,
       ...closedPorts(),
       'loggerhead.kv.listeners': 'https://127.0.0.1:0',
       'ssl.keystore.key': pem,
@@ -307,8 +307,8 @@ test('metrics and the key-value store can be served with TLS', async () => {
 })
 
 test('a port with TLS but without a certificate prevents the start', async () => {
-  const http = createBroker({ httpPort: 0, config: { 'loggerhead.http.tls': true } })
-  await expect(http).rejects.toThrow('loggerhead.http.tls needs TLS: there is no certificate')
+  const http = createBroker({ httpPort: 0, config: { 'loggerhead.http.tls.enable': true } })
+  await expect(http).rejects.toThrow('loggerhead.http.tls.enable needs TLS: there is no certificate')
   const store = createBroker({ config: { 'loggerhead.kv.listeners': 'https://localhost:0' } })
   await expect(store).rejects.toThrow('loggerhead.kv.listeners needs TLS: there is no certificate')
 })

@@ -14,7 +14,6 @@ import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type BrokerExtensions, startBroker } from '../broker/broker.ts'
 import type { Services } from '../services/catalogue.ts'
 import type { ContractKey } from '../services/contract.ts'
-import { httpPortModeOf } from '../services/http-port-mode.ts'
 import { SERVICES } from '../services/index.ts'
 import { jsonResponse } from '../services/router.ts'
 import type { Service, ServiceDefinition } from '../services/service.ts'
@@ -70,7 +69,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const services: HostedService[] = definitions.map(
     one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
-  const routes = new HealthRoutes(services, httpPortModeOf(start.config) === 'off')
+  const routes = new HealthRoutes(services, !start.config.value('loggerhead.console.enable'))
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
   const extensions: BrokerExtensions = {

@@ -21,7 +21,6 @@ import type { PeerMethod } from '../protocol/peer-method.ts'
 import { AclOperation } from '../security/acl.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
-import { httpPortModeOf } from '../services/http-port-mode.ts'
 import type { OutageControl } from '../services/outages.ts'
 import type { Port } from '../services/port.ts'
 import {
@@ -178,7 +177,7 @@ function authOf(
     get isProtected() {
       return admissionPolicyOf(context).isProtected
     },
-    isHttpPortReadOnly: httpPortModeOf(context.config) === 'read-only',
+    isHttpPortReadOnly: context.config.value('loggerhead.console.read.only'),
     authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, context),
     userIdOf: (user, source) => users.idOf(user, source),

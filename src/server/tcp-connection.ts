@@ -201,7 +201,7 @@ export class TcpConnection implements TcpClient {
       if (!unread.allows(this.host, count, unreadBytesMax)) {
         this.#shared.logViolation(
           this.host,
-          'too many connections send faster than they are served: raise loggerhead.request.memory.bytes',
+          'too many connections send faster than they are served: raise loggerhead.requests.memory.bytes',
         )
         this.close()
         return

@@ -66,7 +66,7 @@ async function inMemory(tcp: TcpHandler) {
   const clock = new ManualClock()
   const machines = new MemoryNetwork({ clock })
   const network = machines.host('broker')
-  const fixture = await open(network, clock, tcp, { 'loggerhead.request.memory.bytes': 4 * MIB })
+  const fixture = await open(network, clock, tcp, { 'loggerhead.requests.memory.bytes': 4 * MIB })
   const dial = (...parts: (string | Buffer)[]) => dialFrom('broker', ...parts)
   async function dialFrom(host: string, ...parts: (string | Buffer)[]) {
     const seen = { chunks: [] as Buffer[], isClosed: false }

@@ -88,7 +88,7 @@ class PortMemory {
   readonly #byHost = new Map<string, TcpMemoryAccounts>()
 
   constructor({ config, clock }: PortContext) {
-    const bytes = config.value('loggerhead.request.memory.bytes')
+    const bytes = config.value('loggerhead.requests.memory.bytes')
     // A pool has a third of its common memory as a reserve.
     const pool = (share: number) => new MemoryPool(clock, 0.75 * share * bytes)
     this.buffers = new BufferPool(bytes)
@@ -122,7 +122,7 @@ function sharedOf(
     buffers: memory.buffers,
     turns: new SchedulingGroup(clock, 'background'),
     unread: new OwnerQuota(),
-    unreadBytesMax: 4 * config.value('loggerhead.request.memory.bytes'),
+    unreadBytesMax: 4 * config.value('loggerhead.requests.memory.bytes'),
     accountsOf: host => memory.accountsOf(host),
     userOf: subject => rules?.nameOf(subject),
     logViolation(client, reason) {

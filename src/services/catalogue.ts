@@ -1,6 +1,8 @@
 /** Derives from a list of services what other parts need to know before any broker runs. */
 
 import { type SettingsTable, settingsTableWith } from '../settings/broker-settings.ts'
+import { portSwitch, switchOf } from '../settings/service-switches.ts'
+import type { Setting } from '../settings/setting.ts'
 import { BROKER_TOPICS } from '../state-machines/broker-topics.ts'
 import { SERVICES } from './index.ts'
 import type { PortDescription } from './port.ts'
@@ -21,14 +23,30 @@ type Intersection<Union> = (Union extends unknown ? (one: Union) => void : never
 const SERVICE_TABLES = SERVICES.map(({ settings }) => settings)
 
 /** The settings of all services, by name. */
-export type ServiceSettings = Intersection<(typeof SERVICE_TABLES)[number]>
+export type ServiceSettings = DeclaredSettings & {
+  [N in keyof DeclaredSettings as SwitchName<N>]: Setting<boolean | null>
+}
+type DeclaredSettings = Intersection<(typeof SERVICE_TABLES)[number]>
+type SwitchName<N> = N extends `loggerhead.${infer Port}.${infer Rest}`
+  ? Rest extends 'listeners'
+    ? `loggerhead.${Port}.enable`
+    : never
+  : never
 
 const tables = new WeakMap<Services, SettingsTable>()
 
 /** Returns the settings of the broker and its services, for `ConfigSources.table`. */
 export function allSettings(services: Services = SERVICES): SettingsTable {
-  if (!tables.has(services)) tables.set(services, settingsTableWith(services.map(({ settings }) => settings)))
+  if (!tables.has(services)) tables.set(services, settingsTableWith(services.map(settingsOf)))
   return tables.get(services)!
+}
+
+/** Returns the settings that a service declares, and the switch of its port. */
+function settingsOf({ settings, port }: ServiceDefinition): Record<string, Setting> {
+  if (!port) return settings
+  const on = settings[port.setting]!.usualAddress
+  const doc = `Whether ${port.title} is served: at ${port.setting}, or else at ${on?.plain}. Unset: if that setting has an address.`
+  return { ...settings, [switchOf(port.name)]: portSwitch(null, { setting: port.setting, off: '', on }, doc) }
 }
 
 export function allPorts(services: Services = SERVICES): PortDescription[] {

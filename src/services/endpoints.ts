@@ -7,7 +7,6 @@ import { isLoopback } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress, areAllLocal, isWildcard, ownHost } from '../settings/quorum.ts'
 import { list, type Setting } from '../settings/setting.ts'
-import { httpPortModeOf } from './http-port-mode.ts'
 
 /** The port of a URL that names none, by its scheme. */
 const USUAL_PORTS = { http: 80, https: 443, nbd: 10_809, nbds: 10_809, nfs: 2049 }
@@ -45,17 +44,19 @@ export function endpoints(
   const secure = `${scheme}s` in USUAL_PORTS ? `${scheme}s` : scheme
   const test = new RegExp(`^(?:${scheme}|${secure})${AFTER_SCHEME}`)
   const allowed = `a list of addresses such as ${scheme}://localhost:${port} or ${secure}://:${port}, separated by commas`
+  const usualAddress = { plain: `${scheme}://localhost:${port}`, inContainer: `${scheme}://:${port}` }
   return {
+    usualAddress,
     ...list(fallback, { pattern: { test, allowed }, doc }),
     ...(secure !== scheme && { tlsScheme: secure }),
     ...(inContainer && { containerDefault: inContainer }),
-    ...(devPort && { devDefault: { plain: `http://localhost:${port}`, inContainer: `http://:${port}` } }),
+    ...(devPort && { devDefault: usualAddress }),
   }
 }
 
 /** Returns `https` if the port for health and metrics has TLS. Otherwise returns `http`. */
 export function httpScheme(config: Config): 'http' | 'https' {
-  return config.value('loggerhead.http.tls') ? 'https' : 'http'
+  return config.value('loggerhead.http.tls.enable') ? 'https' : 'http'
 }
 
 /** Returns the parts of an address in the settings. */
@@ -109,7 +110,7 @@ function hostOf({ quorum, nodeId, listeners }: Config): string {
 
 /** Returns the URL at which a browser on this machine finds the console. Undefined if that is off. */
 export function consoleUrlOf({ host, port }: Address, config: Config): string | undefined {
-  if (httpPortModeOf(config) === 'off') return undefined
+  if (!config.value('loggerhead.console.enable')) return undefined
   // Browsers refuse the addresses that stand for all of them.
   return `${httpScheme(config)}://${formatAddress({ host: isWildcard(host) ? 'localhost' : host, port })}`
 }

@@ -43,7 +43,7 @@ export interface PortDescription {
   readonly contents?: string
   /** The field of that line which has the addresses. The default is `name`. */
   readonly readyField?: string
-  /** The clients, for the advice to "leave the setting empty to serve no clients". */
+  /** The clients, for the advice to switch the port off "to serve no clients". */
   readonly clients?: string
   /** The end of the notice that the port "is open to every client that can reach it, unless …". */
   readonly protection?: string

@@ -71,7 +71,7 @@ export interface ServiceDefinition {
   /** Those of the settings that are limits. `loggerhead_limit_hits_total` has a series for each. */
   readonly limits?: readonly string[]
   readonly port?: PortDescription
-  /** The paths that it serves on `loggerhead.http.port`, unless `loggerhead.console.mode` is `off`. */
+  /** The paths that it serves on `loggerhead.http.port`, unless the console is switched off. */
   readonly httpPaths?: RegExp
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
   serveFallback?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
@@ -224,7 +224,7 @@ export interface HostAuth {
   readonly needsLogin: boolean
   /** Whether any Kafka listener demands a login, or ACLs are checked. */
   readonly isProtected: boolean
-  /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */
+  /** Whether `loggerhead.console.read.only` forbids all changes through `loggerhead.http.port`. */
   readonly isHttpPortReadOnly: boolean
   /**
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that

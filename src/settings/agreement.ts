@@ -8,9 +8,11 @@
  * Invariant: whatever deletes data because of a broker setting reads that setting here, and deletes only
  * what every registered broker would delete.
  */
+
 import { assert } from '../base/assert.ts'
 import { Subscribers } from '../base/subscribers.ts'
 import { ConfigResourceCode, type MetadataImage } from '../cluster/metadata/metadata-image.ts'
+import { withPresentNames } from '../cluster/metadata/renamed-settings.ts'
 import {
   type EffectiveName,
   type SettingsReader,
@@ -109,7 +111,7 @@ export class SettingsAgreement {
     for (const [oldKey, { nodeIds }] of this.#variants)
       if (nodeIds.delete(nodeId) && nodeIds.size === 0) hasChanged = this.#variants.delete(oldKey)
     if (registered && !this.#variants.has(key)) {
-      const given = new Map(registered.map(({ name, value }) => [name, value]))
+      const given = withPresentNames(new Map(registered.map(({ name, value }) => [name, value])))
       this.#variants.set(key, { settings: readerOf(this.#own, given, new Map(changed)), nodeIds: new Set() })
       hasChanged = true
     }

@@ -195,7 +195,7 @@ export const kafkaSettings = {
     dynamic: true,
     doc:
       'Number of records of a partition between two syncs. With 1, every acknowledged record is on disk. ' +
-      '2^63-1 leaves syncing to the operating system, and needs loggerhead.unsynced.acks or --dev.',
+      '2^63-1 leaves syncing to the operating system, and needs loggerhead.unsynced.acks.enable or --dev.',
   }),
   'log.flush.interval.ms': long(null, {
     min: 0,

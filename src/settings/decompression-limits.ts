@@ -2,10 +2,10 @@
 import type { DecompressionLimits } from '../protocol/compression.ts'
 
 export function decompressionLimitsOf(settings: {
-  value(name: 'loggerhead.decompressed.batch.bytes' | 'loggerhead.decompressed.batch.ratio'): number
+  value(name: 'loggerhead.decompressed.batch.max.bytes' | 'loggerhead.decompressed.batch.max.ratio'): number
 }): DecompressionLimits {
   return {
-    outputBytesMax: settings.value('loggerhead.decompressed.batch.bytes'),
-    ratioMax: settings.value('loggerhead.decompressed.batch.ratio'),
+    outputBytesMax: settings.value('loggerhead.decompressed.batch.max.bytes'),
+    ratioMax: settings.value('loggerhead.decompressed.batch.max.ratio'),
   }
 }

@@ -51,7 +51,9 @@ export function describeBrokerConfigs(settings: EffectiveSettings): DescribedCon
   const { config, own, shared } = settings
   const given = new Set([...config.given.keys(), ...own.keys(), ...shared.keys()])
   const unknown = [...given].filter(name => !config.table.has(name))
-  const known = [...config.table.keys()].filter(name => !isOnlyForAuthorizer(name) || given.has(name))
+  const known = [...config.table.values()].flatMap(({ name, setting }) =>
+    given.has(name) || !(setting.internal || isOnlyForAuthorizer(name)) ? name : [],
+  )
   return [...known, ...unknown].map(name => describeBrokerSetting(settings, name))
 }
 

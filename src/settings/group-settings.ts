@@ -143,8 +143,6 @@ export function coordinatorSettingsOf(parts: {
   const { config, settings, metadata, limitHits, rebalances } = parts
   const assignors = config.value('group.consumer.assignors')
   const ownOf = (groupId: string) => metadata.configsOf(ConfigResourceCode.GROUP, groupId)
-  const straggler = config.value('loggerhead.group.straggler.delay.ms')
-  const isDev = config.value('loggerhead.dev') && !config.isGiven('loggerhead.group.straggler.delay.ms')
   return {
     groupMinSessionTimeoutMs: config.value('group.min.session.timeout.ms'),
     groupMaxSessionTimeoutMs: config.value('group.max.session.timeout.ms'),
@@ -153,7 +151,7 @@ export function coordinatorSettingsOf(parts: {
     offsetMetadataMaxBytes: config.value('offset.metadata.max.bytes'),
     offsetsRetentionMinutes: () => parts.agreement.largest('offsets.retention.minutes'),
     offsetsRetentionCheckIntervalMs: config.value('offsets.retention.check.interval.ms'),
-    groupStragglerDelayMs: isDev ? DEV_STRAGGLER_MS : straggler,
+    groupStragglerDelayMs: config.value('loggerhead.dev') ? DEV_STRAGGLER_MS : 0,
     batchBytesMax: config.value('message.max.bytes'),
     groupsMax: config.value('loggerhead.groups.max'),
     memoryBytes: () =>

@@ -232,15 +232,15 @@ test.each([
   ],
   [
     bearerLogins,
-    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must be set, because of OAUTHBEARER. For development, loggerhead.oauthbearer.unsigned=true accepts tokens without a signature',
+    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must be set, because of OAUTHBEARER. For development, loggerhead.oauthbearer.unsigned.enable=true accepts tokens without a signature',
   ],
   [
     {
       ...bearerLogins,
-      'loggerhead.oauthbearer.unsigned': true,
+      'loggerhead.oauthbearer.unsigned.enable': true,
       'sasl.oauthbearer.jwks.endpoint.url': 'https://id.example/keys',
     },
-    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must not be set together with loggerhead.oauthbearer.unsigned=true',
+    'sasl.oauthbearer.jwks.endpoint.url for the listener SASL_PLAINTEXT: must not be set together with loggerhead.oauthbearer.unsigned.enable=true',
   ],
   ...(['audience', 'issuer'] as const).map((claim): [Record<string, string>, string] => [
     {

@@ -42,6 +42,7 @@ import {
 import { certificateProblems } from './security/certificate-sources.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { userListProblems } from './security/user-list.ts'
+import { switchedAddresses } from './service-switches.ts'
 import { type ParsedSetting, type Setting, SettingError } from './setting.ts'
 import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
@@ -365,12 +366,16 @@ export function rawSettings(sources: ConfigSources, problems: string[] = []): Ra
   const plain = withEnvironment(environmentSettings(env))
   const isContainer = isOn('loggerhead.container', plain)
   const all = isContainer ? [...imageSettings(table), ...withEnvironment(containerSettings(env))] : plain
-  if (!isOn('loggerhead.dev', all)) return all
+  const withMode = isOn('loggerhead.dev', all) ? [...devSettingsOf(table, isContainer), ...all] : all
+  return [...withMode, ...switchedAddresses(withMode, table, isContainer)]
+}
+
+function devSettingsOf(table: SettingsTable, isContainer: boolean): RawSetting[] {
   const ofTable = [...table.values()].flatMap(({ name, setting: { devDefault } }) => {
     const raw = isContainer ? devDefault?.inContainer : devDefault?.plain
     return raw === undefined ? [] : { name, raw, origin: DEVELOPMENT, isDefault: true }
   })
-  return [...devSettings, ...ofTable, ...all]
+  return [...devSettings, ...ofTable]
 }
 
 function imageSettings(table: SettingsTable): RawSetting[] {

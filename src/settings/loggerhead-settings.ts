@@ -5,6 +5,7 @@
 import { DEFAULT_JOURNAL_BYTES } from '../storage/journal/journal-size.ts'
 import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'
+import { portSwitch } from './service-switches.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'
 
 export const loggerheadSettings = {
@@ -16,7 +17,7 @@ export const loggerheadSettings = {
     },
     doc: 'Host announced to clients when advertised.listeners is not set. The port is that of the listener.',
   }),
-  'loggerhead.balance': string(null, {
+  'loggerhead.balance.mode': string(null, {
     oneOf: ['off', 'leaders', 'all'],
     dynamic: true,
     doc:
@@ -35,7 +36,7 @@ export const loggerheadSettings = {
       'Time for which the brokers must be unchanged before the balancer evens them out, ' +
       'and for which a preferred leader must be in sync before it leads again.',
   }),
-  'loggerhead.balance.rebuild.ms': long(900_000, {
+  'loggerhead.balance.rebuild.delay.ms': long(900_000, {
     min: 1000,
     dynamic: true,
     doc: 'Time after which other brokers get the replicas of a dead one. Its vote waits five minutes at most.',
@@ -58,32 +59,38 @@ export const loggerheadSettings = {
   }),
   'loggerhead.connection.request.bytes': long(null, {
     min: 1,
+    internal: true,
     doc:
       'Maximum memory for the requests of one connection. Above it, reading from the connection pauses. ' +
       'Unset: twice socket.request.max.bytes.',
   }),
   'loggerhead.connection.requests.max': int(1000, {
     min: 1,
+    internal: true,
     doc: 'Maximum waiting requests of one connection. Above it, reading from the connection pauses.',
   }),
   'loggerhead.connection.response.bytes': long(8_388_608, {
     min: 65_536,
+    internal: true,
     doc: 'Maximum size of the responses that a client has not read. Above it, further requests wait.',
   }),
-  'loggerhead.console.mode': string('on', {
-    oneOf: ['on', 'read-only', 'off'],
+  'loggerhead.console.enable': boolean(true, {
     doc:
-      'What loggerhead.http.port serves. on: the console, and the APIs for volumes, file systems and certificates. ' +
-      'read-only: the same, but nothing can be changed. off: only health and metrics.',
+      'Whether loggerhead.http.port serves the console, and the APIs for volumes, file systems and certificates. ' +
+      'Otherwise it serves only health and metrics.',
+  }),
+  'loggerhead.console.read.only': boolean(false, {
+    doc: 'Whether the console and the other APIs on loggerhead.http.port refuse all changes.',
   }),
   'loggerhead.container': boolean(false, {
+    internal: true,
     doc: 'Reads environment variables as Kafka’s images do (see docs/reference/docker.md). True in the image of Loggerhead.',
   }),
-  'loggerhead.decompressed.batch.bytes': int(33_554_432, {
+  'loggerhead.decompressed.batch.max.bytes': int(33_554_432, {
     min: 1_048_576,
     doc: 'Maximum size of a record batch after decompression.',
   }),
-  'loggerhead.decompressed.batch.ratio': int(1000, {
+  'loggerhead.decompressed.batch.max.ratio': int(1000, {
     min: 1,
     doc: 'Maximum ratio of decompressed to compressed size, for batches that decompress to over 1 MiB.',
   }),
@@ -115,13 +122,10 @@ export const loggerheadSettings = {
   'loggerhead.drained.brokers': list('', {
     pattern: { test: /^\d{1,10}$/, allowed: 'a list of ids of brokers' },
     dynamic: true,
+    internal: true,
     doc:
       'Brokers that shall have no replicas. loggerhead cluster drain and remove keep this list. ' +
       'It counts only if it is set for all brokers of a running cluster.',
-  }),
-  'loggerhead.group.straggler.delay.ms': int(0, {
-    min: 0,
-    doc: 'Time that a new group waits for more members when group.initial.rebalance.delay.ms is 0.',
   }),
   'loggerhead.groups.max': int(20_000, { min: 1, doc: 'Maximum number of consumer groups.' }),
   'loggerhead.groups.memory.bytes': long(536_870_912, {
@@ -134,13 +138,18 @@ export const loggerheadSettings = {
       'Machine on which this broker runs. The replicas of a partition are on different ones, if there are enough. ' +
       'Unset: the name of the machine.',
   }),
+  'loggerhead.http.enable': portSwitch(
+    true,
+    { setting: 'loggerhead.http.port', off: '-1' },
+    'Whether the port for the console, health and metrics is open.',
+  ),
   'loggerhead.http.host': string('localhost', {
     doc: 'Host for the console, health and metrics. localhost: both loopback addresses; empty: all addresses.',
   }),
   'loggerhead.http.metrics.public': boolean(false, {
     doc: 'Whether /metrics needs no login although authorizer.class.name is set, for scrapers without one.',
   }),
-  'loggerhead.http.names': list('', {
+  'loggerhead.http.allowed.hosts': list('', {
     pattern: {
       test: /^(?:\*|(?:\*\.)?[\w.-]+|[\da-f:.[\]]+)$/i,
       allowed: 'a list of host names, without scheme and port',
@@ -153,16 +162,18 @@ export const loggerheadSettings = {
     or: -1,
     doc: 'Port for the console, health and metrics; 0 for any free port, -1 for none.',
   }),
-  'loggerhead.http.tls': boolean(false, {
+  'loggerhead.http.tls.enable': boolean(false, {
     doc: 'Whether loggerhead.http.port has TLS, with the certificate of listener.name.http.ssl.* or ssl.*.',
   }),
   'loggerhead.journal.bytes': long(DEFAULT_JOURNAL_BYTES, {
     min: 1_048_576,
+    internal: true,
     doc: 'Size of the journal in each data directory. A full journal forces a checkpoint.',
   }),
   'loggerhead.keys.count.ratio': double(0.01, {
     min: 0,
     max: 1,
+    internal: true,
     doc:
       'Share of one processor core that may count the keys of topics for the metric loggerhead_topic_keys. ' +
       '0: no metric.',
@@ -179,8 +190,8 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.compaction.retention': string('0', {
     pattern: {
-      test: /^(\d{1,15}|(\d{1,9}(\.\d{1,9})?(ms|h|m|s))+)$/,
-      allowed: 'a whole number, or a time such as 30m or 1h30m',
+      test: /^(\d{1,15}|(\d{1,9}(\.\d{1,9})?(ms|d|h|m|s))+)$/,
+      allowed: 'a whole number, or a time such as 7d or 1h30m',
     },
     mustAgree: true,
     doc:
@@ -193,6 +204,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.log.bytes': int(67_108_864, {
     min: 65_536,
+    internal: true,
     doc: 'Number of bytes by which the log of the key-value store may grow before it is shortened.',
   }),
   'loggerhead.kv.memory.bytes': int(33_554_432, {
@@ -205,12 +217,12 @@ export const loggerheadSettings = {
       'the Kafka listeners or the ACLs would refuse. True in `loggerhead etcd`.',
   }),
   'loggerhead.kv.quota.bytes': long(2_147_483_648, {
+    min: 1,
+    or: -1,
     mustAgree: true,
-    doc:
-      'Size of the key-value store from which it takes no more keys and leases. ' +
-      '0: the default; a negative number: no limit.',
+    doc: 'Size of the key-value store from which it takes no more keys and leases; -1 for no limit.',
   }),
-  'loggerhead.kv.regions': string('manual', {
+  'loggerhead.kv.regions.mode': string('manual', {
     oneOf: ['manual', 'auto'],
     mustAgree: true,
     doc: 'Whether the regions of the key-value store split and merge by themselves, by their size and load.',
@@ -226,11 +238,8 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.requests.memory.bytes': long(67_108_864, {
     min: 8_388_608,
+    internal: true,
     doc: 'Memory for the writes to the key-value store that are not answered yet. Further writes wait.',
-  }),
-  'loggerhead.kv.stream.watchers.max': int(5_000, {
-    min: 1,
-    doc: 'Maximum number of watches of the key-value store in one stream.',
   }),
   'loggerhead.kv.token.lifetime.ms': int(300_000, {
     min: 1_000,
@@ -246,13 +255,14 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.watch.memory.bytes': long(33_554_432, {
     min: 0,
+    internal: true,
     doc:
       'Memory for the changes that watchers of the key-value store have not taken yet. ' +
       'Above it, they are read from disk again.',
   }),
   'loggerhead.kv.watchers.max': int(10_000, {
     min: 1,
-    doc: 'Maximum number of watches of the key-value store on one broker.',
+    doc: 'Maximum number of watches of the key-value store on one broker. One stream gets half of them.',
   }),
   'loggerhead.log.level': string('info', {
     oneOf: ['trace', 'debug', 'info', 'warn', 'error', 'silent'],
@@ -260,9 +270,10 @@ export const loggerheadSettings = {
   }),
   'loggerhead.login.ms': int(10_000, {
     min: 1,
+    internal: true,
     doc: 'Time in which a client must have logged in to a SASL listener. After it, the connection is closed.',
   }),
-  'loggerhead.logins.per.ip': int(100, {
+  'loggerhead.logins.per.ip.max': int(100, {
     min: 1,
     doc: 'Maximum connections from one address that have not logged in yet. Does not apply to loopback.',
   }),
@@ -276,9 +287,10 @@ export const loggerheadSettings = {
     doc: 'Maximum number of series of one metric on /metrics. loggerhead_metrics_left_out counts the others.',
   }),
   'loggerhead.node.name': string(null, {
+    internal: true,
     doc: 'Name of this node in the list of members that clients of etcd see. Unset: see loggerhead.kv.member.names.',
   }),
-  'loggerhead.oauthbearer.unsigned': boolean(false, {
+  'loggerhead.oauthbearer.unsigned.enable': boolean(false, {
     doc: 'Whether OAUTHBEARER accepts tokens without a signature. Everybody can log in as anybody. For development.',
   }),
   'loggerhead.blobs.memory.bytes': int(32 << 20, {
@@ -287,17 +299,19 @@ export const loggerheadSettings = {
   }),
   'loggerhead.blobs.segment.bytes': int(128 << 20, {
     min: 1 << 20,
+    internal: true,
     doc: 'The segment.bytes with which a bucket is created. The space of deleted objects returns segment by segment.',
   }),
   'loggerhead.offsets.engine': string('lsm', {
     oneOf: ['lsm', 'btree', 'memory'],
+    internal: true,
     doc:
       'Storage engine for groups and their offsets: an LSM tree, a B+tree, or memory, ' +
       'which is filled from the log at each start.',
   }),
   'loggerhead.offsets.memory.bytes': int(16_777_216, {
     min: 1_048_576,
-    doc: 'Memory for the caches and buffers of loggerhead.offsets.engine.',
+    doc: 'Memory for the caches and buffers of the engine that stores groups and their offsets.',
   }),
   'loggerhead.open.files.max': int(1000, {
     min: 1,
@@ -305,6 +319,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.open.files.reserve': int(16, {
     min: 0,
+    internal: true,
     doc: 'File descriptors reserved for logs and administration. Connections cannot use them.',
   }),
   'loggerhead.partitions.max': int(10_000, {
@@ -315,7 +330,7 @@ export const loggerheadSettings = {
     min: 1,
     doc: 'Maximum number of producers that are remembered to detect duplicates.',
   }),
-  'loggerhead.readiness.ignore.lost.partitions': boolean(false, {
+  'loggerhead.readiness.lost.partitions.ignored': boolean(false, {
     dynamic: true,
     doc:
       'Lets a node of a cluster become ready although it has lost its copy of a partition that has no leader. ' +
@@ -324,12 +339,14 @@ export const loggerheadSettings = {
   'loggerhead.removed.brokers': list('', {
     pattern: { test: /^\d{1,10}$/, allowed: 'a list of ids of brokers' },
     dynamic: true,
+    internal: true,
     doc:
       'Nodes that may not join the cluster again. Removing or unregistering a node adds it, and loggerhead cluster remove --cancel takes it out. ' +
       'It counts only if it is set for all brokers of a running cluster.',
   }),
   'loggerhead.request.block.ms': int(200, {
     min: 1,
+    internal: true,
     doc: 'Counts and logs each request that blocks the event loop for longer than this.',
   }),
   'loggerhead.request.elements.max': int(30_000, {
@@ -338,9 +355,10 @@ export const loggerheadSettings = {
   }),
   'loggerhead.request.heap.ratio': int(8, {
     min: 1,
+    internal: true,
     doc: 'Maximum memory for the arrays of a request, per byte of the request, beyond the first MiB.',
   }),
-  'loggerhead.request.memory.bytes': long(67_108_864, {
+  'loggerhead.requests.memory.bytes': long(67_108_864, {
     min: 1_048_576,
     doc: 'Maximum memory for the requests of all connections. Above it, reading from connections pauses.',
   }),
@@ -350,9 +368,10 @@ export const loggerheadSettings = {
   }),
   'loggerhead.request.receive.ms': int(30_000, {
     min: 1,
+    internal: true,
     doc: 'Maximum time for a request to arrive. Large requests get one more second for each 16 kB.',
   }),
-  'loggerhead.response.memory.bytes': long(67_108_864, {
+  'loggerhead.responses.memory.bytes': long(67_108_864, {
     min: 1_048_576,
     doc:
       'Maximum memory for responses. Above it, fetch responses are small, ' +
@@ -360,10 +379,12 @@ export const loggerheadSettings = {
   }),
   'loggerhead.response.stalled.ms': int(30_000, {
     min: 1,
+    internal: true,
     doc: 'Closes a connection if the client reads none of its responses for this long.',
   }),
   'loggerhead.retention.initial.delay.ms': int(30_000, {
     min: 0,
+    internal: true,
     doc: 'Time from the start to the first search for segments to delete; at most log.retention.check.interval.ms.',
   }),
   'loggerhead.scrub.bytes.per.second': long(16_777_216, {
@@ -378,10 +399,6 @@ export const loggerheadSettings = {
     min: 0,
     doc: 'Memory for the newest records of all partitions. Records that are only in the journal may exceed it, and many busy partitions raise it to at most 80 MiB.',
   }),
-  'loggerhead.telemetry.decompressed.bytes': int(4_194_304, {
-    min: 1_048_576,
-    doc: 'Maximum size of the metrics in one push of a client, after decompression.',
-  }),
   'loggerhead.telemetry.series.max': int(20_000, {
     min: 0,
     doc: 'Maximum number of series from client metrics (KIP-714) on /metrics.',
@@ -394,7 +411,7 @@ export const loggerheadSettings = {
     min: 1,
     doc: 'Maximum number of open transactions and their partitions, all together, of one broker.',
   }),
-  'loggerhead.unsynced.acks': boolean(false, {
+  'loggerhead.unsynced.acks.enable': boolean(false, {
     doc: 'Allows log.flush.interval.* to acknowledge records before they are on disk. A cluster never does.',
   }),
   'loggerhead.users': usersSetting,

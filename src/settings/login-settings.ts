@@ -23,8 +23,8 @@ export function loginProblems(listeners: readonly ListenerConfig[], settings: St
  */
 function tokenProblems(listener: string, settings: StartupSettings): string[] {
   const keys = 'sasl.oauthbearer.jwks.endpoint.url'
-  const unsigned = 'loggerhead.oauthbearer.unsigned=true'
-  const isUnsigned = settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned')
+  const unsigned = 'loggerhead.oauthbearer.unsigned.enable=true'
+  const isUnsigned = settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned.enable')
   if (!settings.valueFor(listener, keys) === isUnsigned)
     return isUnsigned ? [] : claimProblems(listener, settings)
   if (isUnsigned) return [`${keys} for the listener ${listener}: must not be set together with ${unsigned}`]

@@ -105,7 +105,7 @@ export class PartitionSettings {
     this.#hasWarned = true
     const remedy = this.#settings.isInCluster
       ? 'a cluster does not allow it'
-      : 'set loggerhead.unsynced.acks=true or --dev to allow it'
+      : 'set loggerhead.unsynced.acks.enable=true or --dev to allow it'
     this.#logger.warn(
       { event: 'acks-stay-synced', topic },
       `flush.messages asks for acks before a sync, but acks stay synced: ${remedy}`,

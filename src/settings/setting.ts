@@ -41,6 +41,15 @@ export interface Setting<T = unknown> {
   readonly devDefault?: { readonly plain: string; readonly inContainer: string }
   /** Only for the addresses of a port that can have TLS: the scheme that turns it on, such as `https`. */
   readonly tlsScheme?: string
+  /** Only for the addresses of a port: where it listens if it is switched on without them. */
+  readonly usualAddress?: Setting['devDefault']
+  /** Only for the switch of a port: the setting with its addresses, and the values that it gets. */
+  readonly switches?: { readonly setting: string; readonly off: string; readonly on?: Setting['devDefault'] }
+  /**
+   * Whether the setting is only for Loggerhead's own commands and tests. As in Kafka, such a setting is not
+   * documented, and is reported only if it is set.
+   */
+  readonly internal: boolean
   /** Whether Kafka allows this setting to be changed while the broker runs. */
   readonly dynamic: boolean
   /** Whether all brokers of a cluster need the same value; see `agreement`. */
@@ -77,6 +86,7 @@ interface Rules {
   kafka?: string | number | boolean | null
   dynamic?: boolean
   mustAgree?: boolean
+  internal?: boolean
   doc?: string
 }
 
@@ -98,7 +108,10 @@ interface TextRules<Word extends string = string> extends Rules {
 type Value<T, D> = T | Extract<D, null>
 type Maybe<T> = T | null
 
-export function boolean(fallback: boolean, rules: Rules = {}): Setting<boolean> {
+export function boolean<D extends Maybe<boolean>>(
+  fallback: D,
+  rules: Rules = {},
+): Setting<Value<boolean, D>> {
   const parse = (text: string) => {
     const word = text.trim().toLowerCase()
     return word === 'true' || word === 'false' ? { value: word === 'true', text: word } : undefined
@@ -198,8 +211,8 @@ function setting<T>(
   allowed: string,
   parse: (text: string) => ParsedSetting<T> | undefined,
 ): Setting<T> {
-  const { dynamic = false, mustAgree = false, doc = null, kafka } = rules
-  const base = { type, default: asText(fallback), dynamic, mustAgree, allowed, doc, parse }
+  const { dynamic = false, mustAgree = false, internal = false, doc = null, kafka } = rules
+  const base = { type, default: asText(fallback), dynamic, mustAgree, internal, allowed, doc, parse }
   return kafka === undefined ? base : { ...base, kafkaDefault: asText(kafka) }
 }
 

@@ -81,6 +81,7 @@ export const shareSettings = {
   }),
   'loggerhead.share.records.max': int(1_000_000, {
     min: 1,
+    internal: true,
     doc: 'Number of delivered and unfinished records on this broker above which each partition of a share group gets only 20.',
   }),
   'share.coordinator.snapshot.update.records.per.snapshot': int(500, {

@@ -168,7 +168,7 @@ describe('a partition', () => {
       'controller.quorum.voters': '1@a:9093,2@b:9093,3@c:9093',
       'controller.listener.names': 'CONTROLLER',
       listeners: 'PLAINTEXT://a:9092,CONTROLLER://a:9093',
-      'loggerhead.unsynced.acks': true,
+      'loggerhead.unsynced.acks.enable': true,
     }
     expect(syncsOf(cluster)).toEqual([1, Infinity, false])
     for (const count of ['100', LONG_MAX])
@@ -178,7 +178,7 @@ describe('a partition', () => {
 
   test('syncs before each ack by default', () => {
     expect(syncsOf({})).toEqual([1, Infinity, false])
-    expect(syncsOf({ 'loggerhead.unsynced.acks': true }), 'allowed, but not set').toEqual([
+    expect(syncsOf({ 'loggerhead.unsynced.acks.enable': true }), 'allowed, but not set').toEqual([
       1,
       Infinity,
       false,
@@ -197,7 +197,11 @@ describe('a partition', () => {
 
   test('leaves syncs to the operating system when unsynced acks are set and allowed', () => {
     const wanted = { 'log.flush.interval.messages': LONG_MAX }
-    expect(syncsOf({ ...wanted, 'loggerhead.unsynced.acks': true })).toEqual([Infinity, Infinity, false])
+    expect(syncsOf({ ...wanted, 'loggerhead.unsynced.acks.enable': true })).toEqual([
+      Infinity,
+      Infinity,
+      false,
+    ])
     expect(syncsOf({ ...wanted, 'loggerhead.dev': true })).toEqual([Infinity, Infinity, false])
     expect(syncsOf({ 'loggerhead.dev': true })).toEqual([Infinity, Infinity, false])
   })

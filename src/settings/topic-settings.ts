@@ -274,14 +274,14 @@ function copyLagOf(read: TopicSettingsReader, local: TierSettings['local']): Tie
  *
  * - 2^63−1 leaves syncing to the operating system, so a power failure could lose acknowledged records. Many
  *   configurations contain this value only because it is Kafka's default. It takes effect only together with
- *   `loggerhead.unsynced.acks` or development mode.
+ *   `loggerhead.unsynced.acks.enable` or development mode.
  * - In a cluster, every other value than 1 is ignored. A replica that has forgotten a record in a power
  *   failure could elect a leader without it.
  */
 export function keepsAcksSynced(settings: SettingsReader, overrides: TopicOverrides): boolean {
   const everyRecords = topicSettingsReader(settings, overrides)('flush.messages')
   if (settings.isInCluster) return everyRecords !== 1
-  const isAllowed = settings.value('loggerhead.unsynced.acks') || settings.value('loggerhead.dev')
+  const isAllowed = settings.value('loggerhead.unsynced.acks.enable') || settings.value('loggerhead.dev')
   return !isAllowed && everyRecords === Infinity
 }
 

@@ -67,7 +67,7 @@ function amountOf(text: string, unit: SettingUnit): number | undefined {
 }
 
 /** Returns the words that describe the other way to write a value: "a size in KiB, …". */
-export function unitExamplesOf(unit: SettingUnit): string {
+function unitExamplesOf(unit: SettingUnit): string {
   return unit.startsWith('bytes')
     ? 'a size in KiB, MiB, GiB or TiB, such as 512MiB'
     : 'a duration in ms, s, m, h or d, such as 7d'

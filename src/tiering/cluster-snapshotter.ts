@@ -127,7 +127,8 @@ export class ClusterSnapshotter {
 
   async #writeKv(store: ObjectStore): Promise<void> {
     const { config, cluster, store: keys } = this.#options.broker
-    if (!config.value('loggerhead.remote.copy.secrets') || !cluster.metadata.findTopic(KV_TOPIC)) return
+    if (!config.value('loggerhead.remote.copy.secrets.enable') || !cluster.metadata.findTopic(KV_TOPIC))
+      return
     const replica = await (await keys.node()).open()
     await replica.store.whenCurrent()
     const { revision } = replica.store

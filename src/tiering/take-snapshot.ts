@@ -193,7 +193,7 @@ async function addSubscriptions(
   snapshot: ClusterSnapshot,
   { subscriptions, config }: TieringContext,
 ): Promise<void> {
-  const saved = await subscriptions?.save(config.value('loggerhead.remote.copy.secrets'))
+  const saved = await subscriptions?.save(config.value('loggerhead.remote.copy.secrets.enable'))
   for (const one of saved?.subscriptions ?? []) snapshot.subscriptions.push(one)
   for (const text of saved?.leftOut ?? []) snapshot.leftOut.push(text)
 }
@@ -255,9 +255,9 @@ function addAccess(snapshot: ClusterSnapshot, { cluster, config }: TieringContex
     snapshot.leftOut.push("the cluster's certificate authority: clients must trust that of the new cluster")
   if (storeAccess.isEnabled)
     snapshot.leftOut.push('the roles of the key-value store, and its need for logins')
-  if (!config.value('loggerhead.remote.copy.secrets')) {
+  if (!config.value('loggerhead.remote.copy.secrets.enable')) {
     if (credentials.count + acls.count > 0)
-      snapshot.leftOut.push('users and access rules, because loggerhead.remote.copy.secrets was false')
+      snapshot.leftOut.push('users and access rules, because loggerhead.remote.copy.secrets.enable was false')
     return
   }
   for (const acl of acls.all) snapshot.acls.push(acl)

@@ -34,7 +34,7 @@ test.for([
 ])('%s can neither read, change nor frame anything', async ([, attacker, name], { site }) => {
   const broker = await site.broker({
     topics: ['orders'],
-    config: { 'loggerhead.http.names': 'broker.example' },
+    config: { 'loggerhead.http.allowed.hosts': 'broker.example' },
   })
   const url = `http://${name}:${new URL(broker.consoleUrl).port}`
   const page = await otherSite(site, attacker!)

@@ -79,7 +79,10 @@ export async function negativeControl(
  * The settings with which Loggerhead acknowledges records before they are on disk. Apache Kafka does this by
  * default.
  */
-const unsynced = { 'log.flush.interval.messages': '9223372036854775807', 'loggerhead.unsynced.acks': 'true' }
+const unsynced = {
+  'log.flush.interval.messages': '9223372036854775807',
+  'loggerhead.unsynced.acks.enable': 'true',
+}
 
 async function lossesUnsynced(kind: BrokerKind, draw: Draw): Promise<string[]> {
   const volume = await Volume.create(volumeMegabytes)

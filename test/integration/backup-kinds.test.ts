@@ -61,7 +61,10 @@ test('a restored broker has each kind that the reference promises', async () => 
 
 test('a broker that is restored from its bucket alone has each kind that the reference promises', async () => {
   const folder = await temporaryFolder()
-  const config = { 'loggerhead.remote.copy.secrets': true, 'loggerhead.remote.snapshot.interval.ms': 500 }
+  const config = {
+    'loggerhead.remote.copy.secrets.enable': true,
+    'loggerhead.remote.snapshot.interval.ms': 500,
+  }
   const original = await openBroker({ folder, hasSample: true, config })
   await createKinds(original)
   // The topics are nearly the last part of a snapshot, so only the second one is surely complete.

@@ -62,7 +62,7 @@ async function startVoter(): Promise<ServedBroker> {
     'loggerhead.certificates.source': 'acme',
     'loggerhead.certificates.passphrase': 'a long random text',
     'loggerhead.acme.terms.accepted': true,
-    'loggerhead.acme.directory': 'https://127.0.0.1:1/directory',
+    'loggerhead.acme.directory.url': 'https://127.0.0.1:1/directory',
     'loggerhead.acme.names': 'kafka.example.test',
     'loggerhead.acme.http.port': challengePort!,
   }

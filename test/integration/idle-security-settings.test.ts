@@ -27,7 +27,7 @@ test.each([
   ['ssl.keystore.location', '/k.pem', {}, { listeners: 'SSL://localhost:1' }],
   ['ssl.keystore.location', '/k.pem', {}, { 'loggerhead.kv.listeners': 'https://localhost:1' }],
   ['ssl.keystore.location', '/k.pem', {}, { 'loggerhead.volumes.listeners': 'nbds://localhost:1' }],
-  ['ssl.client.auth', 'required', {}, { 'loggerhead.http.tls': true }],
+  ['ssl.client.auth', 'required', {}, { 'loggerhead.http.tls.enable': true }],
   [
     'ssl.client.auth',
     'required',

@@ -35,7 +35,7 @@ function play(story: Parameters<typeof playS3>[0], hasJaasUser = (_nodeId: numbe
     'super.users': 'User:admin;User:stored;User:jaas;User:oauth;User:ANONYMOUS',
     'delegation.token.secret.key': 'a key',
     'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256,OAUTHBEARER',
-    'loggerhead.oauthbearer.unsigned': true,
+    'loggerhead.oauthbearer.unsigned.enable': true,
     ...(hasJaasUser(nodeId) && {
       'sasl.jaas.config': `PlainLoginModule required user_jaas="${passwordOf('jaas')}";`,
     }),

@@ -34,7 +34,7 @@ test('a batch that is too large gets MESSAGE_TOO_LARGE', async () => {
 })
 
 test.each(codecs)('a batch that %s decompresses to more than the limit gets INVALID_RECORD', async codec => {
-  const config = { 'loggerhead.decompressed.batch.bytes': 2 * MIB }
+  const config = { 'loggerhead.decompressed.batch.max.bytes': 2 * MIB }
   const { broker, client } = await startLiveBroker({ topics: ['t'], config })
   await createTopic(client, 'plain', {
     configs: { 'compression.type': 'uncompressed', 'max.message.bytes': '9000000' },
@@ -42,17 +42,17 @@ test.each(codecs)('a batch that %s decompresses to more than the limit gets INVA
   expect((await produce(client, 't', bomb(codec, MIB / 2))).errorCode).toBe(0)
   expect((await produce(client, 't', bomb(codec, 3 * MIB))).errorCode).toBe(ErrorCode.INVALID_RECORD)
   expect((await produce(client, 'plain', bomb(codec, 3 * MIB))).errorCode).toBe(ErrorCode.INVALID_RECORD)
-  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.bytes')).toBe(2)
+  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.max.bytes')).toBe(2)
 })
 
 test('a batch that decompresses to too many times its size gets INVALID_RECORD', async () => {
-  const config = { 'loggerhead.decompressed.batch.ratio': 10 }
+  const config = { 'loggerhead.decompressed.batch.max.ratio': 10 }
   const { broker, client } = await startLiveBroker({ config })
   await createTopic(client, 'latest', { configs: { 'cleanup.policy': 'compact' } })
   expect((await produce(client, 'latest', bomb('gzip', MIB / 2))).errorCode).toBe(0)
   expect((await produce(client, 'latest', bomb('gzip', 2 * MIB))).errorCode).toBe(ErrorCode.INVALID_RECORD)
-  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.ratio')).toBe(1)
-  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.bytes')).toBe(0)
+  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.max.ratio')).toBe(1)
+  expect(await hitsOf(broker, 'loggerhead.decompressed.batch.max.bytes')).toBe(0)
 })
 
 test('a compressed record above the limit of its topic gets INVALID_RECORD', async () => {
@@ -67,7 +67,6 @@ test('pushed metrics are limited in size, decompressed size and number', async (
   const { broker, client, connect } = await startLiveBroker({
     config: {
       'telemetry.max.bytes': 2_000,
-      'loggerhead.telemetry.decompressed.bytes': MIB,
       'loggerhead.telemetry.series.max': 1,
     },
   })
@@ -83,9 +82,9 @@ test('pushed metrics are limited in size, decompressed size and number', async (
   }
   expect(await push(Buffer.alloc(2_001))).toBe(ErrorCode.TELEMETRY_TOO_LARGE)
   expect(await hitsOf(broker, 'telemetry.max.bytes')).toBe(1)
-  const zeros = compress(Compression.zstd, Buffer.alloc(2 * MIB))
+  const zeros = compress(Compression.zstd, Buffer.alloc(8_001))
   expect(await push(zeros, Compression.zstd)).toBe(ErrorCode.INVALID_RECORD)
-  expect(await hitsOf(broker, 'loggerhead.telemetry.decompressed.bytes')).toBe(1)
+  expect(await hitsOf(broker, 'telemetry.max.bytes')).toBe(2)
   const two = writeMetrics(['a', 'b'].map(name => ({ name, kind: 'gauge', points: [{ value: 1 }] })))
   expect(await push(two)).toBe(ErrorCode.NONE)
   expect(await hitsOf(broker, 'loggerhead.telemetry.series.max')).toBe(1)

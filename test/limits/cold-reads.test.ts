@@ -8,7 +8,7 @@ const MIB = 1 << 20
 
 test('concurrent reads from a slow disk do not all use the memory that is available for one', async () => {
   const disk = new MemoryDisk({ folders: ['/data'] })
-  const config = { 'loggerhead.response.memory.bytes': MIB, 'loggerhead.tail.cache.bytes': 0 }
+  const config = { 'loggerhead.responses.memory.bytes': MIB, 'loggerhead.tail.cache.bytes': 0 }
   const { client, connect } = await startLiveBroker({ topics: ['t'], config, dev: false }, disk)
   for (let i = 0; i < 8; i++) await produce(client, 't', ['x'.repeat(300_000)])
   const clients = [client, await connect(), await connect(), await connect()]

@@ -54,7 +54,7 @@ test('9,000 batches of 125,000 headers for one partition cost as much as one, or
 test.each([15, 45])(
   'the batches for %i partitions share one budget, and the rest can be sent again',
   async count => {
-    const { send } = await start(count, {}, { 'loggerhead.decompressed.batch.bytes': MIB })
+    const { send } = await start(count, {}, { 'loggerhead.decompressed.batch.max.bytes': MIB })
     const batches = toEach(count, batchOfHeaders(125_000))
     const { result, items, itemsMax } = await countWalkedItems(() => send(batches))
     expect(items).toBeLessThan(1_100_000)

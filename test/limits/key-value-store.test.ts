@@ -116,8 +116,8 @@ test('one watch too many is refused, and the others go on', async () => {
   watch.close()
 })
 
-test('a stream has a limited number of watches, and another stream can have more', async () => {
-  const store = await StoreBroker.start({ 'loggerhead.kv.stream.watchers.max': 1 })
+test('a stream gets half of the watches, and another stream the rest', async () => {
+  const store = await StoreBroker.start({ 'loggerhead.kv.watchers.max': 2 })
   const { broker } = store
   const [one, other] = [await store.watch(), await store.watch()]
   await one.create('a')
@@ -126,8 +126,12 @@ test('a stream has a limited number of watches, and another stream can have more
   expect(await one.next()).toMatchObject({ watchId: -1, canceled: true, cancelReason: TOO_MANY })
   await other.create('b')
   expect(await other.next()).toMatchObject({ watchId: 0, canceled: false })
-  expect(await hitsOf(broker, 'loggerhead.kv.stream.watchers.max')).toBe(1)
-  for (const stream of [one, other]) stream.close()
+  expect(await hitsOf(broker, 'loggerhead.kv.watchers.max')).toBe(1)
+  const third = await store.watch()
+  await third.create('c')
+  expect(await third.next()).toMatchObject({ watchId: -1, canceled: true, cancelReason: TOO_MANY })
+  expect(await hitsOf(broker, 'loggerhead.kv.watchers.max')).toBe(2)
+  for (const stream of [one, other, third]) stream.close()
 })
 
 test('a client that ignores its limit of calls is disconnected, and others go on', async () => {

@@ -17,7 +17,7 @@ import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-
 
 const { INVALID_REQUEST } = ErrorCode
 const times = <T>(length: number, build: (index: number) => T) => Array.from({ length }, (_, i) => build(i))
-const SMALL_MEMORY = { 'loggerhead.response.memory.bytes': 1 << 20 }
+const SMALL_MEMORY = { 'loggerhead.responses.memory.bytes': 1 << 20 }
 
 async function startWithProducers(count: number, config = {}) {
   const live = await startLiveBroker({ topics: ['t'], config })
@@ -48,7 +48,7 @@ test('a query whose response would take a gigabyte gets an error that names the 
   const { describe } = await startWithProducers(1_000)
   const partitions = await describe(29_000)
   expect(partitions).toHaveLength(29_000)
-  const errorMessage = expect.stringContaining('loggerhead.response.memory.bytes')
+  const errorMessage = expect.stringContaining('loggerhead.responses.memory.bytes')
   expect(partitions[0]).toMatchObject({ errorCode: INVALID_REQUEST, errorMessage })
   expect((await describe(1))[0]!.activeProducers).toHaveLength(1_000)
 })

@@ -122,7 +122,7 @@ test('reads on after a request that was too large for the pool of buffers', asyn
 test("stops reading clients while their requests fill the broker's memory", async () => {
   const { broker, client, connect } = await startLiveBroker({
     topics: ['t'],
-    config: { 'loggerhead.request.memory.bytes': 1 << 20 },
+    config: { 'loggerhead.requests.memory.bytes': 1 << 20 },
   })
   const other = await connect()
   const header = { correlationId: 99, clientId: 'c' }
@@ -138,7 +138,7 @@ test("stops reading clients while their requests fill the broker's memory", asyn
   await answered
   expect((await sent).errorCode).toBe(0)
   expect(await gaugeOf(broker, 'loggerhead_request_bytes_held')).toBe(0)
-  expect(await hitsOf(broker, 'loggerhead.request.memory.bytes')).toBe(1)
+  expect(await hitsOf(broker, 'loggerhead.requests.memory.bytes')).toBe(1)
 })
 
 test('counts requests that block the event loop, and the blocked time', { tags: 'system' }, async () => {

@@ -56,13 +56,13 @@ test('closes a client that reads nothing for a long time, and releases its memor
 test('clients that do not read share a limited memory, and others still get responses', {
   tags: 'system',
 }, async () => {
-  const config = { 'loggerhead.response.memory.bytes': 4 * MIB, 'loggerhead.tail.cache.bytes': 0 }
+  const config = { 'loggerhead.responses.memory.bytes': 4 * MIB, 'loggerhead.tail.cache.bytes': 0 }
   const dataDir = await temporaryFolder()
   const { broker, client, connect } = await startLiveBroker({ topics: ['t'], config, dataDir, dev: true })
   await fill(client, 12)
   const greedy = await Promise.all(Array.from({ length: 12 }, connect))
   for (const one of greedy) takeNothing(one, 10)
-  await until(async () => (await hitsOf(broker, 'loggerhead.response.memory.bytes')) > 0)
+  await until(async () => (await hitsOf(broker, 'loggerhead.responses.memory.bytes')) > 0)
   // Each response contains at least one batch of 500 kB. So each of the 12 connections may exceed the limit
   // by one batch.
   await new Promise(resolve => setTimeout(resolve, 300))
@@ -75,7 +75,7 @@ test('clients that do not read share a limited memory, and others still get resp
 })
 
 test('a fetch that waits for more than the limit gets a response with what the limit allows', async () => {
-  const config = { 'loggerhead.response.memory.bytes': MIB }
+  const config = { 'loggerhead.responses.memory.bytes': MIB }
   const { client } = await startLiveBroker({ topics: ['t'], config })
   await fill(client, 4)
   const { records } = await fetchOnce(client, 't', 0, {

@@ -22,8 +22,8 @@ const TIMES_BUDGET = 1.5
 /** The memory that an idle broker uses. */
 const IDLE_MIB = 90
 /**
- * The sum of the broker's limits: loggerhead.request.memory.bytes, loggerhead.tail.cache.bytes,
- * loggerhead.response.memory.bytes, free buffers and read-ahead.
+ * The sum of the broker's limits: loggerhead.requests.memory.bytes, loggerhead.tail.cache.bytes,
+ * loggerhead.responses.memory.bytes, free buffers and read-ahead.
  */
 const BOUNDS_MIB = 64 + 24 + 64 + 64 + 16
 /**

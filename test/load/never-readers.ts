@@ -20,7 +20,7 @@ import { problemsOf } from './polite-client.ts'
 const NEVER_READERS = 200
 const REQUESTS_EACH = 20
 const MEMORY_MIB_MAX = 128
-/** The default of `loggerhead.response.memory.bytes`, and a share of 256 KiB for each consumer. */
+/** The default of `loggerhead.responses.memory.bytes`, and a share of 256 KiB for each consumer. */
 const BUFFERS_MIB_MAX = 64 + NEVER_READERS / 4
 const RATE_SHARE_MIN = 0.9
 const HISTORY_BATCHES = 1280

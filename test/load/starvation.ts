@@ -26,7 +26,7 @@ const ELECTIONS = 'kafka_controller_controllerstats_leaderelectionrateandtimems_
 
 export async function starvation(isLong: boolean, report: Report): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'loggerhead-starvation-'))
-  const settings = { 'loggerhead.balance': 'off' }
+  const settings = { 'loggerhead.balance.mode': 'off' }
   const shape = { count: 3, hasDisk: false, hasProxies: false, hasBlobs: true }
   const cluster = await createLoggerhead({ folder, settings, ...shape })
   const { nodes } = cluster

@@ -41,7 +41,11 @@ const OTHER_AUTHORITY = /-----BEGIN CERT.*?END CERTIFICATE-----/s.exec(certifica
 const SECURITIES: Readonly<Record<string, Security>> = {
   'a listener on loopback': { settings: { listeners: 'PLAINTEXT://127.0.0.1:0' }, admitted: ['neighbour'] },
   OAuth: {
-    settings: { ...SASL, 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned': true },
+    settings: {
+      ...SASL,
+      'sasl.enabled.mechanisms': 'OAUTHBEARER',
+      'loggerhead.oauthbearer.unsigned.enable': true,
+    },
     callers: { bearer: BEARER, expired: { host: REMOTE, token: unsignedJwt('admin', 2) } },
     admitted: ['bearer'],
   },
@@ -186,20 +190,22 @@ test.each(Object.entries(SECURITIES))(
   },
 )
 
-test('with loggerhead.console.mode=off, the HTTP port has only health and metrics, and says why', async () => {
-  const { target, probes } = await prepare({ 'loggerhead.console.mode': 'off' })
+test('with loggerhead.console.enable=false, the HTTP port has only health and metrics, and says why', async () => {
+  const { target, probes } = await prepare({ 'loggerhead.console.enable': 'false' })
   const results = await sendAll(
     target,
     CALLERS.stranger,
     probes.filter(({ port }) => port === 'http'),
   )
-  expect(linesOf(results.filter(({ text }) => !/^404 .*loggerhead\.console\.mode=on/.test(text)))).toEqual([])
+  expect(
+    linesOf(results.filter(({ text }) => !/^404 .*loggerhead\.console\.enable=true/.test(text))),
+  ).toEqual([])
   for (const path of ['/health/live', '/health/ready', '/livez', '/metrics'])
     expect((await target.as(CALLERS.stranger).fetch('http', `GET ${path}`)).status).toBe(200)
 })
 
-test('with loggerhead.console.mode=read-only, nothing changes through the HTTP port', async () => {
-  const { target, probes } = await prepare({ 'loggerhead.console.mode': 'read-only' })
+test('with loggerhead.console.read.only=true, nothing changes through the HTTP port', async () => {
+  const { target, probes } = await prepare({ 'loggerhead.console.read.only': 'true' })
   const results = await sendAll(
     target,
     CALLERS.stranger,

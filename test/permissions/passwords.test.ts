@@ -59,6 +59,6 @@ test('if no listener takes passwords, a stored one still lets a scraper read the
     async fixture => expect(await openedBy(fixture, passwordOf('admin'))).toEqual(['metrics']),
     {
       users: {},
-      settings: { 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned': true },
+      settings: { 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned.enable': true },
     },
   ))

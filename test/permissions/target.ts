@@ -47,7 +47,7 @@ const SETTINGS = {
   'ssl.principal.mapping.rules': 'RULE:^.*CN=(.*)$/certified-$1/',
   'loggerhead.http.host': '0.0.0.0',
   'loggerhead.http.port': 0,
-  'loggerhead.http.tls': true,
+  'loggerhead.http.tls.enable': true,
   'listener.name.http.ssl.client.auth': 'requested',
   ...Object.fromEntries(
     allPorts().flatMap(({ name, setting, scheme = 'https' }) => [

@@ -17,6 +17,7 @@ const has = (command: Command, flag: string) => command.options.some(({ long }) 
 
 const services = (SERVICES as Services).flatMap(({ port, ...rest }) => (port ? { ...rest, port } : []))
 const settings = [...allSettings().values()].filter(({ name }) => name.startsWith('loggerhead.'))
+const documented = settings.filter(({ setting }) => !setting.internal)
 /** Another test compares this page with the metrics of running brokers. */
 const rows = read('docs/reference/metrics.md').matchAll(/^\| `(loggerhead_\w+)` \| (\w+) \| ([^|]*)\|/gm)
 const metrics = Array.from(rows, ([, name = '', kind, labels = '']) => ({ name, kind, labels }))
@@ -36,9 +37,50 @@ const RULES: Record<string, () => string[]> = {
         ({ name, setting }) => setting !== `loggerhead.${name}.listeners` || !(name in servicePortsOf({})),
       ),
     ),
+  'a size says what it limits': () =>
+    namesOf(documented).filter(
+      name =>
+        name.endsWith('.bytes') && !/\.(?:max|memory|cache|quota|disk\.(?:alert|reserve))\.bytes$/.test(name),
+    ),
+  'a budget follows the plural of those who share it': () =>
+    namesOf(documented).filter(name => /(?<!s|\.kv|\.delivery)\.memory\.bytes$/.test(name)),
+  'a duration says what it times': () =>
+    namesOf(documented).filter(name => /(?<!timeout|interval|delay|lifetime)\.ms$/.test(name)),
   'a setting with a number ends in its unit, or in max': () =>
-    namesOf(settings.filter(({ setting }) => setting.allowed.startsWith('a whole number from'))).filter(
-      name => !/\.(?:bytes|ms|ratio|port|per\.\w+|files\.reserve|(?<!\.(?:bytes|ms)\.)max)$/.test(name),
+    namesOf(documented.filter(({ setting }) => /^(?:INT|LONG|SHORT|DOUBLE)$/.test(setting.type))).filter(
+      name => !/\.(?:bytes|ms|ratio|port|bytes\.per\.second|(?<!\.(?:bytes|ms)\.)max)$/.test(name),
+    ),
+  'a boolean ends in enable or in an adjective, and nothing else does': () =>
+    namesOf(
+      documented.filter(
+        ({ name, setting }) =>
+          (setting.type === 'BOOLEAN') !==
+          /\.(?:enable|public|optional|accepted|ignored|read\.only|dev)$/.test(name),
+      ),
+    ),
+  'a choice between manual work, no work and more ends in mode': () =>
+    namesOf(documented.filter(({ setting }) => /^one of .*\b(?:off|manual)\b/.test(setting.allowed))).filter(
+      name => !name.endsWith('.mode'),
+    ),
+  'a path ends in file': () =>
+    namesOf(documented.filter(({ setting }) => /^(?:PEM file|File) /.test(setting.doc!))).filter(
+      name => !name.endsWith('.file'),
+    ),
+  'the only negative value is -1': () =>
+    namesOf(
+      documented.filter(({ setting }) => setting.type !== 'STRING' && setting.parse('-2')?.value === -2),
+    ),
+  'no setting is the beginning of another one, except for the parts of a secret': () =>
+    namesOf(documented.filter(({ setting }) => setting.type !== 'PASSWORD')).filter(name =>
+      documented.some(other => other.name.startsWith(`${name}.`) && other.name !== `${name}.file`),
+    ),
+  'every service can be switched off, also in the chart': () =>
+    [...namesOf(allPorts()), 'console'].filter(
+      name =>
+        !allSettings().has(`loggerhead.${name}.enable`) ||
+        !new RegExp(`^${name}:\n(?: +#.*\n)* +enabled:`, 'm').test(
+          read('docker/helm/loggerhead/values.yaml'),
+        ),
     ),
   'the metrics of a service begin with the name of its port': () =>
     services.flatMap(({ name, port }) =>

@@ -27,7 +27,7 @@ const TLS = {
   checksName: true,
 }
 const ACME = {
-  'loggerhead.acme.directory': DIRECTORY,
+  'loggerhead.acme.directory.url': DIRECTORY,
   'loggerhead.acme.terms.accepted': true,
   'loggerhead.certificates.passphrase': 'first',
 }

@@ -51,7 +51,7 @@ const SETTINGS = {
   'group.min.session.timeout.ms': 1_000,
   // The balancer then acts between the faults.
   'loggerhead.balance.delay.ms': 300,
-  'loggerhead.balance.rebuild.ms': 1_000,
+  'loggerhead.balance.rebuild.delay.ms': 1_000,
   'loggerhead.journal.bytes': 1 << 20,
   'loggerhead.kv.log.bytes': 64 << 10,
   'loggerhead.offsets.memory.bytes': 1 << 20,

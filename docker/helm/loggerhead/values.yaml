@@ -26,6 +26,14 @@ tls:
   # The entry with the authority.
   truststore: ca.crt
 
+schemas:
+  # Serves the schema registry on port 8081.
+  enabled: true
+
+console:
+  # Serves the console on the port for metrics. Unset: true, unless networkPolicy.clients keeps clients out.
+  enabled: null
+
 kv:
   # Serves the key-value store to clients of etcd on port 2379.
   enabled: false

@@ -52,7 +52,7 @@ function checkOf(parts: BearerParts, listener: string): CheckToken {
   }
   const url = config.valueFor(listener, 'sasl.oauthbearer.jwks.endpoint.url')
   if (!url) {
-    const text = 'everybody can log in as anybody, because loggerhead.oauthbearer.unsigned is true'
+    const text = 'everybody can log in as anybody, because loggerhead.oauthbearer.unsigned.enable is true'
     logger.warn({ event: 'unsigned-tokens', listener }, text)
     return unsignedTokens(rules, clock)
   }

@@ -62,7 +62,7 @@ test('a client that ignores the refusal of its token gets an error with its next
     config: {
       ...withLogins,
       'sasl.enabled.mechanisms': 'OAUTHBEARER',
-      'loggerhead.oauthbearer.unsigned': true,
+      'loggerhead.oauthbearer.unsigned.enable': true,
     },
   })
   await client.request(SaslHandshake, 1, { mechanism: 'OAUTHBEARER' })

@@ -68,7 +68,7 @@ export class BrokerAuthenticator implements LoginOutcomes {
    */
   isFull(listener: string, host: string): boolean {
     if (!this.#byListener.has(listener)) return false
-    return (this.#waiting.get(`/${host}`) ?? 0) >= this.#options.config.value('loggerhead.logins.per.ip')
+    return (this.#waiting.get(`/${host}`) ?? 0) >= this.#options.config.value('loggerhead.logins.per.ip.max')
   }
 
   begun(client: string): void {

@@ -128,7 +128,7 @@ describe('connections', () => {
   }
 
   test("of services do not fill the request memory of Kafka's clients", async () => {
-    const { server, enter } = await open({ 'loggerhead.request.memory.bytes': 1 << 20 })
+    const { server, enter } = await open({ 'loggerhead.requests.memory.bytes': 1 << 20 })
     const unfinished = Buffer.alloc(100_000)
     unfinished.writeInt32BE(200_000)
     const tunnels = Array.from({ length: 20 }, () => new FakeConnection('127.0.0.1'))
@@ -172,7 +172,7 @@ describe('connections', () => {
   test('that have not logged in are limited per address, except for loopback', async () => {
     const { enter, refused, limitHits } = await open({
       'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
-      'loggerhead.logins.per.ip': 2,
+      'loggerhead.logins.per.ip.max': 2,
     })
     const entered = enter('192.0.2.1', 3)
     expect([refused(entered), refused(enter('192.0.2.2', 2)), refused(enter('127.0.0.1', 9))]).toEqual([
@@ -180,7 +180,7 @@ describe('connections', () => {
     ])
     entered[0]!.events.close()
     expect(refused(enter('192.0.2.1', 2))).toBe(1)
-    expect(new Map(limitHits).get('loggerhead.logins.per.ip')).toBe(2)
+    expect(new Map(limitHits).get('loggerhead.logins.per.ip.max')).toBe(2)
   })
 
   test('are limited in new ones per second, except from loopback', async () => {

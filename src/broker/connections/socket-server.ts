@@ -116,7 +116,7 @@ export class SocketServer {
     this.#connectionLimits = connectionLimitsOf(options.config)
     this.failedConnections = new EventRing(FAILED_CONNECTIONS_MAX, options.clock)
     this.#received = new ReceivedBytes(options.pool)
-    this.memory = new RequestMemory(options.config.value('loggerhead.request.memory.bytes'))
+    this.memory = new RequestMemory(options.config.value('loggerhead.requests.memory.bytes'))
     this.#ofListeners = connectionGroup(options.clock, this.memory, options)
     this.#ofServices = connectionGroup(
       options.clock,
@@ -366,7 +366,7 @@ export class SocketServer {
   #findLimit(connection: Connection, listener: string): BrokerLimit | undefined {
     const { limiter, logins } = this.#options
     const { host } = connection.remote
-    if (!isLoopbackIp(host) && logins.isFull(listener, host)) return 'loggerhead.logins.per.ip'
+    if (!isLoopbackIp(host) && logins.isFull(listener, host)) return 'loggerhead.logins.per.ip.max'
     return limiter.findLimit(connection)
   }
 

@@ -154,7 +154,7 @@ function registerRequests(metrics: Metrics, { context, server, dispatcher }: Bro
   metrics.gauge('loggerhead_request_bytes_held', 'Bytes of requests in memory.', () => memory.bytes)
   metrics.gauge(
     'loggerhead_request_bytes_held_max',
-    'The setting loggerhead.request.memory.bytes.',
+    'The setting loggerhead.requests.memory.bytes.',
     () => memory.bytesMax,
   )
   metrics.counter(

@@ -33,7 +33,7 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitMetricSources
   )
   metrics.gauge(
     'loggerhead_response_bytes_held_max',
-    'The setting loggerhead.response.memory.bytes.',
+    'The setting loggerhead.responses.memory.bytes.',
     () => responses.bytesMax,
   )
   metrics.gauge(
@@ -64,8 +64,8 @@ function readHits({ context, logins, server, producers }: LimitMetricSources) {
   limitHits.readFrom('loggerhead.login.ms', () => logins.counters.expired)
   limitHits.readFrom('loggerhead.request.receive.ms', () => counters.slowRequests)
   limitHits.readFrom('loggerhead.response.stalled.ms', () => counters.stalled)
-  limitHits.readFrom('loggerhead.request.memory.bytes', () => memory.timesExhausted)
-  limitHits.readFrom('loggerhead.response.memory.bytes', () => responses.timesExhausted)
+  limitHits.readFrom('loggerhead.requests.memory.bytes', () => memory.timesExhausted)
+  limitHits.readFrom('loggerhead.responses.memory.bytes', () => responses.timesExhausted)
   limitHits.readFrom('max.incremental.fetch.session.cache.slots', () => fetchSessions.timesFull)
   limitHits.readFrom('loggerhead.producers.max', () => producers.forgottenCount)
   limitHits.readFrom('loggerhead.telemetry.series.max', () => telemetry.series.leftOutCount)

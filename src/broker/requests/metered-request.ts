@@ -95,7 +95,7 @@ export class MeteredRequest implements BudgetLimits {
 
   requireRoom(bytes: number): void {
     const { responseBytesMax } = this.#resources
-    const limit = 'loggerhead.response.memory.bytes'
+    const limit = 'loggerhead.responses.memory.bytes'
     if (bytes > responseBytesMax) {
       const message = `The response needs more than ${responseBytesMax} bytes. Ask for less, or raise ${limit}.`
       this.#failure ??= new LimitError(limit, 'INVALID_REQUEST', message)

@@ -50,11 +50,11 @@ export interface ClientMemory {
 
 /**
  * The memory that a response refers to, such as records that were read from a log. It counts towards
- * `loggerhead.response.memory.bytes` until the response has been sent.
+ * `loggerhead.responses.memory.bytes` until the response has been sent.
  */
 export interface HeldMemory {
   held: BufferRef[] | null
-  /** The number of bytes for which this response counts towards `loggerhead.response.memory.bytes`. */
+  /** The number of bytes for which this response counts towards `loggerhead.responses.memory.bytes`. */
   heldBytes: number
   /** Set if the request has queued work that other clients wait behind. Only a few others then overlap it. */
   isExpensive?: boolean

@@ -12,7 +12,7 @@ const SMALL_BYTES_MIN = 16 << 10
 const SMALL_BYTES_MAX = 256 << 10
 /** The heap that small requests take if every connection has one. */
 const ALL_SMALL_BYTES = 32 << 20
-/** A smaller `loggerhead.response.memory.bytes` limits only fetches, which can return less. */
+/** A smaller `loggerhead.responses.memory.bytes` limits only fetches, which can return less. */
 const RESPONSE_BYTES_MIN = 16 << 20
 /** Time for which a large fetch may keep memory that others wait for. It is the default wait of clients. */
 const POLL_MS = 500

@@ -4,6 +4,9 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { Config } from '../../settings/load.ts'
 import { ClientTelemetry } from './client-telemetry.ts'
 
+/** The metrics of one push may be this many times `telemetry.max.bytes` after decompression. */
+const EXPANSION_MAX = 4
+
 export function openTelemetry(
   { config, clock, random }: World & { config: Config },
   { metadata }: Cluster,
@@ -14,9 +17,9 @@ export function openTelemetry(
     metadata,
     telemetryBytesMax: () => config.value('telemetry.max.bytes'),
     decompressionLimits: {
-      outputBytesMax: config.value('loggerhead.telemetry.decompressed.bytes'),
-      ratioMax: config.value('loggerhead.decompressed.batch.ratio'),
-      setting: 'loggerhead.telemetry.decompressed.bytes',
+      outputBytesMax: EXPANSION_MAX * config.value('telemetry.max.bytes'),
+      ratioMax: config.value('loggerhead.decompressed.batch.max.ratio'),
+      setting: 'telemetry.max.bytes',
     },
     seriesMax: config.value('loggerhead.telemetry.series.max'),
   })

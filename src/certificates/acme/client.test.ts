@@ -39,7 +39,7 @@ test.each<[string, SinkAction, string]>([
   ['directory', { status: 200, body: 'null' }, 'is not the directory of an ACME server'],
   ['directory', { status: 200, body: `{"a":"${'a'.repeat(100_000)}"}` }, 'does not answer with JSON'],
   ['directory', { status: 302, headers: { location: 'https://elsewhere' } }, '302: no answer of ACME'],
-  ['directory', { status: 404 }, 'check loggerhead.acme.directory'],
+  ['directory', { status: 404 }, 'check loggerhead.acme.directory.url'],
   ['directory', 'trickle', `cannot reach https://${ACME_HOST}: no whole response in 30000 ms`],
   ['new-account', { status: 201, body: '{}' }, 'lacks the header Location'],
   ['new-account', problemOf(403, 'unauthorized', {}, { detail: 'x'.repeat(9_000) }), 'x (unauthorized)'],

@@ -221,14 +221,14 @@ export class AcmeClient {
     const request = { method, url: new URL(url), headers, body: Buffer.from(body) }
     const response = await this.#http.send(request, REQUEST_MS).catch((error: Error) => {
       const isUnknown = error instanceof TlsError && error.problem === 'unknown-authority'
-      const advice = isUnknown ? ': name the file of its root certificate in loggerhead.acme.authority' : ''
+      const advice = isUnknown ? ': name the file of its root certificate in loggerhead.acme.ca.file' : ''
       throw new Error(`cannot reach ${request.url.origin}: ${error.message}${advice}`, { cause: error })
     })
     this.#nonce = response.headers.get('replay-nonce') ?? this.#nonce
     if (response.status < 300) return response
     const isProblem = response.headers.get('content-type')?.includes('json')
     const isMissing = url === this.#directoryUrl && response.status < 500
-    const detail = `no answer of ACME at ${url}${isMissing ? ': check loggerhead.acme.directory' : ''}`
+    const detail = `no answer of ACME at ${url}${isMissing ? ': check loggerhead.acme.directory.url' : ''}`
     const problem = isProblem ? jsonOf<AcmeProblem>(response) : { detail }
     throw new AcmeError(response.status, problem, this.#retryAfterOf(response))
   }

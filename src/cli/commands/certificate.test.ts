@@ -86,7 +86,7 @@ test('renew tells a failed order from one that takes long, and list says why non
     'loggerhead.acme.names': 'kafka.example.test',
     'loggerhead.acme.terms.accepted': true,
     'loggerhead.acme.http.port': 0,
-    'loggerhead.acme.directory': `https://127.0.0.1:${(silent.address() as AddressInfo).port}/directory`,
+    'loggerhead.acme.directory.url': `https://127.0.0.1:${(silent.address() as AddressInfo).port}/directory`,
   })
   expect((await cli('renew --wait 0')).code).toBe(0)
   expect(await cli('renew --wait 1')).toMatchObject({ code: 3, notes: [expect.stringContaining('goes on')] })

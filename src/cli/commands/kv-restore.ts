@@ -11,8 +11,9 @@ import type { World } from '../../base/world.ts'
 import type { SnapshotReader } from '../../kv/backup/snapshot-reader.ts'
 import { KvError } from '../../kv/errors.ts'
 import type { NewKvCommand } from '../../kv/machine/command.ts'
-import { closedPorts } from '../../services/catalogue.ts'
-import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
+import { allPorts } from '../../services/catalogue.ts'
+import { switchOf } from '../../settings/service-switches.ts'
+import { type ConfigOptions, configFrom, withFolderOptions, withSettings } from '../config-options.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { procedures } from '../kv/etcd-client.ts'
 import { isUnimplemented, reasonOf } from '../kv/kv-failure.ts'
@@ -167,8 +168,8 @@ async function openSnapshot(file: File, { skipHashCheck }: RestoreOptions): Prom
 
 /** The broker listens only on a port that nobody knows. */
 function withoutClients(options: ConfigOptions): ConfigOptions {
-  const set = [...options.set, ...Object.keys(closedPorts()).map(name => ({ name, text: '', flag: '--set' }))]
-  return { ...options, set, host: '127.0.0.1', port: '0', httpPort: '-1' }
+  const off = Object.fromEntries(allPorts().map(({ name }) => [switchOf(name), 'false']))
+  return { ...withSettings(options, off, '--set'), host: '127.0.0.1', port: '0', httpPort: '-1' }
 }
 
 async function fill(

@@ -118,7 +118,7 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     buckets: bucket,
     volumes: parseOptionalPort(options.volumes, '--volumes'),
     files: parseOptionalPort(options.files, '--files'),
-    console: parseOptionalPort(options.console, '--console'),
+    ...(options.console !== undefined && { console: parseOptionalPort(options.console, '--console') }),
     ...(data !== undefined && { dataDir: data }),
     ...(logLevel !== undefined && { logLevel }),
   }

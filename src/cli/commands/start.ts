@@ -67,6 +67,7 @@ Examples:
   loggerhead start --workers 8 --config server.properties
   loggerhead start --detach && npm test; loggerhead stop
   loggerhead start --tls
+  loggerhead start --enable s3 --disable kv,schemas
   loggerhead start --host 0.0.0.0 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   KAFKA_LOG_RETENTION_HOURS=24 loggerhead start --config server.properties`
 

@@ -96,7 +96,7 @@ describe('the flags of etcd become settings:', () => {
 
   test('HTTP is served under the names of the whitelist', () => {
     const config = configOf({ 'host-whitelist': 'a.example,b.example' })
-    expect(config.value('loggerhead.http.names')).toEqual(['a.example', 'b.example'])
+    expect(config.value('loggerhead.http.allowed.hosts')).toEqual(['a.example', 'b.example'])
   })
 
   test('quiet watches report their progress as often as the flag says', () => {

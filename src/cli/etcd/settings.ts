@@ -11,7 +11,7 @@ import type { GivenFlags, SupportedFlag } from './flags.ts'
 /** The flags whose texts are those of a setting. */
 const SAME: readonly (readonly [flag: SupportedFlag, setting: string])[] = [
   ['election-timeout', 'controller.quorum.election.timeout.ms'],
-  ['host-whitelist', 'loggerhead.http.names'],
+  ['host-whitelist', 'loggerhead.http.allowed.hosts'],
   ['max-txn-ops', 'loggerhead.kv.txn.operations.max'],
   ['max-request-bytes', 'loggerhead.kv.request.max.bytes'],
 ]
@@ -47,8 +47,9 @@ export function translateEtcdFlags(given: GivenFlags, storedId?: number): Settin
       setting('loggerhead.kv.advertised.listeners', 'advertise-client-urls', advertised.join(',')),
     )
   for (const [flag, name] of SAME) if (texts[flag] !== '') settings.push(setting(name, flag))
-  if (texts['quota-backend-bytes'] !== '0')
-    settings.push(setting('loggerhead.kv.quota.bytes', 'quota-backend-bytes'))
+  // In etcd, 0 is the default, and any negative number is no limit.
+  const quota = texts['quota-backend-bytes'].replace(/^-\d+$/, '-1')
+  if (quota !== '0') settings.push(setting('loggerhead.kv.quota.bytes', 'quota-backend-bytes', quota))
   if (texts['auto-compaction-retention'] !== '0') {
     settings.push(
       setting('loggerhead.kv.compaction.mode', 'auto-compaction-mode'),
@@ -99,7 +100,7 @@ function metricsOf(given: GivenFlags): SettingFlag[] {
   return [
     { name: 'loggerhead.http.host', text: host, flag },
     { name: 'loggerhead.http.port', text: String(port), flag },
-    { name: 'loggerhead.http.tls', text: String(isSecure(url)), flag },
+    { name: 'loggerhead.http.tls.enable', text: String(isSecure(url)), flag },
   ]
 }
 

@@ -90,7 +90,7 @@ test('versions and ciphers apply to all ports', async () => {
     expect(config.valueFor(port, 'ssl.cipher.suites')).toEqual(['TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'])
     expect(config.valueFor(port, 'ssl.client.auth')).toBe('none')
   }
-  expect(config.value('loggerhead.http.tls')).toBe(true)
+  expect(config.value('loggerhead.http.tls.enable')).toBe(true)
 })
 
 describe('certificates that cannot be used are refused:', () => {

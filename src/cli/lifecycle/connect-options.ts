@@ -23,7 +23,7 @@ export function connectOptions(address: Address, config: Config, certificates?: 
   const options = brokersOption({ host, port: address.port })
   const isPublic =
     config.valueFor(name, 'loggerhead.certificates.source') === 'acme' &&
-    !config.value('loggerhead.acme.authority')
+    !config.value('loggerhead.acme.ca.file')
   if (isEncrypted) options.push(isPublic ? '--tls' : `--tls-ca ${certificates?.authority ?? 'AUTHORITY.pem'}`)
   const countsCertificates = protocol === 'SSL' || (isEncrypted && config.hasOwn(name, 'ssl.client.auth'))
   if (countsCertificates && config.valueFor(name, 'ssl.client.auth') === 'required')

@@ -7,7 +7,7 @@ import { allPorts } from '../../services/catalogue.ts'
 import { formatEndpoint, parseEndpoint } from '../../services/endpoints.ts'
 import { localPortOf } from '../../services/port.ts'
 import { type Config, type ConfigSources, rawSettings } from '../../settings/load.ts'
-import type { ConfigOptions } from '../config-options.ts'
+import { type ConfigOptions, switchesOf } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { LocalClusterIdentity } from './cluster-folder.ts'
 
@@ -150,16 +150,13 @@ export function nodeFolders(nodeId: number, { logDirs }: Config): string[] {
  * the cluster. A node can do without a port that only this file has chosen, because another program may take
  * it before the node does.
  */
-export function nodeArguments(
-  { config: files, set, dev, logLevel }: ConfigOptions,
-  config: Config,
-  settings: NodeSettings,
-): string[] {
+export function nodeArguments(options: ConfigOptions, config: Config, settings: NodeSettings): string[] {
+  const { config: files, set, dev, logLevel } = options
   return [
     ...files.flatMap(path => ['--config', path]),
     ...(dev ? ['--dev'] : []),
     ...(logLevel === undefined ? [] : ['--log-level', logLevel]),
-    ...set.flatMap(({ name, text }) => ['--set', `${name}=${text}`]),
+    ...[...switchesOf(options), ...set].flatMap(({ name, text }) => ['--set', `${name}=${text}`]),
     ...Object.entries(settings).flatMap(([name, value]) => [
       config.isChosen(name) ? '--set' : '--default',
       `${name}=${value}`,

@@ -133,7 +133,7 @@ test('a node that has lost the only copy of a partition is not ready until the o
   expect((await command.find('not-ready')).text).toContain('has lost its copy of 1 partition (single-')
   expect(command.lines.join()).not.toContain('node-ready')
 
-  await succeed('config', 'set', 'broker', 'default', 'loggerhead.readiness.ignore.lost.partitions=true')
+  await succeed('config', 'set', 'broker', 'default', 'loggerhead.readiness.lost.partitions.ignored=true')
   expect(await command.find('node-ready')).toMatchObject({ node: 2 })
   command.child.kill('SIGTERM')
   await command.exit
@@ -278,8 +278,8 @@ test("workers and their common HTTP port show certificates of the cluster's auth
   const settings = [
     'certificates.source=cluster',
     'certificates.passphrase=x',
-    'http.tls=true',
-    'http.names=a.test',
+    'http.tls.enable=true',
+    'http.allowed.hosts=a.test',
   ]
   const command = new Command(
     ...['--workers', '2', '--tls', '--port', '0', '--http-port', '0', '--data', join(folder, 'certified')],

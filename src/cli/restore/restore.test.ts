@@ -285,7 +285,7 @@ test.for([true, false])(
         expect((await restore(fixture)).problems).toEqual([])
         expect(push.accepted).toEqual(['done', 'failed'])
       },
-      { settings: { ...TIERING, ...settings, 'loggerhead.remote.copy.secrets': hasSecrets } },
+      { settings: { ...TIERING, ...settings, 'loggerhead.remote.copy.secrets.enable': hasSecrets } },
     ),
 )
 
@@ -435,7 +435,7 @@ test('the snapshot of the new cluster is no choice, although it has only users',
       expect(await fixture.consume('orders')).toEqual(['a'])
     },
     1,
-    { 'loggerhead.remote.copy.secrets': true },
+    { 'loggerhead.remote.copy.secrets.enable': true },
   ))
 
 test('a snapshot is written only after a change, and a cluster keeps six', () =>
@@ -480,7 +480,7 @@ test.each([false, true])(
       },
       1,
       {
-        'loggerhead.remote.copy.secrets': copiesSecrets,
+        'loggerhead.remote.copy.secrets.enable': copiesSecrets,
         'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
         'super.users': 'User:ANONYMOUS',
       },

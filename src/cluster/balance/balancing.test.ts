@@ -13,7 +13,7 @@ import { buildBatch } from '../../protocol/record.ts'
 import { UPGRADED_FEATURE } from '../metadata/feature-level.ts'
 import { DRAINED_BROKERS, isReassigning, nodesOf, REMOVED_BROKERS } from '../metadata/metadata-image.ts'
 
-const QUICK = { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.ms': 2_000 }
+const QUICK = { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.delay.ms': 2_000 }
 
 const nodeOf = (cluster: SimulatedCluster, id = 1) => cluster.brokers.get(id)!.context.cluster
 const imagesOf = (cluster: SimulatedCluster, topic: string) =>
@@ -89,7 +89,7 @@ test('a cluster that once ran without a balancer moves replicas only when it is 
     await createWithoutThird(cluster)
     await cluster.pause(3_000)
     expect(countsOf(cluster, 't')).toBe('3,3,0')
-    await setForAll(cluster, 'loggerhead.balance', 'all')
+    await setForAll(cluster, 'loggerhead.balance.mode', 'all')
     await cluster.until(() => countsOf(cluster, 't') === '2,2,2')
   }, QUICK))
 

@@ -17,7 +17,7 @@ import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
 import { type BalanceGoal, isCritical } from './plan.ts'
 import type { PlacedPartition } from './replica-layout.ts'
 
-/** The settings `loggerhead.balance` and `loggerhead.balance.*`. */
+/** The settings `loggerhead.balance.mode` and `loggerhead.balance.*`. */
 export interface BalanceSettings {
   readonly mode: 'off' | 'leaders' | 'all'
   /** Time for which the brokers must be unchanged before replicas move only to even them out. */

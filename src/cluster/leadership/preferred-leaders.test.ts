@@ -35,7 +35,7 @@ test('partitions return to their preferred leader when it has been in sync for 3
     for (const nodeId of [1, 2, 3]) expect(cluster.leadersOf('t', nodeId)).toEqual(PREFERRED)
   }))
 
-test.each([{ 'auto.leader.rebalance.enable': false }, { 'loggerhead.balance': 'off' as const }])(
+test.each([{ 'auto.leader.rebalance.enable': false }, { 'loggerhead.balance.mode': 'off' as const }])(
   'partitions do not return with %o',
   settings =>
     afterRestart({ ...settings, 'loggerhead.balance.delay.ms': 500 }, async cluster => {

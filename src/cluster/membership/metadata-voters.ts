@@ -48,7 +48,7 @@ export interface MetadataVotersOptions {
   everywhereTopics: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters: () => readonly string[]
-  /** Returns the value of `loggerhead.balance.rebuild.ms`. */
+  /** Returns the value of `loggerhead.balance.rebuild.delay.ms`. */
   balance: () => { readonly rebuildMs: number }
   placement: () => Placement
   clock: Clock

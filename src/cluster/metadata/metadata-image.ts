@@ -39,6 +39,7 @@ import {
   type ReplicaImage,
 } from './metadata-records.ts'
 import { partitionInterner } from './partition-image.ts'
+import { withPresentNames } from './renamed-settings.ts'
 import { ReplicaCounts } from './replica-counts.ts'
 import { ResourceConfigs } from './resource-configs.ts'
 import { TierTable } from './tier-table.ts'
@@ -300,7 +301,9 @@ export class MetadataImage {
         this.clusterUuid = change.uuid
         return
       case 'config':
-        this.configs.replay(change)
+        if (change.resourceType === ConfigResourceCode.BROKER && change.value)
+          this.configs.replay({ ...change, value: withPresentNames(change.value) })
+        else this.configs.replay(change)
         if (change.resourceType === ConfigResourceCode.BROKER && change.resourceName !== '')
           this.onBrokerChange.notify(Number(change.resourceName))
         return

@@ -324,7 +324,7 @@ test('an error for a batch that decompresses beyond the limit names the limit', 
     new BatchValidator(new ManualClock()).validate(bomb, PLAIN_RULES, limits, NOW),
   )
   expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
-  expect(String(outcome)).toContain('loggerhead.decompressed.batch.bytes')
+  expect(String(outcome)).toContain('loggerhead.decompressed.batch.max.bytes')
 })
 
 test('refuses a batch that is too large in the codec of the topic', async () => {

@@ -62,9 +62,9 @@ export class ProduceBudget {
     if (this.isAbandoned) this.#refusal ??= new KafkaError('REQUEST_TIMED_OUT', 'the client has disconnected')
     else if (this.spent < allowed) return
     this.#refusal ??= new LimitError(
-      'loggerhead.decompressed.batch.bytes',
+      'loggerhead.decompressed.batch.max.bytes',
       'REQUEST_TIMED_OUT',
-      `the request expands too far for loggerhead.decompressed.batch.bytes=${outputBytesMax}: send this batch again`,
+      `the request expands too far for loggerhead.decompressed.batch.max.bytes=${outputBytesMax}: send this batch again`,
     )
     throw this.#refusal
   }

@@ -3,7 +3,6 @@
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { BrokerLimit, LimitHits } from '../../settings/limit-hits.ts'
 import type { Config } from '../../settings/load.ts'
-import { loggerheadSettings } from '../../settings/loggerhead-settings.ts'
 import { type KvLimitName, KvLimits } from '../limits.ts'
 import { type HistoryRetention, parseRetentionMs } from '../replica/auto-compaction.ts'
 
@@ -15,7 +14,6 @@ const SETTINGS = {
   leases: 'loggerhead.kv.leases.max',
   transactions: 'loggerhead.kv.transactions.max',
   watchers: 'loggerhead.kv.watchers.max',
-  streamWatchers: 'loggerhead.kv.stream.watchers.max',
   watchMemory: 'loggerhead.kv.watch.memory.bytes',
   quota: 'loggerhead.kv.quota.bytes',
 } as const satisfies Record<KvLimitName, BrokerLimit>
@@ -25,15 +23,9 @@ export function kvLimitsOf(config: Config, hits: LimitHits): KvLimits {
   const names = Object.keys(SETTINGS) as KvLimitName[]
   const values = names.map(name => [name, config.value(SETTINGS[name])] as const)
   const max = Object.fromEntries(values) as Record<KvLimitName, number>
-  const limits = new KvLimits({ ...max, quota: quotaOf(max.quota) })
+  const limits = new KvLimits({ ...max, quota: max.quota < 0 ? Number.POSITIVE_INFINITY : max.quota })
   for (const name of names) hits.readFrom(SETTINGS[name], () => limits.hitsOf(name))
   return limits
-}
-
-/** Returns the quota that a number means in etcd: 0 is the default, and a negative number is no limit. */
-function quotaOf(bytes: number): number {
-  if (bytes === 0) return Number(loggerheadSettings['loggerhead.kv.quota.bytes'].default)
-  return bytes < 0 ? Number.POSITIVE_INFINITY : bytes
 }
 
 /** Returns which history the store keeps, or undefined if it keeps everything. */

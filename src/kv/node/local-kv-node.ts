@@ -275,7 +275,7 @@ export class LocalKvNode implements KvNode {
 
   #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares'>): Regions {
     const { network, activity } = this
-    const isAutomatic = this.#options.config.value('loggerhead.kv.regions') === 'auto'
+    const isAutomatic = this.#options.config.value('loggerhead.kv.regions.mode') === 'auto'
     const regions = new Regions({ ...this.#options, ...root, network, isAutomatic })
     this.#regions = regions
     this.regionReplicas = new RegionReplicas({

@@ -249,7 +249,7 @@ test('a new region gets three replicas, also if the brokers share a machine and 
     expect(await replicasOf(await regions.split(b('p')))).toHaveLength(3)
   }))
 
-test('with loggerhead.kv.regions=auto, small regions that are quiet merge by themselves', () =>
+test('with loggerhead.kv.regions.mode=auto, small regions that are quiet merge by themselves', () =>
   playSplit(
     async (store, cluster) => {
       await fill(store, 'ahq', 100)
@@ -259,7 +259,7 @@ test('with loggerhead.kv.regions=auto, small regions that are quiet merge by the
       await cluster.until(() => store.routing.stats.regions === 2, 600_000)
       expect(await contentsOf(store)).toHaveLength(300)
     },
-    { 'loggerhead.kv.regions': 'auto' },
+    { 'loggerhead.kv.regions.mode': 'auto' },
   ))
 
 test('repeated scans across regions have a budget, although their filter returns no keys', () =>

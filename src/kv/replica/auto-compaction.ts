@@ -8,7 +8,7 @@
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
-import { parseDurationMs } from '../go-duration.ts'
+import { parseDuration } from '../../base/quantities.ts'
 import type { HistoryHolds } from './history-holds.ts'
 
 /** The history that stays: a number of revisions, or those of a time. */
@@ -40,7 +40,7 @@ const NOTES = 10
 
 /** Returns the time that a text means in etcd: a number of hours, or a duration such as `1h30m`. */
 export function parseRetentionMs(text: string): number {
-  return /^\d+$/.test(text) ? Number(text) * HOUR_MS : parseDurationMs(text)!
+  return /^\d+$/.test(text) ? Number(text) * HOUR_MS : parseDuration(text)!
 }
 
 /** Returns a retention that keeps what either keeps. A time and a number cannot be compared. */

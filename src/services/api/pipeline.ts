@@ -11,7 +11,7 @@
  */
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
-import { READ_ONLY_PORT_TEXT } from '../http-port-mode.ts'
+import { READ_ONLY_PORT_TEXT } from '../http-port-texts.ts'
 import { type Routes, routeFinder } from '../router.ts'
 import type { Caller, HostAuth, ServiceHost } from '../service.ts'
 import { apiError, apiFailureOf, responseToFailure } from './failure.ts'
@@ -33,7 +33,7 @@ export interface JsonApi<Route extends ApiRoute> {
   readonly routes: Routes<Route>
   /** What precedes the paths of the routes. */
   readonly prefix?: string
-  /** The service's own port, or `loggerhead.http.port`, where `loggerhead.console.mode` applies. */
+  /** The service's own port, or `loggerhead.http.port`, where the console's settings apply. */
   readonly port: 'own' | 'http'
   /** Whether methods other than GET send their `input` as a JSON object, and not in the URL. */
   readonly hasInputInBody?: boolean

@@ -28,7 +28,7 @@ export const settings = {
     devPort: 8082,
     doc:
       'Where the event bus listens, such as http://localhost:8082, which is the default with --dev. ' +
-      'https:// needs a certificate in listener.name.events.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
+      'https:// needs a certificate in listener.name.events.ssl.* or ssl.*. Port 0 means any free port.',
   }),
   'loggerhead.events.mirrors.max': int(100, {
     min: 0,

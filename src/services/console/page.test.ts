@@ -38,7 +38,7 @@ test('with the mode off, the port has only health and metrics', () =>
         statuses.push((await cluster.portOf(1, CONSOLE_PORT).fetch(line)).status)
       expect(statuses).toEqual([404, 404, 404, 200])
     },
-    { settings: { 'loggerhead.console.mode': 'off' } },
+    { settings: { 'loggerhead.console.enable': 'false' } },
   ))
 
 test('a broker that starts without a majority says what it waits for', () =>

@@ -161,7 +161,7 @@ test('in read-only mode, even a super user can call only the routes that change 
         'POST /subject/check',
       ])
     },
-    { 'loggerhead.console.mode': 'read-only' },
+    { 'loggerhead.console.read.only': 'true' },
   ))
 
 test('a user without any right sees no secret and changes nothing, on any route', () =>

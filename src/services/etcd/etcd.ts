@@ -22,8 +22,11 @@ const FRAMING_BYTES = 512 << 10
 /** In JSON, a message is longer than with gRPC by a third, because its bytes are base64, and by its names. */
 const JSON_RATIO = 1.5
 
+/** The time after which a transaction ends that a client has begun over HTTP and does not use. */
+const TRANSACTION_IDLE_MS = 30_000
+
 export async function open(host: Host): Promise<Service> {
-  const { clock, random, settings, membership } = host
+  const { clock, random, membership } = host
   const kv = await host.unchecked.kv()
   const { authorizer } = kv
   const procedures = new Procedures(host, kv)
@@ -41,7 +44,7 @@ export async function open(host: Host): Promise<Service> {
     ...opening,
     random,
     audit: host.auth.audit,
-    idleMs: settings.value('loggerhead.kv.transaction.idle.ms'),
+    idleMs: TRANSACTION_IDLE_MS,
     open: () => procedures.open(),
   })
   registerEtcdMetrics(host, kv, procedures.calls)

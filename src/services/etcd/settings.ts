@@ -10,6 +10,7 @@ export const settings = {
   }),
   'loggerhead.kv.connection.streams.max': int(5_000, {
     min: 1,
+    internal: true,
     doc: 'Maximum number of calls and streams of the key-value store on one connection at the same time.',
   }),
   'loggerhead.kv.connections.memory.bytes': long(201_326_592, {
@@ -21,23 +22,23 @@ export const settings = {
   'loggerhead.kv.listeners': endpoints('http://localhost:2379', {
     doc:
       'Where the key-value store listens for clients of etcd. https:// needs a certificate in ' +
-      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
+      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port.',
   }),
   'loggerhead.kv.member.changes': boolean(false, {
+    internal: true,
     doc: 'Lets clients of etcd add, promote, update and remove the nodes of the cluster. True in `loggerhead etcd`, which has no topics.',
   }),
   'loggerhead.kv.member.names': list('', {
+    internal: true,
     doc: 'Names of the brokers 1, 2, 3 and so on, as clients of etcd see them. The default is broker-1 and so on.',
   }),
   'loggerhead.kv.member.peer.urls': list('http://localhost:2380', {
+    internal: true,
     doc: 'The peer URLs that a broker without others shows to clients of etcd. It does not listen there.',
-  }),
-  'loggerhead.kv.transaction.idle.ms': int(30_000, {
-    min: 100,
-    doc: 'Time until a transaction ends that a client has begun over HTTP and does not use.',
   }),
   'loggerhead.kv.watch.progress.ms': int(600_000, {
     min: 100,
+    internal: true,
     doc: 'Time after which a quiet watch tells its client how far it is, if the client has asked for that.',
   }),
 }

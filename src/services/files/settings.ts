@@ -6,6 +6,6 @@ export const settings = {
     scheme: 'nfs',
     doc:
       'Where file systems are served over NFSv3, such as nfs://localhost:2049. MOUNT has the same port. ' +
-      'Port 0 means any free port. Empty: nowhere.',
+      'Port 0 means any free port.',
   }),
 }

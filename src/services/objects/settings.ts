@@ -7,7 +7,7 @@ export const settings = {
     devPort: 9000,
     doc:
       "Where Amazon's S3 API is served, such as http://localhost:9000, which is the default with --dev. " +
-      'https:// needs a certificate in listener.name.s3.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
+      'https:// needs a certificate in listener.name.s3.ssl.* or ssl.*. Port 0 means any free port.',
   }),
   'loggerhead.s3.access.key.id': string('', {
     doc:

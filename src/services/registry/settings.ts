@@ -34,7 +34,7 @@ export const settings = {
     inContainer: 'http://:8081',
     doc:
       'Where the schema registry listens. https:// needs a certificate in listener.name.schemas.ssl.* or ssl.*. ' +
-      'Port 0 means any free port. Empty: nowhere. The image of Loggerhead listens on all addresses (http://:8081).',
+      'Port 0 means any free port. The image of Loggerhead listens on all addresses (http://:8081).',
   }),
   'loggerhead.schemas.references.max': int(1_000, {
     min: 0,

@@ -6,6 +6,6 @@ export const settings = {
     scheme: 'nbd',
     doc:
       'Where volumes are served over NBD, such as nbd://localhost:10809. nbds:// demands STARTTLS, and needs a ' +
-      'certificate in listener.name.volumes.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
+      'certificate in listener.name.volumes.ssl.* or ssl.*. Port 0 means any free port.',
   }),
 }

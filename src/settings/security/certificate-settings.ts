@@ -14,7 +14,7 @@ const host = {
 const port = { min: 0, max: 65_535, or: -1 }
 
 export const certificateSettings = {
-  'loggerhead.acme.authority': string(null, {
+  'loggerhead.acme.ca.file': string(null, {
     doc: 'File with the certificates by which the ACME server is trusted. Unset: those of the machine.',
   }),
   'loggerhead.acme.challenge': string('http-01', {
@@ -22,7 +22,7 @@ export const certificateSettings = {
     ignoreCase: true,
     doc: 'How the cluster proves its names: on port 80, on port 443, or by a record in DNS.',
   }),
-  'loggerhead.acme.directory': string('https://acme-v02.api.letsencrypt.org/directory', {
+  'loggerhead.acme.directory.url': string('https://acme-v02.api.letsencrypt.org/directory', {
     pattern: {
       test: /^https:\/\/(?:[\w.-]+|\[[\w:]+\])(?::\d+)?(?:\/\S*)?$/,
       allowed: 'a URL that begins with https://',
@@ -59,6 +59,7 @@ export const certificateSettings = {
   }),
   'loggerhead.acme.retry.ms': long(60_000, {
     min: 100,
+    internal: true,
     doc: 'Wait after a broker has joined, and after a first failed order. It doubles with each failure, up to six hours.',
   }),
   'loggerhead.acme.terms.accepted': boolean(false, {

@@ -79,7 +79,7 @@ export function certificateProblems(settings: StartupSettings): string[] {
     ),
     ...acme(
       !value('loggerhead.acme.terms.accepted'),
-      `read the terms of service of ${URL.parse(value('loggerhead.acme.directory'))?.host}, and set loggerhead.acme.terms.accepted=true`,
+      `read the terms of service of ${URL.parse(value('loggerhead.acme.directory.url'))?.host}, and set loggerhead.acme.terms.accepted=true`,
     ),
     ...acme(
       usesDns && !value('loggerhead.acme.dns.command'),

@@ -108,7 +108,7 @@ function hasPortWithTls(settings: StartupSettings): boolean {
     const scheme = settings.table.get(name)?.setting.tlsScheme
     return scheme !== undefined && text.includes(`${scheme}://`)
   })
-  return isSecure || settings.value('loggerhead.http.tls')
+  return isSecure || settings.value('loggerhead.http.tls.enable')
 }
 
 function hasRules(settings: StartupSettings): boolean {

@@ -29,7 +29,7 @@ export const tierSettings = {
     min: 0,
     doc: 'Size of the folder remote-cache in the first log directory, which keeps records that were read from the bucket. 0 means no folder.',
   }),
-  'loggerhead.remote.copy.secrets': boolean(false, {
+  'loggerhead.remote.copy.secrets.enable': boolean(false, {
     mustAgree: true,
     doc: 'Whether the snapshots in the store also have the users with their hashed passwords, the access rules, the secrets of subscriptions and the key-value store.',
   }),
@@ -41,6 +41,7 @@ export const tierSettings = {
   'loggerhead.remote.piece.bytes': int(32 << 20, {
     min: 1_024,
     max: 256 << 20,
+    internal: true,
     doc: 'Size at which records leave for the bucket as one object. The broker holds up to four such objects in memory.',
   }),
   'loggerhead.remote.read.only': boolean(false, {

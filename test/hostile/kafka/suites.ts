@@ -33,7 +33,7 @@ const SETTINGS = {
   'super.users': 'User:ANONYMOUS',
   // Users log in with unsigned tokens, because hashing 500 passwords takes longer than most floods.
   'sasl.enabled.mechanisms': MECHANISMS.join(),
-  'loggerhead.oauthbearer.unsigned': 'true',
+  'loggerhead.oauthbearer.unsigned.enable': 'true',
   'delegation.token.secret.key': 'a-secret-for-hostile-requests',
   // The members of the large groups send no further heartbeats.
   ...Object.fromEntries(

@@ -49,7 +49,7 @@ const SETTINGS = {
   'offsets.topic.num.partitions': 1,
   'loggerhead.remote.snapshot.interval.ms': SNAPSHOT_INTERVAL_MS,
   'loggerhead.balance.delay.ms': 300,
-  'loggerhead.balance.rebuild.ms': 1_000,
+  'loggerhead.balance.rebuild.delay.ms': 1_000,
   'loggerhead.journal.bytes': 1 << 20,
   'loggerhead.kv.listeners': '',
   'loggerhead.schemas.listeners': '',

@@ -65,7 +65,7 @@ const introduction = `<!-- Written by \`npm run docs\`; change the source instea
 
 # Metrics and health
 
-\`loggerhead start\` serves both over HTTP on \`http://localhost:9644\`. The settings are \`loggerhead.http.host\` and \`loggerhead.http.port\` (−1 turns it off). By
+\`loggerhead start\` serves both over HTTP on \`http://localhost:9644\`. The settings are \`loggerhead.http.host\` and \`loggerhead.http.port\`, and \`loggerhead.http.enable=false\` turns it off. By
 default, only programs on the same machine can read them. With [access rules](../guides/authorization.md), metrics need the name and password of a user with the right to describe
 the cluster (\`curl -u NAME\`), unless you set \`loggerhead.http.metrics.public=true\`. In tests, \`createBroker({ httpPort: 0 })\` serves them on a free
 port, and \`broker.metrics()\` returns the text without HTTP.

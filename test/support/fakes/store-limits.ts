@@ -11,7 +11,6 @@ export function storeLimits(values: Partial<KvLimitValues> = {}): KvLimits {
     leases: none,
     transactions: none,
     watchers: none,
-    streamWatchers: none,
     watchMemory: none,
     quota: none,
     ...values,

@@ -21,7 +21,7 @@ export function usersOf(
   })
 }
 
-/** Returns an OAuth token for a broker with `loggerhead.oauthbearer.unsigned`. */
+/** Returns an OAuth token for a broker with `loggerhead.oauthbearer.unsigned.enable`. */
 export function unsignedJwt(user: string, expiresAtSeconds = 2 ** 32): string {
   const parts = [{ alg: 'none' }, { sub: user, iat: 1, exp: expiresAtSeconds }]
   return parts.map(part => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`).join('')

@@ -209,7 +209,7 @@ function AddSetting() {
       onSubmit={set}
     >
       <Field label="Setting" hint="It applies at once, unless a broker has a value of its own.">
-        <input name="setting" required autocomplete="off" placeholder="loggerhead.balance" />
+        <input name="setting" required autocomplete="off" placeholder="loggerhead.balance.mode" />
       </Field>
       <Field label="Value">
         <input name="value" autocomplete="off" />

@@ -28,8 +28,8 @@ const REASONS: Readonly<Record<Planned['reason'], string>> = {
 const MODES = {
   all: 'The balancer evens out replicas and leaders, and replaces those of lost brokers.',
   leaders:
-    'With loggerhead.balance=leaders, the balancer moves replicas only from brokers that are being emptied.',
-  off: 'With loggerhead.balance=off, the balancer moves replicas only from brokers that are being emptied.',
+    'With loggerhead.balance.mode=leaders, the balancer moves replicas only from brokers that are being emptied.',
+  off: 'With loggerhead.balance.mode=off, the balancer moves replicas only from brokers that are being emptied.',
 }
 
 const keyOf = ({ topic, partition, at }: Move & { at?: number }) => `${topic} ${partition} ${at}`

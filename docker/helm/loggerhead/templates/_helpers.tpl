@@ -54,6 +54,8 @@ loggerhead.schemas.listeners: https://:8081
 {{- end }}
 {{- if .Values.kv.enabled }}
 loggerhead.kv.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:2379
+{{- else }}
+loggerhead.kv.enable: false
 {{- end }}
 {{- if .Values.events.enabled }}
 loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:8082
@@ -68,8 +70,13 @@ loggerhead.volumes.listeners: {{ ternary "nbd" "nbds" (empty .Values.tls.existin
 loggerhead.files.listeners: nfs://:2049
 {{- end }}
 {{- /* The console shares its port with the metrics, so it would let in those whom `clients` keeps out. */}}
-{{- if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
-loggerhead.console.mode: "off"
+{{- if kindIs "bool" .Values.console.enabled }}
+loggerhead.console.enable: {{ .Values.console.enabled }}
+{{- else if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
+loggerhead.console.enable: false
+{{- end }}
+{{- if not .Values.schemas.enabled }}
+loggerhead.schemas.enable: false
 {{- end }}
 {{- end -}}
 

@@ -12,7 +12,9 @@ spec:
     {{- if .Values.kv.enabled }}
     - { name: kv, port: 2379, targetPort: kv }
     {{- end }}
+    {{- if .Values.schemas.enabled }}
     - { name: schemas, port: 8081, targetPort: schemas }
+    {{- end }}
     {{- if .Values.events.enabled }}
     - { name: events, port: 8082, targetPort: events }
     {{- end }}

@@ -69,7 +69,9 @@ spec:
             {{- if .Values.kv.enabled }}
             - { name: kv, containerPort: 2379 }
             {{- end }}
+            {{- if .Values.schemas.enabled }}
             - { name: schemas, containerPort: 8081 }
+            {{- end }}
             {{- if .Values.events.enabled }}
             - { name: events, containerPort: 8082 }
             {{- end }}

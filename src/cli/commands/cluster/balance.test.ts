@@ -76,7 +76,7 @@ test('cluster balance names partitions without a leader, and moves the others', 
 })
 
 test('cluster balance --topic hands a topic back to the balancer', { tags: 'system' }, async () => {
-  const config = { 'loggerhead.balance': 'all', 'loggerhead.balance.delay.ms': 200 } as const
+  const config = { 'loggerhead.balance.mode': 'all', 'loggerhead.balance.delay.ms': 200 } as const
   const { cli, places } = await start({ config })
   await cli('topic create placed -p 3 -r 1')
   await cli('topic create free -p 3 -r 1')

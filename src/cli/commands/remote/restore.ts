@@ -132,7 +132,7 @@ async function saveKv(
   const found = snapshot && (await findKvParts(source, snapshot, beforeMs))
   if (!found) {
     report.lost.push(
-      'the key-value store and all that is kept in it; only loggerhead.remote.copy.secrets=true copies it',
+      'the key-value store and all that is kept in it; only loggerhead.remote.copy.secrets.enable=true copies it',
     )
     return
   }

@@ -118,7 +118,7 @@ export class IdempotencyTable {
 
   constructor(bus: Bus) {
     this.#host = bus.host
-    const outputBytesMax = this.#host.settings.value('loggerhead.decompressed.batch.bytes')
+    const outputBytesMax = this.#host.settings.value('loggerhead.decompressed.batch.max.bytes')
     this.#decompressor = new Decompressor(this.#host.clock, { ...DECOMPRESSION_LIMITS, outputBytesMax })
     this.#producer = bus.part(SharedProducer)
     const { metrics } = bus.host

@@ -519,7 +519,7 @@ test('a batch that only a raised limit of decompression admits reaches a sink an
         (await fixture.bus.fetch('POST /events/v1/queues/q/receive', receive)).json.deliveries,
       ).toHaveLength(1)
     },
-    { settings: { 'loggerhead.decompressed.batch.ratio': 1_000_000 } },
+    { settings: { 'loggerhead.decompressed.batch.max.ratio': 1_000_000 } },
   ))
 
 test('sinks that never respond get a limited number of connections, and stop no other subscription', () =>

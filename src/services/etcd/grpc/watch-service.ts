@@ -185,9 +185,10 @@ class WatchStream {
     if (watchId !== 0n && this.#isTaken(watchId))
       return 'mvcc: duplicate watch ID provided on the WatchStream'
     const { limits, watches } = this.#node.store
-    if (this.#running.size + this.#failed.size < limits.max.streamWatchers)
+    // One stream leaves half of the watches to the others.
+    if (this.#running.size + this.#failed.size < limits.max.watchers / 2)
       return watches.validateCapacity(user)?.message
-    limits.recordHit('streamWatchers')
+    limits.recordHit('watchers')
     return new KvError('TOO_MANY_REQUESTS').message
   }
 

@@ -134,7 +134,7 @@ test.each([1, 8])(
         await cluster.pause(15_000)
         expect(await heldBytes()).toBe(0)
       },
-      { settings: { 'loggerhead.request.memory.bytes': mebibytes * MIB } },
+      { settings: { 'loggerhead.requests.memory.bytes': mebibytes * MIB } },
     ),
 )
 

@@ -120,5 +120,5 @@ test('a page can use an open port only as CORS rules and policies allow', () =>
         'cross-origin-resource-policy': 'same-origin',
       })
     },
-    { settings: { 'loggerhead.http.names': 's3.example.com' } },
+    { settings: { 'loggerhead.http.allowed.hosts': 's3.example.com' } },
   ))

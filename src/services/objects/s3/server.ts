@@ -51,7 +51,7 @@ export class S3Server {
   constructor(context: S3Context) {
     const { settings, random } = context.host
     const hosts = settings.value('loggerhead.s3.listeners').map(text => parseEndpoint(text).host)
-    const names = ['localhost', ...hosts, ...settings.value('loggerhead.http.names')]
+    const names = ['localhost', ...hosts, ...settings.value('loggerhead.http.allowed.hosts')]
     this.#context = context
     this.#metrics = new S3Metrics(context)
     this.#domains = names.map(name => name.toLowerCase()).sort((a, b) => b.length - a.length)

@@ -38,7 +38,7 @@ const playWith = (
     host => ({
       listeners: `PLAINTEXT://${host}:9092,SASL_PLAINTEXT://${host}:9094,CONTROLLER://${host}:9093`,
       'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
-      'loggerhead.oauthbearer.unsigned': true,
+      'loggerhead.oauthbearer.unsigned.enable': true,
       'loggerhead.users': 'alice:alice-secret,root:root-secret',
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:ANONYMOUS;User:root',
