@@ -139,8 +139,21 @@ describeDocker('docker run', () => {
     expect(JSON.parse(healthy.Log.at(-1)!.Output)).toMatchObject({ status: 'ready' })
     const answer = await fetch(`http://127.0.0.1:${await container.port(9644)}/health/ready`)
     expect(answer.status).toBe(200)
-    expect((await container.exec([health], ['-e', 'LOGGERHEAD_HTTP_PORT=1'])).code).toBe(1)
-    expect((await container.exec([health], ['-e', 'LOGGERHEAD_HTTP_HOST=0.0.0.0'])).code).toBe(0)
+  })
+
+  test('is unhealthy while no broker listens', async () => {
+    const container = await startContainer({ command: ['sleep', '60'] })
+    expect((await container.exec([health])).code).toBe(1)
+  })
+
+  test.each([
+    ['another port', ['--set=loggerhead.http.port=9700', '--set=loggerhead.http.host=0.0.0.0']],
+    ['TLS', ['--tls', '--set=loggerhead.http.tls=true']],
+  ])('is healthy if its options give the health check %s', async (_, command) => {
+    const container = await startContainer({ command })
+    await container.waitReady()
+    const { code, stdout } = await container.exec([health])
+    expect([code, JSON.parse(stdout).status]).toEqual([0, 'ready'])
   })
 
   test('is unhealthy while it is not ready', async () => {

@@ -15,6 +15,7 @@ import {
   withSettings,
 } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
+import { writeHealthFile } from '../lifecycle/health-file.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import { untilStopped } from '../lifecycle/until-stopped.ts'
 import { answerSupervisor } from '../local-cluster/worker-channel.ts'
@@ -39,6 +40,8 @@ interface StartOptions extends ConfigOptions, LogOptions {
    * The log file, if `loggerhead start --detach` has started this process and wants to hear when it is ready.
    */
   detached?: string
+  /** Where the container image expects the address of the health check. */
+  healthFile?: string
   /** Whether `--nodes` or `--workers` has started this process, and wants to hear when it is ready. */
   supervised?: boolean
   /** Whether the supervisor lets the console kill and freeze its nodes. */
@@ -89,6 +92,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--pretty', 'log plain lines (the default on a terminal)')
     .option('--json', 'log JSON lines (the default elsewhere)')
     .addOption(new Option('--detached <log>').hideHelp())
+    .addOption(new Option('--health-file <path>').hideHelp())
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--outages').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
@@ -128,6 +132,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const world = nodeWorld({ ownsProcess: true })
   const folder = config.logDirs[0]!
   await requireNoCluster(world.disk, folder)
+  if (options.healthFile) await writeHealthFile(world.disk, options.healthFile, config)
   // The process that supervises the nodes logs this once for all of them, and holds their lines back itself.
   if (isSupervised) held.release()
   else logNotices(config, logger)

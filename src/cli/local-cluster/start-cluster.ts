@@ -23,6 +23,7 @@ import { usesSource } from '../../settings/security/certificate-sources.ts'
 import { type ConfigOptions, configFrom, withSettings } from '../config-options.ts'
 import { cliFailureOf } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
+import { writeHealthFile } from '../lifecycle/health-file.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
 import {
   type LogOptions,
@@ -55,6 +56,7 @@ interface ClusterOptions extends ConfigOptions, LogOptions {
   tls?: boolean
   /** The log file of `--detach`. */
   detached?: string
+  healthFile?: string
 }
 
 /** A cluster that has become ready. */
@@ -93,6 +95,7 @@ export async function startCluster(
       ? undefined
       : await (await import('./workers-port.ts')).openWorkersPort(world, config, logger, ofWorkers)
   lifecycle.serve(world, folder)
+  if (options.healthFile) await writeHealthFile(disk, options.healthFile, config)
   // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
   const lost = Promise.withResolvers<NodeStartFailure>()
   const watch = new LockMonitor(clock, lock, ({ message }) =>
