@@ -148,7 +148,7 @@ describeDocker('docker run', () => {
 
   test.each([
     ['another port', ['--set=loggerhead.http.port=9700', '--set=loggerhead.http.host=0.0.0.0']],
-    ['TLS', ['--tls', '--set=loggerhead.http.tls=true']],
+    ['TLS', ['--tls', '--set=loggerhead.http.tls.enable=true']],
   ])('is healthy if its options give the health check %s', async (_, command) => {
     const container = await startContainer({ command })
     await container.waitReady()

@@ -27,7 +27,7 @@ interface Metadata {
 }
 
 interface Probe {
-  readonly httpGet: { path: string; port: string }
+  readonly httpGet: { path: string; port: string; scheme: string }
   readonly periodSeconds: number
   readonly timeoutSeconds: number
   readonly failureThreshold: number
@@ -237,7 +237,8 @@ export class Kubelet {
   /** Yields true for each success of a probe, and false when it has failed too often in a row. */
   async *#verdicts(running: RunningPod, probe: Probe): AsyncIterable<boolean> {
     const port = running.pod.spec.containers[0].ports!.find(({ name }) => name === probe.httpGet.port)!
-    const url = `http://${running.options.network.address}:${port.containerPort}${probe.httpGet.path}`
+    const { scheme, path } = probe.httpGet
+    const url = `${scheme}://${running.options.network.address}:${port.containerPort}${path}`
     for (let failures = 0; running.process.isRunning; await sleep(probe.periodSeconds * 1000)) {
       failures = (await this.#machine.answers(url, probe.timeoutSeconds)) ? 0 : failures + 1
       if (running.deadline !== undefined) return

@@ -71,6 +71,23 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(await render('kv.enabled=true')).toContain('name: kv, port: 2379')
   })
 
+  test.each([
+    ['tls.enabled=false', 'HTTP'],
+    ['tls.enabled=true', 'HTTPS'],
+    ['tls.existingSecret=tls', 'HTTPS'],
+    [String.raw`tls.enabled=true,settings.loggerhead\.http\.tls\.enable=false`, 'HTTP'],
+    [String.raw`settings.loggerhead\.http\.tls\.enable=true`, 'HTTPS'],
+  ])('probe a broker with the scheme of its port, with %s', async (values, scheme) => {
+    expect((await statefulSet(values)).match(/(?<=scheme: )\w+/g)).toEqual([scheme, scheme, scheme])
+  })
+
+  test('never let Prometheus scrape a port with TLS without verifying it', async () => {
+    const values = 'tls.enabled=true,serviceMonitor.enabled=true'
+    await expect(statefulSet(values)).rejects.toThrow('serviceMonitor needs tls.authoritySecret')
+    const text = await helm('template', 'loggerhead', CHART, `--set=${values},tls.authoritySecret=ours`)
+    expect(text).toMatch(/scheme: https\s+tlsConfig:.*name: ours\s+key: ca.crt/s)
+  })
+
   test('use the image of this version', async () => {
     expect(await statefulSet('replicas=3')).toContain(`image: "loggerhead:${manifest.version}"`)
   })

@@ -19,12 +19,16 @@ env: []
 existingSecret: ""
 
 tls:
-  # A Secret with a certificate. It turns on TLS for clients, for the key-value store and between the brokers.
+  # Turns on TLS for all ports, with certificates that the cluster's own authority issues and renews.
+  enabled: false
+  # A Secret with a certificate of yours. It turns on TLS too.
   existingSecret: ""
   # The entry with the private key and the certificate, in one PEM file.
   keystore: tls-combined.pem
   # The entry with the authority.
   truststore: ca.crt
+  # A Secret with that entry, for the ServiceMonitor and the hook. Empty: existingSecret.
+  authoritySecret: ""
 
 schemas:
   # Serves the schema registry on port 8081.
@@ -47,7 +51,7 @@ s3:
   enabled: false
 
 volumes:
-  # Serves volumes over NBD on port 10809. With tls.existingSecret, clients must use STARTTLS.
+  # Serves volumes over NBD on port 10809. With TLS, clients must use STARTTLS.
   enabled: false
 
 files:
@@ -89,6 +93,8 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   labels: {}
+  # A Secret with the entries `username` and `password`. With ACLs, Prometheus must log in.
+  existingSecret: ""
 
 clusterDomain: cluster.local
 podAnnotations: {}

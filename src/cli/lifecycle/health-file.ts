@@ -10,7 +10,11 @@ import { isWildcard } from '../../settings/quorum.ts'
 /** Writes one line, such as `https 127.0.0.1 9644`. If that fails, the check tries the default address. */
 export async function writeHealthFile(disk: Disk, path: string, config: Config): Promise<void> {
   const host = config.value('loggerhead.http.host')
-  const words = [httpScheme(config), isWildcard(host) ? '127.0.0.1' : host, config.value('loggerhead.http.port')]
+  const words = [
+    httpScheme(config),
+    isWildcard(host) ? '127.0.0.1' : host,
+    config.value('loggerhead.http.port'),
+  ]
   try {
     const file = await disk.open(path, { mode: 'replace' })
     await file.write(0, [Buffer.from(`${words.join(' ')}\n`)]).finally(() => file.close())

@@ -29,11 +29,28 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end -}}
 
+{{/* Not empty if the ports have TLS. */}}
+{{- define "loggerhead.tls" -}}
+{{ if or .Values.tls.enabled .Values.tls.existingSecret }}true{{ end }}
+{{- end -}}
+
+{{/* The Secret with the authority that clients of the brokers trust. Empty if none is known. */}}
+{{- define "loggerhead.authoritySecret" -}}
+{{ if include "loggerhead.tls" . }}{{ .Values.tls.authoritySecret | default .Values.tls.existingSecret }}{{ end }}
+{{- end -}}
+
+{{/* The scheme of the port for health and metrics. `settings` may override what the chart chooses. */}}
+{{- define "loggerhead.httpScheme" -}}
+{{- $tls := dig "loggerhead.http.tls.enable" (include "loggerhead.tls" .) .Values.settings -}}
+{{ ternary "https" "http" (eq (lower (toString $tls)) "true") }}
+{{- end -}}
+
 {{/* The settings of a broker. None may depend on `replicas`, or a change of it would restart all pods. */}}
 {{- define "loggerhead.settings" -}}
 {{- $name := include "loggerhead.name" . -}}
 {{- $domain := include "loggerhead.domain" . -}}
-{{- $protocol := ternary "PLAINTEXT" "SSL" (empty .Values.tls.existingSecret) -}}
+{{- $isPlain := empty (include "loggerhead.tls" .) -}}
+{{- $protocol := ternary "PLAINTEXT" "SSL" $isPlain -}}
 {{- $outside := .Values.external.domain -}}
 node.id: $(POD_INDEX)
 loggerhead.node.host: $(NODE_NAME)
@@ -50,21 +67,27 @@ min.insync.replicas: 2
 {{- if .Values.tls.existingSecret }}
 ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
 ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}
+{{- else if .Values.tls.enabled }}
+loggerhead.certificates.source: cluster
+loggerhead.certificates.names: {{ include "loggerhead.host" . }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ .Release.Namespace }},{{ $name }},{{ $domain }}
+{{- end }}
+{{- if not $isPlain }}
+loggerhead.http.tls.enable: true
 loggerhead.schemas.listeners: https://:8081
 {{- end }}
 {{- if .Values.kv.enabled }}
-loggerhead.kv.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:2379
+loggerhead.kv.listeners: {{ ternary "http" "https" $isPlain }}://:2379
 {{- else }}
 loggerhead.kv.enable: false
 {{- end }}
 {{- if .Values.events.enabled }}
-loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:8082
+loggerhead.events.listeners: {{ ternary "http" "https" $isPlain }}://:8082
 {{- end }}
 {{- if .Values.s3.enabled }}
-loggerhead.s3.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:9000
+loggerhead.s3.listeners: {{ ternary "http" "https" $isPlain }}://:9000
 {{- end }}
 {{- if .Values.volumes.enabled }}
-loggerhead.volumes.listeners: {{ ternary "nbd" "nbds" (empty .Values.tls.existingSecret) }}://:10809
+loggerhead.volumes.listeners: {{ ternary "nbd" "nbds" $isPlain }}://:10809
 {{- end }}
 {{- if .Values.files.enabled }}
 loggerhead.files.listeners: nfs://:2049

@@ -1,5 +1,6 @@
 {{- $name := include "loggerhead.name" . -}}
 {{- $domain := include "loggerhead.domain" . -}}
+{{- $authority := include "loggerhead.authoritySecret" . -}}
 # Every revision has this hook, because a rollback runs the hooks of the revision to which it returns.
 apiVersion: batch/v1
 kind: Job
@@ -30,8 +31,10 @@ spec:
             - --
             # The Service may still lead to a broker that was just removed, and that one lists itself.
             - --brokers={{ $name }}-1.{{ $domain }}:9092,{{ $name }}-2.{{ $domain }}:9092,{{ $name }}-3.{{ $domain }}:9092
-            {{- if .Values.tls.existingSecret }}
+            {{- if $authority }}
             - --tls-ca=/etc/loggerhead/tls/authority.pem
+            {{- else if .Values.tls.enabled }}
+            - --tls
             {{- end }}
           env:
             - name: REPLICAS
@@ -41,13 +44,15 @@ spec:
             {{- with .Values.scaleDownCheck.env }}{{ toYaml . | nindent 12 }}{{ end }}
           resources:
             requests: { cpu: 100m, memory: 128Mi }
-      {{- if .Values.tls.existingSecret }}
+      {{- if $authority }}
           volumeMounts:
             - { name: tls, mountPath: /etc/loggerhead/tls, readOnly: true }
       volumes:
         - name: tls
           secret:
-            secretName: {{ .Values.tls.existingSecret }}
+            secretName: {{ $authority }}
+            # Without the Secret, the pod would never start, and so block the upgrade that repairs this.
+            optional: true
             items:
               - { key: {{ .Values.tls.truststore }}, path: authority.pem }
       {{- end }}

@@ -1,4 +1,5 @@
 {{- $name := include "loggerhead.name" . -}}
+{{- $scheme := include "loggerhead.httpScheme" . | upper -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -91,17 +92,17 @@ spec:
           # Only readiness depends on other pods. It waits until the replicas of this broker are in sync, so
           # a rolling update does not stop the next broker too early.
           startupProbe:
-            httpGet: { path: /health/live, port: http }
+            httpGet: { path: /health/live, port: http, scheme: {{ $scheme }} }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
           livenessProbe:
-            httpGet: { path: /health/live, port: http }
+            httpGet: { path: /health/live, port: http, scheme: {{ $scheme }} }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /health/ready, port: http }
+            httpGet: { path: /health/ready, port: http, scheme: {{ $scheme }} }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
