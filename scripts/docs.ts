@@ -136,13 +136,24 @@ take precedence:
 
 1. the defaults;
 2. a file in the format of \`server.properties\` (\`--config FILE\`);
-3. environment variables: \`KAFKA_LOG_DIRS\` is \`log.dirs\`, \`__\` means \`_\`, and \`___\` means \`-\`. Variables that Kubernetes sets for services
-   are ignored;
+3. environment variables: \`KAFKA_LOG_DIRS\` is \`log.dirs\`, \`__\` means \`_\`, and \`___\` means \`-\`. \`LOGGERHEAD_HTTP_PORT\` is
+   \`loggerhead.http.port\`;
 4. options: \`--set name=value\`, and \`--port\`, \`--host\`, \`--http-port\`, \`--data\`, \`--dev\`, \`--log-level\`, \`--enable\`, \`--disable\`;
 5. the options of \`createBroker\`, for an embedded broker.
 
-\`loggerhead config\` prints the settings in force and where each was set. An invalid value prevents the start, and the error names the setting,
-its value, where it was set, and the allowed values. A name that neither Kafka nor Loggerhead knows is accepted, and logged once.
+\`loggerhead config\` prints the settings that differ from the defaults and where each was set, and with \`--all\` every setting. An invalid value
+prevents the start, and the error names the setting, its value, where it was set, and the allowed values.
+
+## Misspelled settings
+
+A broker that ignored \`LOGGERHEAD_S3_SECRET_KEY\` would serve S3 without a key. So these mistakes stop the start, with exit code 2 and a suggestion:
+
+- any unknown name that begins with \`loggerhead.\` or \`LOGGERHEAD_\`, or with a typo of it. That includes names which were renamed or removed;
+- a name that is close to one of Kafka's security settings, such as \`authorizer.class\` or \`KAFKA_SSL_CLIENT_AUHT\`, also for one listener;
+- a security setting that a file makes part of another value, for example by a backslash at the end of the line before.
+
+Any other unknown name is accepted and logged once, because files for Kafka often have settings of plugins. The variables that Kubernetes and
+Docker set for services, and those of [the command line](cli.md), are ignored.
 
 ## Sizes and durations
 

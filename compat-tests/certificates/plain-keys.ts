@@ -33,7 +33,7 @@ export async function everythingWritten(cluster: AcmeCluster): Promise<Places> {
     'the dump',
     Buffer.from(await loggerhead('dump', '--records', ...withKeys.map(([path]) => path))),
   )
-  const settings = await loggerhead('config', 'get', 'broker', '1', '--brokers', bootstrap)
+  const settings = await loggerhead('config', 'get', 'broker', '1', '--all', '--brokers', bootstrap)
   return places.set('the settings', Buffer.from(settings))
 }
 

@@ -6,7 +6,7 @@ const SUGGESTIONS_MAX = 3
 export function similarNames(typed: string, names: Iterable<string>): string[] {
   const limit = Math.max(1, Math.floor(typed.length / 3))
   return [...names]
-    .map(name => ({ name, distance: distanceOf(typed.toLowerCase(), name.toLowerCase()) }))
+    .map(name => ({ name, distance: editDistance(typed.toLowerCase(), name.toLowerCase()) }))
     .filter(({ name, distance }) => distance <= limit || (typed.length >= 3 && name.startsWith(typed)))
     .sort((a, b) => a.distance - b.distance || (a.name < b.name ? -1 : 1))
     .slice(0, SUGGESTIONS_MAX)
@@ -26,7 +26,7 @@ export function didYouMean(typed: string, names: Iterable<string>): string {
  * Returns the smallest number of changes that turn `a` into `b` (the Damerau–Levenshtein distance). One
  * change inserts, removes or replaces a letter, or swaps two neighbouring letters.
  */
-function distanceOf(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   let beforeLast: number[] = []
   let last = Array.from({ length: b.length + 1 }, (_, at) => at)
   for (let i = 1; i <= a.length; i++) {

@@ -99,6 +99,14 @@ test.each([
     ['start', '--set', 'num.partitions=0'],
     'num.partitions=0 (--set): must be a whole number from 1 to 2147483647',
   ],
+  [
+    ['start', '--set', 'loggerhead.s3.secret.key=a'],
+    'loggerhead.s3.secret.key (--set) is not a setting, did you mean loggerhead.s3.secret.access.key?',
+  ],
+  [
+    ['start', '--disable', 'etcd'],
+    'etcd is not a service: choose from console, events, files, http, kv, s3, schemas, volumes',
+  ],
 ])('refuses %o in one line and exits with 2', (args, line) => {
   expect(run(args)).toMatchObject({ status: 2, errors: [`loggerhead: ${line}`] })
 })
@@ -140,7 +148,7 @@ test('prints the settings in force and where each was set, without secrets', () 
   expect(rows).toContain('listeners=PLAINTEXT://localhost:0 # --port')
   expect(rows).toContain('log.dirs=/d # --data')
   expect(rows).toContain(`sasl.oauthbearer.client.credentials.client.secret=[hidden] # ${path}:3`)
-  expect(rows).toContain('delete.topic.enable=true # default')
+  expect(rows).toHaveLength(5)
   expect(errors).toEqual([
     `loggerhead: settings without effect here: sasl.oauthbearer.client.credentials.client.secret (${path}:3)`,
   ])
@@ -154,6 +162,24 @@ test('reads several files of settings, and the last one wins', () => {
   const rows = lines.map(line => line.replace(/ +# /, ' # '))
   expect(rows).toContain(`num.partitions=3 # ${second}:1`)
   expect(rows).toContain(`broker.rack=r1 # ${first}:2`)
+})
+
+test('prints a setting with its default only on request, and all as JSON', () => {
+  const args = ['config', '--set', 'num.partitions=1', '--set', 'log.retention.bytes=1KiB', '--disable', 'kv']
+  const rowsOf = (...more: string[]) => JSON.parse(run([...args, '--json', ...more]).lines[0]!)
+  expect(rowsOf()).toEqual([
+    { name: 'log.retention.bytes', value: '1024', source: '--set', sensitive: false },
+    { name: 'loggerhead.kv.enable', value: 'false', source: '--disable', sensitive: false },
+    { name: 'loggerhead.kv.listeners', value: '', source: '--disable', sensitive: false },
+  ])
+  const all = rowsOf('--all')
+  expect(all).toContainEqual({
+    name: 'delete.topic.enable',
+    value: 'true',
+    source: 'default',
+    sensitive: false,
+  })
+  expect(all).not.toContainEqual(expect.objectContaining({ name: 'loggerhead.journal.bytes' }))
 })
 
 test('prefers --set to other flags, whatever their order', () => {

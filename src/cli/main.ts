@@ -79,7 +79,7 @@ Examples:
   loggerhead consume greetings --offset start
   loggerhead group describe readers                 show the group's members, offsets and lag
   loggerhead schema create orders-value order.avsc  register a schema for the values of a topic
-  loggerhead config                                 show the settings in force and where each was set
+  loggerhead config                                 show the settings that differ from the defaults
   loggerhead kv put greeting hello                  write to the key-value store, as etcdctl does
   loggerhead dump data/greetings-0/00000000000000000000.log
   loggerhead backup /backups/monday --data data     copy a broker's data while it runs

@@ -25,6 +25,7 @@ import { findGroupSetting, parseGroupSettings } from './group-settings.ts'
 import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
 import { invalidValueText, type Setting, splitCommaList } from './setting.ts'
+import { isOwnName, unknownOwnText } from './setting-typos.ts'
 import { requireTierRules, validateTierDefaults } from './tiering/topic-rules.ts'
 import { findTopicSetting, parseTopicSettings, requireCompaction } from './topic-settings.ts'
 
@@ -173,7 +174,14 @@ export class ConfigAlterations {
     // The controller stores the settings of all brokers.
     const isOther = this.#options.cluster.metadata.findBroker(Number(name)) !== undefined
     if (name !== '' && !isOther) this.#requireThisNode(name)
-    requireDynamic(this.#options.settings, wanted, name !== '')
+    const { settings, cluster } = this.#options
+    const { table } = settings.config
+    // An unknown name that an earlier build has stored must not block other changes.
+    const present = cluster.metadata.configsOf(ConfigResourceCode.BROKER, name)
+    for (const [setting, text] of wanted)
+      if (present.get(setting) !== text && isOwnName(setting) && !findMeantSetting(setting, table))
+        refuse(`${setting} ${unknownOwnText(setting, table)}`)
+    requireDynamic(settings, wanted, name !== '')
     return wanted
   }
 
@@ -309,7 +317,7 @@ const READ_AT_START = ['sasl.enabled.mechanisms', 'sasl.jaas.config']
 
 /**
  * Checks all new settings of one broker, or of all brokers together, by Kafka's rules (KIP-226). Unknown
- * names are allowed, as they are at startup. Throws INVALID_REQUEST if a setting cannot be changed.
+ * names are allowed, as they are in Kafka. Throws INVALID_REQUEST if a setting cannot be changed.
  */
 export function requireDynamic(settings: EffectiveSettings, wanted: Settings, isForOneBroker: boolean): void {
   const names = [...wanted.keys()]

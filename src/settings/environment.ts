@@ -29,7 +29,7 @@ const notSettings = [
   // `loggerhead run` sets these variables for applications and their tests.
   /^(KAFKA_(BROKERS|BOOTSTRAP_SERVERS)|LOGGERHEAD_CONTROL)$/,
   // The tests of Loggerhead read these variables, and the brokers that they start inherit them.
-  /^LOGGERHEAD_(EFFORT|SEED|COMMIT|SLICE)$/,
+  /^LOGGERHEAD_(EFFORT|SEED|COMMIT|SLICE|RECORD_FROM)$/,
   // `containerSettings` reads these variables, except for KAFKA_PORT, which has no effect.
   /^KAFKA_((KRAFT_)?CLUSTER_ID|ADVERTISED_(HOST_NAME|PORT)|PORT)$/,
   // `secret-files` reads these variables.
@@ -56,15 +56,30 @@ export function environmentSettings(env: NodeJS.ProcessEnv): EnvironmentSetting[
     if (env[variable]) found.push({ name, text: env[variable], variable })
   for (const variable of Object.keys(env).sort()) {
     const text = env[variable]
-    if (text === undefined || isServiceLink(variable, text)) continue
+    if (text === undefined || isForeignVariable(variable, text)) continue
     const name = settingName(variable)
     if (name !== undefined) found.push({ name, text, variable })
   }
   return found
 }
 
+/** Returns whether a variable is not meant as a setting, although it may have the prefix of one. */
+export function isForeignVariable(variable: string, text: string): boolean {
+  return notSettings.some(pattern => pattern.test(variable)) || isServiceLink(variable, text)
+}
+
+/** Returns whether the files in `docker` read a variable. The shell that starts a broker may have it too. */
+export function isComposeVariable(variable: string): boolean {
+  return /^LOGGERHEAD_(IMAGE|VERSION|(\w+_)?PORT(_\d)?|DASHBOARDS_HOST|GRAFANA_PASSWORD)$/.test(variable)
+}
+
+/** Returns the variable that sets a setting. */
+export function variableOf(name: string, prefix = 'KAFKA_'): string {
+  const words = name.replace(/[._-]/g, char => '_'.repeat(separators.indexOf(char) + 1)).toUpperCase()
+  return name.startsWith('loggerhead.') ? words : prefix + words
+}
+
 function settingName(variable: string): string | undefined {
-  if (notSettings.some(pattern => pattern.test(variable))) return undefined
   const prefixed = /^(?:KAFKA_CFG_|KAFKA_|(?=LOGGERHEAD_))(.+)$/.exec(variable)
   const name = prefixed?.[1]?.toLowerCase().replace(/___|__|_/g, run => separators[run.length - 1]!)
   // Bitnami's image keeps the underscore in the names of the listeners SASL_SSL and SASL_PLAINTEXT.
@@ -80,10 +95,14 @@ function settingName(variable: string): string | undefined {
  * For example, a service called `loggerhead-http` sets LOGGERHEAD_HTTP_SERVICE_HOST,
  * LOGGERHEAD_HTTP_PORT_9644_TCP and LOGGERHEAD_HTTP_PORT=tcp://10.0.0.1:9644. The last variable has the name
  * of a setting, and only its value shows that it is not meant as one.
+ *
+ * Docker's links set the same variables, and also the name and the environment of the linked container.
  */
 function isServiceLink(variable: string, text: string): boolean {
   return (
     /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/.test(variable) ||
+    /^LOGGERHEAD_(\w+_)?ENV_/.test(variable) ||
+    (/^LOGGERHEAD_(\w+_)?NAME$/.test(variable) && /^\/[\w.-]+\/[\w.-]+$/.test(text)) ||
     (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(text))
   )
 }

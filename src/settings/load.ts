@@ -43,7 +43,8 @@ import { certificateProblems } from './security/certificate-sources.ts'
 import { unusedSecurityWarnings, validateS3Key } from './security/unused-settings.ts'
 import { userListProblems } from './security/user-list.ts'
 import { switchedAddresses } from './service-switches.ts'
-import { type ParsedSetting, type Setting, SettingError } from './setting.ts'
+import { type ParsedSetting, type Setting, SettingError, type WrittenSetting } from './setting.ts'
+import { findContextTypos, findTypos, findVariableTypos } from './setting-typos.ts'
 import type { StartupSettings } from './startup-settings.ts'
 import { objectStoreProblems, objectStoreWarnings } from './tiering/object-store-checks.ts'
 import { withObjectStoreSynonyms } from './tiering/object-store-synonyms.ts'
@@ -80,19 +81,8 @@ export interface SettingFlag {
   isOneItem?: boolean
 }
 
-/** A setting before it is checked, with the text from its source. */
-interface RawSetting {
-  name: string
-  raw: string
-  /** The source as it appears in messages: `server.properties:12`, `KAFKA_LOG_DIRS`, `--port`. */
-  origin: string
-  /** Whether it is a default that differs from the usual one. */
-  isDefault?: boolean
-  isOneItem?: boolean
-}
-
 /** A setting that was checked. It can come from any source. */
-export interface GivenSetting extends RawSetting {
+export interface GivenSetting extends WrittenSetting {
   /** The value in Kafka's spelling. */
   text: string
   value: unknown
@@ -117,7 +107,7 @@ export class ConfigError extends Error {
 const DEVELOPMENT = 'development mode'
 const SYNCS = 'log.flush.interval.messages'
 /** The defaults that development mode changes. */
-const devSettings: readonly RawSetting[] = [
+const devSettings: readonly WrittenSetting[] = [
   { name: SYNCS, raw: LONG_MAX, origin: DEVELOPMENT },
   { name: 'group.initial.rebalance.delay.ms', raw: '0', origin: DEVELOPMENT },
   { name: 'group.consumer.heartbeat.interval.ms', raw: '100', origin: DEVELOPMENT },
@@ -137,10 +127,10 @@ export function skipsSyncsLocally(config: Config): boolean {
 
 /** Reads and checks the settings of all sources. Throws a `ConfigError` that contains all problems. */
 export function loadConfig(sources: ConfigSources = {}): Config {
-  const { table = settingsTable } = sources
+  const { table = settingsTable, env = {} } = sources
   const problems: string[] = []
   const given = new Map<string, GivenSetting>()
-  const all: readonly RawSetting[] = withObjectStoreSynonyms(rawSettings(sources, problems), problems)
+  const all: readonly WrittenSetting[] = withObjectStoreSynonyms(rawSettings(sources, problems), problems)
   for (const { name, raw, origin, isDefault = false, isOneItem } of all) {
     if (sources.only?.includes(name) === false) continue
     const entry = findMeantSetting(name, table)
@@ -149,8 +139,11 @@ export function loadConfig(sources: ConfigSources = {}): Config {
     if (typeof parsed !== 'string') given.set(name, { name, raw, origin, isDefault, ...parsed })
     else problems.push(`${name}=${isSecretSetting(name, table) ? '[hidden]' : raw} (${origin}): ${parsed}`)
   }
+  problems.push(...findTypos(all, table), ...findVariableTypos(env, table))
   if (problems.length > 0) throw new ConfigError(problems)
   const config = new Config(given, table)
+  const typos = findContextTypos(config, env)
+  if (typos.length > 0) throw new ConfigError(typos)
   return config.quorum ? new Config(withClusterDefaults(given, config.quorum), table) : config
 }
 
@@ -347,7 +340,7 @@ export class Config implements StartupSettings {
 }
 
 /** Returns the settings of all sources. If a name occurs more than once, the last entry takes precedence. */
-export function rawSettings(sources: ConfigSources, problems: string[] = []): RawSetting[] {
+export function rawSettings(sources: ConfigSources, problems: string[] = []): WrittenSetting[] {
   const { files = [], env = {}, flags = [], overrides = {}, table = settingsTable } = sources
   const ofFiles = files.flatMap(file => fileSettings(file, problems))
   const ofProgram = [
@@ -370,7 +363,7 @@ export function rawSettings(sources: ConfigSources, problems: string[] = []): Ra
   return [...withMode, ...switchedAddresses(withMode, table, isContainer)]
 }
 
-function devSettingsOf(table: SettingsTable, isContainer: boolean): RawSetting[] {
+function devSettingsOf(table: SettingsTable, isContainer: boolean): WrittenSetting[] {
   const ofTable = [...table.values()].flatMap(({ name, setting: { devDefault } }) => {
     const raw = isContainer ? devDefault?.inContainer : devDefault?.plain
     return raw === undefined ? [] : { name, raw, origin: DEVELOPMENT, isDefault: true }
@@ -378,20 +371,20 @@ function devSettingsOf(table: SettingsTable, isContainer: boolean): RawSetting[]
   return [...devSettings, ...ofTable]
 }
 
-function imageSettings(table: SettingsTable): RawSetting[] {
+function imageSettings(table: SettingsTable): WrittenSetting[] {
   return [...table.values()].flatMap(({ name, setting: { containerDefault: raw } }) =>
     raw === undefined ? [] : { name, raw, origin: 'default of the image', isDefault: true },
   )
 }
 
-function isOn(name: string, settings: readonly RawSetting[]): boolean {
+function isOn(name: string, settings: readonly WrittenSetting[]): boolean {
   const last = settings.findLast(setting => setting.name === name)
   return last?.raw.trim().toLowerCase() === 'true'
 }
 
-function fileSettings({ path, text }: ConfigFile, problems: string[]): RawSetting[] {
+function fileSettings({ path, text }: ConfigFile, problems: string[]): WrittenSetting[] {
   try {
-    return parseProperties(text).map(({ name, text: raw, line }) => ({
+    return parseProperties(text.replace(/^\uFEFF/, '')).map(({ name, text: raw, line }) => ({
       name,
       raw,
       origin: `${path}:${line}`,

@@ -10,11 +10,20 @@
  *
  * Loggerhead's own secrets have variables that end in _FILE. Only an option takes precedence over them.
  */
+
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
+import { environmentSettings } from './environment.ts'
 import { JaasError, parseJaasFile } from './jaas-file.ts'
-import { namesFor } from './listener-settings.ts'
+import { findMeantSetting, namesFor } from './listener-settings.ts'
 import { hasSasl, hasTls } from './listeners.ts'
-import { type Config, ConfigError, type ConfigSources, loadConfig, type SettingFlag } from './load.ts'
+import {
+  type Config,
+  ConfigError,
+  type ConfigSources,
+  loadConfig,
+  rawSettings,
+  type SettingFlag,
+} from './load.ts'
 import { allListenersOf } from './quorum.ts'
 
 const SECRETS = '/etc/kafka/secrets'
@@ -45,7 +54,11 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
   const own: SettingFlag[] = []
   for (const [flag, name] of Object.entries(OWN_SECRETS))
     if (given.env?.[flag]) own.push({ name, text: await readSecret(disk, given.env[flag], flag), flag })
-  const sources = { ...given, flags: [...own, ...(given.flags ?? [])] }
+  const sources = {
+    ...given,
+    env: await withoutPasswordsOfApply(given, disk),
+    flags: [...own, ...(given.flags ?? [])],
+  }
   const config = loadConfig(sources)
   const listeners = allListenersOf(config)
   const secrets = new SecretFiles(config, sources.env ?? {}, disk)
@@ -59,6 +72,20 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
   }
   const { found } = secrets
   return found.size === 0 ? config : loadConfig({ ...sources, flags: [...found.values(), ...sources.flags] })
+}
+
+/** Returns the environment without the variables that `loggerhead.apply.file` names. They are no typos. */
+async function withoutPasswordsOfApply(sources: ConfigSources, disk: Disk): Promise<NodeJS.ProcessEnv> {
+  const env = { ...sources.env }
+  const path = rawSettings(sources)
+    .findLast(({ name }) => name === 'loggerhead.apply.file')
+    ?.raw.trim()
+  // The start reads the file again, and then reports if it cannot.
+  const text = path ? await readWhole(disk, path).then(String, () => '') : ''
+  const named = Array.from(text.matchAll(/\benv["']?\s*:\s*["']?(\w+)/g), ([, variable]) => variable)
+  for (const { name, variable } of environmentSettings(env))
+    if (named.includes(variable) && !findMeantSetting(name, sources.table)) delete env[variable]
+  return env
 }
 
 class SecretFiles {

@@ -4,20 +4,13 @@
  * The switch of a port is resolved when the settings are loaded: it replaces the setting with the port's
  * addresses. So the rest of the broker reads only that setting, and the two cannot contradict each other.
  */
-import { boolean, type Setting } from './setting.ts'
+import { boolean, type Setting, type WrittenSetting } from './setting.ts'
 
 /** The table of settings. It contains the switches, so its type cannot be imported. */
 type SettingsTable = ReadonlyMap<string, { readonly setting: Setting }>
 
 /** What a switch does to the setting with the addresses of a port. */
 type SwitchedPort = NonNullable<Setting['switches']>
-
-interface WrittenSetting {
-  name: string
-  raw: string
-  origin: string
-  isDefault?: boolean
-}
 
 /** Returns the name of the setting that switches a service, such as `kv`, on and off. */
 export function switchOf<Name extends string>(service: Name) {

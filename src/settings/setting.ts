@@ -30,6 +30,17 @@ export interface ParsedSetting<T> {
   text: string
 }
 
+/** A setting before it is checked, with the text from its source. */
+export interface WrittenSetting {
+  name: string
+  raw: string
+  /** The source as it appears in messages: `server.properties:12`, `KAFKA_LOG_DIRS`, `--port`. */
+  origin: string
+  /** Whether it is a default that differs from the usual one. */
+  isDefault?: boolean
+  isOneItem?: boolean
+}
+
 export interface Setting<T = unknown> {
   readonly type: SettingType
   readonly default: string | null

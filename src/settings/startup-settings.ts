@@ -10,6 +10,8 @@ export interface StartupSettings extends SettingsReader {
   readonly quorum: QuorumConfig | null
   readonly logDirs: readonly string[]
   valueFor<N extends EffectiveName>(listener: string, name: N): SettingValueOf<N>
+  /** Returns whether the user has chosen the value. */
+  isChosen(name: string): boolean
   /** Returns the source of a value, or undefined if it is the default. */
   origin(name: string): string | undefined
 }

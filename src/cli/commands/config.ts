@@ -1,40 +1,53 @@
-/** `loggerhead config`: prints the settings in force and where each was set, without secrets. */
+/** `loggerhead config`: prints the settings of a start and where each was set, without secrets. */
 import type { Command } from 'commander'
 import { type Config, isSecretSetting } from '../../settings/load.ts'
 import { type ConfigOptions, configFrom, withConfigOptions } from '../config-options.ts'
-import { printLines } from '../output/output.ts'
+import { printList } from '../output/results.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerGet, registerSet } from './config/resources.ts'
 
+interface SettingRow {
+  name: string
+  /** Null if the setting has no value, or a secret one. */
+  value: string | null
+  source: string
+  sensitive: boolean
+}
+
 export function register(program: Command, terminal: Terminal): void {
+  // `get` and `set` have options with the same names as this command.
   const command = program
-    .command('config')
-    .description('print the settings in force and where each was set; get and set those of a cluster')
-    .option('--all', 'also print settings that have no effect')
     .enablePositionalOptions()
-  withConfigOptions(command).action(async (options: ConfigOptions & { all?: boolean }) => {
+    .command('config')
+    .description('print the settings that differ from the defaults; get and set those of a cluster')
+    .option('--all', 'also print the settings that have their default')
+    .option('--json', 'print JSON')
+    .enablePositionalOptions()
+  withConfigOptions(command).action(async (options: ConfigOptions & { all?: boolean; json?: boolean }) => {
     const config = await configFrom(options)
-    await printLines(lines(config, options.all ?? false))
-    for (const { text } of config.notices) process.stderr.write(`loggerhead: ${text}\n`)
+    const rows = rowsOf(config, options.all ?? false)
+    const ifEmpty = 'all settings have their defaults; --all prints them'
+    await printList({ terminal, options }, rows, ifEmpty, () => linesOf(rows))
+    for (const { text } of config.notices) terminal.note(text)
   })
   registerGet(command, terminal)
   registerSet(command, terminal)
 }
 
-function lines(config: Config, all: boolean): string[] {
-  const known = [...config.table.values()].filter(
-    ({ ignored, name }) => all || !ignored || config.isGiven(name),
-  )
-  const unknown = [...config.given.keys()].filter(name => !config.table.has(name))
-  const names = [...known.map(({ name }) => name), ...unknown]
-  const rows = names.map(name => ({
-    text: `${name}=${shown(config, name)}`,
-    origin: config.origin(name) ?? 'default',
-  }))
-  const width = Math.min(60, Math.max(...rows.map(({ text }) => text.length)))
-  return rows.map(({ text, origin }) => `${text.padEnd(width)}  # ${origin}`)
+function rowsOf(config: Config, all: boolean): SettingRow[] {
+  const { table, given } = config
+  const names = all
+    ? [...given.keys(), ...[...table.values()].flatMap(({ name, setting }) => (setting.internal ? [] : name))]
+    : [...given.values()].flatMap(({ name, text }) => (text === table.get(name)?.setting.default ? [] : name))
+  return [...new Set(names)].sort().map(name => {
+    const sensitive = isSecretSetting(name, table) && given.has(name)
+    const value = sensitive ? null : config.text(name)
+    return { name, value, source: config.origin(name) ?? 'default', sensitive }
+  })
 }
 
-function shown(config: Config, name: string): string {
-  return isSecretSetting(name, config.table) && config.isGiven(name) ? '[hidden]' : (config.text(name) ?? '')
+function linesOf(rows: readonly SettingRow[]): string[] {
+  const texts = rows.map(({ name, value, sensitive }) => `${name}=${sensitive ? '[hidden]' : (value ?? '')}`)
+  const width = Math.min(60, Math.max(...texts.map(({ length }) => length)))
+  return rows.map(({ source }, index) => `${texts[index]!.padEnd(width)}  # ${source}`)
 }

@@ -150,11 +150,19 @@ test('waits for a broker that starts, if the user has chosen how long', async ()
 
 test('prints the settings of topics and brokers', async () => {
   const { cli } = await start()
-  await cli('topic', 'create', 't', '-c', 'retention.ms=1000')
+  await cli('topic', 'create', 't', '-c', 'retention.ms=1s')
   expect(json(await cli('config', 'get', 'topic', 't', 'retention.ms', '--json'))).toEqual([
     { name: 'retention.ms', value: '1000', source: 'topic', readOnly: false, sensitive: false },
   ])
-  const all = await cli('config', 'get', 'broker', '1')
+  expect((await cli('config', 'set', 'topic', 't', '--set', 'retention.bytes=4GiB')).code).toBe(0)
+  const changed = (await cli('config', 'get', 'topic', 't')).lines.join('\n')
+  expect(changed).toMatch(/^retention\.bytes +4294967296 /m)
+  expect(changed).not.toContain('segment.bytes')
+  expect(await cli('topic', 'alter', 't', '--set', 'retention.bytes=7d')).toMatchObject({
+    code: 2,
+    notes: [expect.stringContaining('retention.bytes=7d: must be bytes, or a size')],
+  })
+  const all = await cli('config', 'get', 'broker', '1', '--all')
   expect(all.lines[0]).toMatch(/^SETTING +VALUE +SET FOR +READ-ONLY$/)
   expect(all.lines.some(line => line.startsWith('num.partitions '))).toBe(true)
   expect((await cli('config', 'get', 'topic', 't', 'nope')).notes).toEqual(['topic t has no setting nope'])

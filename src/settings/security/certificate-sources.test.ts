@@ -63,6 +63,6 @@ test.each<[string, object]>([
 test('a refusal for a missing passphrase points to the setting that is misspelled', () => {
   const overrides = { ...ALONE, ...CLUSTER, 'loggerhead.certificates.source.passphrase': 'text' }
   expect(() => loadConfig({ overrides })).toThrow(
-    /unknown settings.*loggerhead\.certificates\.source\.passphrase/,
+    /loggerhead\.certificates\.source\.passphrase .* did you mean/,
   )
 })

@@ -32,10 +32,7 @@ test('a throttled move is listed, can be cancelled, and leaves no throttle', { t
   await place('orders', [1])
   for (let i = 0; i < 3; i++) await cluster.produce('orders', [{ value: Buffer.alloc(900_000) }])
   const throttles = async () => {
-    const all = [
-      ...(await json('config get topic orders --changed')),
-      ...(await json('config get broker 2 --changed')),
-    ]
+    const all = [...(await json('config get topic orders')), ...(await json('config get broker 2'))]
     return all.filter(({ name }) => name.includes('throttled')).map(({ name, value }) => `${name}=${value}`)
   }
   expect((await cli('cluster reassign start orders --to 2 --throttle 1000')).code).toBe(0)

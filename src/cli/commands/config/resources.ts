@@ -24,7 +24,7 @@ const examples = `
 Examples:
   loggerhead config get topic greetings
   loggerhead config get topic greetings retention.ms
-  loggerhead config get broker 1 --changed
+  loggerhead config get broker 1 --all
   loggerhead config set topic greetings retention.ms=1d
   loggerhead config set broker default log.cleaner.threads=2
   loggerhead config set topic greetings --delete retention.ms`
@@ -32,14 +32,14 @@ Examples:
 export function registerGet(config: Command, terminal: Terminal): void {
   const command = config
     .command('get')
-    .description('print the settings of a topic, a broker, a group, …')
+    .description('print the settings of a topic, a broker, a group, … that differ from the defaults')
     .argument('<type>', TYPES)
     .argument('<name>', 'its name; for a broker its id, or default for all brokers')
     .argument('[settings...]', 'print only these settings')
-    .option('--changed', 'print only settings that differ from the default')
+    .option('--all', 'also print the settings that have their default')
     .addHelpText('after', examples)
   withClusterFlags(command).action(
-    (type: string, name: string, settings: string[], options: ClusterFlags & { changed?: boolean }) =>
+    (type: string, name: string, settings: string[], options: ClusterFlags & { all?: boolean }) =>
       showConfigs({ terminal, options }, resourceFrom(type, name), settings),
   )
 }
@@ -59,7 +59,7 @@ export function registerSet(config: Command, terminal: Terminal): void {
 }
 
 async function showConfigs(
-  run: CommandRun<ClusterFlags & { changed?: boolean }>,
+  run: CommandRun<ClusterFlags & { all?: boolean }>,
   resource: AdminConfigResource,
   settings: readonly string[],
 ): Promise<void> {
@@ -71,7 +71,7 @@ async function showConfigs(
     if (missing !== undefined)
       throw new InputError(`${resource.type} ${resource.name} has no setting ${missing}`)
     const shown = all
-      .filter(({ isDefault }) => !options.changed || !isDefault)
+      .filter(({ isDefault }) => options.all || settings.length > 0 || !isDefault)
       .sort((a, b) => (a.name < b.name ? -1 : 1))
     const values = shown.map(({ name, value, source, isReadOnly, isSensitive }) => ({
       name,

@@ -1,0 +1,27 @@
+/** Tells an operator what has become of a setting that an earlier build had. */
+import { RENAMED_STORED_SETTINGS } from '../cluster/metadata/renamed-settings.ts'
+
+/** The present names, by the former ones. */
+export const RENAMED_SETTINGS: ReadonlyMap<string, string> = new Map([
+  ...RENAMED_STORED_SETTINGS,
+  ['loggerhead.acme.authority', 'loggerhead.acme.ca.file'],
+  ['loggerhead.acme.directory', 'loggerhead.acme.directory.url'],
+  ['loggerhead.decompressed.batch.bytes', 'loggerhead.decompressed.batch.max.bytes'],
+  ['loggerhead.decompressed.batch.ratio', 'loggerhead.decompressed.batch.max.ratio'],
+  ['loggerhead.http.names', 'loggerhead.http.allowed.hosts'],
+  ['loggerhead.http.tls', 'loggerhead.http.tls.enable'],
+  ['loggerhead.logins.per.ip', 'loggerhead.logins.per.ip.max'],
+  ['loggerhead.oauthbearer.unsigned', 'loggerhead.oauthbearer.unsigned.enable'],
+  ['loggerhead.request.memory.bytes', 'loggerhead.requests.memory.bytes'],
+  ['loggerhead.response.memory.bytes', 'loggerhead.responses.memory.bytes'],
+  ['loggerhead.unsynced.acks', 'loggerhead.unsynced.acks.enable'],
+])
+
+/** What applies in the place of each removed setting. */
+export const REMOVED_SETTINGS: ReadonlyMap<string, string> = new Map([
+  ['loggerhead.console.mode', 'set loggerhead.console.enable=false, or loggerhead.console.read.only=true'],
+  ['loggerhead.group.straggler.delay.ms', 'use group.initial.rebalance.delay.ms'],
+  ['loggerhead.kv.stream.watchers.max', 'a stream gets half of loggerhead.kv.watchers.max'],
+  ['loggerhead.kv.transaction.idle.ms', 'an unused transaction ends after 30 seconds'],
+  ['loggerhead.telemetry.decompressed.bytes', 'the limit is four times telemetry.max.bytes'],
+])

@@ -1,0 +1,170 @@
+/** Tests which unknown settings stop the start, with the settings of all services. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
+import { allSettings } from '../../src/services/catalogue.ts'
+import { variableOf } from '../../src/settings/environment.ts'
+import { REMOVED_SETTINGS, RENAMED_SETTINGS } from '../../src/settings/former-settings.ts'
+import { ConfigError, type ConfigSources, loadConfig } from '../../src/settings/load.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+import { listFiles, root } from '../support/harness/source-files.ts'
+
+const SECRET = 'hunter2'
+
+function problemsOf(sources: ConfigSources): string {
+  try {
+    loadConfig({ ...sources, table: allSettings() })
+    return ''
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    expect(error.message).not.toContain(SECRET)
+    return error.message
+  }
+}
+
+const ofFile = (text: string) => problemsOf({ files: [{ path: 'server.properties', text }] })
+
+test('a misspelled key of S3 stops the start', () => {
+  expect(problemsOf({ env: { LOGGERHEAD_S3_ENABLE: 'true', LOGGERHEAD_S3_SECRET_KEY: SECRET } })).toBe(
+    'loggerhead.s3.secret.key (LOGGERHEAD_S3_SECRET_KEY) is not a setting, did you mean LOGGERHEAD_S3_SECRET_ACCESS_KEY?',
+  )
+})
+
+test.each([
+  ['LOGGERHEAD_S3_ACCESS_KEY', 'mean LOGGERHEAD_S3_ACCESS_KEY_ID'],
+  ['LOGGERHEAD_CLUSTER_SECRETS', 'mean LOGGERHEAD_CLUSTER_SECRET'],
+  ['LOGGERHEAD_CLUSTER_SECRET_FIEL', 'is not a setting'],
+  ['LOGGERHEAD_CONSOLE_ENABLED', 'mean LOGGERHEAD_CONSOLE_ENABLE'],
+  ['LOGGERHEAD_XYZZY', 'loggerhead config --all'],
+  ['LOGGERHEAD_SSL_CLIENT_AUTH', 'mean KAFKA_SSL_CLIENT_AUTH'],
+  ['LOGGERHEAD_S3_SECRET_ACCESS_KEY_FILE', 'put the value itself into LOGGERHEAD_S3_SECRET_ACCESS_KEY'],
+  ['LOGGERHEAD_HTTP_TLS', 'has been renamed: use LOGGERHEAD_HTTP_TLS_ENABLE'],
+  ['LOGGERHEAD_CONSOLE_MODE', 'has been removed: set loggerhead.console.enable=false'],
+  ['LOGERHEAD_S3_SECRET_ACCESS_KEY', 'mean LOGGERHEAD_S3_SECRET_ACCESS_KEY'],
+  ['LOGGER_HEAD_USERS', 'mean LOGGERHEAD_USERS'],
+  ['loggerhead_cluster_secret', 'mean LOGGERHEAD_CLUSTER_SECRET'],
+  ['KAFKA_S3_SECRET_ACCESS_KEY', 'mean LOGGERHEAD_S3_SECRET_ACCESS_KEY'],
+  ['KAFKA_SSL_CLIENT_AUHT', 'mean KAFKA_SSL_CLIENT_AUTH'],
+  ['KAFKA_CFG_SSL_CLIENT_AUTHENTICATION', 'mean KAFKA_CFG_SSL_CLIENT_AUTH'],
+  ['KAFKA_TLS_CLIENT_AUHT', 'mean KAFKA_SSL_CLIENT_AUTH'],
+  ['KAFKA_CGF_SSL_CLIENT_AUTH', 'mean KAFKA_SSL_CLIENT_AUTH'],
+  ['KAKFA_AUTHORIZER_CLASS_NAME', 'mean KAFKA_AUTHORIZER_CLASS_NAME'],
+  ['KAFKA_SSL_KEYSTORE_PASSWORD_FILE', 'put the value itself into KAFKA_SSL_KEYSTORE_PASSWORD'],
+  ['KAFKA_LISTENER_NAME_OUT_SSL_CLIENT_AUHT', 'mean KAFKA_LISTENER_NAME_OUT_SSL_CLIENT_AUTH'],
+])('the variable %s stops the start', (variable, advice) => {
+  const problems = problemsOf({ env: { [variable]: SECRET } })
+  expect(problems).toContain(variable)
+  expect(problems).toContain(advice)
+})
+
+test.each([
+  ['authorizer.class', 'authorizer.class.name'],
+  ['authoriser.class.name', 'authorizer.class.name'],
+  ['super.user', 'super.users'],
+  ['allow.everyone.if.no.acl', 'allow.everyone.if.no.acl.found'],
+  ['ssl.auth.client', 'ssl.client.auth'],
+  ['SSL.Client.Auth', 'ssl.client.auth'],
+  ['sasl.oauthbearer.audience', 'sasl.oauthbearer.expected.audience'],
+  ['listener', 'listeners'],
+  ['listener.out.ssl.client.auth', 'listener.name.out.ssl.client.auth'],
+  ['listener.name.out.plain.sasl.jass.config', 'listener.name.out.plain.sasl.jaas.config'],
+  ['listener.name.out.loggerhead.certificate.source', 'listener.name.out.loggerhead.certificates.source'],
+  ['listener.name.plaintxet.sasl.jaas.config', 'listener.name.plaintext.sasl.jaas.config'],
+  ['listener.name.PLAINTEXT.sasl.jaas.config', 'listener.name.plaintext.sasl.jaas.config'],
+  ['logerhead.users', 'loggerhead.users'],
+  ['cluster.secret', 'loggerhead.cluster.secret'],
+  ['LOGGERHEAD_CLUSTER_SECRET', 'loggerhead.cluster.secret'],
+  ['KAFKA_AUTHORIZER_CLASS_NAME', 'authorizer.class.name'],
+])('%s stops the start, in a file and with --set', (name, meant) => {
+  expect(ofFile(`${name}=${SECRET}`)).toContain(`${name} (server.properties:1)`)
+  expect(problemsOf({ flags: [{ name, text: SECRET, flag: '--set' }] })).toContain(`did you mean ${meant}`)
+})
+
+test.each([
+  [
+    `sasl.jaas.config=Module required user_a="${SECRET}"; \\\nauthorizer.class.name=x`,
+    'authorizer.class.name',
+  ],
+  ['broker.rack=a\\\nssl.client.auth=required', 'ssl.client.auth'],
+  [`export LOGGERHEAD_CLUSTER_SECRET=${SECRET}`, 'loggerhead.cluster.secret'],
+  ['- ssl.client.auth=required', 'ssl.client.auth'],
+])('a security setting inside another value stops the start: %j', (text, name) => {
+  expect(ofFile(text)).toContain(`${name} (server.properties:1) has no effect`)
+})
+
+test('a demand for certificates stops the start if it misses its listener by an underscore', () => {
+  const env = {
+    KAFKA_LISTENERS: 'MY_APPS://localhost:9092',
+    KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'MY_APPS:PLAINTEXT',
+    KAFKA_LISTENER_NAME_MY_APPS_SSL_CLIENT_AUTH: 'required',
+  }
+  expect(problemsOf({ env })).toContain('did you mean KAFKA_LISTENER_NAME_MY__APPS_SSL_CLIENT_AUTH?')
+})
+
+test("MinIO's other variables for a key stop the start if S3 was asked for and has no key", () => {
+  const env = { MINIO_ACCESS_KEY: 'a', MINIO_ROOT_PASSWORD_FILE: SECRET }
+  expect(problemsOf({ env: { ...env, LOGGERHEAD_S3_ENABLE: 'true' } }).split('\n')).toHaveLength(2)
+  expect(problemsOf({ env: { ...env, LOGGERHEAD_DEV: 'true' } })).toBe('')
+})
+
+test('each former name says what to use, and is no setting any more', () => {
+  for (const [former, present] of RENAMED_SETTINGS) {
+    expect(allSettings().has(present), present).toBe(true)
+    expect(ofFile(`${former}=1`)).toContain(`has been renamed: use ${present}`)
+  }
+  for (const former of REMOVED_SETTINGS.keys()) expect(ofFile(`${former}=1`)).toContain('has been removed')
+})
+
+test('any dropped letter in a security setting stops the start', () => {
+  const names = ['authorizer.class.name', 'ssl.client.auth', 'super.users', 'loggerhead.s3.access.key.id']
+  const typos = names.flatMap(name => Array.from(name, (_, at) => name.slice(0, at) + name.slice(at + 1)))
+  expect(typos.filter(name => ofFile(`${name}=x`) === '')).toEqual([])
+  expect(typos.filter(name => problemsOf({ env: { [variableOf(name)]: 'x' } }) === '')).toEqual([])
+})
+
+test.each(
+  Object.entries({
+    Kubernetes: `LOGGERHEAD_SERVICE_HOST=10.0.0.1 LOGGERHEAD_SERVICE_PORT=9092 LOGGERHEAD_SERVICE_PORT_SCHEMAS=8081
+      LOGGERHEAD_PORT=tcp://10.0.0.1:9092 LOGGERHEAD_S3_PORT=tcp://10.0.0.1:9000 LOGGERHEAD_S3_PORT_9000_TCP_ADDR=10.0.0.1
+      LOGGERHEAD_1_PORT_9094_TCP=tcp://10.0.0.1:9094 KAFKA_SERVICE_PORT_X=1 KAFKA_AUTHORIZER_SERVICE_HOST=10.0.0.1
+      LOGGERHEADS_SERVICE_HOST=10.0.0.1 LOGGERHEAD_HTTP_PORT=tcp://10.0.0.1:9644`,
+    "Docker's links": `LOGGERHEAD_NAME=/app/loggerhead LOGGERHEAD_1_NAME=/app/loggerhead_1 LOGGERHEAD_ENV_NODE_VERSION=26
+      LOGGERHEAD_1_ENV_LOGGERHEAD_CLUSTER_SECRET=a KAFKA_ENV_KAFKA_SSL_CLIENT_AUTH=required`,
+    "Kafka's images and plugins": `KAFKA_OPTS=-Da=b KAFKA_JMX_PORT=9101 KAFKA_SSL_KEYSTORE_FILENAME=a KAFKA_ENABLE_KRAFT=yes
+      KAFKA_ZOOKEEPER_SSL_KEYSTORE_LOCATION=a KAFKA_CONFLUENT_METRICS_REPORTER_SSL_TRUSTSTORE_LOCATION=a
+      KAFKA_CONFLUENT_AUTHORIZER_ACCESS_RULE_PROVIDERS=a KAFKA_SSL_ENABLED_MECHANISMS=PLAIN KAFKA_CFG_TLS_TYPE=JKS
+      KAFKA_CFG_TLS_CLIENT_AUTH=none KAFKA_SASL_OAUTHBEARER_EXPECTED_SCOPE=a KAFKA_KEYSTORE_PASSWORD=a
+      KAFKA_LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG=a KAFKA_LISTENER_NAME_OLD_SSL_KEYSTORE_FILENAME=a
+      KAFKA_LOG_RETENTION_HOUR=1 KAFKA_LOG_LEVEL=info KAFKA_LISTENERS_OUTSIDE=a`,
+    applications: `KAFKA_SSL=true KAFKA_SSL_ENABLED=true KAFKA_SASL_ENABLED=true KAFKA_SASL_MECHANISM=PLAIN KAFKA_SSL_KEY=a
+      KAFKA_SASL_USERNAME=a KAFKA_SASL_PASSWORD=a KAFKA_SECURITY_PROTOCOL=SSL KAFKA_SSL_CA_LOCATION=a KAFKA_USERS=a
+      KAFKA_SSL_KEY_LOCATION=a KAFKA_SSL_CLIENT_CERT=a KAFKA_ADMIN_PASSWORD=a LOGGER_LEVEL=info LOGGERHEAD=a`,
+  }),
+)('the variables of %s do not stop the start', (_, text) => {
+  const env = Object.fromEntries(text.split(/\s+/).map(pair => pair.split(/=(.*)/)))
+  expect(problemsOf({ env })).toBe('')
+})
+
+test('no variable that the repository names stops the start', { tags: 'system' }, () => {
+  const folders = ['src', 'bin', 'scripts', 'docker', 'systemd', 'docs', 'test', 'compat-tests', 'benchmarks']
+  const named = folders
+    .flatMap(folder => listFiles(folder))
+    // These files have typos, or the names of invented services.
+    .filter(path => !/\.(?:png|bin)$|setting-typos|settings\/load\.test|services\.md$|0129-/.test(path))
+    .flatMap(path => readFileSync(join(root, path), 'latin1').match(/\bLOGGERHEAD_\w*[A-Z\d]\b/g) ?? [])
+  const unknown = [...new Set(named)].filter(variable =>
+    / is not a setting| has been re/.test(problemsOf({ env: { [variable]: '1' } })),
+  )
+  // The reference has this one as an example of a typo.
+  expect(unknown).toEqual(['LOGGERHEAD_S3_SECRET_KEY'])
+})
+
+test('a running broker refuses a name with our prefix that it does not know', () =>
+  SimulatedCluster.playOn({ brokers: 1 }, async ({ client }) => {
+    const set = (name: string) =>
+      alterConfigs(client, { type: 'broker', name: '' }, [{ operation: 'set', name, value: 'off' }])
+    expect((await set('loggerhead.balance'))?.message).toContain('use loggerhead.balance.mode')
+    expect((await set('loggerhead.balance.mod'))?.message).toContain('did you mean loggerhead.balance.mode')
+    expect(await set('plugin.of.kafka')).toBeUndefined()
+  }))
