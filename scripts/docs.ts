@@ -6,6 +6,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { toJsonSchema } from '@valibot/to-json-schema'
+import { declarationFormat, EXTENSION_PREFIX } from '../src/apply/format.ts'
 import type { KafkaHandler } from '../src/broker/dispatch/handler.ts'
 import { handlers } from '../src/broker/handlers/index.ts'
 import { rightOf } from '../src/broker/requests/rights.ts'
@@ -32,9 +34,17 @@ export function generatedPages(): ReadonlyMap<string, string> {
     ['docs/reference/apis.md', apisPage(handlers)],
     ['docs/reference/configuration.md', configurationPage()],
     ['docs/reference/s3.md', s3Page()],
+    ['docs/reference/apply.schema.json', declarationSchema()],
     ...apiPages().map(([path, text]) => [path, generated + text] as const),
     ...dashboards(),
   ])
+}
+
+/** Returns the JSON Schema with which editors check the files of `loggerhead apply`. */
+function declarationSchema(): string {
+  const patternProperties = { [`^${EXTENSION_PREFIX}`]: {} }
+  const schema = { title: 'loggerhead apply', ...toJsonSchema(declarationFormat), patternProperties }
+  return `${JSON.stringify(schema, null, 2)}\n`
 }
 
 /** Returns the page about S3, which is written by hand but for its table of operations. */

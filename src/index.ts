@@ -3,6 +3,7 @@
  *
  * Modules are imported one after another: jest cannot link two at the same time if both need a third one.
  */
+import type { DeclarationInputs } from './apply/load-declaration.ts'
 import type { IssuedCertificate } from './base/certificates/certificate.ts'
 import type { Logger, LogLevel } from './base/logger.ts'
 import type { World } from './base/world.ts'
@@ -21,6 +22,11 @@ export type { Faults } from './broker/faults/fault-injector.ts'
 export type { S3ErrorName, S3FaultOptions, S3OperationName } from './broker/faults/s3-fault.ts'
 export type { BrokerOptions } from './embedded/broker-options.ts'
 export type { S3Options } from './embedded/buckets.ts'
+export type {
+  ClusterDeclaration,
+  SchemaDeclaration,
+  TopicDeclaration,
+} from './embedded/cluster-declaration.ts'
 export type { ClusterOptions } from './embedded/cluster-options.ts'
 export type { Contents } from './embedded/contents.ts'
 export type { EmbeddedBroker } from './embedded/embedded-broker.ts'
@@ -66,7 +72,12 @@ export type { FilterCondition, SubscriptionOptions, SubscriptionStatus } from '.
 export async function createBroker(options: BrokerOptions = {}): Promise<EmbeddedBroker> {
   if (options.thread || options.control) return (await remote()).start('broker', options)
   const { startEmbeddedBroker } = await import('./embedded/embedded-broker.ts')
-  return startEmbeddedBroker(options, await openWorld(options), await issueFor(options))
+  return startEmbeddedBroker(
+    options,
+    await openWorld(options),
+    await issueFor(options),
+    await declarationInputs(),
+  )
 }
 
 /**
@@ -92,6 +103,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Embed
     options,
     { ...world, clock: new NodeClock({ keepsAlive: true }) },
     await issueFor(options),
+    await declarationInputs(),
   )
 }
 
@@ -154,6 +166,12 @@ async function issueFor({
   loadAsn1() // must precede the next import
   const { newCertificate } = await import('./base/node/authority.ts')
   return newCertificate([host])
+}
+
+/** The option `apply` reads real files, even if the data is in memory. */
+async function declarationInputs(): Promise<DeclarationInputs> {
+  const { NodeDisk } = await import('./base/node/node-disk.ts')
+  return { disk: new NodeDisk(), env: process.env }
 }
 
 async function openLogger(level: LogLevel): Promise<Logger> {

@@ -1,7 +1,11 @@
 /** Renders the Helm chart without Kubernetes. `chart.test.ts` runs it, but only with `--long`. */
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { parseAllDocuments } from 'yaml'
 import manifest from '../../package.json' with { type: 'json' }
+import { createBroker } from '../../src/index.ts'
+import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { run, runOrThrow } from '../../test/support/harness/process.ts'
 import { root } from '../../test/support/harness/source-files.ts'
 import { CHART, installHelm } from './kubernetes.ts'
@@ -86,6 +90,33 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     await expect(statefulSet(values)).rejects.toThrow('serviceMonitor needs tls.authoritySecret')
     const text = await helm('template', 'loggerhead', CHART, `--set=${values},tls.authoritySecret=ours`)
     expect(text).toMatch(/scheme: https\s+tlsConfig:.*name: ours\s+key: ca.crt/s)
+  })
+
+  test('mount a declaration that a broker can read, and restart the pods when it changes', async () => {
+    const folder = await temporaryFolder()
+    const render = async (declaration: unknown) => {
+      const apply = { declaration, files: { 'order.avsc': '"string"' }, existingSecret: 'passwords' }
+      writeFileSync(join(folder, 'values.json'), JSON.stringify({ apply }))
+      const text = await helm('template', 'loggerhead', CHART, '--values', join(folder, 'values.json'))
+      const objects = parseAllDocuments(text).map(document => document.toJS())
+      const { data, metadata } = objects.find(one => one.metadata.name === 'loggerhead-apply')
+      for (const name of Object.keys(data)) writeFileSync(join(folder, name), data[name])
+      const { template } = objects.find(one => one.kind === 'StatefulSet').spec
+      expect(template.spec.volumes).toContainEqual({ name: 'apply', configMap: { name: metadata.name } })
+      expect(template.spec.volumes).toContainEqual({ name: 'passwords', secret: { secretName: 'passwords' } })
+      const [{ args, volumeMounts }] = template.spec.containers
+      const { mountPath } = volumeMounts.find(({ name }: { name: string }) => name === 'apply')
+      expect(args).toContain(`--set=loggerhead.apply.file=${mountPath}/cluster.yaml`)
+      await using broker = await createBroker({ apply: join(folder, 'cluster.yaml') })
+      const topics = broker.topics().map(({ name, config }) => [name, config])
+      return { topics: Object.fromEntries(topics), annotations: template.metadata.annotations }
+    }
+    const asText = await render('topics:\n  007:\n    schemas: { value: { file: order.avsc } }\n')
+    expect(asText.topics).toHaveProperty(['007'])
+    const asMap = await render({ topics: { a: null, b: { config: { 'retention.ms': 2_592_000_000 } } } })
+    expect(asMap.topics).toEqual({ a: {}, b: { 'retention.ms': '2592000000' } })
+    expect(asMap.annotations).not.toEqual(asText.annotations)
+    expect(await statefulSet('replicas=3')).not.toContain('apply')
   })
 
   test('use the image of this version', async () => {

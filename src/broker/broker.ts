@@ -66,7 +66,7 @@ import { reportAssignment } from './admin/replica-assignment.ts'
 import { type AskController, TopicCreation } from './admin/topic-creation.ts'
 import { TopicEncoder } from './admin/topic-encoder.ts'
 import { TopicKeyCounter } from './admin/topic-key-counter.ts'
-import { createBootstrapUsers } from './authentication/bootstrap-users.ts'
+import { createBootstrapUsers, type DeclaredAccess } from './authentication/bootstrap-users.ts'
 import { DelegationTokenIssuer } from './authentication/delegation-token-issuer.ts'
 import { openSignedLogins } from './authentication/login-recorder.ts'
 import { Users } from './authentication/users.ts'
@@ -136,6 +136,8 @@ export interface BrokerStartOptions extends World {
   /** The network between the brokers of a cluster, if it is not the one for clients. */
   peerNetwork?: Network
   extensions?: BrokerExtensions
+  /** The users and ACLs with which a new cluster begins. */
+  declared?: DeclaredAccess | undefined
   /** Whether the broker runs inside a program, which is usually a test. */
   isEmbedded?: boolean
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
@@ -587,7 +589,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   })
   const serviceClients = new LazyServiceClients(context, server)
   stops.push(() => serviceClients.close())
-  await createBootstrapUsers(context)
+  await createBootstrapUsers(context, start.declared)
   await server.listen()
   stops.push(async () => {
     context.shareGroups.sessions.stop()

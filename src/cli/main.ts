@@ -47,6 +47,7 @@ const verbs: Record<string, Verb> = {
   s3: { group: 'records', load: () => import('./commands/s3.ts') },
   volume: { group: 'records', load: () => import('./commands/volume.ts') },
   files: { group: 'records', load: () => import('./commands/files.ts') },
+  apply: { group: 'cluster', load: () => import('./commands/apply.ts') },
   cluster: { group: 'cluster', load: () => import('./commands/cluster.ts') },
   remote: { group: 'cluster', load: () => import('./commands/remote.ts') },
   transaction: { group: 'cluster', load: () => import('./commands/transaction.ts') },
@@ -79,6 +80,7 @@ Examples:
   loggerhead consume greetings --offset start
   loggerhead group describe readers                 show the group's members, offsets and lag
   loggerhead schema create orders-value order.avsc  register a schema for the values of a topic
+  loggerhead apply cluster.yaml                     create the topics, users and ACLs of a file
   loggerhead config                                 show the settings that differ from the defaults
   loggerhead kv put greeting hello                  write to the key-value store, as etcdctl does
   loggerhead dump data/greetings-0/00000000000000000000.log

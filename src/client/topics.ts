@@ -84,12 +84,13 @@ export async function deleteTopics(
 export async function growTopics(
   client: KafkaClient,
   counts: ReadonlyMap<string, number>,
+  { validateOnly = false }: { validateOnly?: boolean } = {},
 ): Promise<TopicOutcome[]> {
   const controller = await client.toController()
   const answer = await controller.request(CreatePartitions, {
     topics: [...counts].map(([name, count]) => ({ name, count, assignments: null })),
     timeoutMs: client.timeoutMs,
-    validateOnly: false,
+    validateOnly,
   })
   return answer.results.map(({ name, errorCode, errorMessage }) => ({
     topic: name,

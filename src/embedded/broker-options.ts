@@ -9,6 +9,7 @@ import type { SecurityProtocol } from '../settings/listeners.ts'
 import { type Config, loadConfig } from '../settings/load.ts'
 import { parseUsers } from '../settings/security/user-list.ts'
 import { fixedKeyOf } from './buckets.ts'
+import type { ClusterDeclaration } from './cluster-declaration.ts'
 import { type BrokerSettings, settingTextsOf } from './settings.ts'
 import { type NewTopic, newTopicOf } from './topics.ts'
 
@@ -80,6 +81,12 @@ export interface BrokerOptions {
    * default settings.
    */
   topics?: readonly (string | NewTopic)[]
+  /**
+   * The path of a YAML file for `loggerhead apply`, or its contents as an object. Its topics, schemas, group
+   * settings, users, ACLs and quotas exist when `createBroker` resolves, and again after each `reset`. An
+   * invalid declaration rejects with its line. The option turns on neither logins nor the authorizer.
+   */
+  apply?: string | ClusterDeclaration
   /** Settings with Kafka's names, such as `{ 'num.partitions': 3 }`. */
   config?: BrokerSettings
   /** Settings that Loggerhead does not know. They are reported to clients but have no effect. */
@@ -114,6 +121,7 @@ export const COMMON_OPTIONS: Record<Exclude<keyof BrokerOptions, 'host' | 'httpP
   files: true,
   console: true,
   topics: true,
+  apply: true,
   config: true,
   extraConfig: true,
   logLevel: true,

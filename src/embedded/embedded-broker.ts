@@ -4,6 +4,7 @@
  * The program can read the broker's data without a client, reset the broker without a restart, and inject
  * faults. Other processes can do so only with the option `control`.
  */
+import type { DeclarationInputs } from '../apply/load-declaration.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
@@ -17,6 +18,7 @@ import { type BrokerOptions, brokerConfigOf, newTopicsOf } from './broker-option
 import { bucketsOf, type S3Options, s3OptionsOf } from './buckets.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
+import { loadDeclared, withDeclaredTopics } from './declared-contents.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
 import { LiveNodes } from './live-nodes.ts'
 import { authorityOf, whenCertified } from './managed-certificates.ts'
@@ -94,9 +96,9 @@ export interface EmbeddedBroker extends Contents {
 
   /**
    * Removes all topics, records, groups, producers, quotas, changed settings, access rules, keys, schemas,
-   * buckets and faults. Then the topics, buckets and users in the options of `createBroker` exist again. The
-   * port and all connections stay open. With `keepClients`, consumers and producers that run go on as if
-   * nothing had happened.
+   * buckets and faults. Then the topics, buckets and users in the options of `createBroker` exist again, and
+   * all that `apply` declares. The port and all connections stay open. With `keepClients`, consumers and
+   * producers that run go on as if nothing had happened.
    *
    * @example
    * ```ts
@@ -118,19 +120,35 @@ export async function startEmbeddedBroker(
   options: BrokerOptions,
   world: World & { logger: Logger; services?: Services },
   issued?: IssuedCertificate,
+  inputs: DeclarationInputs = { disk: world.disk, env: {} },
 ): Promise<EmbeddedBroker> {
-  const topics = newTopicsOf(options)
+  const given = newTopicsOf(options)
   const buckets = bucketsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const nodes: LiveNodes = new LiveNodes(world, () => [
     { context, use, resetServices, whileRunning: work => work },
   ])
   const config = brokerConfigOf(options, issued, world.services)
-  const served = await startServedBroker({ config, ...world, pastTopics: nodes.pastTopics, isEmbedded: true })
+  const declared = await loadDeclared(options, inputs, config, 1)
+  const topics = withDeclaredTopics(given, declared)
+  const served = await startServedBroker({
+    config,
+    ...world,
+    declared,
+    pastTopics: nodes.pastTopics,
+    isEmbedded: true,
+  })
   const { use, resetServices } = served
   const { context } = served.broker
   const gaps = new ResetGaps()
-  const resets: Resets = new Resets({ nodes, topics, buckets, gaps, repair: () => embedded.faults.clear() })
+  const resets: Resets = new Resets({
+    nodes,
+    topics,
+    declared,
+    buckets,
+    gaps,
+    repair: () => embedded.faults.clear(),
+  })
   const actions = {
     reset: (options?: ResetOptions) => resets.run(options),
     close: () => {

@@ -4,6 +4,8 @@
  *
  * Clients connect to each broker with TCP. The brokers reach each other through a `MemoryNetwork`.
  */
+import type { BrokerDeclaration } from '../apply/broker-declaration.ts'
+import type { DeclarationInputs } from '../apply/load-declaration.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -22,6 +24,7 @@ import {
 } from './cluster-options.ts'
 import { type Contents, LiveContents } from './contents.ts'
 import { findFolderClusterId } from './data-kind.ts'
+import { loadDeclared, withDeclaredTopics } from './declared-contents.ts'
 import { type EmbeddedBroker, envOf, type LiveBroker } from './embedded-broker.ts'
 import { EmbeddedNode } from './embedded-node.ts'
 import { LiveNodes } from './live-nodes.ts'
@@ -119,13 +122,17 @@ export async function startEmbeddedCluster(
   options: ClusterOptions,
   world: World & { logger: Logger },
   issued?: IssuedCertificate,
+  inputs: DeclarationInputs = { disk: world.disk, env: {} },
 ): Promise<EmbeddedCluster> {
-  const nodes = nodeIdsOf(options).length
+  const nodeIds = nodeIdsOf(options)
+  const nodes = nodeIds.length
+  const config = nodeConfigOf(options, { nodeId: 1, nodeIds, ports: firstPortsOf(options, 1), issued })
+  const declared = await loadDeclared(options, inputs, config, nodes)
   const { dataDir, extraConfig } = options
   const clusterId = dataDir === undefined ? undefined : await findFolderClusterId(world.disk, dataDir, nodes)
   // Otherwise, the id is derived from the list of brokers, which may have grown.
   const known = clusterId && { extraConfig: { 'loggerhead.cluster.id': clusterId, ...extraConfig } }
-  const cluster = new LiveCluster({ ...options, ...known }, world, issued)
+  const cluster = new LiveCluster({ ...options, ...known }, world, issued, declared)
   try {
     await cluster.open(world)
   } catch (error) {
@@ -153,7 +160,12 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   readonly #urls: LiveBroker['urls'] = {}
   #isClosed = false
 
-  constructor(options: ClusterOptions, world: World & { logger: Logger }, issued?: IssuedCertificate) {
+  constructor(
+    options: ClusterOptions,
+    world: World & { logger: Logger },
+    issued?: IssuedCertificate,
+    declared?: BrokerDeclaration,
+  ) {
     const { clock, logger } = world
     const members = new Map<number, EmbeddedNode>()
     super(new LiveNodes(world, () => [...members.values()].flatMap(({ running }) => running ?? [])))
@@ -162,12 +174,24 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     this.#peers = new MemoryNetwork({ clock })
     this.#members = members
     const gaps = new ResetGaps()
-    const contents = { topics: newTopicsOf(options), buckets: bucketsOf(options) }
+    const contents = {
+      topics: withDeclaredTopics(newTopicsOf(options), declared),
+      declared,
+      buckets: bucketsOf(options),
+    }
     this.#resets = new Resets({ nodes: this.nodes, ...contents, gaps, repair: () => this.#repair() })
     this.#outages = new Outages(clock, () => Array.from(members.values(), node => node.controlled))
     this.#keepsData = options.dataDir !== undefined
     const authority = issued?.authority
-    const shared = { world, kv: this.kv, gaps, authority, outages: this.#outages, peers: this.#peers }
+    const shared = {
+      world,
+      kv: this.kv,
+      gaps,
+      declared,
+      authority,
+      outages: this.#outages,
+      peers: this.#peers,
+    }
     for (const id of nodeIds) {
       const configOf = (ports: NodePorts) => nodeConfigOf(options, { nodeId: id, nodeIds, ports, issued })
       const ports = firstPortsOf(options, id)

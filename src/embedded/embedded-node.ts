@@ -6,6 +6,7 @@ import { UnsyncedDisk } from '../base/disks/unsynced-disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
+import type { DeclaredAccess } from '../broker/authentication/bootstrap-users.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import type { BrokerState, ControlledBroker, OutageControl } from '../services/outages.ts'
@@ -28,6 +29,7 @@ export interface EmbeddedNodeOptions {
   /** The key-value store of the cluster. */
   readonly kv: LiveKeyValues<string>
   readonly gaps: ResetGaps
+  readonly declared: DeclaredAccess | undefined
   readonly outages: OutageControl
   /** The network between the brokers. */
   readonly peers: MemoryNetwork
@@ -157,6 +159,7 @@ export class EmbeddedNode {
         disk,
         peerNetwork,
         outages: this.#options.outages,
+        declared: this.#options.declared,
         logger,
         pastTopics: this.#nodes.pastTopics,
       })

@@ -43,6 +43,11 @@ export interface NewTopic extends NewTopicOptions {
   name: string
 }
 
+/** A topic with a replication factor, which only a declaration can name. */
+export interface PlacedTopic extends NewTopic {
+  replicas?: number
+}
+
 /** Throws a `TypeError` for an unknown option, such as `numPartitions` of kafkajs, which would be ignored. */
 export function newTopicOf(name: string, options: NewTopicOptions): NewTopic {
   if (typeof name !== 'string') rejectArgument('the name of a topic', name, 'a string')
@@ -80,13 +85,13 @@ export async function createTopics(nodes: LiveNodes, topics: readonly NewTopic[]
 /** Creates topics on the broker that is the controller. With `mayExist`, existing topics are no error. */
 export async function createTopicsOnController(
   { topicCreation }: BrokerContext,
-  topics: readonly NewTopic[],
+  topics: readonly PlacedTopic[],
   mayExist = false,
 ): Promise<void> {
-  const wanted = topics.map(({ name, partitions = -1, config = {} }) => ({
+  const wanted = topics.map(({ name, partitions = -1, replicas = -1, config = {} }) => ({
     name,
     partitions,
-    replicationFactor: -1,
+    replicationFactor: replicas,
     assignments: new Map<number, readonly number[]>(),
     configs: Object.entries(settingTextsOf(config)).map(([name, value]) => ({
       name,

@@ -54,6 +54,11 @@ export function aclCodeName(table: Readonly<Record<string, number>>, code: numbe
   return Object.keys(table).find(name => table[name] === code) ?? 'UNKNOWN'
 }
 
+/** Adds the type of a principal if it is missing. The name in a certificate can contain a colon itself. */
+export function principalNamed(text: string): string {
+  return /^[A-Za-z]+:/.test(text) ? text : `User:${text}`
+}
+
 /** Describes a rule for people, such as `ALLOW User:ann READ on TOPIC orders`. */
 export function aclText(acl: Acl): string {
   const { principal, host, resourceName, patternType } = acl

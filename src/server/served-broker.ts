@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../base/assert.ts'
+import type { HealthCheck } from '../base/health-check.ts'
 import { HttpError, type HttpHandler } from '../base/http/http.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
@@ -31,6 +32,8 @@ export interface ServedBrokerOptions extends HostOptions {
   services?: Services
   /** Called when the broker has locked its data folders, before it recovers them. */
   onLocked?(): void
+  /** Returns further conditions for readiness. */
+  health?(): readonly HealthCheck[]
 }
 
 /** A running broker with its ports. */
@@ -57,7 +60,7 @@ export interface ServedBroker {
 
 /** Starts a broker with its ports. If the broker cannot start, they are closed again. */
 export async function startServedBroker(options: ServedBrokerOptions): Promise<ServedBroker> {
-  const { services: definitions = SERVICES as Services, onLocked, ...start } = options
+  const { services: definitions = SERVICES as Services, onLocked, health, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
   const blobs = lazyBlobs(started.promise)
@@ -94,7 +97,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     onReplica(topic) {
       for (const service of services) service.trackReplica(topic)
     },
-    health: () => services.flatMap(service => service.health()),
+    health: () => [...services.flatMap(service => service.health()), ...(health?.() ?? [])],
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
     snapshotParticipant: lazySnapshotParticipant(services, started.promise),
   }

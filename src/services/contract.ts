@@ -45,7 +45,7 @@ export function contract<Api, Caller extends ContractCaller = ContractCaller>(
   return { port, checksRights: true }
 }
 
-/** Declares an API that checks no rights. Only the program that embeds a broker gets it. */
+/** Declares an API that checks no rights. Only the program that starts or embeds a broker gets it. */
 export function uncheckedContract<Api>(port: string): UncheckedContract<Api> {
   return { port, checksRights: false }
 }

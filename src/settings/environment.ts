@@ -32,6 +32,8 @@ const notSettings = [
   /^LOGGERHEAD_(EFFORT|SEED|COMMIT|SLICE|RECORD_FROM)$/,
   // `containerSettings` reads these variables, except for KAFKA_PORT, which has no effect.
   /^KAFKA_((KRAFT_)?CLUSTER_ID|ADVERTISED_(HOST_NAME|PORT)|PORT)$/,
+  // `src/apply` reads these variables.
+  /^KAFKA_CREATE_TOPICS(_SEPARATOR)?$/,
   // `secret-files` reads these variables.
   /^KAFKA_SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS)$/,
   /^LOGGERHEAD_(CLUSTER_SECRET|CERTIFICATES_PASSPHRASE(_OLD)?)_FILE$/,

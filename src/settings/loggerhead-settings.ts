@@ -17,6 +17,9 @@ export const loggerheadSettings = {
     },
     doc: 'Host announced to clients when advertised.listeners is not set. The port is that of the listener.',
   }),
+  'loggerhead.apply.file': string(null, {
+    doc: 'A file for `loggerhead apply`. At each start, the broker creates the topics, schemas, group settings and quotas that are missing, and in a new cluster also the users and ACLs.',
+  }),
   'loggerhead.balance.mode': string(null, {
     oneOf: ['off', 'leaders', 'all'],
     dynamic: true,

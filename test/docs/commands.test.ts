@@ -21,6 +21,7 @@ import { listFiles, root } from '../support/harness/source-files.ts'
 
 const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^docker /, 'needs a Docker engine: compat-tests/docker'],
+  [/^(?:helm|kubectl) /, 'needs Kubernetes: compat-tests/helm'],
   [/kcat -b/, 'needs kcat: .ci/start-check'],
   [/kafka-[a-z-]+\.sh/, 'needs an Apache Kafka: compat-tests'],
   [/-b (?:old|new)-cluster:/, 'needs MirrorMaker 2 and Apache Kafka: compat-tests/mirror-maker'],
@@ -99,6 +100,7 @@ let broker: Ready
 beforeAll(() => {
   mkdirSync(project)
   writeFileSync(join(project, 'server.properties'), 'num.partitions=2\n')
+  writeFileSync(join(project, 'cluster.yaml'), 'topics: { declared: {} }\n')
 })
 
 afterAll(() => {

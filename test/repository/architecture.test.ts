@@ -36,6 +36,7 @@ test('a folder imports only from those below it', () => {
     ['broker'],
     ['services'],
     ['server'],
+    ['apply'],
     ['embedded'],
     ['cli'],
   ]
@@ -203,9 +204,23 @@ test('a start loads the code for certificates that renew themselves only if a se
   expect(withJose.map(({ path }) => path).filter(path => loaded.includes(path))).toEqual([])
 })
 
+test('a start loads the code of `apply` only if something is declared', () => {
+  const entries = [
+    'cli/main',
+    'cli/commands/start',
+    'cli/local-cluster/start-cluster',
+    'embedded/embedded-cluster',
+  ]
+  const loaded = loadedWith('src/server/served-broker.ts', ...entries.map(entry => `src/${entry}.ts`))
+  expect(loaded.filter(path => path.startsWith('src/apply/'))).toEqual([])
+  const withYaml = product.filter(({ imports }) => imports.some(({ specifier }) => specifier === 'yaml'))
+  expect(withYaml.map(({ path }) => path)).toEqual(['src/apply/yaml-source.ts'])
+})
+
 describe('a service', () => {
   const serviceOf = (path: string) => /^src\/services\/(?!api\/|exports\/)([^/]+)\//.exec(path)?.[1]
   const isContract = (path = '') => /^src\/services\/[^/]+\/contract\.ts$/.test(path)
+  const REGISTRY_NAMES = /^src\/services\/registry\/state\/(config|errors|subjects)\.ts$/
   const ofServices = product.filter(({ path }) => serviceOf(path))
 
   test('is loaded by a start only as far as its definition and its contracts', () => {
@@ -229,6 +244,8 @@ describe('a service', () => {
         .filter(({ path = '' }) => serviceOf(path) && serviceOf(path) !== serviceOf(file.path))
         .filter(({ path }) => !isContract(path))
         .filter(() => file.path !== list.path && !file.path.startsWith('src/cli/'))
+        // `apply` is a client of the registry, and needs its names for subjects, levels and errors.
+        .filter(({ path = '' }) => !(file.path.startsWith('src/apply/') && REGISTRY_NAMES.test(path)))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )
     for (const name of new Set(ofServices.map(({ path }) => serviceOf(path)))) {
@@ -239,7 +256,7 @@ describe('a service', () => {
   })
 
   test('offers its contracts only to those above it: the bus, then the console, and never the host', () => {
-    const order = ['services/bus', 'services/console', 'embedded', 'cli', 'index.ts']
+    const order = ['services/bus', 'services/console', 'apply', 'embedded', 'cli', 'index.ts']
     const rankOf = (path: string) => order.findIndex(place => `${path}/`.startsWith(`src/${place}/`))
     const findings = product.flatMap(file =>
       file.imports

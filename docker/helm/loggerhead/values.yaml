@@ -18,6 +18,15 @@ env: []
 # A Secret whose key `cluster-secret` lets the brokers recognize each other. Empty: the chart makes one.
 existingSecret: ""
 
+# Topics, schemas, users, ACLs and quotas that the brokers create at their start; see docs/guides/apply.md.
+apply:
+  # The file of `loggerhead apply`, as text (--set-file) or as a map. A change restarts the brokers one by one.
+  declaration: null
+  # The schema files that it refers to: name → text.
+  files: {}
+  # A Secret with passwords. Each key becomes the file /etc/loggerhead/passwords/KEY.
+  existingSecret: ""
+
 tls:
   # Turns on TLS for all ports, with certificates that the cluster's own authority issues and renews.
   enabled: false

@@ -17,6 +17,7 @@ import {
 import { UsageError } from '../failure.ts'
 import { writeHealthFile } from '../lifecycle/health-file.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { loadStartupApply } from '../lifecycle/startup-declaration.ts'
 import { untilStopped } from '../lifecycle/until-stopped.ts'
 import { answerSupervisor } from '../local-cluster/worker-channel.ts'
 import {
@@ -32,6 +33,7 @@ import type { Terminal } from '../terminal.ts'
 interface StartOptions extends ConfigOptions, LogOptions {
   nodes?: string
   workers?: string
+  apply?: string
   tls?: boolean
   detach?: boolean
   logFile?: string
@@ -71,6 +73,7 @@ Examples:
   loggerhead start --detach && npm test; loggerhead stop
   loggerhead start --tls
   loggerhead start --enable s3 --disable kv,schemas
+  loggerhead start --apply cluster.yaml
   loggerhead start --host 0.0.0.0 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   KAFKA_LOG_RETENTION_HOURS=24 loggerhead start --config server.properties`
 
@@ -82,6 +85,7 @@ export function register(program: Command, terminal: Terminal): void {
   withConfigOptions(command)
     .option('--nodes <count>', 'run a cluster of this many brokers: ports count up, folders are below --data')
     .option('--workers <count>', 'use this many cores: one broker for each, with ids and ports that count up')
+    .option('--apply <file>', 'create the topics, schemas, users and ACLs of this file that are missing')
     .option('--tls', "encrypt the connections of Kafka's clients, with a certificate from the data folder")
     .option('--detach', 'run in the background, and return when clients can connect')
     .option(
@@ -96,7 +100,9 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--outages').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
-    .action(async (options: StartOptions) => {
+    .action(async ({ apply, ...given }: StartOptions) => {
+      const options =
+        apply === undefined ? given : withSettings(given, { 'loggerhead.apply.file': apply }, '--apply')
       const { nodes, workers, detach, detached, logFile, timeout } = options
       if (nodes !== undefined && workers !== undefined)
         throw new UsageError(
@@ -122,6 +128,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const config = localTls
     ? await configFrom(withSettings(given, localTls.localTlsSettings(plain), '--tls'))
     : plain
+  const apply = await loadStartupApply(config)
   const [log, { startServedBroker }, { nodeWorld }, { requireNoCluster }] = await Promise.all([
     openLog(options, config),
     import('../../server/served-broker.ts'),
@@ -143,7 +150,8 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   const outages = options.outages
     ? (await import('../local-cluster/outage-channel.ts')).outagesOfSupervisor()
     : undefined
-  const served = await startServedBroker({ config, logger, ...world, disk, outages, onLocked })
+  const ofApply = apply && { declared: apply.declared, health: () => apply.health() }
+  const served = await startServedBroker({ config, logger, ...world, disk, outages, onLocked, ...ofApply })
     .catch(error => {
       if (hasCode(error, 'EADDRINUSE') || error instanceof LockedError) held.drop()
       throw error
@@ -155,12 +163,27 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
   // On a terminal, the text says all of this.
   const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }
   const text = readyText(places, config, ownCommand, localTls?.localCertificatesOf(config))
+  const refused = Promise.withResolvers<undefined>()
+  let refusal: unknown
   // Scripts wait for this line before they stop the next node.
-  void broker.readiness.whenReady.then(() =>
-    lifecycle.ready({ ...places, text }, logger, () => {
-      if (!isSupervised) logger.info({ event: 'ready', ...fields }, text)
-      localTls?.logTrust(broker.listeners[0]!, config, log)
-    }),
+  void Promise.all([
+    broker.readiness.whenReady,
+    apply?.run({ context: broker.context, use: served.use }),
+  ]).then(
+    () =>
+      lifecycle.ready({ ...places, text }, logger, () => {
+        if (!isSupervised) logger.info({ event: 'ready', ...fields }, text)
+        localTls?.logTrust(broker.listeners[0]!, config, log)
+      }),
+    error => {
+      refusal = error
+      refused.resolve(undefined)
+    },
   )
-  await untilStopped(served, lifecycle, logger)
+  const close = () => {
+    apply?.close()
+    return served.close()
+  }
+  await untilStopped({ ...served, close }, lifecycle, logger, refused.promise)
+  if (refusal) throw refusal
 }

@@ -25,6 +25,7 @@ import { cliFailureOf } from '../failure.ts'
 import { requireUnused } from '../lifecycle/folder-status.ts'
 import { writeHealthFile } from '../lifecycle/health-file.ts'
 import { Lifecycle } from '../lifecycle/lifecycle.ts'
+import { loadStartupApply } from '../lifecycle/startup-declaration.ts'
 import {
   type LogOptions,
   logNotices,
@@ -157,6 +158,7 @@ async function prepare(options: ClusterOptions, topology: ClusterTopology, world
   const folder = config.logDirs[0]!
   // These checks come before the folder is made. Otherwise a start that fails would leave the folder of a
   // cluster.
+  await loadStartupApply(config)
   await requireUnused(world.disk, world.disk.absolute(folder))
   await requireNoSingleBroker(world.disk, folder, kind)
   await topology.requireFreePorts(config)

@@ -4,6 +4,8 @@
  * Any binary value may begin like one with a schema. So unless the user has asked for decoding, a value that
  * cannot be decoded is printed as it is, and nothing fails.
  */
+
+import type { RegistryVersion } from '../../apply/schemas/registry-api.ts'
 import { urlPath } from '../../base/http/url-path.ts'
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
 import {
@@ -20,7 +22,7 @@ import { knowsServer, restSettingsFor } from '../connect/rest-client.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
-import { connectRegistry, type RegistryClient, type RegistryVersion } from './registry-client.ts'
+import { connectRegistry, type RegistryClient } from './registry-client.ts'
 import { SchemaMismatchError } from './registry-options.ts'
 
 /** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */

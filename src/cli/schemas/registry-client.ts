@@ -1,36 +1,11 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
-import { urlPath } from '../../base/http/url-path.ts'
-import type { SchemaDependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
-import { contextOf, qualifySubject } from '../../services/registry/state/subjects.ts'
+import { RegistryApi, type RegistryVersion } from '../../apply/schemas/registry-api.ts'
 import type { ClientSettings } from '../connect/client-settings.ts'
 import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from '../connect/rest-client.ts'
 import { REGISTRY } from '../connect/rest-servers.ts'
 import { InputError } from '../failure.ts'
 import type { CommandRun } from '../terminal.ts'
-
-export interface RegistryReference {
-  readonly name: string
-  readonly subject: string
-  readonly version: number
-}
-
-/** A schema as it is registered. Old registries leave out the type of Avro. */
-export interface RegistrySchema {
-  readonly schemaType?: SchemaType | undefined
-  readonly schema: string
-  readonly references?: readonly RegistryReference[] | undefined
-  readonly metadata?: unknown
-  readonly ruleSet?: unknown
-}
-
-export interface RegistryVersion extends RegistrySchema {
-  readonly subject: string
-  readonly version: number
-  readonly id: number
-  readonly deleted?: boolean
-  readonly aliases?: readonly string[]
-}
 
 /** The registry has refused a request. */
 export class RegistryResponseError extends InputError {
@@ -67,11 +42,12 @@ export async function connectRegistry(
 }
 
 /** Its methods reject with a `RegistryResponseError`, or with an `InputError` if no registry answers. */
-export class RegistryClient {
+export class RegistryClient extends RegistryApi {
   readonly hasLogin: boolean
   readonly #rest: RestClient
 
   constructor(options: RestOptions) {
+    super()
     this.hasLogin = options.authorization !== undefined
     this.#rest = new RestClient(REGISTRY, MEDIA_TYPE, options)
   }
@@ -87,21 +63,6 @@ export class RegistryClient {
     throw new InputError(
       `${origin} has answered with status ${status}, and not as a schema registry: check --schema-registry-url`,
     )
-  }
-
-  /** Like `send`, but returns undefined if a subject, a version, a schema or a setting does not exist. */
-  async find<Result>(method: string, path: string, request?: object): Promise<Result | undefined> {
-    try {
-      return await this.send<Result>(method, path, request)
-    } catch (error) {
-      if (error instanceof RegistryResponseError && Math.floor(error.code / 100) === 404) return undefined
-      throw error
-    }
-  }
-
-  /** Returns the numbers of a subject's versions, without the soft-deleted ones. */
-  async versionsOf(subject: string): Promise<number[]> {
-    return (await this.find<number[]>('GET', urlPath`/subjects/${subject}/versions`)) ?? []
   }
 
   /** Returns the versions that `/schemas` lists for a query, from all its pages. */
@@ -128,27 +89,6 @@ export class RegistryClient {
     if (all.every(({ deleted }) => deleted !== undefined)) return all
     const live = new Set((await this.list(query)).map(subjectVersionKey))
     return all.map(version => ({ ...version, deleted: !live.has(subjectVersionKey(version)) }))
-  }
-
-  /** Returns a schema of a subject together with all that it refers to. */
-  async sourceOf(subject: string, definition: RegistrySchema): Promise<SchemaSource> {
-    const dependencies: SchemaDependency[] = []
-    const names = new Set<string>()
-    const visit = async (from: string, { references = [] }: RegistrySchema) => {
-      for (const { name, version, ...target } of references) {
-        if (names.has(name)) continue
-        names.add(name)
-        const subject = qualifySubject(target.subject, contextOf(from))
-        const needed = await this.send<RegistryVersion>(
-          'GET',
-          urlPath`/subjects/${subject}/versions/${version}?deleted=true`,
-        )
-        await visit(subject, needed)
-        dependencies.push({ name, text: needed.schema })
-      }
-    }
-    await visit(subject, definition)
-    return { type: definition.schemaType ?? 'AVRO', text: definition.schema, dependencies }
   }
 }
 

@@ -7,6 +7,7 @@
  * - An import writes only what the registry lacks, so it can be run again after any step.
  * - It writes nothing if the registry has another schema under one of its ids or versions.
  */
+import type { RegistrySchema, RegistryVersion } from '../../apply/schemas/registry-api.ts'
 import { urlPath } from '../../base/http/url-path.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
@@ -24,8 +25,6 @@ import {
   type RegistryClient,
   RegistryResponseError,
   type RegistryRun,
-  type RegistrySchema,
-  type RegistryVersion,
   subjectVersionKey,
 } from './registry-client.ts'
 import { readText } from './schema-files.ts'

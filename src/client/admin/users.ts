@@ -31,14 +31,15 @@ export async function listUsers(client: KafkaClient): Promise<DescribedUser[]> {
   }))
 }
 
-/** Sets the password of a user, who need not exist yet, for all mechanisms. Returns the error, if any. */
+/** Sets the password of a user, who need not exist yet. Returns the error, if any. */
 export async function setPassword(
   client: KafkaClient,
   name: string,
   password: string,
   random: Random,
+  mechanisms: readonly number[] = Object.values(ScramMechanism),
 ): Promise<KafkaError | undefined> {
-  for (const mechanism of Object.values(ScramMechanism)) {
+  for (const mechanism of mechanisms) {
     const salted = await saltPassword(mechanism, password, random)
     const errors = await alter(client, { deletions: [], upsertions: [{ name, mechanism, ...salted }] })
     if (errors.has(name)) return errors.get(name)

@@ -114,7 +114,7 @@ export function planAclDeletion(
 }
 
 /** Returns the error for a rule that cannot be added. */
-function validateAcl(acl: Acl): KafkaError | undefined {
+export function validateAcl(acl: Acl): KafkaError | undefined {
   const { resourceType, resourceName, patternType, principal, host, operation, permission } = acl
   if (resourceType === ResourceType.CLUSTER && resourceName !== CLUSTER_NAME)
     return refusal(`The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`)

@@ -4,14 +4,15 @@ import { bootstrapUsersOf, upsertionOf } from '../../broker/authentication/boots
 import type { BrokerContext } from '../../broker/dispatch/broker-context.ts'
 import { upsertCredentials } from '../../cluster/controller/credential-alteration.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
+import { aclKey } from '../../security/acls.ts'
 import { isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
 import type { ResetTarget } from './reset-target.ts'
 
-/** Leaves only the users of the settings, with their first passwords. These users stay logged in. */
-export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
+/** Leaves only the users of the options, with their first passwords. These users stay logged in. */
+export function restoreUsers({ nodes, declared }: ResetTarget): Promise<void> {
   return nodes.onController(async context => {
     const { credentials } = context.cluster.metadata
-    const first = bootstrapUsersOf(context.config)
+    const first = [...new Map([...(declared?.readAccess().users ?? []), ...bootstrapUsersOf(context.config)])]
     const others = [...credentials.users].filter(user => !first.some(([name]) => name === user))
     const removals = others.flatMap(user =>
       Array.from(
@@ -35,13 +36,18 @@ export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
   })
 }
 
-/** Removes ACLs, delegation tokens, access keys, and the roles of the key-value store. */
-export function removeAccessRules({ nodes }: ResetTarget): Promise<void> {
+/** Leaves only the declared ACLs. Removes delegation tokens, access keys, and the roles of the store. */
+export function removeAccessRules({ nodes, declared }: ResetTarget): Promise<void> {
   return nodes.onController(context => {
     const { acls, tokens, accessKeys, storeAccess } = context.cluster.metadata
     const { isEnabled, users, roles } = storeAccess
+    const first = new Map(declared?.declaration.acls.map(({ acl }) => [aclKey(acl), acl]))
+    const others = acls.all.filter(acl => !first.has(aclKey(acl)))
     return change(context, [
-      ...acls.all.map(acl => ({ type: 'acl', acl, isRemoved: true }) as const),
+      ...others.map(acl => ({ type: 'acl', acl, isRemoved: true }) as const),
+      ...[...first.values()]
+        .filter(acl => !acls.has(aclKey(acl)))
+        .map(acl => ({ type: 'acl', acl, isRemoved: false }) as const),
       ...Array.from(tokens.all, ([tokenId]) => ({ type: 'delegationToken', tokenId, value: null }) as const),
       ...Array.from(
         accessKeys.keys(),

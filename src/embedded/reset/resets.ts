@@ -1,6 +1,7 @@
 /** Resets a running broker or cluster, by carrying out one column of the table in `kinds`. */
 import { rejectArgument, requireOptions } from '../../base/arguments.ts'
 import { createBuckets } from '../buckets.ts'
+import { createDeclared } from '../declared-contents.ts'
 import { createTopics } from '../topics.ts'
 import { KEPT, STATE_KINDS } from './kinds.ts'
 import type { ResetTarget } from './reset-target.ts'
@@ -23,9 +24,10 @@ export class Resets {
     this.#target = target
   }
 
-  /** Creates the topics and buckets of the options, except those that a data folder already has. */
+  /** Creates what the options declare, except what a data folder already has. */
   async createInitialContents(): Promise<void> {
     const { nodes, topics } = this.#target
+    await createDeclared(this.#target)
     const missing = topics.filter(({ name }) => !nodes.newest.cluster.metadata.findTopic(name))
     await createTopics(nodes, missing)
     await createBuckets(this.#target)
@@ -40,6 +42,7 @@ export class Resets {
     const resetting = this.#last.then(() =>
       this.#target.gaps.whileHidden(async () => {
         for (const step of steps) await step(this.#target)
+        await createDeclared(this.#target)
       }),
     )
     this.#last = resetting.catch(() => {})

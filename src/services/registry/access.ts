@@ -41,12 +41,7 @@ export class RegistryAccess implements SchemaAccess {
   request<Result>(method: string, url: string, fields?: object): Promise<Result> {
     const { rights, signal } = this.#options
     const parts = method === 'GET' && this.#readsLocally ? local(this.#options.parts) : this.#options.parts
-    const read = async (bytesMax: number) => {
-      const bytes = Buffer.from(JSON.stringify(fields ?? null))
-      if (bytes.length <= bytesMax) return bytes
-      throw new HttpError(jsonResponse(413, { error: `the request has more than ${bytesMax} bytes` }))
-    }
-    const request = { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
+    const request = localRequestOf(method, url, fields, signal)
     return this.#explaining(() => callRoute(request, rights, parts) as Promise<Result>)
   }
 
@@ -120,6 +115,16 @@ export class RegistryAccess implements SchemaAccess {
       throw new HttpError(jsonResponse(error.status, { error: name, message: error.message }))
     }
   }
+}
+
+/** Returns a request to the REST API that has not come through a socket. */
+export function localRequestOf(method: string, url: string, fields: object | undefined, signal: AbortSignal) {
+  const read = async (bytesMax: number) => {
+    const bytes = Buffer.from(JSON.stringify(fields ?? null))
+    if (bytes.length <= bytesMax) return bytes
+    throw new HttpError(jsonResponse(413, { error: `the request has more than ${bytesMax} bytes` }))
+  }
+  return { method, url, signal, header: () => undefined, body: { ...NO_BODY, read } }
 }
 
 /** Returns the parts with a store whose reads ask no leader. */

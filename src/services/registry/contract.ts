@@ -32,8 +32,10 @@ export interface SchemaAccess {
   fromJson(subject: string, json: string, message?: string): Promise<Buffer>
 }
 
-/** The registry, for the program that embeds a broker. It needs no rights. */
+/** The registry, for the program that starts or embeds a broker. It needs no rights. */
 export interface RegistryControl {
+  /** Calls the REST API without a socket. An error has Confluent's `error_code` as its `code`. */
+  request<Result>(method: string, url: string, body?: object): Promise<Result>
   /** Returns the schema with an id or a GUID. */
   findSchema(id: number | string, subject: string): Promise<SchemaSource | undefined>
   /** Writes to `host.testing.pastTopics`, on one broker, before a full `reset()` deletes the topics. */

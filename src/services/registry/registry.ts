@@ -13,10 +13,10 @@ import type { HealthCheck } from '../../base/health-check.ts'
 import { SchedulingGroup } from '../../base/scheduling/scheduling-group.ts'
 import { implement } from '../contract.ts'
 import type { Service, ServiceHost } from '../service.ts'
-import { RegistryAccess } from './access.ts'
+import { localRequestOf, RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { SchemaRegistry, UncheckedRegistry } from './contract.ts'
-import { REGISTRY_ROUTES, registryApi } from './http/api.ts'
+import { callRoute, REGISTRY_ROUTES, registryApi, registryErrorOf } from './http/api.ts'
 import { BodyLimiter } from './http/body-limiter.ts'
 import { RegistryRights } from './http/rights.ts'
 import { SchemaStore } from './log/store.ts'
@@ -69,6 +69,12 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
         return new RegistryAccess({ clock, parts, analyzer, rights, signal, onError })
       }),
       implement(UncheckedRegistry, () => ({
+        request: <Result>(method: string, url: string, body?: object) =>
+          callRoute(
+            localRequestOf(method, url, body, new AbortController().signal),
+            RegistryRights.all(host.auth),
+            parts,
+          ).catch(error => Promise.reject(registryErrorOf(error))) as Promise<Result>,
         findSchema: (id, subject) =>
           store.read(view => {
             const schema = findByTag(view.state, id, subject)?.schema

@@ -64,6 +64,9 @@ controller.quorum.voters: 1@{{ $name }}-1.{{ $domain }}:9093,2@{{ $name }}-2.{{ 
 controller.quorum.bootstrap.servers: {{ $domain }}:9093
 default.replication.factor: 3
 min.insync.replicas: 2
+{{- if .Values.apply.declaration }}
+loggerhead.apply.file: /etc/loggerhead/apply/cluster.yaml
+{{- end }}
 {{- if .Values.tls.existingSecret }}
 ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
 ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}

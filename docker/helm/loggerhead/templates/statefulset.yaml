@@ -18,7 +18,12 @@ spec:
   template:
     metadata:
       labels: {{- include "loggerhead.selector" . | nindent 8 }}
-      annotations: {{ toJson .Values.podAnnotations }}
+      {{- $annotations := deepCopy .Values.podAnnotations }}
+      {{- if .Values.apply.declaration }}
+      {{- /* A broker reads the file only when it starts. */}}
+      {{- $_ := set $annotations "checksum/apply" (toJson .Values.apply | sha256sum) }}
+      {{- end }}
+      annotations: {{ toJson $annotations }}
     spec:
       {{- include "loggerhead.pod" . | nindent 6 }}
       affinity: {{ toJson .Values.affinity }}
@@ -110,12 +115,28 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/loggerhead }
             - { name: tmp, mountPath: /tmp }
+            {{- if .Values.apply.declaration }}
+            - { name: apply, mountPath: /etc/loggerhead/apply, readOnly: true }
+            {{- end }}
+            {{- if .Values.apply.existingSecret }}
+            - { name: passwords, mountPath: /etc/loggerhead/passwords, readOnly: true }
+            {{- end }}
             {{- if .Values.tls.existingSecret }}
             - { name: tls, mountPath: /etc/loggerhead/tls, readOnly: true }
             {{- end }}
       volumes:
         - name: tmp
           emptyDir: {}
+        {{- if .Values.apply.declaration }}
+        - name: apply
+          configMap:
+            name: {{ $name }}-apply
+        {{- end }}
+        {{- with .Values.apply.existingSecret }}
+        - name: passwords
+          secret:
+            secretName: {{ . }}
+        {{- end }}
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret:

@@ -7,6 +7,7 @@ import {
   aclCodeName,
   CLUSTER_NAME,
   PatternType,
+  principalNamed,
   ResourceType,
 } from '../../../security/acl.ts'
 import type { AclFilter } from '../../../security/acl-filter.ts'
@@ -112,7 +113,7 @@ function resourcesFrom(options: AclOptions): Resource[] {
     [CLUSTER, options.cluster ? [CLUSTER_NAME] : []],
     [TRANSACTIONAL_ID, options.transactionalId],
     [DELEGATION_TOKEN, options.delegationToken],
-    [USER, options.userPrincipal.map(principalFrom)],
+    [USER, options.userPrincipal.map(principalNamed)],
   ]
   return named.flatMap(([resourceType, names]) => names.map(resourceName => ({ resourceType, resourceName })))
 }
@@ -123,14 +124,9 @@ function subjectsFrom(
   hosts: readonly string[],
 ): Subject[] {
   if (principals.length + hosts.length === 0) return []
-  return orAny<string | null>(principals.map(principalFrom), null).flatMap(principal =>
+  return orAny<string | null>(principals.map(principalNamed), null).flatMap(principal =>
     orAny<string | null>(hosts, null).map(host => ({ permission, principal, host })),
   )
-}
-
-/** Adds the type of a principal if it is missing. The name in a certificate can contain a colon itself. */
-function principalFrom(text: string): string {
-  return /^[A-Za-z]+:/.test(text) ? text : `User:${text}`
 }
 
 /** Returns the principal of a new rule. It is missing if only the address is given. */

@@ -13,11 +13,19 @@ import type { HostAuth } from '../../service.ts'
 import { RegistryError } from '../state/errors.ts'
 import { isContext, topicOfSubject } from '../state/subjects.ts'
 
+type RegistryAuth = Pick<HostAuth, 'audit' | 'allows' | 'authorize'>
+
 export class RegistryRights {
-  readonly #auth: HostAuth
+  readonly #auth: RegistryAuth
   readonly #principal: Principal
 
-  constructor(auth: HostAuth, principal: Principal) {
+  /** Returns the rights of the broker itself. What it registers counts towards no user's share. */
+  static all({ audit }: HostAuth): RegistryRights {
+    const auth = { audit, allows: () => true, authorize: () => true }
+    return new RegistryRights(auth, { user: 'ANONYMOUS', host: '' })
+  }
+
+  constructor(auth: RegistryAuth, principal: Principal) {
     this.#auth = auth
     this.#principal = principal
   }

@@ -1,0 +1,219 @@
+/**
+ * Decides which steps bring a cluster to its declaration. Pure.
+ *
+ * Invariants:
+ * - No step deletes anything, resets a setting that is not declared, or changes a password.
+ * - After all steps, the next plan is empty. So an interrupted run can simply be repeated.
+ * - ACLs come last, because they may take rights from the caller.
+ */
+import type { AdminNewTopic } from '../client/topics.ts'
+import { type Acl, aclText } from '../security/acl.ts'
+import { aclKey } from '../security/acls.ts'
+import { ScramMechanism } from '../security/credentials.ts'
+import {
+  configTextsOf,
+  type Declaration,
+  type DeclaredQuota,
+  type DeclaredResource,
+  type DeclaredSubject,
+  type DeclaredTopic,
+  type DeclaredUser,
+  entityName,
+} from './declaration.ts'
+import type { DeclarationProblem } from './problems.ts'
+import { isRefusal, type SchemaVerdict, summaryOf } from './schemas/schema-files.ts'
+import { type ConfigurableKind, findRisk, isSameValue } from './setting-changes.ts'
+
+/** What a cluster has of the declared things. */
+export interface ClusterState {
+  readonly topics: ReadonlyMap<string, PresentTopic>
+  readonly groups: ReadonlyMap<string, PresentSettings>
+  readonly subjects: ReadonlyMap<string, PresentSubject>
+  /** The mechanisms for which each user has a password. */
+  readonly users: ReadonlyMap<string, readonly number[]>
+  /** By `aclKey`. */
+  readonly acls: ReadonlySet<string>
+  /** By `entityName`. */
+  readonly quotas: ReadonlyMap<string, ReadonlyMap<string, number>>
+}
+
+/** The settings in effect. A secret value is null, and `isOwn` is false for a default. */
+export type PresentSettings = ReadonlyMap<string, { readonly value: string | null; readonly isOwn: boolean }>
+
+export interface PresentTopic {
+  readonly partitions: number
+  readonly replicas: number
+  readonly config: PresentSettings
+}
+
+export interface PresentSubject {
+  readonly hasVersions: boolean
+  readonly compatibility: string | undefined
+  /** What the registry says about each declared file. */
+  readonly verdicts: readonly SchemaVerdict[]
+}
+
+type StepAction =
+  | { action: 'create-topic'; topic: AdminNewTopic; declared: DeclaredTopic }
+  | { action: 'add-partitions'; partitions: number }
+  | { action: 'configure'; kind: ConfigurableKind; values: Map<string, string>; declared: DeclaredResource }
+  | { action: 'set-compatibility'; level: string }
+  | { action: 'register-schema'; subject: DeclaredSubject }
+  | { action: 'create-user'; password: DeclaredUser['password']; mechanisms: readonly number[] }
+  | { action: 'set-quotas'; quota: DeclaredQuota }
+  | { action: 'create-acl'; acl: Acl }
+
+export type ApplyStep = Readonly<StepAction> & {
+  /** The name of the topic, group, subject, user or entity. */
+  readonly name: string
+  readonly place: string
+  readonly description: string
+  /** Whether the step adds something that the cluster lacks altogether. A start takes only such steps. */
+  readonly isCreation: boolean
+  /** Why the step needs the user's consent. */
+  readonly risks?: readonly string[]
+}
+
+export interface ApplyPlan {
+  readonly steps: readonly ApplyStep[]
+  /** The differences that no step can remove. */
+  readonly conflicts: readonly DeclarationProblem[]
+}
+
+export function planChanges(declaration: Declaration, state: ClusterState): ApplyPlan {
+  const { topics, groups, subjects, users, quotas, acls } = declaration
+  const present = topics.flatMap(topic => {
+    const found = state.topics.get(topic.name)
+    return found ? [[topic, found] as const] : []
+  })
+  const steps = [
+    ...topics.filter(({ name }) => !state.topics.has(name)).map(creationOf),
+    ...present.flatMap(([topic, found]) => growthOf(topic, found)),
+    ...present.flatMap(([topic, found]) => configurationOf('topic', topic, found.config)),
+    ...groups.flatMap(group => configurationOf('group', group, state.groups.get(group.name)!)),
+    ...subjects.flatMap(subject => registrationOf(subject, state.subjects.get(subject.name)!)),
+    ...users.flatMap(user => userCreationOf(user, state.users.get(user.name))),
+    ...quotas.flatMap(quota => quotaChangeOf(quota, state.quotas.get(entityName(quota.entity)))),
+    ...acls
+      .filter(({ acl }) => !state.acls.has(aclKey(acl)))
+      .map(({ acl, place }) => aclCreationOf(acl, place)),
+  ]
+  const conflicts = [
+    ...present.flatMap(([topic, found]) => conflictsOf(topic, found)),
+    ...subjects.flatMap(({ name, place }) =>
+      state.subjects
+        .get(name)!
+        .verdicts.filter(isRefusal)
+        .map(verdict => ({ place, message: [summaryOf(verdict), ...verdict.messages].join(': ') })),
+    ),
+  ]
+  return { steps, conflicts }
+}
+
+function creationOf(declared: DeclaredTopic): ApplyStep {
+  const { name, place, partitions, replicas } = declared
+  const configs = configTextsOf(declared)
+  const details = [
+    ...(partitions ? [`partitions=${partitions.value}`] : []),
+    ...(replicas ? [`replicas=${replicas.value}`] : []),
+    ...Array.from(configs, ([setting, value]) => `${setting}=${value}`),
+  ]
+  const topic = {
+    name,
+    partitions: partitions?.value ?? -1,
+    replicationFactor: replicas?.value ?? -1,
+    configs,
+  }
+  const description = `create topic ${name}${details.length > 0 ? `: ${details.join(', ')}` : ''}`
+  return { action: 'create-topic', topic, declared, name, place, description, isCreation: true }
+}
+
+function growthOf({ name, partitions }: DeclaredTopic, present: PresentTopic): ApplyStep[] {
+  if (!partitions || partitions.value <= present.partitions) return []
+  const { value, place } = partitions
+  const description = `add partitions to topic ${name}: ${present.partitions} → ${value}`
+  const risks = ['keys move to other partitions, which breaks their order, and this cannot be undone']
+  return [{ action: 'add-partitions', partitions: value, name, place, description, isCreation: false, risks }]
+}
+
+function conflictsOf({ name, partitions, replicas }: DeclaredTopic, present: PresentTopic) {
+  const conflicts: DeclarationProblem[] = []
+  if (partitions && partitions.value < present.partitions)
+    conflicts.push({
+      place: partitions.place,
+      message: `topic ${name} has ${present.partitions} partitions, and partitions cannot be removed: declare ${present.partitions} instead of ${partitions.value}`,
+    })
+  if (replicas && replicas.value !== present.replicas)
+    conflicts.push({
+      place: replicas.place,
+      message: `topic ${name} has the replication factor ${present.replicas}, and apply moves no replicas: declare ${present.replicas}, or first change it to ${replicas.value} with loggerhead cluster balance --replicas`,
+    })
+  return conflicts
+}
+
+/** A value that only equals the default is set too, so that it no longer depends on the brokers' settings. */
+function configurationOf(kind: ConfigurableKind, declared: DeclaredResource, present: PresentSettings) {
+  const { name, config } = declared
+  const before = (setting: string) => present.get(setting)?.value ?? undefined
+  const after = (setting: string) => config.get(setting)?.value ?? before(setting)
+  const values = new Map(
+    [...configTextsOf(declared)].filter(([setting, value]) => {
+      const found = present.get(setting)
+      return !found?.isOwn || !isSameValue(kind, setting, found.value ?? value, value)
+    }),
+  )
+  const [first] = values.keys()
+  if (first === undefined) return []
+  const changes = Array.from(values, ([setting, value]) => {
+    const origin = present.get(setting)?.isOwn ? '' : ' (default)'
+    return `${setting} ${before(setting) || 'none'}${origin} → ${value}`
+  })
+  const risks = [...(kind === 'topic' ? values.keys() : [])].flatMap(setting => {
+    const risk = findRisk(setting, before, after)
+    return risk ? [`${setting}: ${risk}`] : []
+  })
+  const step: ApplyStep = {
+    ...{ action: 'configure', kind, values, declared, name, risks },
+    place: config.get(first)!.place,
+    description: `configure ${kind} ${name}: ${changes.join(', ')}`,
+    isCreation: kind === 'group' && ![...present.values()].some(({ isOwn }) => isOwn),
+  }
+  return [step]
+}
+
+function registrationOf(subject: DeclaredSubject, present: PresentSubject): ApplyStep[] {
+  const { name, place, compatibility: level } = subject
+  const common = { name, place, isCreation: !present.hasVersions }
+  const steps: ApplyStep[] = []
+  if (level !== undefined && level !== present.compatibility) {
+    const description = `set the compatibility of subject ${name}: ${present.compatibility ?? 'default'} → ${level}`
+    steps.push({ action: 'set-compatibility', level, description, ...common })
+  }
+  if (present.verdicts.some(({ version }) => version === null) && !present.verdicts.some(isRefusal)) {
+    const description = `register ${present.hasVersions ? 'a new version' : 'the first version'} of subject ${name}`
+    steps.push({ action: 'register-schema', subject, description, ...common })
+  }
+  return steps
+}
+
+/** Each mechanism takes a request, so an interrupted run can leave a user with only the first one. */
+function userCreationOf({ name, place, password }: DeclaredUser, present?: readonly number[]): ApplyStep[] {
+  if (present?.includes(ScramMechanism.SHA_512)) return []
+  const mechanisms = present ? [ScramMechanism.SHA_512] : [ScramMechanism.SHA_256, ScramMechanism.SHA_512]
+  const description = present ? `add a password for SCRAM-SHA-512 to user ${name}` : `create user ${name}`
+  return [{ action: 'create-user', password, mechanisms, name, place, description, isCreation: !present }]
+}
+
+function quotaChangeOf(quota: DeclaredQuota, present: ReadonlyMap<string, number> | undefined): ApplyStep[] {
+  const changed = [...quota.values].filter(([key, value]) => present?.get(key) !== value)
+  if (changed.length === 0) return []
+  const name = entityName(quota.entity)
+  const changes = changed.map(([key, value]) => `${key} ${present?.get(key) ?? 'none'} → ${value}`)
+  const description = `set quotas of ${name}: ${changes.join(', ')}`
+  return [{ action: 'set-quotas', quota, name, place: quota.place, description, isCreation: !present }]
+}
+
+function aclCreationOf(acl: Acl, place: string): ApplyStep {
+  const description = `create ACL ${aclText(acl)}`
+  return { action: 'create-acl', acl, name: acl.principal, place, description, isCreation: true }
+}

@@ -1,0 +1,190 @@
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { nodeWorld } from '../../base/node/node-world.ts'
+import { setPassword } from '../../client/admin/users.ts'
+import { KafkaClient } from '../../client/kafka-client.ts'
+import type { BrokerOptions } from '../../index.ts'
+import { ScramMechanism } from '../../security/credentials.ts'
+
+const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+const record = (fields: object[]) => JSON.stringify({ type: 'record', name: 'Order', fields })
+
+async function start(options: BrokerOptions = {}) {
+  const config = { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS', ...options.config }
+  const { broker } = await startLiveBroker({ schemaRegistry: true, ...options, config })
+  const folder = await temporaryFolder()
+  const env: Record<string, string> = { ...broker.env, APP_PASSWORD: 'hunter2' }
+  const write = (name: string, text: string) => writeFile(join(folder, name), text)
+  const run = (...args: string[]) => runCommand(args, { env })
+  const apply = async (text: string, ...flags: string[]) => {
+    await write('cluster.yaml', text)
+    const { code, lines, notes } = await run('apply', join(folder, 'cluster.yaml'), ...flags)
+    return { code, lines, notes: notes.map(note => note.replaceAll(`${folder}/`, '')) }
+  }
+  return { broker, env, write, run, apply }
+}
+
+const EVERYTHING = `
+topics:
+  007:
+    partitions: 2
+    config: { retention.ms: 1d, min.cleanable.dirty.ratio: 0.50, cleanup.policy: [delete, compact] }
+    schemas:
+      value: { file: order.avsc, compatibility: FULL }
+groups:
+  workers: { config: { share.renew.acknowledge.enable: FALSE } }
+users:
+  app: { password: { env: APP_PASSWORD } }
+acls:
+  - { principal: app, allow: read, topic: 007, group: app-* }
+quotas:
+  - { user: app, clientId: <default>, producer_byte_rate: 1MiB }
+`
+
+test('creates all that a file declares, and then finds no difference', { tags: 'system' }, async () => {
+  const { broker, env, write, apply } = await start()
+  await write('order.avsc', record([]))
+  const steps = [
+    'create topic 007: partitions=2, retention.ms=86400000, min.cleanable.dirty.ratio=0.50, cleanup.policy=delete,compact',
+    'configure group workers: share.renew.acknowledge.enable true (default) → FALSE',
+    'set the compatibility of subject 007-value: default → FULL',
+    'register the first version of subject 007-value',
+    'create user app',
+    'set quotas of client-id=<default>,user=app: producer_byte_rate none → 1048576',
+    'create ACL ALLOW User:app READ on TOPIC 007',
+    'create ACL ALLOW User:app READ on GROUP app-… (prefix)',
+  ]
+  const planned = steps.map(step => `to do: ${step}`)
+  expect(await apply(EVERYTHING, '--dry-run')).toEqual({ code: 0, lines: planned, notes: [] })
+  expect(await apply(EVERYTHING, '--check')).toEqual({ code: 3, lines: planned, notes: [] })
+  expect(broker.topics({ internal: true })).toEqual([])
+
+  expect(await apply(EVERYTHING)).toEqual({ code: 0, lines: steps.map(step => `done: ${step}`), notes: [] })
+  expect(broker.topic('007')?.config).toMatchObject({ 'min.cleanable.dirty.ratio': '0.5' })
+  delete env.APP_PASSWORD
+  for (const flags of [['--check'], []])
+    expect(await apply(EVERYTHING, ...flags)).toEqual({
+      code: 0,
+      lines: ['the cluster matches the file'],
+      notes: [],
+    })
+})
+
+test('finishes a user whose creation was interrupted, and changes no password', async () => {
+  const { broker, apply } = await start()
+  const client = new KafkaClient({ bootstrap: broker.listeners, world: nodeWorld() })
+  await setPassword(client, 'half', 'hunter2', client.random, [ScramMechanism.SHA_256])
+  await setPassword(client, 'whole', 'another', client.random).finally(() => client.close())
+  const file = 'users: { half: &user { password: { env: APP_PASSWORD } }, whole: *user }'
+  expect((await apply(file)).lines).toEqual(['done: add a password for SCRAM-SHA-512 to user half'])
+  expect((await apply(file, '--check')).code).toBe(0)
+})
+
+test('leaves alone what the file does not declare', async () => {
+  const { broker, apply } = await start({
+    topics: ['other', { name: 'orders', config: { 'segment.ms': 9 } }],
+  })
+  const { lines } = await apply('topics: { orders: { config: { retention.ms: -1 } } }', '--json')
+  expect(JSON.parse(lines[0]!)).toMatchObject({
+    steps: [{ action: 'configure', name: 'orders', risks: [], done: true }],
+    problems: [],
+  })
+  expect(broker.topics().map(({ name, config }) => [name, config])).toEqual([
+    ['orders', { 'segment.ms': '9', 'retention.ms': '-1' }],
+    ['other', {}],
+  ])
+})
+
+test.each(['partitions: 2', 'config: { retention.ms: 1h }', 'config: { cleanup.policy: compact }'])(
+  'changes nothing without --yes if a topic gets %s',
+  async change => {
+    const { broker, apply } = await start({ topics: ['orders'] })
+    const before = broker.topics()
+    const file = `topics: { new: {}, orders: { ${change} } }`
+    const refused = await apply(file)
+    expect([refused.code, refused.notes.at(-1)]).toEqual([1, expect.stringContaining('add --yes')])
+    expect(broker.topics()).toEqual(before)
+    expect((await apply(file, '--yes')).code).toBe(0)
+    expect((await apply(file, '--check')).code).toBe(0)
+  },
+)
+
+test.each([
+  [
+    '  b:\n    config:\n      segment.ms: 9\n      retention.mss: 1',
+    /^cluster.yaml:6:7: .*did you mean retention.ms/,
+  ],
+  [
+    '  b:\n    config:\n      segment.ms: soon',
+    /^cluster.yaml:5:7: cannot create topic b: Invalid value soon/,
+  ],
+  ['  b:\n    replicas: 3', /^cluster.yaml:4:5: .*INVALID_REPLICATION_FACTOR/],
+  ['  old:\n    partitions: 1', /^cluster.yaml:4:5: topic old has 2 partitions/],
+  ['  old:\n    replicas: 2', /^cluster.yaml:4:5: topic old has the replication factor 1/],
+  ['  old:\n    partitions: 9999999', /^cluster.yaml:4:5: cannot add partitions/],
+  [
+    'groups:\n  g:\n    config:\n      share.session.timeout.ms: 1',
+    /^cluster.yaml:6:7: cannot configure group g/,
+  ],
+  ['quotas:\n  - { ip: 10.0.0.1, producer_byte_rate: 1 }', /^cluster.yaml:4:5: cannot set quotas/],
+  ['users:\n  ann:\n    password: { env: UNSET }', /^cluster.yaml:\d:\d: .*set the variable UNSET/],
+])('changes nothing if the cluster refuses %j', async (rest, note) => {
+  const { broker, apply } = await start({ topics: [{ name: 'old', partitions: 2 }] })
+  const { code, notes } = await apply(`topics:\n  a:\n${rest}`, '--yes')
+  expect([code, notes]).toEqual([1, [expect.stringMatching(note), 'nothing was changed']])
+  expect(broker.topics().map(({ name }) => name)).toEqual(['old'])
+})
+
+test('exits with 2 for an invalid file, before it connects', async () => {
+  const result = await runCommand(['apply', '-', '--brokers', '127.0.0.1:1'], { input: '\ntopic: {}' })
+  expect([result.code, result.notes]).toEqual([2, ['<stdin>:2:1: topic is unknown, did you mean topics?']])
+})
+
+test('refuses an incompatible schema, unless the file also lifts the check', { tags: 'system' }, async () => {
+  const { broker, write, apply } = await start()
+  const file = (more = '') => `topics:\n  orders:\n    schemas:\n      value: { file: order.avsc${more} }\n`
+  await write('order.avsc', record([]))
+  await apply(file())
+  await write('order.avsc', record([{ name: 'id', type: 'int' }]))
+  const refused = await apply(`${file()}  new:`)
+  expect([refused.code, refused.notes[0]]).toEqual([
+    1,
+    expect.stringMatching(/^cluster.yaml:4:7: .*not compatible/),
+  ])
+  expect(broker.topic('new')).toBeUndefined()
+  expect((await apply(file(', compatibility: NONE'))).lines.at(-1)).toContain('done: register a new version')
+})
+
+test('registers the files that a Protobuf schema imports', { tags: 'system' }, async () => {
+  const { write, run, apply } = await start()
+  await write('money.proto', 'syntax = "proto3"; message Money { int32 cents = 1; }')
+  await write('order.proto', 'syntax = "proto3"; import "money.proto"; message Order { Money price = 1; }')
+  const file = 'topics: { orders: { schemas: { value: { file: order.proto } } } }'
+  expect((await apply(file)).code).toBe(0)
+  expect((await apply(file, '--check')).code).toBe(0)
+  expect((await run('schema', 'list')).lines.join()).toContain('money.proto')
+})
+
+test('creates all ACLs even if the first one locks the caller out, and then changes nothing', async () => {
+  const config = { 'super.users': 'User:root', 'allow.everyone.if.no.acl.found': true }
+  const { broker, apply } = await start({ config })
+  const acls = `acls:
+  - { principal: root, allow: all, cluster: true }
+  - { principal: ANONYMOUS, allow: [describe, create], cluster: true }`
+  expect((await apply(`${acls}\nusers: { app: { password: { env: APP_PASSWORD } } }`)).code).toBe(0)
+  const refused = await apply(`${acls}\n  - { principal: app, allow: read, topic: a }\ntopics: { a: {} }`)
+  expect(refused.notes[0]).toMatch(/^cluster.yaml:4:5: .*needs the right ALTER on the cluster/)
+  expect(broker.topics()).toEqual([])
+})
+
+test('names the line of the ACLs if the cluster has no authorizer', async () => {
+  const { broker, apply } = await start({ config: { 'authorizer.class.name': undefined } })
+  const { code, notes } = await apply(
+    'topics: { a: {} }\nacls:\n  - { principal: app, allow: read, topic: a }',
+  )
+  expect([code, notes[0]]).toEqual([1, expect.stringMatching(/^cluster.yaml:3:5: ACLs: .*SECURITY_DISABLED/)])
+  expect(broker.topics()).toEqual([])
+})
