@@ -125,6 +125,7 @@ export interface BrokerExtensions {
   readonly onJoining: (reason: () => string) => void
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
+  readonly describePorts: BrokerContext['describePorts']
   readonly recordChecks: RecordChecks
   readonly snapshotParticipant: SnapshotParticipant | undefined
   health(): readonly HealthCheck[]
@@ -543,6 +544,7 @@ function contextOf(
     serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     subscriptions: start.extensions?.snapshotParticipant,
+    describePorts: start.extensions?.describePorts,
     health: () => [],
     problemsOf: async nodeId => ({ nodeId, warnings: [], full: [], twins: [] }),
     remote: undefined,

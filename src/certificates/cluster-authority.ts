@@ -15,6 +15,7 @@ import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import { logFingerprint } from '../security/key-store/fingerprint.ts'
 import { type KeyStoreIdentity, parseIdentity } from '../security/key-store/key-store.ts'
 import { validityOf } from './acme/issued.ts'
 import { renewalTimeOf } from './acme/schedule.ts'
@@ -58,7 +59,7 @@ export class ClusterAuthority {
 
   /** Gets a certificate for this broker if it needs one. */
   async renew(hosts: readonly string[], isForced = false): Promise<void> {
-    const { records, clock, random } = this.#options
+    const { records, clock, random, logger, hasClients } = this.#options
     const current = records.read(RECORD)?.current
     if (!current) return
     const isOther = this.#signer?.chain !== current.chain
@@ -68,13 +69,15 @@ export class ClusterAuthority {
         chain: current.chain,
         authority: CertificateAuthority.from(current.chain, key, random)!,
       }
+      if (hasClients) logFingerprint(logger, this.#signer.authority.certificate)
     }
     const now = clock.wall()
     // The age is negative after the clock was set back.
     const ageMs = now + LIFETIME_MS - (this.identity?.endsAt ?? 0)
     if (!isOther && !isForced && ageMs > -BACKDATE_MS / 2 && ageMs < LIFETIME_MS / 2) return
-    const { key, certificate } = this.#signer!.authority.issue(hosts, 1, now)
-    this.identity = parseIdentity(key, certificate, null)
+    const { key, certificate, authority } = this.#signer!.authority.issue(hosts, 1, now)
+    // With the authority in the handshake, a new client needs only its fingerprint.
+    this.identity = parseIdentity(key, certificate + authority, null)
   }
 
   /** Takes the next step that needs no operator. Only the controller calls this. */

@@ -56,13 +56,16 @@ export function cliFailureOf(error: unknown): CliFailure {
   return failed(isError(error) ? (error.stack ?? error.message) : String(error))
 }
 
+export const UNKNOWN_AUTHORITY_ADVICE =
+  "name its authority with --tls-ca FILE, or with --tls-fingerprint and what loggerhead certificate fingerprint prints on a broker's host"
+
 /** Advice for problems with TLS and logins. */
 const securityAdvice: Readonly<Record<string, string>> = {
   'tls-required':
     'encrypt the connection with --tls-ca FILE, which names the authority to trust, or with --tls',
   'login-required': 'name a user with --user, a profile with --profile, or a file with --command-config',
   'no-tls': 'does this port have TLS? Otherwise leave out --tls and --tls-ca, or choose another port',
-  'unknown-authority': 'name the file with the certificate of its authority with --tls-ca',
+  'unknown-authority': UNKNOWN_AUTHORITY_ADVICE,
   'wrong-name': 'connect to one of these names with --brokers, or correct advertised.listeners of the broker',
   expired: 'the broker needs a new certificate, unless the clock of this machine is wrong',
   'refused-certificate': 'show a certificate that the broker trusts with --tls-cert and --tls-key',

@@ -86,5 +86,5 @@ test('the certificate is renewed while the broker runs', async () => {
   await expect.poll(() => timers.length, { timeout: 10_000 }).toBe(1)
   expect(read()).not.toBe(first)
   rmSync(data, { recursive: true })
-  expect(lines).toEqual([])
+  expect(lines).toEqual([expect.stringMatching(/^info authority-fingerprint: .* sha256:\w{64}$/)])
 })

@@ -3,6 +3,7 @@
  * authority in the data folder. The log says how clients trust it. If `loggerhead.certificates.source` names
  * another source, the option only turns TLS on.
  */
+
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
@@ -11,6 +12,7 @@ import {
   localCertificatesIn,
   renewLocalCertificates,
 } from '../base/node/local-authority.ts'
+import { logFingerprint } from '../security/key-store/fingerprint.ts'
 import { hasSasl, isLoopback, type SecurityProtocol } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { UsageError } from './failure.ts'
@@ -77,7 +79,7 @@ export async function keepCertificates(config: Config, clock: Clock, logger: Log
       )
     renew().catch(report).finally(renewLater)
   }
-  await renew()
+  logFingerprint(logger, await renew())
   renewLater()
 }
 

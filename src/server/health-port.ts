@@ -11,7 +11,7 @@
 import { errorMessageOf } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
 import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/admission.ts'
-import { httpScheme } from '../services/endpoints.ts'
+import { type Endpoint, httpScheme } from '../services/endpoints.ts'
 import { OPEN_SERVICES_TEXT } from '../services/http-port-texts.ts'
 import type { Config } from '../settings/load.ts'
 import { refuseCrossSite } from './cross-site.ts'
@@ -36,6 +36,10 @@ export function isMonitoringPath(path: string): boolean {
   return PROBE_PATH.test(path) || METRICS_PATH.test(path)
 }
 
+export function healthEndpointsOf(config: Config, port = config.value(SETTING)): Endpoint[] {
+  return port < 0 ? [] : [{ scheme: httpScheme(config), host: config.value('loggerhead.http.host'), port }]
+}
+
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
   const { isOpen } = admissionPolicyOf({ config, settings: config }).remote
@@ -52,8 +56,7 @@ export function openHealthPort(
   running: () => LoginSettings | undefined = () => undefined,
 ): Promise<OpenPort> {
   const { config, limiter, hostNames } = context
-  const [host, port] = [config.value('loggerhead.http.host'), config.value(SETTING)]
-  const endpoints = port < 0 ? [] : [{ scheme: httpScheme(config), host, port }]
+  const endpoints = healthEndpointsOf(config)
   const guarded = refuseCrossSite(routes, {
     hostNames,
     needsLogin: async () => admissionPolicyOf(running() ?? { config, settings: config }).needsLogin,

@@ -19,6 +19,7 @@ import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { BrokerServices } from '../protocol/messages/describe-services.ts'
 import type { ContractKey } from '../services/contract.ts'
 import { isHttp, registeredEndpoints } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
@@ -75,6 +76,18 @@ export class HostedService {
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
     this.topic = this.#internalTopicOf(definition.state)
+  }
+
+  /** Returns its port as DescribeServices shows it. */
+  describePort(): BrokerServices['ports'][number] | undefined {
+    if (!this.#servedPort) return undefined
+    const { name, endpoints, advertised = [] } = this.#servedPort
+    const usual = endpoints[0]?.port ?? 0
+    return {
+      name,
+      listeners: [...endpoints],
+      advertised: advertised.map(one => ({ ...one, port: one.port || usual })),
+    }
   }
 
   /** The addresses that its port has bound. */

@@ -30,6 +30,7 @@ import { jsonResponse } from '../services/router.ts'
 import { bindHosts, isLoopback } from '../settings/listeners.ts'
 import { type Config, ConfigError } from '../settings/load.ts'
 import { switchOf } from '../settings/service-switches.ts'
+import type { BrokerInstance } from './broker-instance.ts'
 import { refuseCrossSite } from './cross-site.ts'
 
 /** The status of gRPC after which a client tries another server. */
@@ -51,6 +52,7 @@ export interface PortContext extends Pick<ListenerTlsOptions, 'clock' | 'logger'
   readonly hostNames: readonly string[]
   /** Answers a request for `/metrics`. */
   readonly metrics: HttpHandler
+  readonly instance?: BrokerInstance
 }
 
 export interface OpenPort {
@@ -85,9 +87,11 @@ export function openPort(
   port: Port,
   load: () => Promise<PortHandlers>,
 ): Promise<OpenPort> {
-  const { config, limiter, hostNames, metrics } = context
-  const handler: HttpHandler = async request =>
+  const { config, limiter, hostNames, metrics, instance } = context
+  const serve: HttpHandler = async request =>
     port.servesMetrics && METRICS_PATH.test(request.url) ? metrics(request) : (await load()).http(request)
+  // Below the name of a bucket, every path is the key of an object.
+  const handler = instance && !port.hasSubdomains ? instance.identifying(serve) : serve
   const isMonitoringPath = (path: string) =>
     path === '/metrics' ? port.servesMetrics === true : port.healthPaths?.test(path) === true
   const setting = port.originsSetting

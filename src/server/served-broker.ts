@@ -19,8 +19,9 @@ import { SERVICES } from '../services/index.ts'
 import { jsonResponse } from '../services/router.ts'
 import type { Service, ServiceDefinition } from '../services/service.ts'
 import { usesSource } from '../settings/security/certificate-sources.ts'
+import { BrokerInstance } from './broker-instance.ts'
 import { hostNamesOf } from './cross-site.ts'
-import { openHealthPort } from './health-port.ts'
+import { healthEndpointsOf, openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
 import { validatePortAccess } from './port-access.ts'
@@ -34,6 +35,8 @@ export interface ServedBrokerOptions extends HostOptions {
   onLocked?(): void
   /** Returns further conditions for readiness. */
   health?(): readonly HealthCheck[]
+  /** The number of the HTTP port that a supervisor has opened for this broker and its other workers. */
+  sharedHttpPort?: number | undefined
 }
 
 /** A running broker with its ports. */
@@ -60,7 +63,7 @@ export interface ServedBroker {
 
 /** Starts a broker with its ports. If the broker cannot start, they are closed again. */
 export async function startServedBroker(options: ServedBrokerOptions): Promise<ServedBroker> {
-  const { services: definitions = SERVICES as Services, onLocked, health, ...start } = options
+  const { services: definitions = SERVICES as Services, onLocked, health, sharedHttpPort, ...start } = options
   const started = Promise.withResolvers<Broker>()
   started.promise.catch(() => {}) // there may be no service that waits
   const blobs = lazyBlobs(started.promise)
@@ -73,6 +76,8 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
   const routes = new HealthRoutes(services, !start.config.value('loggerhead.console.enable'))
+  const instance = new BrokerInstance(start.config.nodeId, start.random)
+  const monitor = instance.identifying(routes.serve)
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
   const extensions: BrokerExtensions = {
@@ -84,14 +89,21 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         start.config,
         services.flatMap(({ port }) => port ?? []),
       )
-      const context = { ...start, limiter, certificates, hostNames, metrics: routes.serve }
-      healthPort = await openHealthPort(context, routes.serve, () => routes.context)
+      const context = { ...start, limiter, certificates, hostNames, instance, metrics: routes.serve }
+      healthPort = await openHealthPort(context, monitor, () => routes.context)
       const listeners = []
       for (const service of services) listeners.push(...(await service.listen(context)))
       const others = { ...addressesOf(services), http: healthPort?.addresses ?? [] }
       if (usesSource(start.config, 'acme'))
         challengePort = await (await import('./challenge-port.ts')).openChallengePort(context, others)
       return listeners
+    },
+    describePorts() {
+      const listeners = sharedHttpPort
+        ? healthEndpointsOf(start.config, sharedHttpPort)
+        : healthPort!.endpoints
+      const http = { name: 'http', listeners: [...listeners], advertised: [] }
+      return { instanceId: instance.id, ports: [http, ...services.flatMap(one => one.describePort() ?? [])] }
     },
     onJoining: reason => routes.join(reason),
     onReplica(topic) {
@@ -111,7 +123,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
       broker,
       http: healthPort?.addresses ?? [],
       ports: addressesOf(services),
-      monitor: routes.serve,
+      monitor,
       ...accessTo(services, broker),
       async close() {
         routes.isStopping = true

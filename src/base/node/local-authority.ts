@@ -37,20 +37,26 @@ export function localCertificatesIn(folder: string): LocalCertificates {
   return { authority: resolve(folder, 'authority.pem'), server: resolve(folder, 'server.pem') }
 }
 
-/** Makes the certificates for this machine and the given hosts that are missing in a folder, or end soon. */
+/** Makes the certificates for this machine and the given hosts that are missing in a folder, or end soon.
+ * Returns that of the authority. */
 export async function renewLocalCertificates(
   folder: string,
   hosts: readonly string[],
   now: number,
-): Promise<void> {
+): Promise<X509Certificate> {
   await new NodeDisk().makeDirectory(folder)
   const authority = (await readAuthority(folder, now)) ?? (await makeAuthority(folder, now))
   const names = allHosts(hosts)
   const { server } = localCertificatesIn(folder)
-  const found = certificateIn(await readText(server))
-  if (found && isCurrent(found, now) && isFor(found, authority, names)) return
+  const text = (await readText(server)) ?? ''
+  const found = certificateIn(text)
+  // With the authority in the handshake, a new client needs only its fingerprint.
+  const root = authority.certificate.toString()
+  if (found && isCurrent(found, now) && isFor(found, authority, names) && text.endsWith(root))
+    return authority.certificate
   const { key, certificate } = authority.issue(names, SERVER_DAYS, now)
-  await writePrivateFile(server, key + certificate)
+  await writePrivateFile(server, key + certificate + root)
+  return authority.certificate
 }
 
 async function readAuthority(folder: string, now: number): Promise<CertificateAuthority | undefined> {

@@ -13,6 +13,7 @@ import type { TransactionCoordinator } from '../../coordinator/transaction-coord
 import type { LazyKvNode } from '../../kv/node/lazy-kv-node.ts'
 import type { ApiVersion } from '../../protocol/messages/api-versions.ts'
 import type { NodeProblems } from '../../protocol/messages/describe-health.ts'
+import type { BrokerServices } from '../../protocol/messages/describe-services.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { SettingsAgreement } from '../../settings/agreement.ts'
@@ -79,6 +80,8 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly traces: AppendTraces
   /** Undefined in a broker without services. */
   readonly subscriptions: SnapshotParticipant | undefined
+  /** Returns the ports of the server around the broker. Undefined in a broker without services. */
+  readonly describePorts: (() => Pick<BrokerServices, 'instanceId' | 'ports'>) | undefined
   /** Returns the health checks that have a reason. There are none until the broker has started. */
   health: () => NodeProblems['warnings']
   /** Asks another node what is wrong with it. Never rejects. */

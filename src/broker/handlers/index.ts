@@ -40,6 +40,7 @@ import { describeHealth } from './describe-health.ts'
 import { describeLogDirs } from './describe-log-dirs.ts'
 import { describeProducers } from './describe-producers.ts'
 import { describeQuorum } from './describe-quorum.ts'
+import { describeServices } from './describe-services.ts'
 import { describeShareGroupOffsets } from './describe-share-group-offsets.ts'
 import { describeTopicPartitions } from './describe-topic-partitions.ts'
 import { describeTransactions } from './describe-transactions.ts'
@@ -182,4 +183,5 @@ export const handlers: readonly KafkaHandler[] = [
   listAccessKeys,
   deleteAccessKey,
   revokeUsers,
+  describeServices,
 ]

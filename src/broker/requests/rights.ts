@@ -85,6 +85,7 @@ const rights = {
   DescribeLogDirs: { cluster: DESCRIBE },
   DescribeProducers: { topics: READ },
   DescribeQuorum: { cluster: DESCRIBE },
+  DescribeServices: EVERYONE,
   DescribeShareGroupOffsets: { groups: DESCRIBE, topics: DESCRIBE, inHandler: true },
   DescribeTransactions: { transaction: DESCRIBE, topics: DESCRIBE, inHandler: true },
   DescribeTopicPartitions: { topics: DESCRIBE, inHandler: true },

@@ -45,7 +45,7 @@ const TOP = /^$/
 const CONSUME = /^consume$/
 const PRODUCE = /^produce$/
 const CONNECTING =
-  /^(?:topic|group|cluster|quota|user|acl|transaction|config|profile|s3) |^(?:produce|consume)$/
+  /^(?:topic|group|cluster|quota|user|acl|transaction|config|profile|s3|schema|subscription|volume|files|certificate) |^(?:produce|consume)$/
 /** The commands that have `list` and `delete`. */
 const COLLECTION = /^(?:topic|group|user|acl|profile|schema|subscription|volume|files|s3 key|kv mirror)$/
 /** All commands but those of etcdctl, and `run`, whose line has another command. */
@@ -54,7 +54,7 @@ const OURS = /^(?!kv (?!mirror )|run$)./
 /** The options for the connection that other tools accept before the command. Each has a value. */
 export const leadingOptions: readonly string[] = [
   ...['-b', '--brokers', '--bootstrap-server', '--profile', '--context', '--command-config', '-F'],
-  ...['-X', '--user', '--tls-ca', '--tls-cert', '--tls-key', '--timeout'],
+  ...['-X', '--user', '--tls-ca', '--tls-fingerprint', '--tls-cert', '--tls-key', '--timeout'],
 ]
 
 const commands: readonly CliAlias[] = [
@@ -188,11 +188,7 @@ const connection: readonly CliAlias[] = [
     typed: ['--password'],
     hint: 'other users could see it; type it when asked, or set LOGGERHEAD_PASSWORD',
   },
-  {
-    in: /^kv /,
-    typed: ['-b', '--brokers', '--bootstrap-server', '--profile'],
-    hint: 'name the key-value store with --endpoints, or in ETCDCTL_ENDPOINTS',
-  },
+  { in: /^kv /, typed: ['--bootstrap-server'], means: '--brokers {}' },
 ]
 
 const topicsAndGroups: readonly CliAlias[] = [

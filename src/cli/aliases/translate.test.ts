@@ -67,7 +67,6 @@ test.each([
   ['group --reset-offsets --group g --to-earliest', '--reset-offsets: use loggerhead group seek'],
   ['topic --alter --topic t --partitions 6', 'loggerhead topic add-partitions'],
   ['topic list --password sesame', '--password: other users could see it'],
-  ['kv get a --profile prod', '--profile: name the key-value store with --endpoints'],
   ['-P -t t -K:', '-K: describe the input with a format'],
   ['topic alter t --partitions 6', 'the number to add, not the total'],
   ['cluster decommission 4', 'loggerhead cluster remove ID'],

@@ -10,7 +10,7 @@ import { ApplyRefusedError, type DeclarationProblem, problemText } from '../../a
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
-import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
+import { REGISTRY, withUrlOption } from '../connect/services.ts'
 import { printResult } from '../output/results.ts'
 import { connectRegistry } from '../schemas/registry-client.ts'
 import { readText } from '../schemas/schema-files.ts'

@@ -1,16 +1,23 @@
 /** `loggerhead certificate …`: shows and renews certificates, and rotates the cluster's authority. */
 import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
+import { formatAddress } from '../../base/network.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import type { ViewOutput } from '../../broker/introspection/introspection.ts'
+import { fingerprintOf } from '../../security/key-store/fingerprint.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
-import type { ClusterFlags } from '../connect/cluster-flags.ts'
-import { HTTP_PORT } from '../connect/rest-servers.ts'
+import { tlsClientFrom } from '../connect/client-tls.ts'
+import { fetchAuthorities } from '../connect/cluster-authorities.ts'
+import { brokersIn, type ClusterFlags, timeoutOptionsOf, withClusterFlags } from '../connect/cluster-flags.ts'
+import { chainShownBy, withAnyServer } from '../connect/pinned-authority.ts'
+import { ServiceAccess } from '../connect/service-access.ts'
+import { HTTP_PORT } from '../connect/services.ts'
 import { InputError } from '../failure.ts'
 import { parseNonNegative } from '../numbers.ts'
 import { printList, printResult } from '../output/results.ts'
 import { namesText, pairLines, tableLines, timeText } from '../output/table.ts'
+import { settingsFor } from '../profiles/chosen-profile.ts'
 import type { CommandRun, Terminal } from '../terminal.ts'
 
 type Report = ViewOutput<'certificates'>
@@ -26,7 +33,8 @@ const examples = `
 Examples:
   loggerhead certificate list                  show when each certificate ends, and why one is missing
   loggerhead certificate renew --wait 600      exit code 0: renewed, 1: failed, 3: not done in time
-  loggerhead certificate authority > ca.pem    then: loggerhead topic list --tls-ca ca.pem
+  loggerhead certificate fingerprint           on a broker's host; then, on a new client:
+  loggerhead certificate authority -b kafka.example:9092 --tls-fingerprint sha256:… > ca.pem
   loggerhead certificate rotate                add the next authority, and let clients trust the new ca.pem
   loggerhead certificate rotate --switch       then let it sign`
 
@@ -49,7 +57,12 @@ export function register(program: Command, terminal: Terminal): void {
     'how long to wait for the new ones; 0 does not wait',
     '300',
   )
-  add('authority', 'print the certificates that clients must trust, as PEM', printAuthorities)
+  withApiOptions(parent.command('authority'), HTTP_PORT)
+    .description('print the certificates that clients must trust, as PEM')
+    .action((options: Options) => printAuthorities({ terminal, options }))
+  withClusterFlags(parent.command('fingerprint'))
+    .description("print the fingerprint of the authority; run this on a broker's host")
+    .action((options: Options) => printFingerprint({ terminal, options }))
   add('rotate', "begin to replace the cluster's authority", rotate)
     .option('--switch', 'let the next authority sign; on a terminal, ask first')
     .option('--yes', 'do not ask')
@@ -104,14 +117,54 @@ async function renew(run: Run): Promise<void> {
   }
 }
 
-async function printAuthorities(run: Run): Promise<void> {
-  const { authorities, certificates } = await run.api.send<Report>('GET', PATH)
-  if (authorities.length === 0) {
-    const { problem } = certificates.find(({ source }) => source === 'cluster') ?? {}
-    const reason = problem ?? 'that needs loggerhead.certificates.source=cluster'
-    throw new InputError(`the cluster has no authority of its own: ${reason}`)
-  }
-  await printResult(run, authorities, () => authorities.map(({ chain }) => chain.trimEnd()))
+async function printAuthorities(run: CommandRun<Options>): Promise<void> {
+  const { terminal, options } = run
+  const { env, askSecret } = terminal
+  const access = await ServiceAccess.open(HTTP_PORT, options, terminal)
+  const { settings } = access
+  // The HTTP port may be closed to a new client, but it works while Kafka's listeners have no certificate.
+  const asksBrokers = access.named === undefined && (settings.namesCluster || settings.usesTls)
+  const authorities = asksBrokers
+    ? await fetchAuthorities(settings, options, terminal)
+    : await authoritiesOverHttp(await connectApi(HTTP_PORT, options, { env, askSecret, note() {} }))
+  const rows = authorities.map(one => ({
+    ...one,
+    fingerprint: fingerprintOf(one.chain),
+  }))
+  await printResult(run, rows, () => authorities.map(({ chain }) => chain.trimEnd()))
+}
+
+async function authoritiesOverHttp(api: ApiClient): Promise<Report['authorities']> {
+  const { authorities, certificates } = await api.send<Report>('GET', PATH)
+  if (authorities.length > 0) return authorities
+  const { problem } = certificates.find(({ source }) => source === 'cluster') ?? {}
+  const reason = problem ?? 'that needs loggerhead.certificates.source=cluster'
+  throw new InputError(`the cluster has no authority of its own: ${reason}`)
+}
+
+/** Believes a broker without a trusted certificate only if no network is in between. */
+async function printFingerprint(run: CommandRun<Options>): Promise<void> {
+  const { terminal, options } = run
+  const settings = await settingsFor(options, terminal)
+  const servers = { addresses: brokersIn(settings), ...timeoutOptionsOf(options) }
+  const client = await tlsClientFrom(settings, terminal, servers)
+  const authority = await withAnyServer(servers, async address => {
+    const shownTo = (acceptsAnyCertificate: boolean) =>
+      chainShownBy(address, { ...client, acceptsAnyCertificate }, servers.timeoutMs)
+    const unverified = await shownTo(true)
+    const { chain } = unverified.isLocal
+      ? unverified
+      : await shownTo(false).catch(({ message }) => {
+          throw new InputError(`${message}, and it is another machine: run this command on a broker's host`)
+        })
+    const last = chain.at(-1)
+    if (last && (last.ca || last.issuer === last.subject)) return last
+    throw new InputError(
+      `${formatAddress(address)} does not send the certificate of its authority: add that to its key store, or copy its file to the clients`,
+    )
+  })
+  const [fingerprint, subject] = [fingerprintOf(authority), authority.subject]
+  await printResult(run, { fingerprint, subject }, () => [fingerprint])
 }
 
 async function rotate(run: Run): Promise<void> {

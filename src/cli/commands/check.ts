@@ -16,7 +16,7 @@ import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
 import { namesText, partitionsText } from '../output/table.ts'
-import type { Terminal } from '../terminal.ts'
+import type { CommandRun, Terminal } from '../terminal.ts'
 import { tieredTopicsIn } from '../tiered-topics.ts'
 
 export function register(program: Command, terminal: Terminal): void {
@@ -24,10 +24,11 @@ export function register(program: Command, terminal: Terminal): void {
     .command('check')
     .description('check a data folder for damage; the exit code is 1 if there is any')
     .argument('<dir>', 'the data folder of a stopped broker, or the folder of a storage engine')
-    .action((dir: string) => check(dir, terminal))
+    .option('--json', 'print JSON: one object for each finding, and then a summary')
+    .action((dir: string, options: { json?: boolean }) => check({ terminal, options }, dir))
 }
 
-async function check(dir: string, terminal: Terminal): Promise<void> {
+async function check({ terminal, options }: CommandRun, dir: string): Promise<void> {
   const disk = new NodeDisk()
   if (!(await disk.exists(dir))) throw new InputError(`${dir} does not exist`)
   const hasLock = await disk.exists(`${dir}/.lock`)
@@ -35,9 +36,9 @@ async function check(dir: string, terminal: Terminal): Promise<void> {
   const progress = new ReadProgress(disk, terminal, new NodeClock())
   try {
     void progress.begin('checking', [dir])
-    for await (const line of lines(progress.disk, dir, terminal.command)) {
+    for await (const { text, json } of reports(progress.disk, dir, terminal.command)) {
       progress.hide()
-      await printLines([line])
+      await printLines(options.json ? [JSON.stringify(json)] : text)
     }
   } finally {
     progress.end()
@@ -45,40 +46,55 @@ async function check(dir: string, terminal: Terminal): Promise<void> {
   }
 }
 
-async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerator<string> {
+/** Yields each finding, and then a summary with advice. */
+async function* reports(
+  disk: Disk,
+  dir: string,
+  ownCommand: string,
+): AsyncGenerator<{ text: string[]; json: object }> {
   const counts = { damage: 0, missing: 0, note: 0 }
   const isEngine = ((await findEngine(disk, dir)) ?? (await findEngineLeftovers(disk, dir))) !== undefined
   const findings = isEngine ? checkEngine(disk, dir) : checkDirectory(disk, dir)
   let hasDamagedLog = false
   for await (const { kind, file, position, reason } of findings) {
     hasDamagedLog ||= !isEngine && kind === 'damage' && file.endsWith('.log')
-    yield `${kind}: ${file} at ${position}: ${reason}`
+    yield { text: [`${kind}: ${file} at ${position}: ${reason}`], json: { kind, file, position, reason } }
     counts[kind]++
   }
   let [broken, contradictions] = [0, 0]
   for await (const { service, text } of isEngine ? [] : checkBlobLogs(disk, new NodeClock(), dir)) {
-    yield `missing: ${text}`
+    yield { text: [`missing: ${text}`], json: { kind: 'missing', file: null, position: null, reason: text } }
     if (service === 'objects') broken++
     else contradictions++
   }
   const { damage, missing } = counts
+  const text: string[] = []
   const isCopy = !isEngine && (await isLiveCopy(disk, dir, await requireIdentity(disk, dir)))
   if (missing > 0)
-    yield `${partitionsText(missing)} in ${dir} ${missing === 1 ? 'is' : 'are'} missing records`
-  if (damage > 0) yield `${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`
+    text.push(`${partitionsText(missing)} in ${dir} ${missing === 1 ? 'is' : 'are'} missing records`)
+  if (damage > 0) text.push(`${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`)
   if (broken > 0)
-    yield `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: put each again, or delete it`
+    text.push(
+      `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: put each again, or delete it`,
+    )
   if (contradictions > 0)
-    yield `volumes or file systems in ${dir} lack records: use another replica or a backup, or copy what can be read to a new one`
-  if (damage + missing + broken + contradictions === 0) yield `no damage in ${dir}`
+    text.push(
+      `volumes or file systems in ${dir} lack records: use another replica or a backup, or copy what can be read to a new one`,
+    )
+  if (damage + missing + broken + contradictions === 0) text.push(`no damage in ${dir}`)
   else process.exitCode = 1
   const tiered = isEngine ? [] : await tieredTopicsIn(new NodeDisk(), [dir])
   if (tiered.length > 0)
-    yield `the older records of ${namesText(tiered)} are in the bucket: ${ownCommand} remote check`
+    text.push(`the older records of ${namesText(tiered)} are in the bucket: ${ownCommand} remote check`)
   if (hasDamagedLog && !isCopy) {
-    yield `if a majority of the partition's replicas is whole on other brokers: move its folder out of ${dir}, and start`
-    yield `if there are no others, cut it at the damage: ${ownCommand} repair ${dir} --topic-partition NAME --cut-at POSITION`
+    text.push(
+      `if a majority of the partition's replicas is whole on other brokers: move its folder out of ${dir}, and start`,
+    )
+    text.push(
+      `if there are no others, cut it at the damage: ${ownCommand} repair ${dir} --topic-partition NAME --cut-at POSITION`,
+    )
   }
   if (damage > 0 && !isEngine && !isCopy)
-    yield `if ${dir} was copied while its broker was running: ${ownCommand} repair ${dir} --copy`
+    text.push(`if ${dir} was copied while its broker was running: ${ownCommand} repair ${dir} --copy`)
+  yield { text, json: { kind: 'summary', dir, damage, missing: missing + broken + contradictions, tiered } }
 }

@@ -4,14 +4,13 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { type AssignorName, assignors } from '../../client/assignors.ts'
 import type { PartitionFetcherOptions } from '../../client/partition-fetcher.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
-import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
+import { REGISTRY, withUrlOption } from '../connect/services.ts'
 import { kafkaText, UsageError } from '../failure.ts'
 import { parseBytes, parseList, parseNonNegative } from '../numbers.ts'
 import { withOwnCommand } from '../own-command.ts'
 import { type Consumption, consumePartitions } from '../records/consume-partitions.ts'
 import { parseOffsetRange } from '../records/offset-range.ts'
 import { DEFAULT_FORMAT, styleFrom } from '../records/record-printer.ts'
-import { askingOnce } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 
 interface ConsumeOptions extends ClusterFlags {
@@ -86,13 +85,12 @@ export function register(program: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   withClusterFlags(withUrlOption(command, REGISTRY)).action((topics: string[], given: ConsumeOptions) => {
     const options = withBalancer(given)
-    const asking = askingOnce(terminal)
     const consumption = {
       ...consumptionFrom(topics, options, warnUnreadable(terminal)),
-      openDecoder: decoderFrom(options, asking),
+      openDecoder: decoderFrom(options, terminal),
     }
     const shareGroups = sharingFrom(options, command)
-    return withClient({ terminal: asking, options }, async client => {
+    return withClient({ terminal, options }, async client => {
       if (shareGroups) {
         const { consumeShared } = await import('../records/consume-share.ts')
         return consumeShared(client, terminal, { ...consumption, ...shareGroups })

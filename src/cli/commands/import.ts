@@ -22,6 +22,7 @@ import type { Terminal } from '../terminal.ts'
 interface ImportCommandOptions {
   config: string[]
   undo?: boolean
+  json?: boolean
 }
 
 const examples = `
@@ -46,6 +47,7 @@ export function register(program: Command, terminal: Terminal): void {
       [],
     )
     .option('--undo', 'return the folders to Kafka, with all records written since')
+    .option('--json', 'print JSON')
     .addHelpText('after', examples)
     .action((dirs: string[], options: ImportCommandOptions) => importFolders(dirs, options, terminal))
 }
@@ -69,7 +71,7 @@ async function importFolders(
     const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
     for (const root of roots) await requireKnownLevel(world, root)
     const { unknown } = await returnToKafka(world)
-    await printLines(returnedLines(roots, unknown))
+    await printLines(options.json ? [JSON.stringify({ roots, unknown })] : returnedLines(roots, unknown))
     return
   }
   const metadataDir = hasConfig ? config.text('metadata.log.dir') : null
@@ -92,6 +94,7 @@ async function importFolders(
     nodeId: config.nodeId,
     hasServerProperties: hasConfig,
   }).finally(() => reading.end())
+  if (options.json) return printLines([JSON.stringify({ roots, ...imported })])
   const files = options.config.map(file => ` --config ${file}`).join('')
   const data = dirs.length > 0 ? ` --data ${roots.join(',')}` : ''
   const node = imported.nodeId === config.nodeId ? '' : ` --set node.id=${imported.nodeId}`

@@ -14,8 +14,11 @@ import type { NewKvCommand } from '../../kv/machine/command.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { switchOf } from '../../settings/service-switches.ts'
 import { type ConfigOptions, configFrom, withFolderOptions, withSettings } from '../config-options.ts'
+import { type ClusterFlags, withClusterFlags } from '../connect/cluster-flags.ts'
+import { KV_STORE, withUrlOption } from '../connect/services.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { procedures } from '../kv/etcd-client.ts'
+import { optionsOf } from '../kv/etcdctl-command.ts'
 import { isUnimplemented, reasonOf } from '../kv/kv-failure.ts'
 import { KvSession } from '../kv/kv-session.ts'
 import { ProgressLine } from '../output/progress.ts'
@@ -23,9 +26,7 @@ import { printResult } from '../output/results.ts'
 import { keysText } from '../output/table.ts'
 import type { CommandRun, Terminal } from '../terminal.ts'
 
-interface RestoreOptions extends ConfigOptions {
-  endpoints?: string
-  json?: boolean
+interface RestoreOptions extends ConfigOptions, ClusterFlags {
   keepRevision?: boolean
   replace?: boolean
   skipHashCheck?: boolean
@@ -35,7 +36,6 @@ const examples = `
 FILE is a snapshot that etcdctl has saved, from etcd or from Loggerhead. Keys, values,
 their revisions and leases are as they were. The snapshot goes to a running broker or
 cluster. With --data, --config or --set, it goes to the folder of a broker that is stopped.
-If a running broker needs a login, set ETCDCTL_USER=NAME:PASSWORD.
 
 Clients may have seen revisions after those of the snapshot. So the revision of the store
 jumps, and the history counts as compacted. If nothing was written after the snapshot,
@@ -54,22 +54,20 @@ export function addRestoreCommand(kv: Command, terminal: Terminal): void {
     .description('fill the store with a snapshot of etcd')
     .argument('<file>', 'the snapshot')
     .addHelpText('after', examples)
-  withFolderOptions(command)
-    .option('--endpoints <list>', 'the brokers to try, separated by commas (default: 127.0.0.1:2379)')
+  withFolderOptions(withClusterFlags(withUrlOption(command, KV_STORE)))
     .option('--replace', 'remove the keys that the store has')
     .option('--keep-revision', 'continue at the revision of the snapshot, with its history')
     .option('--skip-hash-check', "accept a file without a checksum, such as etcd's own member/snap/db")
-    .option('--json', 'print JSON')
-    .action((file: string, options: RestoreOptions) => restore({ terminal, options }, file))
+    .action((file: string) => restore({ terminal, options: optionsOf<RestoreOptions>(command) }, file))
   kv.addCommand(command)
 }
 
 async function restore(run: CommandRun<RestoreOptions>, path: string): Promise<void> {
   const { options } = run
   const isForFolder = options.data !== undefined || options.config.length + options.set.length > 0
-  if (isForFolder && options.endpoints !== undefined)
+  if (isForFolder && (options.endpoints ?? options.brokers ?? options.profile) !== undefined)
     throw new UsageError(
-      '--endpoints is for a running broker, and --data, --config and --set for a stopped one',
+      '--brokers, --profile and --endpoints are for a running broker, and --data, --config and --set for a stopped one',
     )
   const { nodeWorld } = await import('../../base/node/node-world.ts')
   const world = nodeWorld()
@@ -89,8 +87,7 @@ async function fillRunning(
   { clock }: World,
   snapshot: SnapshotReader,
 ): Promise<void> {
-  const { endpoints } = run.options
-  const session = new KvSession(run.terminal, endpoints === undefined ? {} : { endpoints })
+  const session = new KvSession(run.terminal, run.options)
   try {
     const client = await session.connect()
     const propose = async ({ restore, grant }: NewKvCommand) => {

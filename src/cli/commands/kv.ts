@@ -21,7 +21,8 @@ import { addRestoreCommand } from './kv-restore.ts'
 
 const examples = `
 The commands have the arguments, options, output and exit codes of etcdctl. They work with any etcd, too.
-Each option for the connection also has the environment variable of etcdctl, such as ETCDCTL_ENDPOINTS.
+They find the store with --brokers or a profile, as other commands do. --endpoints and the variables of
+etcdctl, such as ETCDCTL_ENDPOINTS, name it directly. If nothing names it, it is 127.0.0.1:2379.
 
 Examples:
   loggerhead start

@@ -8,7 +8,7 @@ import { type OutgoingRecord, Producer } from '../../client/producer.ts'
 import { Compression, type CompressionName } from '../../protocol/compression.ts'
 import type { HeaderInput } from '../../protocol/record-writer.ts'
 import { type ClusterFlags, withClient, withClusterFlags } from '../connect/cluster-flags.ts'
-import { REGISTRY, withUrlOption } from '../connect/rest-servers.ts'
+import { REGISTRY, withUrlOption } from '../connect/services.ts'
 import { UsageError } from '../failure.ts'
 import { fileChunks } from '../input.ts'
 import { parseCount, parseNonNegative } from '../numbers.ts'
@@ -19,7 +19,7 @@ import { compileFormat } from '../records/record-format.ts'
 import { type InputRecord, RecordParser } from '../records/record-parser.ts'
 import { SentRecords } from '../records/sent-records.ts'
 import { parseTime, TIME_EXAMPLES } from '../records/time-text.ts'
-import { askingOnce, SchemaMismatchError } from '../schemas/registry-options.ts'
+import { SchemaMismatchError } from '../schemas/registry-options.ts'
 import type { Terminal } from '../terminal.ts'
 import { requireTopics } from '../topic-names.ts'
 
@@ -83,7 +83,7 @@ export function register(program: Command, terminal: Terminal): void {
   withClusterFlags(withUrlOption(command, REGISTRY)).action(
     (topic: string, files: string[], options: ProduceOptions) => {
       const stray = files.find(file => !file.startsWith('@'))
-      if (stray === undefined) return produce(topic, files, options, askingOnce(terminal))
+      if (stray === undefined) return produce(topic, files, options, terminal)
       throw new UsageError(`${stray}: give records on standard input or as @FILE, as in echo ${stray} | …`)
     },
   )

@@ -2,10 +2,11 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatProperty } from '../../settings/properties-file.ts'
-import { ClientSettings, type ConnectFlags, readFileOf } from '../connect/client-settings.ts'
+import { ClientSettings, type ConnectFlags, FINGERPRINT, readFileOf } from '../connect/client-settings.ts'
+import { fetchAuthorities } from '../connect/cluster-authorities.ts'
 import { addressesIn, withSecurityOptions } from '../connect/cluster-flags.ts'
 import { readNewPassword } from '../connect/passwords.ts'
-import { EVENT_BUS, HTTP_PORT, REGISTRY, urlsIn } from '../connect/rest-servers.ts'
+import { CLI_SERVICES, urlsIn } from '../connect/services.ts'
 import { UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
@@ -14,7 +15,7 @@ import { chooseProfile, PROTECTED, protectedError } from '../profiles/chosen-pro
 import { ProfileFolder } from '../profiles/profile-folder.ts'
 import type { Terminal } from '../terminal.ts'
 
-interface CreateOptions extends ConnectFlags {
+interface CreateOptions extends ConnectFlags, OutputOptions {
   savePassword?: boolean
   protected?: boolean
   replace?: boolean
@@ -26,12 +27,13 @@ interface OutputOptions {
 
 /** The settings whose values may be printed. An imported file can have secrets under any other name. */
 const HARMLESS =
-  /^(?:bootstrap\.servers|schema\.registry\.url|security\.protocol|sasl\.(?:mechanism|username|login\.module)|loggerhead\.(?:protected|(?:events|http)\.url)|ssl\..*\.(?:location|type|algorithm|protocols))$/
+  /^(?:bootstrap\.servers|schema\.registry\.url|security\.protocol|sasl\.(?:mechanism|username|login\.module)|loggerhead\.(?:protected|kv\.endpoints|(?:events|http)\.url)|ssl\..*\.(?:location|type|algorithm|protocols))$/
 
 const examples = `
 Examples:
   loggerhead profile create staging -b kafka.staging.example:9092
   loggerhead profile create prod -b kafka.example:9093 --tls --user alice --protected
+  loggerhead profile create lab -b lab.example:9092 --tls-fingerprint sha256:… --user alice
   loggerhead profile create cloud --command-config client.properties
   loggerhead topic list --profile prod
   loggerhead profile use staging            for all commands that name no cluster
@@ -48,12 +50,14 @@ export function register(program: Command, terminal: Terminal): void {
       .description('save a profile; commands use it only after you have chosen it')
       .argument('<name>', 'the name of the profile')
       .option('-b, --brokers <list>', 'host:port, separated by commas')
-      .option('--schema-registry-url <url>', 'the schema registry of the cluster')
-      .option('--events-url <url>', 'the event bus of the cluster')
-      .option('--http-url <url>', 'the HTTP port of a broker, for volumes, file systems and certificates')
+      .option('--schema-registry-url <url>', "the schema registry, if it is not the brokers' own")
+      .option('--events-url <url>', 'the event bus, if its port is mapped to another one')
+      .option('--http-url <url>', 'the HTTP port of a broker, likewise')
+      .option('--endpoints <list>', 'the key-value store, likewise')
       .option('--save-password', "save the user's password too, which is typed or on standard input")
       .option('--protected', 'let only --profile choose this profile, and no default')
-      .option('--replace', 'replace the profile if it exists'),
+      .option('--replace', 'replace the profile if it exists')
+      .option('--json', 'print JSON'),
   ).action((name: string, options: CreateOptions) => createProfile(terminal, name, options))
   profile
     .command('list')
@@ -71,14 +75,20 @@ export function register(program: Command, terminal: Terminal): void {
     .description('choose the profile for commands that name no cluster')
     .argument('[profile]', 'the profile')
     .option('--none', 'use no profile, and so localhost:9092')
-    .action((name: string | undefined, { none = false }) => useProfile(terminal, name, none))
+    .option('--json', 'print JSON')
+    .action(async (name: string | undefined, options: OutputOptions & { none?: boolean }) => {
+      await useProfile(terminal, name, options.none ?? false)
+      await printResult({ terminal, options }, { name: name ?? null }, () => [])
+    })
   profile
     .command('delete')
     .description('delete a profile; its cluster does not change')
     .argument('<profile>', 'the profile')
-    .action(async (name: string) => {
+    .option('--json', 'print JSON')
+    .action(async (name: string, options: OutputOptions) => {
       await new ProfileFolder(terminal.env).delete(name)
       terminal.note(`deleted the profile ${name}`)
+      await printResult({ terminal, options }, { name }, () => [])
     })
 }
 
@@ -94,7 +104,7 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   const brokers = settings.get('bootstrap.servers')
   if (!brokers) throw new UsageError('a profile needs the address of its cluster: name it with --brokers')
   addressesIn(brokers)
-  for (const server of [REGISTRY, EVENT_BUS, HTTP_PORT]) {
+  for (const server of CLI_SERVICES) {
     const urls = settings.get(server.setting)
     if (urls) urlsIn(urls, server)
   }
@@ -106,11 +116,33 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   }
   saved.set('security.protocol', settings.protocol)
   if (options.savePassword) saved.set('sasl.password', await passwordToSave(terminal, settings))
+  if (saved.delete(FINGERPRINT))
+    saved.set(
+      'ssl.truststore.certificates',
+      await authoritiesToSave(terminal, options, saved.get('sasl.password')),
+    )
   if (options.protected) saved.set(PROTECTED, 'true')
   await folder.save(name, [...saved].map(pair => `${formatProperty(...pair)}\n`).join(''))
   const next = options.protected ? '' : `, or make it the default with loggerhead profile use ${name}`
   terminal.note(`saved ${file}`)
   terminal.note(withOwnCommand(`add --profile ${name} to a command${next}`, terminal.command))
+  await printResult({ terminal, options }, { name, file }, () => [])
+}
+
+/** A profile has the certificates and not their fingerprint, so that it can trust two during a rotation. */
+async function authoritiesToSave(terminal: Terminal, options: CreateOptions, saved: string | undefined) {
+  const given = await ClientSettings.load(options, {})
+  const user = given.text('sasl.username')
+  const password =
+    saved ??
+    terminal.env.LOGGERHEAD_PASSWORD ??
+    (user && (await terminal.askSecret(`password for ${user}: `)))
+  const settings = password ? await ClientSettings.load({ ...options, secret: { password } }, {}) : given
+  return (
+    await fetchAuthorities(settings, {}, terminal, { logsIn: Boolean(password || given.get('sasl.token')) })
+  )
+    .map(({ chain }) => chain)
+    .join('')
 }
 
 async function passwordToSave(terminal: Terminal, settings: ClientSettings): Promise<string> {

@@ -40,6 +40,7 @@ interface RepairOptions {
   topicPartition?: string
   cutAt?: string
   copy?: boolean
+  json?: boolean
 }
 
 export function register(program: Command, terminal: Terminal): void {
@@ -50,6 +51,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--topic-partition <name>', 'the folder of the partition, such as greetings-0')
     .option('--cut-at <position>', 'the first byte to remove, as POSITION or SEGMENT:POSITION')
     .option('--copy', 'the folder is a copy or a snapshot, and its broker has gone on since')
+    .option('--json', 'print JSON')
     .addHelpText('after', examples)
     .action((dir: string, options: RepairOptions) =>
       repair(dir, options, new ReadProgress(new NodeDisk(), terminal, new NodeClock())),
@@ -58,14 +60,14 @@ export function register(program: Command, terminal: Terminal): void {
 
 async function repair(
   dir: string,
-  { topicPartition, cutAt, copy = false }: RepairOptions,
+  { topicPartition, cutAt, copy = false, json = false }: RepairOptions,
   progress: ReadProgress,
 ): Promise<void> {
   const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
   await requireKnownLevel({ disk: new NodeDisk(), clock: new NodeClock() }, dir)
   if (topicPartition === undefined) {
     if (cutAt !== undefined) throw new UsageError('--cut-at: name the partition with --topic-partition')
-    return restore(dir, copy, progress)
+    return restore(dir, { isSurelyCopy: copy, json }, progress)
   }
   if (copy) throw new UsageError('--copy is for a whole folder: leave out --topic-partition')
   const { repairPartition } = await import('../../storage/directory/repair.ts')
@@ -78,6 +80,8 @@ async function repair(
     folder: topicPartition,
     cutAt: cut,
   }).finally(() => progress.end())
+  const result = { partition: topicPartition, endOffset, segment, position, lostBytes, isRefilled }
+  if (json) return printLines([JSON.stringify(result)])
   await printLines([
     `${topicPartition} now ends at offset ${endOffset}: ${lostBytes} bytes removed, from position ${position} of ${segment}`,
     ...(isRefilled
@@ -88,7 +92,11 @@ async function repair(
   ])
 }
 
-async function restore(root: string, isSurelyCopy: boolean, progress: ReadProgress): Promise<void> {
+async function restore(
+  root: string,
+  { isSurelyCopy, json }: { isSurelyCopy: boolean; json: boolean },
+  progress: ReadProgress,
+): Promise<void> {
   const { repairCopy } = await import('../../storage/directory/restore-copy.ts')
   const { describeRanges } = await import('../../storage/directory/copied-log.ts')
   void progress.begin('reading', [root], { withEngines: false })
@@ -105,7 +113,12 @@ async function restore(root: string, isSurelyCopy: boolean, progress: ReadProgre
     ...damaged.map(({ name, damage }) => `${name} is offline: ${damage}`),
   ]
   if (restored.remains) lines.push(`records after missing ones were moved to ${restored.remains}`)
-  await printLines([...lines, `${root} is ready to start`])
+  const result = {
+    incomplete: incomplete.map(({ name, missing }) => ({ name, missing })),
+    damaged: damaged.map(({ name, damage }) => ({ name, damage })),
+    remains: restored.remains ?? null,
+  }
+  await printLines(json ? [JSON.stringify(result)] : [...lines, `${root} is ready to start`])
   if (damaged.length > 0) process.exitCode = 1
 }
 

@@ -363,12 +363,13 @@ describe('the connection to a registry', { tags: 'system' }, () => {
     await cli('schema mode -X basic.auth.user.info=key:secret')
     expect(seen).toEqual([
       `own Basic ${btoa('ann:pw')}`,
+      '.well-known undefined',
       'option undefined',
       'variable Bearer a.b.c',
       `own Basic ${btoa('key:secret')}`,
     ])
-    expect(await cli('schema list', { LOGGERHEAD_BROKERS: 'prod:9092' })).toMatchObject(
-      failure('the registry of prod:9092 is unknown', 2),
+    expect(await cli('schema list', { LOGGERHEAD_BROKERS: 'localhost:1' })).toMatchObject(
+      failure('no broker at localhost:1'),
     )
     expect(await cli(`schema list --schema-registry-url ${dead}`)).toMatchObject(
       failure('(connection refused): set another address'),
@@ -437,7 +438,7 @@ describe('produce and consume', { tags: 'system' }, () => {
     expect(await cli('consume orders -e')).toMatchObject({ code: 0, notes: [], bytes })
     expect(await broker.metrics()).toContain('loggerhead_schemas_requests_total{status="404"} 100\n')
     expect(await cli('consume orders -e', { env: { LOGGERHEAD_SCHEMA_REGISTRY_URL: '' } })).toMatchObject({
-      ...failure('name their registry with --schema-registry-url', 0),
+      notes: [],
       bytes,
     })
     const dead = `--schema-registry-url http://127.0.0.1:${await freePort()}`

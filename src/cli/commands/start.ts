@@ -48,6 +48,8 @@ interface StartOptions extends ConfigOptions, LogOptions {
   supervised?: boolean
   /** Whether the supervisor lets the console kill and freeze its nodes. */
   outages?: boolean
+  /** The HTTP port of the supervisor of `--workers`. */
+  sharedHttpPort?: number
   /** Settings that this process has chosen, and not the user. */
   default: ConfigOptions['set']
 }
@@ -99,6 +101,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--health-file <path>').hideHelp())
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--outages').hideHelp())
+    .addOption(new Option('--shared-http-port <port>').hideHelp().argParser(Number))
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
     .action(async ({ apply, ...given }: StartOptions) => {
       const options =
@@ -151,7 +154,8 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     ? (await import('../local-cluster/outage-channel.ts')).outagesOfSupervisor()
     : undefined
   const ofApply = apply && { declared: apply.declared, health: () => apply.health() }
-  const served = await startServedBroker({ config, logger, ...world, disk, outages, onLocked, ...ofApply })
+  const own = { disk, outages, onLocked, sharedHttpPort: options.sharedHttpPort }
+  const served = await startServedBroker({ config, logger, ...world, ...own, ...ofApply })
     .catch(error => {
       if (hasCode(error, 'EADDRINUSE') || error instanceof LockedError) held.drop()
       throw error

@@ -100,7 +100,7 @@ test.each([
   expect(result).toMatchObject({ code, notes: [expect.stringContaining(advice)] })
 })
 
-test('the default address counts only for the default broker', async () => {
-  const { notes } = await runCommand(['subscription', 'list'], { env: { LOGGERHEAD_BROKERS: 'prod:9092' } })
-  expect(notes).toEqual([expect.stringContaining('the event bus of prod:9092 is unknown')])
+test('the default address does not count if a cluster is named', async () => {
+  const { notes } = await runCommand(['subscription', 'list'], { env: { LOGGERHEAD_BROKERS: 'localhost:1' } })
+  expect(notes).toEqual([expect.stringContaining('no broker at localhost:1')])
 })

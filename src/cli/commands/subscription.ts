@@ -5,7 +5,7 @@ import type { DeliveryAttempt, SubscriptionView } from '../../services/bus/push/
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, ApiResponseError, connectApi, withApiOptions } from '../connect/api-client.ts'
 import type { ClusterFlags } from '../connect/cluster-flags.ts'
-import { EVENT_BUS } from '../connect/rest-servers.ts'
+import { EVENT_BUS } from '../connect/services.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { printList, printResult } from '../output/results.ts'
 import { recordsText } from '../output/table.ts'

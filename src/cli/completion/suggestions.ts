@@ -18,7 +18,7 @@ import {
   type Verbs,
 } from '../aliases/translate.ts'
 import { type ClusterFlags, type ConnectTerminal, clientProvider } from '../connect/cluster-flags.ts'
-import { EVENT_BUS, HTTP_PORT } from '../connect/rest-servers.ts'
+import { EVENT_BUS, HTTP_PORT } from '../connect/services.ts'
 import { ProfileFolder } from '../profiles/profile-folder.ts'
 import { listTopics } from '../topic-names.ts'
 

@@ -1,9 +1,9 @@
 /** A client for the JSON APIs of the event bus and of the HTTP port, and the options of their commands. */
 import type { Command } from 'commander'
 import { InputError } from '../failure.ts'
-import { type ClusterFlags, type ConnectTerminal, withSecurityOptions } from './cluster-flags.ts'
+import { type ClusterFlags, type ConnectTerminal, withClusterFlags } from './cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from './rest-client.ts'
-import { type RestServer, withUrlOption } from './rest-servers.ts'
+import { type CliService, withUrlOption } from './services.ts'
 
 /** The server has refused a request. */
 export class ApiResponseError extends InputError {
@@ -15,24 +15,20 @@ export class ApiResponseError extends InputError {
   }
 }
 
-export function withApiOptions(command: Command, server: RestServer): Command {
-  withUrlOption(command, server)
-    .option('--profile <profile>', `use the ${server.shortTitle} and the login of this profile`)
-    .option('--timeout <seconds>', 'how long to wait for responses (default: 10)')
-    .option('--json', 'print JSON')
-  return withSecurityOptions(command)
+export function withApiOptions(command: Command, server: CliService): Command {
+  return withClusterFlags(withUrlOption(command, server))
 }
 
-/** Returns a client. It connects with its first request. */
-export async function connectApi(server: RestServer, options: ClusterFlags, terminal: ConnectTerminal) {
+/** Finds the service, and returns a client for it. */
+export async function connectApi(server: CliService, options: ClusterFlags, terminal: ConnectTerminal) {
   return new ApiClient(server, await restOptionsFor(server, options, terminal))
 }
 
 export class ApiClient {
-  readonly #server: RestServer
+  readonly #server: CliService
   readonly #rest: RestClient
 
-  constructor(server: RestServer, options: RestOptions) {
+  constructor(server: CliService, options: RestOptions) {
     this.#server = server
     this.#rest = new RestClient(server, 'application/json', options)
   }

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { BearerLogin, ClientLogin, PasswordLogin } from '../../client/login.ts'
 import { UsageError } from '../failure.ts'
 import { type ClientSettings, readFileOf, TOKEN_URL } from './client-settings.ts'
-import type { Prompt } from './passwords.ts'
+import { askOnce, type Prompt } from './passwords.ts'
 
 const MECHANISM = 'SCRAM-SHA-256'
 const TOKEN_MS = 3_600_000
@@ -44,7 +44,7 @@ async function passwordFrom(
   const user = settings.text('sasl.username')
   if (user === undefined)
     throw new UsageError('the login has no user: name one with --user, LOGGERHEAD_USER or sasl.username')
-  const password = settings.text('sasl.password') ?? (await prompt.askSecret(`password for ${user}: `))
+  const password = settings.text('sasl.password') ?? (await askOnce(prompt, `password for ${user}: `))
   if (!password) {
     const places = 'type it on a terminal, set LOGGERHEAD_PASSWORD, or save it in a profile'
     throw new UsageError(`the password of ${user} is missing: ${places}`)

@@ -12,6 +12,7 @@ import { ClientSettings, type ConnectFlags } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
 
 const clock = new NodeClock()
+const noServers = { addresses: [], timeoutMs: 0, waitsForStart: false }
 const scram = 'org.apache.kafka.common.security.scram.ScramLoginModule'
 
 async function fileWith(text: string, name = 'client.properties'): Promise<string> {
@@ -23,7 +24,7 @@ async function fileWith(text: string, name = 'client.properties'): Promise<strin
 async function read(options: ConnectFlags, env: Record<string, string> = {}, typed?: string) {
   const prompt = { askSecret: async () => typed }
   const settings = await ClientSettings.load(options, env)
-  return { login: await loginFrom(settings, clock, prompt), tls: await tlsFrom(settings, prompt) }
+  return { login: await loginFrom(settings, clock, prompt), tls: await tlsFrom(settings, prompt, noServers) }
 }
 
 test('without options, connections are plain', async () => {

@@ -7,8 +7,9 @@
  * 3. options such as `--brokers` and `--user`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
  *    LOGGERHEAD_TOKEN
  *
- * LOGGERHEAD_BROKERS and the variables with the URLs of the other servers count more than the file of a
- * variable, and less than the file of an option.
+ * LOGGERHEAD_BROKERS and the variables with the addresses of services count more than the file of a variable,
+ * and less than the file of an option. If an option names the brokers, the addresses of services from
+ * variables do not count, because they may belong to another cluster.
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
@@ -22,14 +23,18 @@ export interface ConnectFlags {
   schemaRegistryUrl?: string
   eventsUrl?: string
   httpUrl?: string
+  endpoints?: string
   profile?: string
   commandConfig?: string
   property?: readonly string[]
   user?: string
   tls?: boolean
   tlsCa?: string
+  tlsFingerprint?: string
   tlsCert?: string
   tlsKey?: string
+  /** The password or the token from the options of etcdctl. Our own options have neither. */
+  secret?: { readonly password?: string | undefined; readonly token?: string | undefined }
 }
 
 /** A setting, and its source as it appears in messages: `client.properties:3` or `--user`. */
@@ -56,10 +61,18 @@ const otherNames: Readonly<Record<string, string>> = {
 export const REGISTRY_URL = 'schema.registry.url'
 export const EVENTS_URL = 'loggerhead.events.url'
 export const HTTP_URL = 'loggerhead.http.url'
+export const KV_ENDPOINTS = 'loggerhead.kv.endpoints'
+export const FINGERPRINT = 'loggerhead.tls.fingerprint'
 export const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 
+const SERVICE_ADDRESSES = [REGISTRY_URL, EVENTS_URL, HTTP_URL, KV_ENDPOINTS]
 const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
-const TRUST = ['ssl.truststore.location', 'ssl.truststore.certificates', 'ssl.truststore.password']
+const TRUST = [
+  'ssl.truststore.location',
+  'ssl.truststore.certificates',
+  'ssl.truststore.password',
+  FINGERPRINT,
+]
 const CERTIFICATE = [
   'ssl.keystore.location',
   'ssl.keystore.password',
@@ -72,7 +85,7 @@ const CERTIFICATE = [
 /** If a source has one of the first settings, those of earlier sources in the same group no longer count. */
 const groups: readonly (readonly [leaders: readonly string[], members: readonly string[]])[] = [
   [['sasl.username', 'sasl.token', 'sasl.unsecured.user'], CREDENTIALS],
-  [['ssl.truststore.location', 'ssl.truststore.certificates'], TRUST],
+  [['ssl.truststore.location', 'ssl.truststore.certificates', FINGERPRINT], TRUST],
   [['ssl.keystore.location', 'ssl.keystore.certificate.chain', 'ssl.certificate.location'], CERTIFICATE],
 ]
 
@@ -84,9 +97,15 @@ export class ClientSettings {
   /** Demands of the options, which count more than `security.protocol`. */
   readonly #wanted: { readonly tls: boolean; readonly login: boolean }
 
-  private constructor({ tls, tlsCa, tlsCert, user }: ConnectFlags, hasVariable: boolean) {
-    const hasTls = tls === true || tlsCa !== undefined || tlsCert !== undefined
-    this.#wanted = { tls: hasTls, login: user !== undefined || hasVariable }
+  /** Whether a variable has named the cluster, and no option. */
+  hasClusterFromVariable = false
+
+  private constructor(
+    { tls, tlsCa, tlsFingerprint, tlsCert, user, secret }: ConnectFlags,
+    hasVariable: boolean,
+  ) {
+    const hasTls = tls === true || (tlsCa ?? tlsFingerprint ?? tlsCert) !== undefined
+    this.#wanted = { tls: hasTls, login: (user ?? secret?.token) !== undefined || hasVariable }
   }
 
   static load(options: ConnectFlags, env: Variables): Promise<ClientSettings> {
@@ -113,7 +132,9 @@ export class ClientSettings {
 
   static async #load(file: ClientSetting | undefined, options: ConnectFlags, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
-    const { brokers, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    const { brokers, property = [], user, tlsCa, tlsCert, tlsKey, secret = {} } = options
+    if (tlsCa !== undefined && options.tlsFingerprint !== undefined)
+      throw new UsageError('--tls-ca and --tls-fingerprint both name the authority: remove one of them')
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
       settings.#add(
         await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
@@ -123,12 +144,15 @@ export class ClientSettings {
       [REGISTRY_URL, env.LOGGERHEAD_SCHEMA_REGISTRY_URL || undefined, 'LOGGERHEAD_SCHEMA_REGISTRY_URL'],
       [EVENTS_URL, env.LOGGERHEAD_EVENTS_URL || undefined, 'LOGGERHEAD_EVENTS_URL'],
       [HTTP_URL, env.LOGGERHEAD_HTTP_URL || undefined, 'LOGGERHEAD_HTTP_URL'],
+      [KV_ENDPOINTS, env.ETCDCTL_ENDPOINTS || undefined, 'ETCDCTL_ENDPOINTS'],
     ])
+    const ofVariables = new Map(settings.#settings)
     if (file) settings.#add(await readSettings(file))
     settings.#add(property.map(entryOf))
     settings.#checkProtocol()
     settings.#add([
       ['bootstrap.servers', brokers, '--brokers'],
+      [KV_ENDPOINTS, options.endpoints, '--endpoints'],
       [REGISTRY_URL, options.schemaRegistryUrl, '--schema-registry-url'],
       [EVENTS_URL, options.eventsUrl, '--events-url'],
       [HTTP_URL, options.httpUrl, '--http-url'],
@@ -137,10 +161,16 @@ export class ClientSettings {
         : ['sasl.username', user, '--user'],
       ['sasl.password', env.LOGGERHEAD_PASSWORD || undefined, 'LOGGERHEAD_PASSWORD'],
       ['sasl.token', user === undefined ? env.LOGGERHEAD_TOKEN || undefined : undefined, 'LOGGERHEAD_TOKEN'],
+      ['sasl.password', secret.password, '--password'],
+      ['sasl.token', secret.token, '--auth-jwt-token'],
       ['ssl.truststore.location', tlsCa, '--tls-ca'],
+      [FINGERPRINT, options.tlsFingerprint, '--tls-fingerprint'],
       ['ssl.certificate.location', tlsCert, '--tls-cert'],
       ['ssl.key.location', tlsKey, '--tls-key'],
     ])
+    const isOfVariable = (name: string) => settings.get(name) === ofVariables.get(name)
+    if (isOfVariable('bootstrap.servers')) settings.hasClusterFromVariable = settings.namesCluster
+    else for (const name of SERVICE_ADDRESSES.filter(isOfVariable)) settings.#settings.delete(name)
     return settings
   }
 
@@ -156,6 +186,10 @@ export class ClientSettings {
     return this.#settings.entries()
   }
 
+  get namesCluster(): boolean {
+    return this.#settings.has('bootstrap.servers')
+  }
+
   /** The value of `security.protocol` that has the same effect as these settings and the options. */
   get protocol(): string {
     return `${this.usesLogin ? 'SASL_' : ''}${this.usesTls ? 'SSL' : 'PLAINTEXT'}`
@@ -165,7 +199,7 @@ export class ClientSettings {
     const protocol = this.text('security.protocol')
     if (this.#wanted.tls) return true
     return protocol === undefined
-      ? [...this.#settings.keys()].some(name => name.startsWith('ssl.'))
+      ? [...this.#settings.keys()].some(name => name.startsWith('ssl.') || name === FINGERPRINT)
       : /SSL$/i.test(protocol)
   }
 
@@ -192,6 +226,13 @@ export class ClientSettings {
       if (leaders.some(name => given.has(name))) for (const name of members) this.#settings.delete(name)
     for (const [name, setting] of given) this.#settings.set(name, setting)
   }
+}
+
+/** Returns the variables for a server outside the named cluster. A password alone is for `--user`. */
+export function withoutClusterVariables(env: Variables): Variables {
+  if (!env.LOGGERHEAD_BROKERS && !env.LOGGERHEAD_COMMAND_CONFIG) return env
+  const password = env.LOGGERHEAD_USER ? undefined : env.LOGGERHEAD_PASSWORD
+  return { ETCDCTL_ENDPOINTS: env.ETCDCTL_ENDPOINTS, LOGGERHEAD_PASSWORD: password }
 }
 
 async function readSettings(file: ClientSetting): Promise<Entry[]> {

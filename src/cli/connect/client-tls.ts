@@ -8,14 +8,28 @@ import {
 } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { UsageError } from '../failure.ts'
-import { type ClientSetting, type ClientSettings, readFileOf } from './client-settings.ts'
+import { type ClientSetting, type ClientSettings, FINGERPRINT, readFileOf } from './client-settings.ts'
 import { type Prompt, unlocked } from './passwords.ts'
+import type { TlsServers } from './pinned-authority.ts'
 
 const VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3']
 
 /** Returns undefined if connections are not encrypted. */
-export async function tlsFrom(settings: ClientSettings, prompt: Prompt): Promise<TlsClient | undefined> {
-  if (!settings.usesTls) return undefined
+export async function tlsFrom(
+  settings: ClientSettings,
+  prompt: Prompt,
+  servers: TlsServers,
+): Promise<TlsClient | undefined> {
+  return settings.usesTls ? tlsClientFrom(settings, prompt, servers) : undefined
+}
+
+/** Returns what a connection with TLS uses, also if that to the brokers has none. With a fingerprint in
+ * the settings, it gets the authority from one of `servers`. */
+export async function tlsClientFrom(
+  settings: ClientSettings,
+  prompt: Prompt,
+  servers: TlsServers,
+): Promise<TlsClient> {
   const context = {
     ...(await certificateFrom(settings, prompt)),
     authorities: await authoritiesFrom(settings, prompt),
@@ -23,11 +37,16 @@ export async function tlsFrom(settings: ClientSettings, prompt: Prompt): Promise
     ciphers: settings.text('ssl.cipher.suites')?.replaceAll(/\s*,\s*/g, ':'),
   }
   const algorithm = settings.text('ssl.endpoint.identification.algorithm') ?? 'https'
-  return {
+  const client = {
     context: () => context,
     checksName: algorithm.toLowerCase() === 'https',
     acceptsAnyCertificate: settings.text('enable.ssl.certificate.verification') === 'false',
   }
+  const fingerprint = settings.get(FINGERPRINT)
+  if (!fingerprint) return client
+  const { fetchPinnedAuthority } = await import('./pinned-authority.ts')
+  const pinned = { ...context, authorities: await fetchPinnedAuthority(fingerprint, servers, client) }
+  return { context: () => pinned, checksName: client.checksName }
 }
 
 /** Certificates or a key, which are in a file or in the setting itself. */

@@ -10,15 +10,16 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { parseAddress } from '../../client/address.ts'
-import { KafkaClient } from '../../client/kafka-client.ts'
+import { type ClientOptions, KafkaClient } from '../../client/kafka-client.ts'
 import { UsageError } from '../failure.ts'
 import { parseCount } from '../numbers.ts'
 import { settingsFor } from '../profiles/chosen-profile.ts'
 import { collectRepeated } from '../repeated.ts'
 import type { CommandRun, Terminal } from '../terminal.ts'
 import { loginFrom } from './client-login.ts'
-import type { ClientSetting, ConnectFlags } from './client-settings.ts'
+import type { ClientSetting, ClientSettings, ConnectFlags } from './client-settings.ts'
 import { tlsFrom } from './client-tls.ts'
+import type { Prompt } from './passwords.ts'
 
 /** The values of the cluster options, as typed. */
 export interface ClusterFlags extends ConnectFlags {
@@ -37,6 +38,7 @@ const securityOptions: readonly (readonly [flags: string, description: string])[
   ['--user <name>', 'log in; you type the password, or set LOGGERHEAD_PASSWORD'],
   ['--tls', 'encrypt connections, and trust the authorities of the operating system'],
   ['--tls-ca <file>', 'encrypt connections, and trust the authorities in this file'],
+  ['--tls-fingerprint <sha256>', 'encrypt connections, and trust the authority with this fingerprint'],
   ['--tls-cert <file>', 'show this certificate to the broker'],
   ['--tls-key <file>', 'the private key of the certificate, if it is in a file of its own'],
   ['--command-config <file>', "read the client.properties of Kafka's own tools"],
@@ -76,15 +78,9 @@ export async function clientProvider(
   terminal: ConnectTerminal,
   patience = timeoutOptionsOf(options),
 ) {
-  const clock = new NodeClock({ keepsAlive: true })
-  const settings = await settingsFor(options, terminal)
   const clientOptions = {
-    bootstrap: addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' }),
-    world: { clock, network: new NodeNetwork(), random: new NodeRandom() },
-    ...patience,
+    ...(await clientOptionsFrom(await settingsFor(options, terminal), terminal, patience)),
     ...(options.clientId !== undefined && { clientId: options.clientId }),
-    tls: await tlsFrom(settings, terminal),
-    login: await loginFrom(settings, clock, terminal),
   }
   return async <T>(use: (client: KafkaClient) => Promise<T>): Promise<T> => {
     const client = new KafkaClient(clientOptions)
@@ -94,6 +90,31 @@ export async function clientProvider(
       await client.close()
     }
   }
+}
+
+/** Returns what a client of the brokers needs. It may ask for passwords. */
+export async function clientOptionsFrom(
+  settings: ClientSettings,
+  prompt: Prompt,
+  patience: ReturnType<typeof timeoutOptionsOf>,
+  { logsIn = true } = {},
+): Promise<ClientOptions> {
+  const [world, bootstrap] = [clientWorld(), brokersIn(settings)]
+  return {
+    bootstrap,
+    world,
+    ...patience,
+    tls: await tlsFrom(settings, prompt, { addresses: bootstrap, ...patience }),
+    login: logsIn ? await loginFrom(settings, world.clock, prompt) : undefined,
+  }
+}
+
+export function brokersIn(settings: ClientSettings): Address[] {
+  return addressesIn(settings.get('bootstrap.servers') ?? { text: BROKERS, origin: '' })
+}
+
+export function clientWorld(): ClientOptions['world'] {
+  return { clock: new NodeClock({ keepsAlive: true }), network: new NodeNetwork(), random: new NodeRandom() }
 }
 
 export function timeoutOptionsOf({ timeout }: ClusterFlags): { timeoutMs: number; waitsForStart: boolean } {

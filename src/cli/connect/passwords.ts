@@ -2,12 +2,21 @@
  * Gets the passwords that no option, variable or file has supplied. A command asks only on a terminal, so a
  * script fails with advice instead of waiting for an answer.
  */
+import { ensureEntry } from '../../base/collections/maps.ts'
 import { KeyStorePasswordError } from '../../security/key-store/key-store-error.ts'
 import { UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
 
 /** The part of a terminal that asks for passwords. */
 export type Prompt = Pick<Terminal, 'askSecret'>
+
+const answers = new WeakMap<Prompt['askSecret'], Map<string, Promise<string | undefined>>>()
+
+/** Asks each question once on a terminal, because the brokers and their services need the same passwords. */
+export function askOnce(prompt: Prompt, question: string): Promise<string | undefined> {
+  const known = ensureEntry(answers, prompt.askSecret, () => new Map())
+  return ensureEntry(known, question, () => prompt.askSecret(question))
+}
 
 /**
  * Returns a password that is to be stored, which may be empty. On a terminal the user types it twice, because
@@ -38,7 +47,7 @@ export async function unlocked<T>(prompt: Prompt, name: string, read: (typed?: s
   try {
     return read()
   } catch (error) {
-    const typed = error instanceof KeyStorePasswordError && (await prompt.askSecret(`password for ${name}: `))
+    const typed = error instanceof KeyStorePasswordError && (await askOnce(prompt, `password for ${name}: `))
     if (!typed) throw error
     return read(typed)
   }

@@ -1,22 +1,14 @@
-/**
- * Decides where a command finds the schema registry or the event bus, logs in, and exchanges JSON with it.
- * The sources are those of `client-settings`.
- *
- * Invariants:
- * - The login of a profile goes only to the servers of that profile.
- * - The default URL counts only with the default broker. Another cluster has other schemas and subscriptions.
- */
+/** Logs in to a service with a JSON API, and exchanges JSON with it. `service-access` says where it is. */
 import { HttpClient } from '../../base/http/http-client.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
 import { type TlsClient, TlsError } from '../../base/tls.ts'
-import { InputError, UsageError } from '../failure.ts'
-import { chooseProfile, settingsFor } from '../profiles/chosen-profile.ts'
-import { loginFrom } from './client-login.ts'
-import { ClientSettings } from './client-settings.ts'
-import { tlsFrom } from './client-tls.ts'
+import type { ClientLogin } from '../../client/login.ts'
+import { InputError, UNKNOWN_AUTHORITY_ADVICE } from '../failure.ts'
+import type { ClientSettings } from './client-settings.ts'
 import { type ClusterFlags, type ConnectTerminal, timeoutOptionsOf } from './cluster-flags.ts'
-import { REGISTRY, type RestServer, urlsIn } from './rest-servers.ts'
+import { ServiceAccess } from './service-access.ts'
+import { type CliService, REGISTRY } from './services.ts'
 
 export interface RestOptions {
   /** The addresses of one server. The next one is tried if one refuses the connection. */
@@ -24,6 +16,10 @@ export interface RestOptions {
   readonly timeoutMs: number
   readonly tls: TlsClient | undefined
   readonly authorization: string | undefined
+  /** Why the user's login is not sent. */
+  readonly loginRefusal?: string | undefined
+  /** Whether this is the default address, which nobody has named or confirmed. */
+  readonly isGuess?: boolean
 }
 
 interface RestResponse {
@@ -34,64 +30,37 @@ interface RestResponse {
   readonly result: unknown
 }
 
-const DEFAULT_BROKER = /^(?:localhost|127\.0\.0\.1|\[::1\]):9092(?:,|$)/
 const NOT_CONNECTED = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH)$/
 /** A connection is kept only for a request that follows at once, because it delays the end of the command. */
 const IDLE_MS = 5
 
-export async function restSettingsFor(
-  server: RestServer,
-  options: ClusterFlags,
-  terminal: ConnectTerminal,
-): Promise<ClientSettings> {
-  const { env } = terminal
-  const { origin } = (await chooseProfile(options, env)) ?? {}
-  const namesOther =
-    options[server.option] !== undefined ||
-    options.property?.some(pair => pair.trim().startsWith(server.setting)) ||
-    (origin === 'loggerhead profile use' && env[server.variable])
-  return namesOther ? ClientSettings.load(options, env) : settingsFor(options, terminal)
-}
-
-/** Returns whether the settings name the server, or else no other cluster than the default one. */
-export function knowsServer(server: RestServer, settings: ClientSettings): boolean {
-  const brokers = settings.text('bootstrap.servers')
-  return settings.get(server.setting) !== undefined || brokers === undefined || DEFAULT_BROKER.test(brokers)
-}
-
-/** Returns what a client of the server needs. It may ask for a password, but does not connect. */
+/** Finds a service, and returns what its client needs. It may ask for a password. */
 export async function restOptionsFor(
-  server: RestServer,
+  service: CliService,
   options: ClusterFlags,
   terminal: ConnectTerminal,
-  known?: ClientSettings,
 ): Promise<RestOptions> {
-  const settings = known ?? (await restSettingsFor(server, options, terminal))
-  const { shortTitle, flag, variable, setting, defaultUrl } = server
-  if (!knowsServer(server, settings)) {
-    const places = `${flag}, ${variable}, or ${setting} in its profile`
-    throw new UsageError(
-      `the ${shortTitle} of ${settings.text('bootstrap.servers')} is unknown: name it with ${places}`,
-    )
-  }
-  const urls = urlsIn(settings.get(setting) ?? { text: defaultUrl, origin: '' }, server)
-  const ownLogin = server === REGISTRY ? registryLoginIn(settings) : undefined
+  const access = await ServiceAccess.open(service, options, terminal)
+  const { urls, isGuess } = await access.locate()
+  const ownLogin = service === REGISTRY ? registryLoginIn(access.settings) : undefined
   return {
     urls,
+    isGuess,
     timeoutMs: timeoutOptionsOf(options).timeoutMs,
-    tls: urls.some(({ protocol }) => protocol === 'https:') ? await tlsFrom(settings, terminal) : undefined,
-    authorization: ownLogin ?? (await brokerLoginIn(settings, terminal)),
+    tls: urls.some(({ protocol }) => protocol === 'https:') ? await access.tls() : undefined,
+    authorization: ownLogin ?? (await authorizationOf(await access.loginFor(urls))),
+    loginRefusal: ownLogin ? undefined : access.loginRefusalFor(urls),
   }
 }
 
 export class RestClient {
-  readonly #server: RestServer
+  readonly #server: CliService
   readonly #mediaType: string
   readonly #options: RestOptions
   readonly #http: HttpClient
   #urls: readonly URL[]
 
-  constructor(server: RestServer, mediaType: string, options: RestOptions) {
+  constructor(server: CliService, mediaType: string, options: RestOptions) {
     this.#server = server
     this.#mediaType = mediaType
     this.#options = options
@@ -107,7 +76,7 @@ export class RestClient {
 
   /** Returns the response, whatever its status is. Rejects with an `InputError` if there is none. */
   async exchange(method: string, path: string, request?: object): Promise<RestResponse> {
-    const { timeoutMs, authorization } = this.#options
+    const { timeoutMs, authorization, loginRefusal } = this.#options
     const headers = Object.entries({
       accept: this.#mediaType,
       'content-type': this.#mediaType,
@@ -119,9 +88,11 @@ export class RestClient {
       try {
         const fullPath = url.pathname.replace(/\/$/, '') + path
         const { status, body } = await this.#http.send({ ...common, url, path: fullPath }, timeoutMs)
+        if (status === 401 && loginRefusal) throw new InputError(loginRefusal)
         this.#urls = [...new Set([url, ...this.#urls])]
         return { origin: url.origin, status, result: parseJson(String(body)) }
       } catch (error) {
+        if (error instanceof InputError) throw error
         const { code = '' } = error as NodeJS.ErrnoException
         if (urls.length > 1 && NOT_CONNECTED.test(code)) continue
         const failure = unreachable(this.#server, url, error as Error)
@@ -142,11 +113,7 @@ function registryLoginIn(settings: ClientSettings): string | undefined {
   return token ? `Bearer ${token}` : undefined
 }
 
-async function brokerLoginIn(
-  settings: ClientSettings,
-  terminal: ConnectTerminal,
-): Promise<string | undefined> {
-  const login = await loginFrom(settings, new NodeClock(), terminal)
+async function authorizationOf(login: ClientLogin | undefined): Promise<string | undefined> {
   if (!login) return undefined
   return login.mechanism === 'OAUTHBEARER'
     ? `Bearer ${await login.token()}`
@@ -161,10 +128,12 @@ function parseJson(text: string): unknown {
   }
 }
 
-function unreachable(server: RestServer, { origin }: URL, error: NodeJS.ErrnoException): InputError {
+function unreachable(server: CliService, { origin }: URL, error: NodeJS.ErrnoException): InputError {
   const failure = (reason: string, advice: string) =>
     new InputError(`no ${server.title} at ${origin} (${reason}): ${advice}`)
   const other = `set another address with ${server.flag} or ${server.variable}`
+  if (error instanceof TlsError && error.problem === 'unknown-authority')
+    return failure(error.message, UNKNOWN_AUTHORITY_ADVICE)
   if (error instanceof TlsError)
     return failure(error.message, 'check the URL, --tls-ca, --tls-cert and --tls-key')
   if (error.code === 'ETIMEDOUT') return failure('it does not answer', 'wait longer with --timeout')

@@ -3,16 +3,16 @@
  * the options for the connection may be anywhere.
  */
 import { Command, Option } from 'commander'
+import { type ClusterFlags, withClusterFlags } from '../connect/cluster-flags.ts'
+import { KV_STORE, withUrlOption } from '../connect/services.ts'
 import type { Terminal } from '../terminal.ts'
 import { KvSession, type KvSessionOptions } from './kv-session.ts'
 import { formats } from './output.ts'
 
 const securityOptions: readonly (readonly [flags: string, description: string])[] = [
-  ['--cacert <file>', 'trust the authorities in this file, and encrypt connections'],
-  ['--cert <file>', 'show this certificate to the broker'],
-  ['--key <file>', 'the private key of the certificate'],
-  ['--insecure-skip-tls-verify', 'accept any certificate; for tests only'],
-  ['--user <name[:password]>', 'log in as this user'],
+  ['--cacert <file>', "etcdctl's name for --tls-ca"],
+  ['--cert <file>', "etcdctl's name for --tls-cert"],
+  ['--key <file>', "etcdctl's name for --tls-key"],
   [
     '--password <password>',
     'the password; others can see it here, so better type it, or set ETCDCTL_PASSWORD',
@@ -22,6 +22,7 @@ const securityOptions: readonly (readonly [flags: string, description: string])[
 
 /** The other options of etcdctl. Only those for discovery ask for something, and `KvSession` refuses them. */
 const hiddenOptions = [
+  '--insecure-skip-tls-verify',
   ...['--debug', '--insecure-transport', '--no-insecure-transport', '--insecure-discovery'],
   ...['--keepalive-time <duration>', '--keepalive-timeout <duration>'],
   ...['--max-request-bytes <number>', '--max-recv-bytes <number>'],
@@ -34,7 +35,7 @@ export class EtcdctlCommand extends Command {
 
   constructor(name?: string) {
     super(name)
-    this.option('--endpoints <list>', 'the brokers to try, separated by commas (default: 127.0.0.1:2379)')
+    withClusterFlags(withUrlOption(this, KV_STORE))
       .option('--dial-timeout <duration>', 'how long to wait for a connection (default: 2s)')
       .option('--command-timeout <duration>', 'how long to wait for an answer (default: 5s)')
       .option('-w, --write-out <format>', `the form of the output: ${formats.join(', ')} (default: simple)`)
@@ -77,13 +78,20 @@ export class EtcdctlCommand extends Command {
   }
 }
 
+/** Returns the options of a command and of its parents, which take those that they have too. */
+export function optionsOf<Options extends ClusterFlags>(command: Command): Options {
+  const property = command.opts<ClusterFlags>().property ?? []
+  const above: ClusterFlags = command.parent ? optionsOf(command.parent) : {}
+  return { ...command.opts<Options>(), ...above, property: [...(above.property ?? []), ...property] }
+}
+
 /** Returns the action of a command that runs with a connection. Errors end the command as in etcdctl. */
 export function withSession<Options extends object>(
   terminal: Terminal,
   run: (session: KvSession, args: readonly string[], options: Options) => Promise<void>,
 ) {
   return async (args: readonly string[], _: object, command: Command): Promise<void> => {
-    const options = command.optsWithGlobals<Options & KvSessionOptions>()
+    const options = optionsOf<Options & KvSessionOptions>(command)
     await KvSession.run(terminal, options, session => run(session, args, options))
   }
 }

@@ -2,6 +2,9 @@
 import { errorMessageOf } from '../../base/built-ins.ts'
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
 import type { TlsProblem } from '../../base/tls.ts'
+import { ConnectionError } from '../../client/connection-error.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { cliFailureOf, UNKNOWN_AUTHORITY_ADVICE } from '../failure.ts'
 
 export const ExitCode = {
   FAILED: 1,
@@ -53,7 +56,7 @@ const UNIMPLEMENTED = 12
 
 const tlsAdvice: Readonly<Record<TlsProblem, string>> = {
   'no-tls': 'is this a server without TLS? Then leave out --cacert, and write http:// in --endpoints',
-  'unknown-authority': 'name the file with the certificate of its authority with --cacert',
+  'unknown-authority': UNKNOWN_AUTHORITY_ADVICE,
   'wrong-name': 'connect to one of these names with --endpoints',
   expired: 'the server needs a new certificate, unless the clock of this machine is wrong',
   'refused-certificate': 'show a certificate that the server trusts with --cert and --key',
@@ -75,7 +78,8 @@ export function reasonOf(error: unknown): string {
     if (error.message.startsWith('etcdserver: ')) return error.message
     return `rpc error: code = ${STATUS_NAMES[error.code] ?? error.code} desc = ${error.message}`
   }
-  return errorMessageOf(error)
+  const isOfBrokers = error instanceof ConnectionError || error instanceof KafkaError
+  return isOfBrokers ? cliFailureOf(error).lines[0]! : errorMessageOf(error)
 }
 
 /** Tells whether the server does not know the procedure. */

@@ -8,13 +8,13 @@ import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { freePort } from '../../../test/support/harness/process.ts'
 
 test.each([
-  [['--user', 'root'], 128, 'the password of root is missing: set ETCDCTL_PASSWORD'],
+  [['--user', 'root'], 128, 'the password of root is missing: type it on a terminal'],
   [['--cert', 'x'], 128, '--cert and --key belong together'],
   [['--cacert', '/none'], 1, '/none cannot be read (ENOENT)'],
   [
     ['--cacert', import.meta.filename],
     1,
-    `${import.meta.filename}: it has none of the formats PEM, PKCS12 and JKS`,
+    `${import.meta.filename} (--tls-ca): it has none of the formats PEM, PKCS12 and JKS`,
   ],
   [
     ['--cert', certificatePath('server.p12'), '--key', certificatePath('server.p12')],

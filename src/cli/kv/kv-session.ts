@@ -1,20 +1,24 @@
 /**
  * The connection of a subcommand of `loggerhead kv`, its settings, and the output.
  *
- * Each setting comes from its option, or else from the variable that etcdctl reads, such as
- * `ETCDCTL_ENDPOINTS`.
+ * `connect/service-access` finds the store, as it finds every service. The other settings come from their
+ * options, or else from the variables that etcdctl reads.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/clock.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
 import { Backoff } from '../../client/retry.ts'
 import { parseDurationMs } from '../../kv/go-duration.ts'
+import { timeoutOptionsOf } from '../connect/cluster-flags.ts'
+import { ServiceAccess } from '../connect/service-access.ts'
+import { KV_STORE, urlsIn } from '../connect/services.ts'
+import { UsageError } from '../failure.ts'
 import { withOwnCommand } from '../own-command.ts'
 import type { Terminal } from '../terminal.ts'
 import { EtcdClient, type EtcdClientOptions } from './etcd-client.ts'
-import { goQuote } from './go-text.ts'
+import { clusterFlagsOf, type EtcdctlFlags } from './etcdctl-flags.ts'
+import { goQuote, jsonText } from './go-text.ts'
 import { badArguments, ExitCode, KvFailure, reasonOf } from './kv-failure.ts'
-import { loginOf, type SecurityOptions, tlsOf, withVariables } from './kv-security.ts'
 import {
   type EtcdctlFormat,
   type EtcdctlLine,
@@ -24,8 +28,7 @@ import {
   viewLines,
 } from './output.ts'
 
-export interface KvSessionOptions extends SecurityOptions {
-  readonly endpoints?: string
+export interface KvSessionOptions extends EtcdctlFlags {
   readonly dialTimeout?: string
   readonly commandTimeout?: string
   readonly writeOut?: string
@@ -33,24 +36,23 @@ export interface KvSessionOptions extends SecurityOptions {
   readonly discoverySrv?: string
 }
 
-type Credentials = Pick<EtcdClientOptions, 'login' | 'tls'>
-
 const LOGIN_REFUSED = 'etcdserver: authentication failed'
+const SEARCH_PAUSE_MS = 250
 
 export class KvSession {
   readonly terminal: Terminal
   /** Its timers do not keep the process alive, but calls that are not finished do. */
   readonly clock: Clock = new NodeClock()
-  readonly endpoints: readonly string[]
   readonly format: EtcdctlFormat
+  /** Whether every line of the output must be JSON. With `--write-out json`, etcdctl prints text too. */
+  readonly isJson: boolean
   /** Whether keys, values and ids are printed in hexadecimal. */
   readonly isHex: boolean
   readonly commandTimeoutMs: number
   readonly #dialTimeoutMs: number
   readonly #waitsForStart: boolean
-  readonly #security: SecurityOptions
-  /** The login and the certificates. They are read once, because the user may have to type passwords. */
-  #credentials: Promise<Credentials> | undefined
+  readonly #options: KvSessionOptions
+  #access: Promise<ServiceAccess> | undefined
   readonly #clients: EtcdClient[] = []
   /** The connection of `call`. */
   #shared: Promise<EtcdClient> | undefined
@@ -61,17 +63,17 @@ export class KvSession {
     this.terminal = terminal
     if (options.discoverySrv ?? env.ETCDCTL_DISCOVERY_SRV)
       throw badArguments('--discovery-srv: brokers are not looked up in DNS, so name them in --endpoints')
-    const endpoints = options.endpoints ?? env.ETCDCTL_ENDPOINTS ?? '127.0.0.1:2379'
-    this.endpoints = endpoints.split(',').map(endpoint => endpoint.trim())
-    this.#security = withVariables(options, env)
-    this.format = formatOf(options.writeOut ?? env.ETCDCTL_WRITE_OUT ?? 'simple')
+    this.#options = options
+    this.isJson = options.json === true
+    this.format = this.isJson ? 'json' : formatOf(options.writeOut ?? env.ETCDCTL_WRITE_OUT ?? 'simple')
     this.isHex = options.hex ?? env.ETCDCTL_HEX === 'true'
-    const dialTimeout = options.dialTimeout ?? env.ETCDCTL_DIAL_TIMEOUT
+    const timeout = options.timeout && `${timeoutOptionsOf(options).timeoutMs}ms`
+    const dialTimeout = options.dialTimeout ?? timeout ?? env.ETCDCTL_DIAL_TIMEOUT
     this.#dialTimeoutMs = durationOf('dial-timeout', dialTimeout ?? '2s')
     this.#waitsForStart = dialTimeout !== undefined
     this.commandTimeoutMs = durationOf(
       'command-timeout',
-      options.commandTimeout ?? env.ETCDCTL_COMMAND_TIMEOUT ?? '5s',
+      options.commandTimeout ?? timeout ?? env.ETCDCTL_COMMAND_TIMEOUT ?? '5s',
     )
   }
 
@@ -99,13 +101,46 @@ export class KvSession {
     return (await this.#shared).call(procedure, request, options)
   }
 
+  /** Tells whether the cluster says where the store is, because the user has named no endpoints. */
+  async isDiscovered(): Promise<boolean> {
+    return (await this.#open()).named === undefined
+  }
+
+  /** Returns the endpoints that the user has named, or else one that the cluster has. */
+  async endpoints(): Promise<readonly string[]> {
+    const access = await this.#open()
+    if (access.named !== undefined) return access.named.split(',').map(endpoint => endpoint.trim())
+    try {
+      return (await access.locate()).urls.map(({ origin }) => origin)
+    } catch (error) {
+      if (this.#clients.length === 0) throw error
+      // A watch outlives a restart of the cluster, as it does with named endpoints.
+      await pause(new NodeClock({ keepsAlive: true }), SEARCH_PAUSE_MS)
+      throw new RpcUnreachableError([access.settings.text('bootstrap.servers')!])
+    }
+  }
+
   /** Connects to the endpoint that answers first. */
-  async connect(endpoints = this.endpoints): Promise<EtcdClient> {
-    this.#credentials ??= this.#readCredentials()
+  async connect(chosen?: readonly string[]): Promise<EtcdClient> {
+    const access = await this.#open()
+    const endpoints = chosen ?? (await this.endpoints())
+    const { usesTls } = access.settings
+    const urls = urlsIn({ text: endpoints.join(), origin: KV_STORE.flag }, KV_STORE, usesTls)
+    // A member may know itself by an address that leads this machine to another cluster.
+    if (chosen && access.named === undefined) for (const url of urls) await access.verify(url)
+    const refusal = access.loginRefusalFor(urls)
+    if (refusal) this.terminal.note(refusal)
+    const login = await access.loginFor(urls).catch(error => {
+      throw error instanceof UsageError ? badArguments(error.message) : error
+    })
     const options = {
       dialTimeoutMs: this.#dialTimeoutMs,
       callTimeoutMs: this.commandTimeoutMs,
-      ...(await this.#credentials),
+      login:
+        login &&
+        ('token' in login ? { token: await login.token() } : { name: login.user, password: login.password }),
+      // Given certificates, the client would use TLS for each endpoint without a scheme.
+      tls: usesTls || urls.every(({ protocol }) => protocol === 'https:') ? await access.tls() : undefined,
     }
     const client = await this.#dial(endpoints, options).catch((error: unknown) => {
       const isRefused = error instanceof RpcError && error.message.startsWith(LOGIN_REFUSED)
@@ -132,9 +167,12 @@ export class KvSession {
     }
   }
 
-  async #readCredentials(): Promise<Credentials> {
-    const login = await loginOf(this.#security, this.terminal)
-    return { login, tls: await tlsOf(this.#security, this.terminal) }
+  #open(): Promise<ServiceAccess> {
+    const { terminal } = this
+    this.#access ??= clusterFlagsOf(this.#options, terminal.env).then(flags =>
+      ServiceAccess.open(KV_STORE, flags, terminal),
+    )
+    return this.#access
   }
 
   get isClosed(): boolean {
@@ -150,8 +188,9 @@ export class KvSession {
     await printRawLines(this.terminal, viewLines(view, this.format))
   }
 
-  async printLines(...lines: readonly EtcdctlLine[]): Promise<void> {
-    await printRawLines(this.terminal, lines)
+  /** Prints what etcdctl prints as text in every format. With `--json`, prints only `json`, if any. */
+  async printLines(lines: readonly EtcdctlLine[], json?: object): Promise<void> {
+    await printRawLines(this.terminal, this.isJson ? (json ? [jsonText(json)] : []) : lines)
   }
 }
 

@@ -187,6 +187,7 @@ async function prepare(options: ClusterOptions, topology: ClusterTopology, world
     }
     const args = ['start', '--supervised', '--json', ...nodeArguments(options, config, settings)]
     if (kind === 'nodes' && config.value('loggerhead.dev')) args.push('--outages')
+    if (kind === 'workers') args.push(`--shared-http-port=${config.value('loggerhead.http.port')}`)
     const channel = new WorkerChannel(question => program.send(question), world.clock)
     const program = startOwnCommand(args, env, {
       output: line => log.write(nodeLine(nodeId, line, log)),

@@ -16,13 +16,12 @@ import {
 } from '../../schemas/schema-record-decoder.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'
 import { RegistryCode } from '../../services/registry/state/errors.ts'
-import { REGISTRY_URL } from '../connect/client-settings.ts'
 import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
-import { knowsServer, restSettingsFor } from '../connect/rest-client.ts'
-import { REGISTRY } from '../connect/rest-servers.ts'
-import { InputError, UsageError } from '../failure.ts'
+import { restOptionsFor } from '../connect/rest-client.ts'
+import { REGISTRY } from '../connect/services.ts'
+import { cliFailureOf, InputError, UsageError } from '../failure.ts'
 import type { Terminal } from '../terminal.ts'
-import { connectRegistry, type RegistryClient } from './registry-client.ts'
+import { connectRegistry, RegistryClient } from './registry-client.ts'
 import { SchemaMismatchError } from './registry-options.ts'
 
 /** Returns a key or a value that names a schema as JSON, or undefined if it is to be printed as it is. */
@@ -33,6 +32,7 @@ export type DecodePart = (
 
 /** Number of unknown ids after which the keys or the values of a topic count as binary data. */
 const MISSES_MAX = 100
+const GUESS_MS = 2_000
 
 /** `options.decode` says that the user has asked for it. Then whatever cannot be decoded is a failure. */
 export async function openDecoder(
@@ -40,17 +40,11 @@ export async function openDecoder(
   terminal: Terminal,
 ): Promise<DecodePart> {
   const { decode: isDemanded = false } = options
-  const quiet = withoutNotes(terminal)
-  const settings = await restSettingsFor(REGISTRY, options, quiet)
-  const isNamed = isDemanded || settings.get(REGISTRY_URL) !== undefined
-  // Any program may have the default port. It gets no password, and little time.
-  if (!isNamed && (!knowsServer(REGISTRY, settings) || settings.usesLogin)) {
-    terminal.note(
-      'records that seem to have a schema are not decoded: name their registry with --schema-registry-url or LOGGERHEAD_SCHEMA_REGISTRY_URL',
-    )
-    return async () => undefined
-  }
-  const registry = await connectRegistry(isNamed ? options : { timeout: '2' }, quiet, settings)
+  const registry = await findRegistry(options, withoutNotes(terminal)).catch(error => {
+    if (isDemanded) throw error
+    terminal.note(`records that seem to have a schema are not decoded: ${cliFailureOf(error).lines[0]}`)
+  })
+  if (!registry) return async () => undefined
   const misses = new Map<string, number>()
   let hasFailed = false
   const decoder = new SchemaRecordDecoder(async (id, subject) => {
@@ -74,6 +68,15 @@ export async function openDecoder(
       )
       return void terminal.exit(1)
     })
+}
+
+async function findRegistry(options: ClusterFlags & { decode?: boolean }, terminal: ConnectTerminal) {
+  const found = await restOptionsFor(REGISTRY, options, terminal)
+  if (!found.isGuess || options.decode) return new RegistryClient(found)
+  // Any program may have the default port. It gets no password, and little time.
+  if (found.authorization)
+    throw new InputError(`name their registry with ${REGISTRY.flag} or ${REGISTRY.variable}`)
+  return new RegistryClient({ ...found, timeoutMs: GUESS_MS })
 }
 
 interface EncodeOptions extends ClusterFlags {

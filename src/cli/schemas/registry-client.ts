@@ -1,9 +1,8 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
 import { RegistryApi, type RegistryVersion } from '../../apply/schemas/registry-api.ts'
-import type { ClientSettings } from '../connect/client-settings.ts'
 import type { ClusterFlags, ConnectTerminal } from '../connect/cluster-flags.ts'
 import { RestClient, type RestOptions, restOptionsFor } from '../connect/rest-client.ts'
-import { REGISTRY } from '../connect/rest-servers.ts'
+import { REGISTRY } from '../connect/services.ts'
 import { InputError } from '../failure.ts'
 import type { CommandRun } from '../terminal.ts'
 
@@ -32,13 +31,12 @@ export type RegistryRun<Options = unknown> = CommandRun<Options & ClusterFlags> 
   readonly registry: RegistryClient
 }
 
-/** Returns a client. It connects with its first request. */
+/** Finds the cluster's registry, and returns a client for it. */
 export async function connectRegistry(
   options: ClusterFlags,
   terminal: ConnectTerminal,
-  known?: ClientSettings,
 ): Promise<RegistryClient> {
-  return new RegistryClient(await restOptionsFor(REGISTRY, options, terminal, known))
+  return new RegistryClient(await restOptionsFor(REGISTRY, options, terminal))
 }
 
 /** Its methods reject with a `RegistryResponseError`, or with an `InputError` if no registry answers. */

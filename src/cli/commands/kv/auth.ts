@@ -34,13 +34,13 @@ async function enable(session: KvSession, args: readonly string[]): Promise<void
     await client.call(authProcedures.grantRole, { user: ROOT, role: ROOT })
     await client.call(authProcedures.enable, {})
   }
-  await session.printLines('Authentication Enabled')
+  await session.printLines(['Authentication Enabled'], { enabled: true })
 }
 
 async function disable(session: KvSession, args: readonly string[]): Promise<void> {
   refuseArguments(args, 'disable')
   await session.call(authProcedures.disable, {})
-  await session.printLines('Authentication Disabled')
+  await session.printLines(['Authentication Disabled'], { enabled: false })
 }
 
 async function showStatus(session: KvSession, args: readonly string[]): Promise<void> {

@@ -67,7 +67,7 @@ async function listMembers(
 
 /** Returns the given endpoints, or those of all members. */
 async function endpointsOf(session: KvSession, { cluster }: EndpointOptions): Promise<readonly string[]> {
-  if (!cluster) return session.endpoints
+  if (!cluster) return session.endpoints()
   const { members } = await session.call(procedures.listMembers, { linearizable: true })
   return members.flatMap(({ clientUrls }) => clientUrls)
 }
@@ -154,7 +154,9 @@ async function defragment(session: KvSession, _: readonly string[], options: End
   const took = () => goDurationText(session.clock.mono() - start)
   const ask = async (client: EtcdClient, endpoint: string) => {
     await client.call(procedures.defragment, {})
-    await session.printLines(`Finished defragmenting etcd member[${endpoint}]. took ${took()}`)
+    await session.printLines([`Finished defragmenting etcd member[${endpoint}]. took ${took()}`], {
+      endpoint,
+    })
   }
   const complaint = (endpoint: string, reason: string) =>
     `Failed to defragment etcd member[${endpoint}]. took ${took()}. (${reason})`
@@ -167,14 +169,15 @@ async function moveLeader(session: KvSession, args: readonly string[]): Promise<
   if (!/^[\da-f]{1,16}$/i.test(id))
     throw badArguments(`${goQuote(id)} is no id of a member: see loggerhead kv member list`)
   const targetId = BigInt(`0x${id}`)
-  for (const endpoint of session.endpoints) {
+  const endpoints = await endpointsOf(session, { cluster: await session.isDiscovered() })
+  for (const endpoint of endpoints) {
     const client = await session.connect([endpoint])
     const { header, leader } = await client.call(procedures.status, {})
     if (header?.memberId !== leader) continue
     const answer = await client.call(procedures.moveLeader, { targetId })
     return session.print(movedView(answer, leader, targetId))
   }
-  throw badArguments(`no leader endpoint given at [${session.endpoints.join(' ')}]`)
+  throw badArguments(`no leader endpoint given at [${endpoints.join(' ')}]`)
 }
 
 async function listAlarms(session: KvSession, args: readonly string[]): Promise<void> {

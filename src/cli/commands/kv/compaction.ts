@@ -20,5 +20,5 @@ async function compact(
   if (args.length !== 1) throw badArguments('compaction command needs 1 argument')
   const revision = Number(parseInteger(args[0]!))
   await session.call(procedures.compact, { revision, physical })
-  await session.printLines(`compacted revision ${revision}`)
+  await session.printLines([`compacted revision ${revision}`], { revision })
 }

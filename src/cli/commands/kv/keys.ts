@@ -36,7 +36,7 @@ const bytesOf = (args: readonly string[]) => args.map(arg => Buffer.from(arg))
 
 async function get(session: KvSession, args: readonly string[], options: GetOptions): Promise<void> {
   const request = rangeRequestOf(bytesOf(args), options)
-  if (options.countOnly && session.format !== 'fields')
+  if (options.countOnly && session.format !== 'fields' && !session.isJson)
     throw badArguments('--count-only is only for `--write-out=fields`')
   if (options.printValueOnly && session.format !== 'simple')
     throw badArguments('print-value-only is only for `--write-out=simple`')

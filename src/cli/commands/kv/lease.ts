@@ -85,5 +85,5 @@ async function keepAlive(
     if (once) return
   }
   if (once) throw new KvFailure('etcdserver: requested lease not found', ExitCode.BAD_CONNECTION)
-  if (session.format === 'simple') await session.printLines(`lease ${leaseText(id)} expired or revoked.`)
+  if (session.format === 'simple') await session.printLines([`lease ${leaseText(id)} expired or revoked.`])
 }

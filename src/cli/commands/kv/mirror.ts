@@ -3,7 +3,8 @@ import { Command } from 'commander'
 import type { DescribedMirror } from '../../../services/bus/mirror/definition.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../../connect/api-client.ts'
 import type { ClusterFlags } from '../../connect/cluster-flags.ts'
-import { EVENT_BUS } from '../../connect/rest-servers.ts'
+import { EVENT_BUS } from '../../connect/services.ts'
+import { optionsOf } from '../../kv/etcdctl-command.ts'
 import { printList, printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
@@ -29,7 +30,7 @@ export function addMirrorCommands(kv: Command, terminal: Terminal): void {
   kv.addCommand(mirror)
   const add = (command: Command, act: Action) =>
     withApiOptions(command, EVENT_BUS).action(async () => {
-      const options = command.opts<Options>()
+      const options = optionsOf<Options>(command)
       const path = ['/mirrors', ...command.args.map(encodeURIComponent)].join('/')
       const [result, lines] = await act(await connectApi(EVENT_BUS, options, terminal), path, options)
       if (Array.isArray(result))

@@ -1,5 +1,4 @@
 /** `loggerhead kv region …`: lists, splits, merges and moves the regions of the store. */
-import { Option } from 'commander'
 import { RpcError } from '../../../base/node/rpc-client.ts'
 import { KvStatus } from '../../../kv/errors.ts'
 import type { DecodedMessage, EncodableMessage } from '../../../protocol/protobuf/protobuf-message.ts'
@@ -29,10 +28,7 @@ export function addRegionCommands(kv: EtcdctlCommand, terminal: Terminal): void 
   const region = kv.addGroup('region', 'spread the keys over several Raft groups; not in etcdctl')
   region.addHelpText('after', examples)
   const add = (name: string, usage: string, description: string, run: typeof list) =>
-    region
-      .addVerb(name, usage, description)
-      .addOption(new Option('--json', 'print JSON, like --write-out json').implies({ writeOut: 'json' }))
-      .action(withSession(terminal, run))
+    region.addVerb(name, usage, description).action(withSession(terminal, run))
   add('list', '', 'list the regions in the order of their keys', list)
   add('split', '<key>', 'give the keys of a region from this one on to a new region', split)
   add('merge', '<id> <id>', 'join two regions that are neighbours', merge)

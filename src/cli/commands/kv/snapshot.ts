@@ -31,8 +31,8 @@ async function save(session: KvSession, args: readonly string[]): Promise<void> 
   } catch (error) {
     throw new KvFailure(reasonOf(error), ExitCode.INTERRUPTED)
   }
-  await session.printLines(`Snapshot saved at ${path}`)
-  if (summary.version !== '') await session.printLines(`Server version ${summary.version}`)
+  await session.printLines([`Snapshot saved at ${path}`], { path, version: summary.version })
+  if (summary.version !== '') await session.printLines([`Server version ${summary.version}`])
 }
 
 /** Yields the parts of the snapshot, and notes the version of the server. Throws if the end is missing. */

@@ -35,7 +35,7 @@ async function transact(
   if (args.length > 0) throw badArguments('txn command does not accept argument')
   const lines = linesOf(session.terminal.input)
   const prompt = async (text: string) => {
-    if (interactive) await session.printLines(text)
+    if (interactive) await session.printLines([text])
   }
   try {
     await prompt('compares:')

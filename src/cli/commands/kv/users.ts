@@ -85,11 +85,15 @@ async function showUser(
     const simple = () => [`User: ${name}`, ['Roles:', ...roles].join(' ')]
     return session.print({ ...namesView('roles', header, roles), simple })
   }
-  await session.printLines(`User: ${name}`)
+  const details = []
+  await session.printLines([`User: ${name}`])
   for (const role of roles) {
-    await session.printLines('')
-    await session.print(roleView(role, await session.call(authProcedures.getRole, { role }), session.isHex))
+    await session.printLines([''])
+    const view = roleView(role, await session.call(authProcedures.getRole, { role }), session.isHex)
+    if (session.isJson) details.push({ role, ...(view.json!() as object) })
+    else await session.print(view)
   }
+  await session.printLines([], { user: name, roles: details })
 }
 
 async function listUsers(session: KvSession, args: readonly string[]): Promise<void> {

@@ -7,7 +7,8 @@ import type { Terminal } from '../../terminal.ts'
 export function addVersionCommand(kv: EtcdctlCommand, program: Command, terminal: Terminal): void {
   kv.addVerb('version', '', 'print the versions of this command and of the API').action(
     withSession(terminal, async session => {
-      await session.printLines(`${program.version()}`, `API version: ${API_VERSION}`)
+      const version = `${program.version()}`
+      await session.printLines([version, `API version: ${API_VERSION}`], { version, apiVersion: API_VERSION })
     }),
   )
 }

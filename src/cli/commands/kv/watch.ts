@@ -142,7 +142,7 @@ async function show(
         ? 'etcdserver: mvcc: required revision has been compacted'
         : answer.cancelReason
     session.terminal.writeError(`watch was canceled (${reason})`)
-  } else if (answer.events.length === 0) await session.printLines(`progress notify: ${revision}`)
+  } else if (answer.events.length === 0) await session.printLines([`progress notify: ${revision}`])
   await session.print(watchView(answer, session))
   if (program.length === 0) return
   for (const { type, kv } of answer.events) {

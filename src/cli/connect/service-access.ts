@@ -1,0 +1,180 @@
+/**
+ * Decides where a command finds a service, and which login the service gets. An option, a variable or a
+ * profile may name its address; see `client-settings`. Otherwise the cluster says where it is.
+ *
+ * Invariants:
+ * - The default address counts only if nothing names a cluster.
+ * - The login of a profile, or that of the variables for a cluster, goes to the address in an option only if
+ *   this address belongs to the same cluster.
+ * - If the settings have TLS, the login for the brokers never leaves this machine without it.
+ */
+import { addressOfUrl } from '../../base/network.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
+import type { TlsClient } from '../../base/tls.ts'
+import { ConnectionError } from '../../client/connection-error.ts'
+import type { ClientLogin } from '../../client/login.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import type { BrokerIdentity } from '../../protocol/messages/describe-services.ts'
+import { cliFailureOf } from '../failure.ts'
+import { chooseProfile, settingsFor } from '../profiles/chosen-profile.ts'
+import { loginFrom } from './client-login.ts'
+import { ClientSettings, withoutClusterVariables } from './client-settings.ts'
+import { tlsClientFrom } from './client-tls.ts'
+import {
+  brokersIn,
+  type ClusterFlags,
+  type ConnectTerminal,
+  clientOptionsFrom,
+  clientWorld,
+  timeoutOptionsOf,
+} from './cluster-flags.ts'
+import { identityAt, isOnThisMachine, NoDiscoveryError, ServiceDiscovery } from './service-discovery.ts'
+import { type CliService, KV_STORE, urlsIn } from './services.ts'
+
+export class ServiceAccess {
+  readonly settings: ClientSettings
+  readonly #service: CliService
+  readonly #options: ClusterFlags
+  readonly #terminal: ConnectTerminal
+  #discovery: Promise<ServiceDiscovery> | undefined
+  #tls: Promise<TlsClient> | undefined
+
+  private constructor(
+    service: CliService,
+    settings: ClientSettings,
+    options: ClusterFlags,
+    terminal: ConnectTerminal,
+  ) {
+    this.#service = service
+    this.settings = settings
+    this.#options = options
+    this.#terminal = terminal
+  }
+
+  /** Reads the settings of a command for a service. If it uses a profile without `--profile`, says so. */
+  static async open(
+    service: CliService,
+    options: ClusterFlags,
+    terminal: ConnectTerminal,
+  ): Promise<ServiceAccess> {
+    const { env } = terminal
+    const accessWith = (settings: ClientSettings) => new ServiceAccess(service, settings, options, terminal)
+    const profile = await chooseProfile(options, env)
+    const isInOption =
+      options[service.option] !== undefined ||
+      options.property?.some(pair => pair.trim().startsWith(service.setting))
+    if (!isInOption && profile?.origin === 'loggerhead profile use' && env[service.variable]) {
+      terminal.note(`${service.variable} takes precedence over the profile ${profile.name}`)
+      return accessWith(await ClientSettings.load(options, withoutClusterVariables(env)))
+    }
+    // Unlike our own variables, that of etcdctl may have been set for another program.
+    const isOfEtcdctl = service === KV_STORE && !profile && Boolean(env[service.variable])
+    if (!isInOption && !isOfEtcdctl) return accessWith(await settingsFor(options, terminal))
+    const notes: string[] = []
+    const ofCluster = accessWith(await settingsFor(options, { env, note: line => notes.push(line) }))
+    if (!profile && !ofCluster.settings.hasClusterFromVariable) return ofCluster
+    const alone = accessWith(await ClientSettings.load(options, withoutClusterVariables(env)))
+    const identities = await ofCluster.#identities()
+    if (!identities) return alone
+    // The user has named a login for this address. It must not go to the cluster's brokers either.
+    if (alone.settings.usesLogin) alone.#tls = ofCluster.#tls
+    if (alone.settings.usesLogin || !(await ofCluster.#hasBrokers(identities))) return alone
+    for (const line of notes) terminal.note(line)
+    return ofCluster
+  }
+
+  /** The addresses that the user has named, as they were typed. Undefined if the cluster is to be asked. */
+  get named(): string | undefined {
+    // As with etcdctl, the default is whatever has etcd's port, such as a node without a listener for Kafka.
+    const fallback =
+      this.#service === KV_STORE && !this.settings.namesCluster ? KV_STORE.defaultUrl : undefined
+    return this.settings.text(this.#service.setting) ?? fallback
+  }
+
+  /**
+   * Returns the addresses to try, in order. A later call asks the cluster again. Rejects with an `InputError`
+   * that has the remedy, or with the error of the connection to the brokers.
+   */
+  async locate(): Promise<{ readonly urls: URL[]; readonly isGuess: boolean }> {
+    const { settings } = this
+    const service = this.#service
+    const named = settings.get(service.setting)
+    if (named) return { urls: urlsIn(named, service, settings.usesTls), isGuess: false }
+    const outranked = this.#terminal.env[service.variable]
+    try {
+      return { urls: [await (await this.#discover()).find(this.#urlsOfVariable(outranked))], isGuess: false }
+    } catch (error) {
+      const cannotAsk = [ConnectionError, KafkaError, NoDiscoveryError].some(type => error instanceof type)
+      if (cannotAsk && !settings.namesCluster) return { urls: [new URL(service.defaultUrl)], isGuess: true }
+      if (outranked && error instanceof NoDiscoveryError)
+        error.message += `. ${service.variable} is ignored, because it may belong to another cluster`
+      throw error
+    }
+  }
+
+  /** Rejects unless an address that a server has named belongs to the cluster. */
+  async verify(url: URL): Promise<void> {
+    await (await this.#discover()).verify(url)
+  }
+
+  /** Returns the certificates for an address with `https`. */
+  tls(): Promise<TlsClient> {
+    const { settings } = this
+    const named = settings.get(this.#service.setting)
+    const addresses = named ? urlsIn(named, this.#service, true).map(addressOfUrl) : brokersIn(settings)
+    this.#tls ??= tlsClientFrom(settings, this.#terminal, { addresses, ...timeoutOptionsOf(this.#options) })
+    return this.#tls
+  }
+
+  /** Returns why these addresses get no login although the settings have one. Otherwise returns undefined. */
+  loginRefusalFor(urls: readonly URL[]): string | undefined {
+    const { usesTls, usesLogin } = this.settings
+    const plain = usesTls && usesLogin && urls.find(url => url.protocol === 'http:' && !isOnThisMachine(url))
+    return plain
+      ? `the login was not sent to ${plain.origin}, because your settings require TLS: use https://`
+      : undefined
+  }
+
+  /** Returns the login for these addresses. It may ask for a password. */
+  async loginFor(urls: readonly URL[]): Promise<ClientLogin | undefined> {
+    return this.loginRefusalFor(urls) ? undefined : loginFrom(this.settings, new NodeClock(), this.#terminal)
+  }
+
+  #discover(): Promise<ServiceDiscovery> {
+    const patience = timeoutOptionsOf(this.#options)
+    this.#discovery ??= clientOptionsFrom(this.settings, this.#terminal, patience).then(
+      brokers => new ServiceDiscovery(this.#service, brokers, () => this.tls()),
+    )
+    return this.#discovery
+  }
+
+  /** A variable that the cluster's name outranks may still have the address of a mapped port. */
+  #urlsOfVariable(text: string | undefined): URL[] {
+    try {
+      return text ? urlsIn({ text, origin: '' }, this.#service, this.settings.usesTls) : []
+    } catch {
+      return []
+    }
+  }
+
+  /** Returns who is at the named addresses, if all are brokers and these settings have TLS or a login. */
+  async #identities(): Promise<BrokerIdentity[] | undefined> {
+    if (!this.settings.usesLogin && !this.settings.usesTls) return undefined
+    const { urls } = await this.locate()
+    const tls = urls.some(({ protocol }) => protocol === 'https:') ? await this.tls() : undefined
+    const asking = { world: clientWorld(), ...timeoutOptionsOf(this.#options), tls }
+    return Promise.all(urls.map(url => identityAt(url, asking))).catch(() => undefined)
+  }
+
+  async #hasBrokers(identities: readonly BrokerIdentity[]): Promise<boolean> {
+    try {
+      const discovery = await this.#discover()
+      for (const identity of identities) if (!(await discovery.hasBroker(identity))) return false
+      return true
+    } catch (error) {
+      const cluster = this.settings.text('bootstrap.servers')
+      this.#terminal.note(`the login for ${cluster} is not used: ${cliFailureOf(error).lines[0]}`)
+      return false
+    }
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * Tests which cluster the commands for services reach, and who gets their logins.
+ *
+ * @module-tag system
+ */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { certificatePath } from '../../../test/support/fixtures/certificates.ts'
+import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { nodeWorld } from '../../base/node/node-world.ts'
+import { type BrokerOptions, brokerConfigOf } from '../../embedded/broker-options.ts'
+import { createCluster } from '../../index.ts'
+import { startServedBroker } from '../../server/served-broker.ts'
+import { CLI_SERVICES } from './services.ts'
+
+const USERS = { users: { ann: 'secret' } }
+const TLS = {
+  listeners: 'SASL_SSL://localhost:0',
+  'ssl.keystore.type': 'PEM',
+  'ssl.keystore.location': certificatePath('server.pem'),
+} as const
+
+/** Starts a broker. All of them have the same cluster id, as those of two compose files often do. */
+async function open(options: BrokerOptions = {}) {
+  const all = { kv: true, schemaRegistry: true, ...options }
+  const config = brokerConfigOf({
+    ...all,
+    config: { 'loggerhead.cluster.id': 'MkU3OEVBNTcwNTJENDM2Qk', ...options.config },
+  })
+  const world = nodeWorld()
+  const disk = options.config && 'ssl.keystore.location' in options.config ? world.disk : new MemoryDisk()
+  const { broker, ports, close } = await startServedBroker({ ...world, disk, config, logger: silentLogger })
+  onTestFinished(close)
+  const { context } = broker
+  const { instanceId } = context.describePorts!()
+  return {
+    context,
+    address: `localhost:${broker.listeners[0]!.port}`,
+    url: (name: string) => `http://localhost:${ports[name]![0]!.port}`,
+    /** Lets all ports seem to be at an address, as a port mapping or a tunnel does. */
+    seemsToListenOn(url: string, host = '') {
+      const { port } = new URL(url)
+      const listeners = [{ scheme: 'http', host, port: Number(port) }]
+      const described = CLI_SERVICES.map(({ port: name }) => ({ name, listeners, advertised: [] }))
+      vi.spyOn(context as { describePorts: () => unknown }, 'describePorts').mockReturnValue({
+        instanceId,
+        ports: described,
+      })
+    },
+  }
+}
+
+/** Starts a server that is no broker, and records what it gets. */
+async function openStranger() {
+  const seen: string[] = []
+  const server = createServer(({ url, headers }, response) => {
+    seen.push(`${url} ${headers.authorization ?? 'without a login'}`)
+    response.end('[]')
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await once(server, 'listening')
+  return { seen, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
+}
+
+async function openShell() {
+  const XDG_CONFIG_HOME = await temporaryFolder()
+  return (line: string, env: Record<string, string> = {}) =>
+    runCommand(line.split(' '), { input: 'secret\n', env: { XDG_CONFIG_HOME, ...env } })
+}
+
+const failure = (text: string) => ({ code: 1, lines: [], notes: [expect.stringContaining(text)] })
+
+test('kv writes to the cluster of the current profile, and says so', async () => {
+  const [staging, cli] = [await open(), await openShell()]
+  await cli(`profile create staging -b ${staging.address}`)
+  await cli('profile use staging')
+  expect(await cli('kv put a b')).toMatchObject({
+    lines: ['OK'],
+    notes: [`profile staging (${staging.address})`],
+  })
+  expect(await cli(`kv get a --endpoints ${staging.url('kv')}`)).toMatchObject({
+    lines: ['a', 'b'],
+    notes: [],
+  })
+})
+
+test('an option that names a cluster outranks the variables of another one', async () => {
+  const [named, other, cli] = [await open(), await open(), await openShell()]
+  await cli(`profile create named -b ${named.address}`)
+  await cli(`kv put a other -b ${other.address}`)
+  await cli(`kv put a named -b ${named.address}`)
+  await cli(`schema config FULL -b ${named.address}`)
+  const env = { ETCDCTL_ENDPOINTS: other.url('kv'), LOGGERHEAD_SCHEMA_REGISTRY_URL: other.url('schemas') }
+  for (const flag of [`-b ${named.address}`, '--profile named', `-X bootstrap.servers=${named.address}`]) {
+    expect((await cli(`kv get a ${flag}`, { ...env, ETCDCTL_CACERT: '/none' })).lines).toEqual(['a', 'named'])
+    expect(String((await cli(`schema config ${flag}`, env)).bytes)).toContain('FULL')
+  }
+  expect((await cli('kv get a', { ...env, LOGGERHEAD_PROFILE: 'named' })).lines).toEqual(['a', 'named'])
+  expect((await cli(`kv -b ${named.address} get a`, env)).lines).toEqual(['a', 'named'])
+  expect((await cli(`kv get a --profile named --endpoints ${other.url('kv')}`)).lines).toEqual(['a', 'other'])
+  await cli('profile use named')
+  expect(await cli('kv get a', env)).toMatchObject({
+    lines: ['a', 'other'],
+    notes: ['ETCDCTL_ENDPOINTS takes precedence over the profile named'],
+  })
+})
+
+test('an address that leads to another cluster gets no write, although that has the same id', async () => {
+  const [named, other, cli] = [await open(), await open(), await openShell()]
+  named.seemsToListenOn(other.url('kv'))
+  expect(await cli(`kv put a b -b ${named.address}`)).toMatchObject(failure('belongs to another cluster'))
+  expect(await cli(`kv get a -b ${other.address}`)).toMatchObject({ code: 0, lines: [] })
+  named.seemsToListenOn(other.url('kv'), 'localhost')
+  expect(await cli(`kv put a b -b ${named.address}`)).toMatchObject(failure('own machine or container'))
+  // A variable may have the mapped port.
+  const env = { ETCDCTL_ENDPOINTS: named.url('kv') }
+  expect(await cli(`kv put a b -b ${named.address}`, env)).toMatchObject({ lines: ['OK'] })
+})
+
+test('the address of a member gets no login if it leads to another cluster', async () => {
+  const [other, cli] = [await open(), await openShell()]
+  const named = await open({ config: { 'loggerhead.kv.advertised.listeners': other.url('kv') } })
+  expect(await cli(`kv endpoint status -b ${named.address}`)).toMatchObject({ code: 0 })
+  expect(await cli(`kv defrag --cluster -b ${named.address}`)).toMatchObject(
+    failure('belongs to another cluster'),
+  )
+})
+
+test.each(['kv put a b', 'schema list', 'subscription list', 'volume list', 'certificate list'])(
+  '%s sends no password to another program on the port',
+  async line => {
+    const [named, stranger, cli] = [await open(USERS), await openStranger(), await openShell()]
+    named.seemsToListenOn(stranger.url)
+    const result = await cli(`${line} -b ${named.address} --user ann`, { LOGGERHEAD_PASSWORD: 'secret' })
+    expect(result).toMatchObject(failure('belongs to another program'))
+    expect(new Set(stranger.seen)).toEqual(new Set(['/.well-known/loggerhead without a login']))
+  },
+)
+
+test('the address of an option gets the login of a cluster only if it belongs to it', async () => {
+  const [named, other, stranger, cli] = [
+    await open(USERS),
+    await open(USERS),
+    await openStranger(),
+    await openShell(),
+  ]
+  await cli(`profile create named -b ${named.address} --user ann --save-password`)
+  const variables = {
+    LOGGERHEAD_BROKERS: named.address,
+    LOGGERHEAD_USER: 'ann',
+    LOGGERHEAD_PASSWORD: 'secret',
+  }
+  for (const env of [{ LOGGERHEAD_PROFILE: 'named' }, variables]) {
+    expect(await cli(`schema list --schema-registry-url ${named.url('schemas')}`, env)).toMatchObject({
+      code: 0,
+    })
+    expect(await cli(`kv put a b --endpoints ${named.url('kv')}`, env)).toMatchObject({ code: 0 })
+    // The other cluster would accept this password.
+    expect(await cli(`schema list --schema-registry-url ${other.url('schemas')}`, env)).toMatchObject(
+      failure('401'),
+    )
+    expect(await cli(`kv put a b --endpoints ${other.url('kv')}`, env)).toMatchObject({ code: 1 })
+    expect(await cli(`kv put a b --endpoints ${other.url('kv')} --user ann:secret`, env)).toMatchObject({
+      code: 0,
+    })
+    await cli(`schema list --schema-registry-url ${stranger.url}`, env)
+  }
+  expect(await cli('kv put a b', { ...variables, ETCDCTL_ENDPOINTS: other.url('kv') })).toMatchObject({
+    code: 1,
+  })
+  expect(stranger.seen.filter(line => !line.endsWith('without a login'))).toEqual([])
+})
+
+test('a login that needs TLS goes to a port without it only on this machine', async () => {
+  const named = await open({ ...USERS, dataDir: await temporaryFolder(), config: TLS })
+  const [stranger, cli] = [await openStranger(), await openShell()]
+  const flags = `-b ${named.address} --tls-ca ${certificatePath('authority.pem')} --user ann`
+  const env = { LOGGERHEAD_PASSWORD: 'secret' }
+  expect(await cli(`kv put a b ${flags}`, env)).toMatchObject({ code: 0 })
+  // This address leads to the stranger, but does not look like one of this machine.
+  const remote = stranger.url.replace('127.0.0.1', '[::ffff:7f00:1]')
+  await cli(`schema list ${flags} --schema-registry-url ${remote}`, env)
+  expect(stranger.seen.filter(line => !line.endsWith('without a login'))).toEqual([])
+  named.seemsToListenOn(stranger.url, '::ffff:7f00:1')
+  const { code, notes } = await cli(`schema list ${flags}`, env)
+  expect({ code, notes }).toMatchObject({
+    code: 1,
+    notes: [expect.stringContaining('listeners=https://:8081')],
+  })
+})
+
+test('a user of the key-value store logs in although the listener for Kafka has no logins', async () => {
+  const [named, cli] = [await open(), await openShell()]
+  for (const line of ['user add root:pw', 'auth enable']) await cli(`kv ${line} -b ${named.address}`)
+  expect(await cli(`kv put a b -b ${named.address}`)).toMatchObject({ code: 1 })
+  expect(await cli(`kv put a b -b ${named.address} --user root:pw`)).toMatchObject({ lines: ['OK'] })
+})
+
+test('says what to do if the service is off, the cluster is down, or it is Apache Kafka', async () => {
+  const [named, cli] = [await open({ kv: false, schemaRegistry: false }), await openShell()]
+  const env = { LOGGERHEAD_BROKERS: named.address }
+  for (const line of ['kv get a', 'schema list', 'kv mirror list', 'files list', 'produce t --schema s'])
+    expect(await cli(line, env)).toMatchObject(failure(`of ${named.address} is off`))
+  expect(await cli('kv get a -b localhost:1')).toMatchObject(failure('no broker at localhost:1'))
+  // Without our own APIs, the broker looks like Apache Kafka.
+  const apis = named.context.apis(false)
+  vi.spyOn(named.context as { apis: () => unknown }, 'apis').mockReturnValue(apis)
+  expect(await cli('schema list', env)).toMatchObject(failure('name it with --schema-registry-url'))
+})
+
+test('the remedies are settings with which a broker opens the port', () => {
+  for (const text of CLI_SERVICES.flatMap(({ opening }) => Object.values(opening))) {
+    const config = Object.fromEntries(text.split(' and ').map(pair => pair.split('=')))
+    expect(() => brokerConfigOf({ config }), text).not.toThrow()
+  }
+})
+
+test('a watch goes on at another broker when the only one that it was given has ended', async () => {
+  await using cluster = await createCluster({ kv: true })
+  const [first, second] = cluster.brokers
+  let step = Promise.resolve()
+  const put = (value: string) =>
+    runCommand(['kv', 'put', 'a', value, '-b', `${first},${second}`, '--timeout', '30'])
+  await put('one')
+  const { lines } = await runCommand(['kv', 'watch', 'a', '--rev', '1', '-b', first!], {
+    wrote(sofar) {
+      if (sofar.includes('two')) throw new Error('the test has seen enough')
+      step = cluster.stop(1).then(() => void put('two'))
+    },
+  })
+  await step
+  expect(lines).toEqual(['PUT', 'a', 'one', 'PUT', 'a', 'two'])
+})
