@@ -117,3 +117,15 @@ test.each<[object, string]>([
 ])('work refuses %j', async (options, message) => {
   await expect(work({ brokers: ['localhost:1'], ...group, ...options }, () => {})).rejects.toThrow(message)
 })
+
+test('the settings of a topic and of a worker may have units, and are stored without', async () => {
+  await using broker = await createBroker({ topics: [{ name: 'mails', config: { 'retention.ms': '7d' } }] })
+  const config = { 'share.record.lock.duration.ms': '20s' }
+  await using _worker = await work({ brokers: [broker.address], ...group, config }, () => {})
+  const changedOf = async (type: string, name: string) =>
+    JSON.parse(
+      (await runCommand(['config', 'get', type, name, '--json', '-b', broker.address])).lines.join(''),
+    )
+  expect(await changedOf('topic', 'mails')).toContainEqual(expect.objectContaining({ value: '604800000' }))
+  expect(await changedOf('group', 'mailer')).toContainEqual(expect.objectContaining({ value: '20000' }))
+})

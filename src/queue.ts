@@ -2,6 +2,7 @@
  * The entry point `loggerhead/queue`: a topic as a queue of jobs. It is a Kafka client for share groups
  * (KIP-932), loads no broker code, and works with Apache Kafka too.
  */
+
 import { isObject, rejectArgument, requireOptions } from './base/arguments.ts'
 import { errorMessageOf, isError } from './base/built-ins.ts'
 import { NodeClock } from './base/node/node-clock.ts'
@@ -11,6 +12,7 @@ import { CONNECT_OPTIONS, type ConnectOptions, clientFor } from './client/queue/
 import { JobError } from './client/queue/job.ts'
 import { type Queue, startQueue } from './client/queue/job-queue.ts'
 import { type Handler, startWorker, type Worker, type WorkerOptions } from './client/queue/worker.ts'
+import { toPlainNumber } from './settings/units.ts'
 
 export type { Bytes } from './base/arguments.ts'
 export type { ConnectOptions, SaslPassword, SaslToken, TlsOptions } from './client/queue/connect-options.ts'
@@ -64,9 +66,16 @@ export async function work(options: ConnectOptions & WorkerOptions, handler: Han
   const report = async (error: Error) => onError(error)
   return startWorker(
     connect(options),
-    { ...options, onError: error => void report(error).catch(print) },
+    { ...options, ...withPlainNumbers(options), onError: error => void report(error).catch(print) },
     handler,
   )
+}
+
+/** Converts the units in the settings of a group. The worker reports a `config` that is no object. */
+function withPlainNumbers({ config }: WorkerOptions): Pick<WorkerOptions, 'config'> {
+  if (!isObject(config)) return {}
+  const entries = Object.entries(config).map(([name, value]) => [name, toPlainNumber(name, String(value))])
+  return { config: Object.fromEntries(entries) }
 }
 
 /**

@@ -177,7 +177,7 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
   test('keeps the volumes when it is uninstalled, and a new release has all data', async () => {
     await kube.helm('uninstall', 'loggerhead')
     await until('all pods to stop', () => kube.pods.length === 0, 120_000)
-    await kube.helm('install', 'loggerhead', CHART, PATIENT, '--set=replicas=4', '--wait')
+    await kube.helm('install', 'loggerhead', CHART, PATIENT, '--set=replicas=4,kv.enabled=true', '--wait')
     expect(await kube.countRecords()).toMatchObject({ lost: 0, duplicated: 0 })
     expect(await kube.exec('loggerhead-1', 'kv', 'get', 'key')).toContain('kept')
     await kube.helm('uninstall', 'loggerhead')

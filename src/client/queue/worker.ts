@@ -38,6 +38,7 @@ export interface WorkerOptions {
   /**
    * Settings for the group, such as `{ 'share.delivery.count.limit': 10 }`. The worker changes those that
    * differ, as it does for `from`. They count for all workers of the group, and stay when the worker ends.
+   * A duration may have a unit, as in `'30s'`.
    */
   config?: Readonly<Record<string, string | number | boolean>>
   /**

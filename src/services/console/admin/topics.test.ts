@@ -15,6 +15,11 @@ test('a topic is created, configured, extended, emptied and deleted', () =>
     })
     expect(namesOf(await fixture.call('GET /topics', {}))).toEqual([name])
     expect(await retention()).toMatchObject({ value: '9223372036854775807', source: 'topic' })
+    const setRetention = (value: string) =>
+      fixture.call('PATCH /configs', { ...resource, setting: 'retention.ms', value })
+    await setRetention('1d')
+    expect(await retention()).toMatchObject({ value: '86400000' })
+    await expect(setRetention('1GiB')).rejects.toThrow('must be milliseconds, or a duration')
     await fixture.call('PATCH /configs', { ...resource, setting: 'retention.ms', value: null })
     expect(await retention()).toMatchObject({ value: '604800000', isDefault: true })
     const wrong = fixture.call('PATCH /configs', { ...resource, setting: 'retention.ms', value: 'soon' })
