@@ -42,6 +42,10 @@ const faults: Readonly<Record<string, Fault>> = {
   UploadsLag: { after: 5, metrics: { loggerhead_remote_upload_lag_seconds: ['200', '4000'] } },
   DiskFilling: { after: 5, metrics: { loggerhead_disk_alert: ['0', '1'] } },
   DiskFull: { after: 0, metrics: { loggerhead_disk_refusing: ['0', '1'] } },
+  BackupTooOld: {
+    after: 5,
+    metrics: { loggerhead_backup_age_seconds: ['86000', '94000'], loggerhead_backup_scheduled: ['1', '1'] },
+  },
   KeyValueStoreFull: {
     after: 5,
     metrics: { loggerhead_kv_bytes: ['80', '95'], loggerhead_kv_quota_bytes: ['100', '100'] },

@@ -14,7 +14,7 @@ const missing = await installHelm()
 if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
 
 const EVERYTHING =
-  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
+  'backup.enabled=true,backup.existingClaim=vault,tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
 
 const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
 const statefulSet = (values: string) =>
@@ -41,7 +41,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
   })
 
   test.each([
-    'tls.existingSecret=null',
+    'backup.enabled=true,backup.existingClaim=vault',
     'external.domain=example.com,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
   ])('give a broker only settings that it knows and accepts, with %s', async values => {
     const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
@@ -117,6 +117,42 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(asMap.topics).toEqual({ a: {}, b: { 'retention.ms': '2592000000' } })
     expect(asMap.annotations).not.toEqual(asText.annotations)
     expect(await statefulSet('replicas=3')).not.toContain('apply')
+  })
+
+  describe('with backups', () => {
+    const BACKUP = 'backup.enabled=true,backup.existingClaim=vault,backup.brokers={1,3}'
+    const render = async (values: string) =>
+      parseAllDocuments(await helm('template', 'loggerhead', CHART, `--set=${values}`)).map(one => one.toJS())
+    const claimsOf = ({ volumes }: { volumes: { persistentVolumeClaim?: { claimName: string } }[] }) =>
+      volumes.flatMap(one => one.persistentVolumeClaim?.claimName ?? [])
+
+    test('run a CronJob beside each chosen broker, which expects its backups', async () => {
+      const jobs = (await render(BACKUP)).filter(({ kind }) => kind === 'CronJob')
+      expect(jobs.map(({ metadata }) => metadata.name)).toEqual(['loggerhead-bk-1', 'loggerhead-bk-3'])
+      const pod = jobs[1].spec.jobTemplate.spec.template.spec
+      expect(claimsOf(pod)).toEqual(['data-loggerhead-3', 'vault'])
+      expect(JSON.stringify(pod.affinity)).toContain('"statefulset.kubernetes.io/pod-name":"loggerhead-3"')
+      expect(pod.containers[0].args.join(' ')).toBe(
+        'backup /backups --keep=7 --data=/var/lib/loggerhead/data',
+      )
+      expect(await statefulSet(BACKUP)).toContain('--set=loggerhead.backup.brokers=1,3')
+    })
+
+    test('restore into new claims while neither brokers nor backups run', async () => {
+      const all = await render(`${BACKUP},backup.restore=broker-1`)
+      const named = (name: string) => all.find(({ metadata }) => metadata.name === name)
+      expect(all.find(({ kind }) => kind === 'StatefulSet').spec.replicas).toBe(0)
+      expect(named('loggerhead-bk-1')).toBeUndefined()
+      expect(named('data-loggerhead-3').metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' })
+      const pod = named('loggerhead-restore-3').spec.template.spec
+      expect(claimsOf(pod)).toEqual(['data-loggerhead-3', 'vault'])
+      expect(pod.containers[0].args).toEqual(expect.arrayContaining(['/backups/broker-1', '--set=node.id=3']))
+    })
+
+    test('refuse a missing claim, and a broker that does not exist', async () => {
+      await expect(render('backup.enabled=true')).rejects.toThrow('backup.existingClaim')
+      await expect(render(`${BACKUP},backup.brokers={4}`)).rejects.toThrow('backup.brokers has 4')
+    })
   })
 
   test('use the image of this version', async () => {

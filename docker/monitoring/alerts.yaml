@@ -106,6 +106,15 @@ groups:
           summary: "{{ $labels.instance }} refuses writes, because {{ $labels.directory }} has no space left."
           description: Consumers can still read. Delete topics, shorten their retention, or add space.
 
+      # 26 hours suit a daily schedule.
+      - alert: BackupTooOld
+        expr: loggerhead_backup_age_seconds > 93600 and loggerhead_backup_scheduled == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has had no good backup for {{ $value | humanizeDuration }}."
+          description: Check that its schedule runs. The output of `loggerhead backup` says why it fails.
+
       - alert: KeyValueStoreFull
         expr: loggerhead_kv_bytes / loggerhead_kv_quota_bytes > 0.9
         for: 5m

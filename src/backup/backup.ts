@@ -65,7 +65,7 @@ export interface BackupOptions {
    * Called before a partition of the copy is checked. If this function throws an error, the backup is
    * cancelled.
    */
-  onCheck(partition: string): void
+  onCheck(partition: string, root: string): void
 }
 
 export interface BackupResult {
@@ -312,7 +312,7 @@ async function finish(
   await forgetDeleted(disk, root, identity, done.flaws.length > 0)
   const partitions = await restoreCopy(
     { disk, clock, root, identity },
-    { onPartition: onCheck, keepsGuards: true },
+    { onPartition: name => onCheck(name, root), keepsGuards: true },
   )
   const damaged: RestoredPartition[] = []
   for (const partition of partitions) {

@@ -20,6 +20,10 @@ export const loggerheadSettings = {
   'loggerhead.apply.file': string(null, {
     doc: 'A file for `loggerhead apply`. At each start, the broker creates the topics, schemas, group settings and quotas that are missing, and in a new cluster also the users and ACLs.',
   }),
+  'loggerhead.backup.brokers': list('', {
+    pattern: { test: /^\d{1,10}$/, allowed: 'ids of brokers' },
+    doc: 'Ids of the brokers that have a backup schedule. The alert BackupTooOld then fires for them even if the schedule never runs.',
+  }),
   'loggerhead.balance.mode': string(null, {
     oneOf: ['off', 'leaders', 'all'],
     dynamic: true,

@@ -73,6 +73,23 @@ storage:
   # Empty: the default class.
   className: ""
 
+backup:
+  # Makes backups with a CronJob. Needs existingClaim.
+  enabled: false
+  # A PersistentVolumeClaim for the backups. For several brokers, it must be ReadWriteMany.
+  existingClaim: ""
+  schedule: "0 3 * * *"
+  # The number of good backups of each broker that are kept.
+  keep: 7
+  # The brokers to back up. If there are more brokers than replicas, list all.
+  brokers: [1]
+  # A path in the claim, or "." for its newest backup. While it is set, Jobs restore it, and no broker runs.
+  restore: ""
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+
 # There is no limit for the CPU, because a throttled broker misses heartbeats.
 resources:
   requests:

@@ -54,7 +54,7 @@ export function planRestore(given: readonly StoredBackup[]): RestorePlan {
 }
 
 /** Returns the best copy of a partition, or undefined if there is none. `backups` begin with the primary. */
-function findSource(
+export function findSource(
   backups: readonly StoredBackup[],
   topic: TopicImage,
   index: number,

@@ -27,7 +27,7 @@ import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
 import { type BackupManifest, readManifest } from '../backup-manifest.ts'
 
 /** The name of a scheduled backup ends with this while it is written or deleted. */
-const PARTIAL_SUFFIX = '.partial'
+export const PARTIAL_SUFFIX = '.partial'
 /** Deep enough for `DIR/broker-1/TIME/2`, and for one more folder above. */
 const DEPTH_MAX = 4
 
@@ -119,7 +119,7 @@ function requireOneCluster(entries: readonly BackupEntry[]): void {
 }
 
 /** Lists the backups at or below a path, newest first, and the paths of those that were interrupted. */
-async function listBackups(
+export async function listBackups(
   disk: Disk,
   path: string,
 ): Promise<{ entries: BackupEntry[]; unfinished: string[] }> {

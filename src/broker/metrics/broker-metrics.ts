@@ -23,6 +23,7 @@ import type { Dispatcher } from '../dispatch/dispatch.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 import { TRACKED_CLIENTS_MAX } from '../quotas/quota-accounts.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
+import { registerBackupMetrics } from './backup-metrics.ts'
 import { registerCertificateMetrics } from './certificate-metrics.ts'
 import { registerEngineMetrics } from './engine-metrics.ts'
 import { registerExporterMetrics } from './exporter-metrics.ts'
@@ -77,6 +78,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetr
   registerDirectories(metrics, context)
   registerEngineMetrics(metrics, parts.engines)
   registerHousekeepingMetrics(metrics, parts.housekeeping)
+  registerBackupMetrics(metrics, context)
   registerAccessMetrics(metrics, context)
   registerLimitMetrics(metrics, parts)
   registerKvMetrics(metrics, () => context.store.stats)

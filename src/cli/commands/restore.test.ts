@@ -103,6 +103,13 @@ test('refuses to choose between backups of different clusters, or two that are n
   await expectRefusal(`restore ${first}/monday ${first}/tuesday ${target}`, /both backups of broker 1/)
 })
 
+test('restores a backup of an early version, which has no manifest', async () => {
+  const folder = await backedUp()
+  await rm(`${folder}/monday/backup-manifest`)
+  await succeed(`restore ${folder}/monday --data ${folder}/new`)
+  expect(await fruitIn(`${folder}/new`)).toEqual(['apples'])
+})
+
 test('needs none of the secrets and key files that the settings name', async () => {
   const folder = await backedUp()
   const settings = `log.dirs=${folder}/new\nlisteners=SSL://:9092\nssl.keystore.location=/nowhere\n`

@@ -180,9 +180,10 @@ test.runIf(hasScript)('a broker whose terminal is closed stops gracefully', asyn
   expect(String(checkpoint.stdout)).toContain('clean: true')
 })
 
-test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)('systemd accepts the unit', () => {
-  const unit = join(root, 'systemd/loggerhead.service')
-  const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' })
+test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)('systemd accepts the units', () => {
+  const names = ['loggerhead.service', 'loggerhead-backup.service', 'loggerhead-backup.timer']
+  const units = names.map(name => join(root, 'systemd', name))
+  const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units], { encoding: 'utf8' })
   // A misspelt key is only a warning. Other units of the machine may have warnings too.
   expect(stderr.split('\n').filter(line => line.includes('loggerhead'))).toEqual([])
   expect(status).toBe(0)

@@ -67,6 +67,9 @@ min.insync.replicas: 2
 {{- if .Values.apply.declaration }}
 loggerhead.apply.file: /etc/loggerhead/apply/cluster.yaml
 {{- end }}
+{{- if .Values.backup.enabled }}
+loggerhead.backup.brokers: {{ join "," .Values.backup.brokers | quote }}
+{{- end }}
 {{- if .Values.tls.existingSecret }}
 ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
 ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}

@@ -6,7 +6,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "loggerhead.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ ternary .Values.replicas 0 (empty .Values.backup.restore) }}
   serviceName: {{ $name }}-pods
   # The number of a pod is its node.id. To clients of etcd, member 0 would mean nobody.
   ordinals:

@@ -66,7 +66,7 @@ export async function restoreBrokers(run: Run, paths: readonly string[]): Promis
   if (options.dryRun)
     return printResult(run, result, () => ['The backup can be restored. Nothing was changed.'])
   if (owner) for (const root of roots) await makeOwnedFolder(root, owner)
-  await withProgress(terminal, clock, bytes, onBytes => {
+  await withProgress({ terminal, clock, step: 'copying', total: bytes }, onBytes => {
     const onFilled = async (root: string) => owner && giveFolder(root, owner)
     return restoreFolders({ disk, clock, random: new NodeRandom(), onBytes, onFilled }, plan, targets)
   })
@@ -159,11 +159,14 @@ export function requireWhole(run: CommandRun<{ partial?: boolean }>, gaps: reado
     )
 }
 
-/** Shows the progress of a copy, and lets Ctrl-C end it at its next report of bytes. */
-async function withProgress<Result>(
-  terminal: Terminal,
-  clock: Clock,
-  total: number,
+/** Shows the progress of a step, and lets Ctrl-C end it at its next report of bytes. */
+export async function withProgress<Result>(
+  {
+    terminal,
+    clock,
+    step,
+    total,
+  }: { terminal: Terminal; clock: Clock; step: string; total: number | undefined },
   copy: (onBytes: (bytes: number) => void) => Promise<Result>,
 ): Promise<Result> {
   const progress = new ProgressLine(terminal, clock)
@@ -175,7 +178,7 @@ async function withProgress<Result>(
     return await copy(bytes => {
       if (isInterrupted) throw new InputError('interrupted: run the same command again to finish the restore')
       done += bytes
-      progress.show(() => ({ name: 'copying', done, total, amountText: bytesText }))
+      progress.show(() => ({ name: step, done, total, amountText: bytesText }))
     })
   } finally {
     progress.end()

@@ -1,0 +1,108 @@
+/**
+ * The scheduled backups of one broker: `DIR/broker-1/2027-01-04T030000Z` and so on.
+ *
+ * Invariants:
+ * - A backup has its name only while it is complete. While it is written or deleted, it ends with `.partial`.
+ * - Only a newer good backup displaces a good one, and only one of the same cluster UUID. So a broker that
+ *   has lost its data and begun again deletes none of the backups that have this data.
+ */
+import { type Clock, pause } from '../base/clock.ts'
+import { formatClusterIdentity } from '../base/cluster-identity.ts'
+import { type Disk, makeDurableDirectory } from '../base/disk.ts'
+import type { FolderIdentity } from '../storage/directory/folder-identity.ts'
+import { type BackupOptions, type BackupResult, backUp } from './backup.ts'
+import { type BackupEntry, listBackups, PARTIAL_SUFFIX } from './restore/stored-backup.ts'
+
+const NAME = /^\d{4}-\d\d-\d\dT\d{6}Z$/
+
+export interface SeriesResult {
+  readonly backup: BackupResult
+  /** The paths of the backups that were deleted. */
+  readonly deleted: readonly string[]
+  /** Number of backups that are never deleted, because they are of another cluster or cannot be read. */
+  readonly foreign: number
+}
+
+export class BackupSeries {
+  readonly folder: string
+  readonly #disk: Disk
+  readonly #cluster: string
+
+  constructor(disk: Disk, dir: string, identity: FolderIdentity) {
+    this.folder = `${dir}/broker-${identity.nodeId}`
+    this.#disk = disk
+    this.#cluster = formatClusterIdentity(identity)
+  }
+
+  /** Returns the time of the newest good backup, or undefined if there is none. */
+  async findNewestMs(): Promise<number | undefined> {
+    return (await this.#list()).own.find(isGood)?.timeMs
+  }
+
+  /** Makes a backup, and then deletes all but the newest `keep`. */
+  async add(options: Omit<BackupOptions, 'to'>, keep: number): Promise<SeriesResult> {
+    const [disk, folder] = [this.#disk, this.folder]
+    await makeDurableDirectory(disk, folder)
+    const lock = await disk.lock(folder, 'loggerhead backup')
+    try {
+      await this.#removePartial()
+      const path = await this.#newPath(options.clock)
+      const made = await backUp({ ...options, to: path + PARTIAL_SUFFIX })
+      await disk.rename(path + PARTIAL_SUFFIX, path)
+      await disk.syncDirectory(folder)
+      const renamed = (inside: string) => path + inside.slice(path.length + PARTIAL_SUFFIX.length)
+      const snapshot = made.snapshot && { snapshot: renamed(made.snapshot) }
+      const { own, foreign } = await this.#list()
+      // After the clock was set back, the new backup seems to be the oldest.
+      own.sort((a, b) => Number(b.path === path) - Number(a.path === path))
+      const deleted = expiredAmong(own, keep).map(one => one.path)
+      for (const one of deleted) await disk.rename(one, one + PARTIAL_SUFFIX)
+      await disk.syncDirectory(folder)
+      return {
+        backup: { ...made, directories: made.directories.map(renamed), ...snapshot },
+        deleted,
+        foreign,
+      }
+    } finally {
+      await this.#removePartial().finally(() => lock.release())
+    }
+  }
+
+  async #newPath(clock: Clock): Promise<string> {
+    for (;;) {
+      const path = `${this.folder}/${new Date(clock.wall()).toISOString().replace(/:|\.\d+/g, '')}`
+      if (!(await this.#disk.exists(path))) return path
+      await pause(clock, 1_000, 'backup-name')
+    }
+  }
+
+  async #removePartial(): Promise<void> {
+    for (const name of await this.#disk.list(this.folder))
+      if (name.endsWith(PARTIAL_SUFFIX) && NAME.test(name.slice(0, -PARTIAL_SUFFIX.length)))
+        await this.#disk.removeDirectory(`${this.folder}/${name}`)
+  }
+
+  /** Returns the backups of this cluster, newest first, and counts the others. */
+  async #list(): Promise<{ own: BackupEntry[]; foreign: number }> {
+    const names = (await this.#disk.exists(this.folder)) ? await this.#disk.list(this.folder) : []
+    const dated = names.filter(name => NAME.test(name))
+    const own: BackupEntry[] = []
+    for (const name of dated) {
+      const found = await listBackups(this.#disk, `${this.folder}/${name}`).catch(() => undefined)
+      const [entry] = found?.entries ?? []
+      // A broker may be running on a backup that is no longer prepared.
+      if (entry?.cluster === this.#cluster && entry.isPrepared) own.push(entry)
+    }
+    return { own: own.sort((a, b) => b.timeMs - a.timeMs), foreign: dated.length - own.length }
+  }
+}
+
+function isGood({ problems }: BackupEntry): boolean {
+  return problems.length === 0
+}
+
+/** Keeps the newest `keep` backups, and the newest `keep` good ones. `backups` begin with the newest. */
+function expiredAmong(backups: readonly BackupEntry[], keep: number): BackupEntry[] {
+  const kept = new Set([...backups.slice(0, keep), ...backups.filter(isGood).slice(0, keep)])
+  return backups.filter(one => !kept.has(one))
+}

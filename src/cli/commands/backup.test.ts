@@ -1,0 +1,115 @@
+/**
+ * Runs scheduled backups, and reads what the metrics of the broker say of them.
+ *
+ * @module-tag system
+ */
+import { existsSync, readdirSync } from 'node:fs'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { expect, test } from 'vitest'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { createBroker } from '../../index.ts'
+
+const loggerhead = (line: string) => runCommand(line.split(' '))
+const namesIn = (folder: string) => readdirSync(`${folder}/all/broker-1`).filter(name => name[0] !== '.')
+
+async function scheduled(folder: string, keep: number) {
+  const { code, lines, notes } = await loggerhead(
+    `backup ${folder}/all --keep ${keep} -d ${folder}/data --json`,
+  )
+  return { code, notes, path: lines[0] && JSON.parse(lines[0]).directories[0] }
+}
+
+/** Starts a broker, and returns a function that reads its metrics of backups. */
+async function open(folder: string, config = {}) {
+  const { broker } = await startLiveBroker({ dataDir: `${folder}/data`, httpPort: 0, config })
+  const read = async () => {
+    const text = await (await fetch(`${broker.httpUrl}/metrics`)).text()
+    const samples = text.matchAll(/^loggerhead_backup_(\w+) (\d+)$/gm)
+    return Object.fromEntries(Array.from(samples, ([, name, value]) => [name, Number(value)]))
+  }
+  return { broker, read }
+}
+
+test('--keep deletes old backups and leftovers, and restore takes the newest of the rest', async () => {
+  const folder = await temporaryFolder()
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  await mkdir(`${folder}/all/broker-1/2020-01-01T000000Z.partial`, { recursive: true })
+  await mkdir(`${folder}/all/broker-1/notes`)
+  const made = [await scheduled(folder, 2), await scheduled(folder, 2), await scheduled(folder, 2)]
+  expect(made.map(({ path }) => existsSync(path))).toEqual([false, true, true])
+  expect(namesIn(folder)).toEqual([
+    expect.stringMatching(/^\d{4}-\d\d-\d\dT\d{6}Z$/),
+    expect.anything(),
+    'notes',
+  ])
+  const { lines } = await loggerhead(`restore ${folder}/all --data ${folder}/new --json`)
+  expect(JSON.parse(lines[0]!).backups).toMatchObject([{ path: made[2]!.path }])
+})
+
+test('neither damaged backups nor those of a broker that has begun again displace the last good one', async () => {
+  const folder = await temporaryFolder()
+  {
+    await using broker = await createBroker({ dataDir: `${folder}/data` })
+    await broker.produce('fruit', [{ value: 'apples' }])
+  }
+  const good = await scheduled(folder, 1)
+  await writeFile(`${folder}/data/fruit-0/00000000000000000000.log`, 'rot', { flag: 'r+' })
+  const bad = [await scheduled(folder, 1), await scheduled(folder, 1)]
+  expect([good, ...bad].map(({ code, path }) => [code, existsSync(path)])).toEqual([
+    [0, true],
+    [1, false],
+    [1, true],
+  ])
+  const chosen = await loggerhead(`restore ${folder}/all --data ${folder}/new --dry-run`)
+  expect(chosen.lines[0]).toContain(good.path)
+  expect(chosen.notes).toEqual([expect.stringContaining('is newer, but fruit-0 is damaged')])
+
+  await rm(`${folder}/data`, { recursive: true })
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  expect((await scheduled(folder, 1)).notes).toEqual([expect.stringContaining('of an earlier cluster')])
+  expect(existsSync(good.path)).toBe(true)
+  expect((await loggerhead(`restore ${folder}/all --data ${folder}/new`)).notes[0]).toContain(
+    'different clusters',
+  )
+})
+
+test('--every repeats the backup until it is interrupted', async () => {
+  const folder = await temporaryFolder()
+  await createBroker({ dataDir: `${folder}/data` }).then(broker => broker.close())
+  const { code, lines } = await runCommand(
+    `backup ${folder}/all --keep 1 --every 1s -d ${folder}/data --json`.split(' '),
+    {
+      wrote: (sofar, interrupt) => sofar.split('\n').length > 2 && interrupt(),
+    },
+  )
+  const [first, second] = lines.map(line => Date.parse(JSON.parse(line).since))
+  expect([code, namesIn(folder).length]).toEqual([0, 1])
+  expect(second! - first!).toBeGreaterThanOrEqual(1_000)
+})
+
+test('the metrics show a schedule that fails, and the last good backup even after a restart', async () => {
+  const folder = await temporaryFolder()
+  const first = await open(folder)
+  expect(await first.read()).toEqual({ scheduled: 0 })
+  await writeFile(`${folder}/all`, 'not a folder')
+  expect((await scheduled(folder, 1)).code).toBe(1)
+  expect(await first.read()).toEqual({ scheduled: 1, age_seconds: expect.any(Number) })
+
+  await rm(`${folder}/all`)
+  const before = Math.floor(Date.now() / 1_000)
+  expect((await scheduled(folder, 1)).code).toBe(0)
+  const { last_success_timestamp_seconds } = await first.read()
+  expect(last_success_timestamp_seconds).toBeGreaterThanOrEqual(before)
+  await first.broker.close()
+  expect(await (await open(folder)).read()).toMatchObject({ scheduled: 1, last_success_timestamp_seconds })
+})
+
+test('a backup by hand is no schedule, and the setting makes only the listed brokers expect one', async () => {
+  const folder = await temporaryFolder()
+  const other = await open(folder, { 'loggerhead.backup.brokers': '2' })
+  await loggerhead(`backup ${folder}/monday -d ${folder}/data`)
+  expect(await other.read()).toMatchObject({ scheduled: 0, age_seconds: expect.any(Number) })
+  const listed = await open(await temporaryFolder(), { 'loggerhead.backup.brokers': '2,1' })
+  expect(await listed.read()).toEqual({ scheduled: 1, age_seconds: expect.any(Number) })
+})

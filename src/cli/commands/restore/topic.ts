@@ -1,0 +1,224 @@
+/** `loggerhead restore --topic`: copies the committed records of one topic into a running cluster. */
+import {
+  compareTarget,
+  copyRecords,
+  ForeignRecordsError,
+  newProducerId,
+  type PartitionSurvey,
+  surveyPartitions,
+} from '../../../backup/restore/partition-copy.ts'
+import { planRestore, type RestorePlan } from '../../../backup/restore/restore-plan.ts'
+import { openBackups } from '../../../backup/restore/stored-backup.ts'
+import { type BackupPartition, readTopic } from '../../../backup/restore/stored-topic.ts'
+import { NodeDisk } from '../../../base/node/node-disk.ts'
+import { forEachConcurrently } from '../../../base/semaphore.ts'
+import { type AdminConfigChange, alterConfigs, describeConfigs } from '../../../client/admin/configs.ts'
+import { type OffsetBounds, readBounds } from '../../../client/offsets.ts'
+import { type AdminNewTopic, createTopics, waitForMetadata } from '../../../client/topics.ts'
+import {
+  ConfigResourceCode,
+  type TopicImage,
+  targetNodesOf,
+} from '../../../cluster/metadata/metadata-image.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isSystemTopic } from '../../../protocol/internal/topic-names.ts'
+import type { ClusterRun } from '../../connect/cluster-flags.ts'
+import { InputError } from '../../failure.ts'
+import { printResult } from '../../output/results.ts'
+import { namesText, pairLines, partitionsText, recordsText, timeText } from '../../output/table.ts'
+import { parseSettingPair } from '../../repeated.ts'
+import { requireWhole, withProgress } from './folders.ts'
+
+export interface TopicRestoreOptions {
+  topic: string
+  as?: string
+  topicConfig: string[]
+  dryRun?: boolean
+  partial?: boolean
+}
+
+type Run = ClusterRun<TopicRestoreOptions>
+
+const PARTITIONS_AT_ONCE = 4
+const LONG_MAX = '9223372036854775807'
+/** These name brokers or objects of the original topic. */
+const NOT_COPIED = /\.throttled\.replicas$|^loggerhead\.remote\.(?:source|restore\.)/
+
+/** The settings with which a topic may refuse or change old records, and their values during the copy. */
+const PERMISSIVE: readonly {
+  name: string
+  value: string
+  isNeeded(present: string, survey: PartitionSurvey, nowMs: number): boolean
+}[] = [
+  { name: 'message.timestamp.type', value: 'CreateTime', isNeeded: present => present !== 'CreateTime' },
+  { name: 'message.timestamp.before.max.ms', value: LONG_MAX, isNeeded: present => present !== LONG_MAX },
+  {
+    name: 'message.timestamp.after.max.ms',
+    value: LONG_MAX,
+    isNeeded: (present, { newestTimestamp }, nowMs) => newestTimestamp - nowMs > Number(present),
+  },
+  {
+    name: 'max.message.bytes',
+    value: '2147483647',
+    isNeeded: (present, { batchBytesMax }) => batchBytesMax > Number(present),
+  },
+]
+
+export async function restoreTopic(run: Run, paths: readonly string[]): Promise<void> {
+  const { client, terminal, options } = run
+  const place = { disk: new NodeDisk(), clock: client.clock }
+  const absolute = paths.map(path => place.disk.absolute(path))
+  const plan = planRestore(await openBackups(place, absolute, terminal.note))
+  const topic = findTopic(plan, options.topic)
+  try {
+    await readTopic(place, plan, topic, sources => copyTopic(run, plan, topic, sources))
+  } catch (error) {
+    if (!(error instanceof ForeignRecordsError)) throw error
+    throw new InputError(
+      `${error.message}, and a restore never mixes records: choose a new topic with --as NAME`,
+    )
+  }
+}
+
+function findTopic({ primary }: RestorePlan, name: string): TopicImage {
+  if (isSystemTopic(name)) throw new InputError(`${name} is an internal topic: restore the whole cluster`)
+  const topic = primary.metadata.findTopic(name)
+  if (topic) return topic
+  const names = Array.from(primary.metadata.topics, one => one.name).filter(one => !isSystemTopic(one))
+  throw new InputError(
+    `${primary.path} has no topic ${name}: if it was deleted before, name an older backup. It has ${namesText(names.sort()) || 'no topics'}`,
+  )
+}
+
+async function copyTopic(
+  run: Run,
+  plan: RestorePlan,
+  topic: TopicImage,
+  sources: readonly BackupPartition[],
+) {
+  const { client, terminal, options } = run
+  const name = options.as ?? topic.name
+  const gaps = sources.flatMap(({ gap }) => gap ?? [])
+  requireWhole(run, gaps)
+  const existing = await findTargets(run, name, sources)
+  const wanted = newTopicOf(run, plan, topic, name)
+  const progress = (step: string, total?: number) => ({ terminal, clock: client.clock, step, total })
+  const survey = await withProgress(progress('checking'), onBytes => surveyPartitions(sources, onBytes))
+  const present = existing?.reduce((sum, { end }) => sum + end, 0) ?? 0
+  if (present > survey.records) throw new ForeignRecordsError(`${name} has more records than the backup`)
+  const { path, timeMs } = plan.primary
+  const result = { backup: path, time: timeText(timeMs), topic: topic.name, target: name, gaps }
+  const counts = { partitions: sources.length, records: survey.records, present }
+  if (!options.json)
+    await printResult(run, undefined, () => [
+      ...pairLines([
+        ['BACKUP', `${path} (${result.time})`],
+        ['TOPIC', `${topic.name}: ${recordsText(survey.records)} in ${partitionsText(sources.length)}`],
+        [
+          'TARGET',
+          existing ? `${name}, which has ${present} of them, and keeps its settings` : describeNew(wanted),
+        ],
+      ]),
+      '',
+    ])
+  if (!existing) await create(run, wanted)
+  if (options.dryRun)
+    return printResult(run, { ...result, ...counts, restored: false }, () => [
+      'The topic can be restored. Nothing was changed.',
+    ])
+  await client.requireTopic(name)
+  const resetSettings = await relaxSettings(run, wanted, survey)
+  const newId = await newProducerId(client)
+  await withProgress(progress('copying', survey.bytes), onBytes =>
+    forEachConcurrently(PARTITIONS_AT_ONCE, sources, source => {
+      const empty = { topic: name, partition: source.index, start: 0, end: 0, producerId: undefined }
+      const target = existing?.[source.index] ?? empty
+      return copyRecords(client, source, { ...target, producerId: target.producerId ?? newId }, onBytes)
+    }),
+  )
+  await resetSettings()
+  await printResult(run, { ...result, ...counts, restored: true }, () => [
+    `${name} has ${recordsText(survey.records)} of the backup. Its offsets begin at 0, and no group has a position in it.`,
+  ])
+}
+
+/** Returns how far an earlier run has come in each partition, or undefined if the topic does not exist. */
+async function findTargets({ client }: Run, topic: string, sources: readonly BackupPartition[]) {
+  const [known] = await client.refresh([topic])
+  if (!known || known.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return undefined
+  const { partitions } = await client.requireTopic(topic)
+  if (partitions.length !== sources.length)
+    throw new InputError(
+      `${topic} has ${partitionsText(partitions.length)}, but the backup has ${sources.length}: choose a new topic with --as NAME`,
+    )
+  const bounds = await readBounds(
+    client,
+    sources.map(({ index }) => ({ topic, partition: index })),
+  )
+  const targets: (OffsetBounds & { producerId: number | undefined })[] = []
+  for (const one of bounds)
+    targets[one.partition] = { ...one, producerId: await compareTarget(client, sources[one.partition]!, one) }
+  // Retention may have emptied some partitions of an interrupted copy. Then the others vouch for them.
+  if (targets.some(({ end }) => end > 0) && targets.every(({ producerId }) => producerId === undefined))
+    throw new ForeignRecordsError(`${topic} has had records that are deleted now`)
+  return targets
+}
+
+function newTopicOf({ client, options }: Run, { primary }: RestorePlan, topic: TopicImage, name: string) {
+  const replicationFactor = Math.min(targetNodesOf(topic.partitions[0]!).length, client.view.brokers.size)
+  const stored = [...primary.metadata.configsOf(ConfigResourceCode.TOPIC, topic.name)].filter(
+    ([key, value]) =>
+      !NOT_COPIED.test(key) && !(key === 'min.insync.replicas' && Number(value) > replicationFactor),
+  )
+  const given = options.topicConfig.map(pair => parseSettingPair(pair, '--topic-config'))
+  return {
+    name,
+    partitions: topic.partitions.length,
+    replicationFactor,
+    configs: new Map([...stored, ...given]),
+  }
+}
+
+function describeNew({ name, replicationFactor, configs }: AdminNewTopic): string {
+  const settings = Array.from(configs, ([key, value]) => `, ${key}=${value}`).join('')
+  return `${name}, a new topic with replication factor ${replicationFactor}${settings}`
+}
+
+async function create({ client, terminal, options }: Run, wanted: AdminNewTopic): Promise<void> {
+  const [created] = await createTopics(client, [wanted], { validateOnly: options.dryRun === true })
+  if (created!.error?.error === 'INVALID_CONFIG')
+    terminal.note('--topic-config NAME=VALUE overrides a setting')
+  if (created!.error) throw created!.error
+  if (!options.dryRun) await waitForMetadata(client, [wanted.name], ({ errorCode }) => errorCode === 0)
+}
+
+/** Lets the topic accept the records as they are. Returns the function that undoes this. */
+async function relaxSettings({ client, terminal }: Run, wanted: AdminNewTopic, survey: PartitionSurvey) {
+  const resource = { type: 'topic', name: wanted.name } as const
+  const described = await client.retry(() => describeConfigs(client, resource))
+  const present = new Map(described.map(one => [one.name, one]))
+  const nowMs = client.clock.wall()
+  const [relaxing, resetting]: [AdminConfigChange[], AdminConfigChange[]] = [[], []]
+  const changeOf = (name: string, value: string | null = null) =>
+    ({ operation: value === null ? 'delete' : 'set', name, value }) as const
+  for (const { name, value, isNeeded } of PERMISSIVE) {
+    const { value: now = null, source } = present.get(name) ?? {}
+    if (now !== null && isNeeded(now, survey, nowMs)) {
+      relaxing.push(changeOf(name, value))
+      resetting.push(changeOf(name, source === 'topic' ? now : null))
+    } else if (now === value && source === 'topic' && wanted.configs.get(name) !== value)
+      resetting.push(changeOf(name, wanted.configs.get(name))) // an interrupted run has left this value
+  }
+  const retentionMs = Number(present.get('retention.ms')?.value ?? -1)
+  const expires = retentionMs >= 0 && present.get('cleanup.policy')?.value?.includes('delete')
+  if (expires && nowMs - survey.oldestTimestamp > retentionMs)
+    terminal.note(
+      `retention.ms of ${wanted.name} soon deletes the records from before ${timeText(nowMs - retentionMs)}. To keep them, restore to a new topic with --topic-config retention.ms=-1`,
+    )
+  const alter = async (changes: readonly AdminConfigChange[]) => {
+    const error = changes.length > 0 && (await alterConfigs(client, resource, changes))
+    if (error) throw error
+  }
+  await alter(relaxing)
+  return () => alter(resetting)
+}
