@@ -168,3 +168,11 @@ describe('a JAAS file', () => {
     await load({ KAFKA_OPTS: env.KAFKA_OPTS })
   })
 })
+
+test('a variable that the file of apply names for a password is no misspelled setting', async () => {
+  const files = { '/etc/cluster.yaml': 'users:\n  app: { password: { env: LOGGERHEAD_APP_PASSWORD } }\n' }
+  const env = { LOGGERHEAD_APPLY_FILE: '/etc/cluster.yaml', LOGGERHEAD_APP_PASSWORD: 'secret' }
+  expect(warningsOf(await load(env, files))).toEqual([])
+  const misspelled = load({ ...env, LOGGERHEAD_APP_PASWORD: 'secret' }, files)
+  await expect(misspelled).rejects.toThrow('(LOGGERHEAD_APP_PASWORD) is not a setting')
+})

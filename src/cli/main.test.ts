@@ -182,6 +182,11 @@ test('prints a setting with its default only on request, and all as JSON', () =>
   expect(all).not.toContainEqual(expect.objectContaining({ name: 'loggerhead.journal.bytes' }))
 })
 
+test('a typo that would stop a start does not keep anyone from stopping a broker', () => {
+  const env = { LOGGERHEAD_S3_SECRET_KEY: 'a', LOGERHEAD_USERS: 'a:b' }
+  expect(run(['stop', '--data', join(folder, 'stopped')], env).status).toBe(0)
+})
+
 test('prefers --set to other flags, whatever their order', () => {
   const { lines } = run(['config', '--set', 'log.dirs=/set', '--data', '/data'])
   expect(lines.find(line => line.startsWith('log.dirs='))).toContain('/set')

@@ -139,7 +139,8 @@ export function loadConfig(sources: ConfigSources = {}): Config {
     if (typeof parsed !== 'string') given.set(name, { name, raw, origin, isDefault, ...parsed })
     else problems.push(`${name}=${isSecretSetting(name, table) ? '[hidden]' : raw} (${origin}): ${parsed}`)
   }
-  problems.push(...findTypos(all, table), ...findVariableTypos(env, table))
+  // A command that only looks for the folder of a broker opens no port, so a typo must not stop it.
+  if (!sources.only) problems.push(...findTypos(all, table), ...findVariableTypos(env, table))
   if (problems.length > 0) throw new ConfigError(problems)
   const config = new Config(given, table)
   const typos = findContextTypos(config, env)

@@ -4,7 +4,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import {
   type ConfigOptions,
-  configFrom,
+  folderConfigFrom,
   withFolderOptions,
   withoutFolderArgument,
 } from '../config-options.ts'
@@ -41,7 +41,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--pid', 'print only the id of the process').conflicts('json'))
     .action(async (options: StatusOptions) => {
       const disk = new NodeDisk()
-      const folder = disk.absolute((await configFrom(options)).logDirs[0]!)
+      const folder = disk.absolute((await folderConfigFrom(options)).logDirs[0]!)
       if (options.pid) return printPid(disk, folder, terminal)
       const report = await reportOf(disk, folder)
       // The ids of workers count up from `node.id`, but their folders from 1.

@@ -9,7 +9,7 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import {
   type ConfigOptions,
-  configFrom,
+  folderConfigFrom,
   withFolderOptions,
   withoutFolderArgument,
 } from '../config-options.ts'
@@ -51,7 +51,7 @@ export function register(program: Command, terminal: Terminal): void {
 async function stop(options: StopOptions, terminal: Terminal): Promise<void> {
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const seconds = parseCount(options.timeout, '--timeout')
-  const folder = disk.absolute((await configFrom(options)).logDirs[0]!)
+  const folder = disk.absolute((await folderConfigFrom(options)).logDirs[0]!)
   const user = await findFolderHolder(disk, folder)
   const running = user ? [{ folder, user }] : await findNodes(disk, folder)
   for (const { folder, user } of running)
