@@ -27,7 +27,11 @@ export async function makeOwnedFolder(path: string, owner: FileOwner): Promise<v
   if (await stat(path).catch(() => undefined)) return
   await makeOwnedFolder(dirname(path), owner)
   await mkdir(path, { mode: OWNER_ONLY.folder })
-  await lchown(path, owner.uid, owner.gid)
+  await giveFile(path, owner)
+}
+
+export function giveFile(path: string, { uid, gid }: FileOwner): Promise<void> {
+  return lchown(path, uid, gid)
 }
 
 /** Gives a folder and its contents to an owner, except `lost+found` and the like. Follows no link in it. */
@@ -35,7 +39,7 @@ export async function giveFolder(path: string, owner: FileOwner): Promise<void> 
   for (const entry of await readdir(path, { withFileTypes: true })) {
     if (isIgnoredFile(entry.name)) continue
     if (entry.isDirectory()) await giveFolder(join(path, entry.name), owner)
-    else await lchown(join(path, entry.name), owner.uid, owner.gid)
+    else await giveFile(join(path, entry.name), owner)
   }
-  await lchown(`${path}/.`, owner.uid, owner.gid)
+  await giveFile(`${path}/.`, owner)
 }

@@ -95,6 +95,22 @@ test('refuses a backup that is unfinished, incomplete, damaged or of a newer ver
   }
 })
 
+test('--partial restores the intact partitions of a damaged backup', async () => {
+  const folder = await temporaryFolder()
+  {
+    await using cluster = await createCluster({ dataDir: `${folder}/old`, dev: true })
+    for (const topic of ['fruit', 'nuts']) await cluster.produce(topic, [{ value: topic }])
+    await succeed(`backup ${folder}/monday --data ${folder}/old/1`)
+  }
+  await writeFile(`${folder}/monday/${SEGMENT}`, 'rot'.repeat(10), { flag: 'r+' })
+  await succeed(`restore ${folder}/monday --data ${folder}/new --nodes 3 --partial`)
+  await succeed(`repair ${folder}/new/1 --topic-partition fruit-0 --cut-at 0`)
+  await using cluster = await createCluster({ dataDir: `${folder}/new`, dev: true })
+  await succeed(`cluster health --exit-when-healthy --timeout 40 -b ${cluster.brokers[0]}`)
+  expect(await cluster.records('nuts')).toMatchObject([{ value: 'nuts' }])
+  expect(await cluster.records('fruit')).toEqual([])
+})
+
 test('refuses to choose between backups of different clusters, or two that are named', async () => {
   const [first, second] = [await backedUp(), await backedUp()]
   await succeed(`backup ${first}/tuesday --data ${first}/old`)

@@ -4,6 +4,7 @@ import { BackupSeries } from '../../../backup/backup-series.ts'
 import { type BackupStatus, updateBackupStatus } from '../../../backup/backup-status.ts'
 import { type Clock, interruptiblePause } from '../../../base/clock.ts'
 import { type Disk, parentOf } from '../../../base/disk.ts'
+import { findServiceOwner, giveFile } from '../../../base/node/file-owner.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { NodeDisk } from '../../../base/node/node-disk.ts'
 import { parseDuration } from '../../../base/quantities.ts'
@@ -131,9 +132,16 @@ async function backUpOnce(run: BackupRun): Promise<boolean> {
 
 /** A data folder that cannot be written is no reason to give up a backup. */
 async function tellBroker(run: BackupRun, change: (status: BackupStatus) => BackupStatus): Promise<void> {
-  await updateBackupStatus(run.disk, run.from[0]!, change).catch(error => {
-    run.terminal.note(`the metrics of the broker will not show this backup: ${cliFailureOf(error).lines[0]}`)
-  })
+  const root = run.from[0]!
+  // The broker could not read a file of root.
+  const owner = await findServiceOwner([root])
+  await updateBackupStatus(run.disk, root, change, async path => owner && giveFile(path, owner)).catch(
+    error => {
+      run.terminal.note(
+        `the metrics of the broker will not show this backup: ${cliFailureOf(error).lines[0]}`,
+      )
+    },
+  )
 }
 
 async function report(run: CommandRun, backup: BackupResult, deleted: readonly string[]): Promise<void> {
