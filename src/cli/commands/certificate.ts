@@ -10,7 +10,7 @@ import { type ApiClient, connectApi, withApiOptions } from '../connect/api-clien
 import { tlsClientFrom } from '../connect/client-tls.ts'
 import { fetchAuthorities } from '../connect/cluster-authorities.ts'
 import { brokersIn, type ClusterFlags, timeoutOptionsOf, withClusterFlags } from '../connect/cluster-flags.ts'
-import { chainShownBy, withAnyServer } from '../connect/pinned-authority.ts'
+import { chainShownBy, findAuthority, withAnyServer } from '../connect/pinned-authority.ts'
 import { ServiceAccess } from '../connect/service-access.ts'
 import { HTTP_PORT } from '../connect/services.ts'
 import { InputError } from '../failure.ts'
@@ -157,8 +157,8 @@ async function printFingerprint(run: CommandRun<Options>): Promise<void> {
       : await shownTo(false).catch(({ message }) => {
           throw new InputError(`${message}, and it is another machine: run this command on a broker's host`)
         })
-    const last = chain.at(-1)
-    if (last && (last.ca || last.issuer === last.subject)) return last
+    const found = findAuthority(chain)
+    if (found) return found
     throw new InputError(
       `${formatAddress(address)} does not send the certificate of its authority: add that to its key store, or copy its file to the clients`,
     )

@@ -10,14 +10,15 @@ import {
   clientOptionsFrom,
   timeoutOptionsOf,
 } from './cluster-flags.ts'
+import { chainShownBy, findAuthority } from './pinned-authority.ts'
 import { describeServices } from './service-discovery.ts'
 
 /** The codes with which a listener refuses a client that has shown no login and no certificate. */
 const NEEDS_PROOF = ['login-required', 'refused-certificate']
 
 /**
- * Returns the authority that signs, and during a rotation the other ones. With a fingerprint, the first one
- * needs no login, and may also be one from a file.
+ * Returns the authority that signs, and during a rotation the other ones. The first one may also come from
+ * a key store. With a fingerprint, it needs no login.
  */
 export async function fetchAuthorities(
   settings: ClientSettings,
@@ -27,13 +28,16 @@ export async function fetchAuthorities(
 ): Promise<readonly AuthorityStatus[]> {
   const brokers = await clientOptionsFrom(settings, terminal, timeoutOptionsOf(options), { logsIn })
   const chain = settings.get(FINGERPRINT) && brokers.tls?.context().authorities
-  const pinned = chain ? [{ role: 'current', chain } as const] : []
   const client = new KafkaClient(brokers)
   try {
     await client.refresh([])
-    const own = ((await describeServices(await client.toAny()))?.authorities ?? []) as AuthorityStatus[]
+    const broker = await client.toAny()
+    const own = ((await describeServices(broker))?.authorities ?? []) as AuthorityStatus[]
+    const shown = brokers.tls && (await chainShownBy(broker.address, brokers.tls, client.timeoutMs)).chain
     // The links between brokers may have the cluster's authority, while this listener has another one.
-    if (chain) return own.some(one => one.chain === chain) ? own : pinned
+    if (own.some(one => !shown || shown.map(String).includes(one.chain))) return own
+    const other = chain ?? (shown && findAuthority(shown)?.toString())
+    if (other) return [{ role: 'current', chain: other }]
     if (own.length > 0) return own
     throw new InputError(
       'the cluster has no authority of its own: that needs loggerhead.certificates.source=cluster',
@@ -41,7 +45,7 @@ export async function fetchAuthorities(
   } catch (error) {
     if (!chain || !(error instanceof ConnectionError) || !NEEDS_PROOF.includes(error.code ?? '')) throw error
     terminal.note('this is the authority that signs now. During a rotation, log in to get its successor too')
-    return pinned
+    return [{ role: 'current', chain }]
   } finally {
     await client.close()
   }

@@ -131,6 +131,25 @@ test('a man in the middle gets nothing, even if he shows the real authority', as
   expect((await runCommand(['profile', 'list', '--json'], { env })).lines).toEqual(['[]'])
 })
 
+test('a profile gives other clients the authority, also one from a key store', async () => {
+  const issued = CertificateAuthority.create('a', Date.now(), new NodeRandom()).issue(
+    ['localhost', '127.0.0.1'],
+    1,
+    Date.now(),
+  )
+  const extraConfig = {
+    'ssl.keystore.key': issued.key,
+    'ssl.keystore.certificate.chain': issued.certificate + issued.authority,
+  }
+  await using broker = await createBroker({ tls: true, extraConfig })
+  const env = { XDG_CONFIG_HOME: await temporaryFolder() }
+  const cli = (line: string) => runCommand(line.split(' '), { env })
+  await cli(
+    `profile create p -b localhost:${broker.port} --tls-fingerprint ${fingerprintOf(issued.authority)}`,
+  )
+  expect(String((await cli('certificate authority --profile p')).bytes)).toBe(issued.authority)
+})
+
 test('there is no fingerprint if the key store lacks the authority', async () => {
   const { key, certificate } = CertificateAuthority.create('a', Date.now(), new NodeRandom()).issue(
     ['127.0.0.1'],

@@ -100,3 +100,9 @@ export async function chainShownBy(
     throw new ConnectionError(address, message, { code: error instanceof TlsError ? error.problem : code })
   }
 }
+
+/** Returns the certificate at the end of a chain, unless that is only a server's own from some authority. */
+export function findAuthority(chain: ShownChain['chain']): ShownChain['chain'][number] | undefined {
+  const last = chain.at(-1)
+  return last && (last.ca || last.issuer === last.subject) ? last : undefined
+}

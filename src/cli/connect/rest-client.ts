@@ -20,6 +20,8 @@ export interface RestOptions {
   readonly loginRefusal?: string | undefined
   /** Whether this is the default address, which nobody has named or confirmed. */
   readonly isGuess?: boolean
+  /** Asks the cluster for another address. Undefined if the user has named them. */
+  readonly relocate?: (() => Promise<readonly URL[]>) | undefined
 }
 
 interface RestResponse {
@@ -42,12 +44,16 @@ export async function restOptionsFor(
 ): Promise<RestOptions> {
   const access = await ServiceAccess.open(service, options, terminal)
   const { urls, isGuess } = await access.locate()
+  const isDiscovered = access.named === undefined && access.settings.namesCluster
+  const hasTls =
+    (isDiscovered && access.settings.usesTls) || urls.some(({ protocol }) => protocol === 'https:')
   const ownLogin = service === REGISTRY ? registryLoginIn(access.settings) : undefined
   return {
     urls,
     isGuess,
+    relocate: isDiscovered ? async () => (await access.locate()).urls : undefined,
     timeoutMs: timeoutOptionsOf(options).timeoutMs,
-    tls: urls.some(({ protocol }) => protocol === 'https:') ? await access.tls() : undefined,
+    tls: hasTls ? await access.tls() : undefined,
     authorization: ownLogin ?? (await authorizationOf(await access.loginFor(urls))),
     loginRefusal: ownLogin ? undefined : access.loginRefusalFor(urls),
   }
@@ -83,18 +89,25 @@ export class RestClient {
       ...(authorization && { authorization }),
     })
     const common = { method, headers, body: Buffer.from(request ? JSON.stringify(request) : '') }
-    for (let urls = this.#urls; ; urls = urls.slice(1)) {
+    let { relocate } = this.#options
+    for (let urls = this.#urls; ; ) {
       const url = urls[0]!
       try {
         const fullPath = url.pathname.replace(/\/$/, '') + path
         const { status, body } = await this.#http.send({ ...common, url, path: fullPath }, timeoutMs)
         if (status === 401 && loginRefusal) throw new InputError(loginRefusal)
-        this.#urls = [...new Set([url, ...this.#urls])]
+        this.#urls = this.#options.relocate ? [url] : [...new Set([url, ...this.#urls])]
         return { origin: url.origin, status, result: parseJson(String(body)) }
       } catch (error) {
         if (error instanceof InputError) throw error
         const { code = '' } = error as NodeJS.ErrnoException
-        if (urls.length > 1 && NOT_CONNECTED.test(code)) continue
+        urls = urls.slice(1)
+        if (NOT_CONNECTED.test(code) && relocate) {
+          // A long command, such as `consume`, outlives the broker that it has found.
+          urls = await relocate()
+          relocate = undefined
+        }
+        if (urls.length > 0 && NOT_CONNECTED.test(code)) continue
         const failure = unreachable(this.#server, url, error as Error)
         if (method !== 'GET' && !NOT_CONNECTED.test(code) && !(error instanceof TlsError))
           failure.message += '. The request may have taken effect'

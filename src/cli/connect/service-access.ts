@@ -13,7 +13,6 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import type { TlsClient } from '../../base/tls.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import type { ClientLogin } from '../../client/login.ts'
-import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerIdentity } from '../../protocol/messages/describe-services.ts'
 import { cliFailureOf } from '../failure.ts'
 import { chooseProfile, settingsFor } from '../profiles/chosen-profile.ts'
@@ -65,7 +64,8 @@ export class ServiceAccess {
       options.property?.some(pair => pair.trim().startsWith(service.setting))
     if (!isInOption && profile?.origin === 'loggerhead profile use' && env[service.variable]) {
       terminal.note(`${service.variable} takes precedence over the profile ${profile.name}`)
-      return accessWith(await ClientSettings.load(options, withoutClusterVariables(env)))
+      const own = service === KV_STORE ? { ETCDCTL_ENDPOINTS: env.ETCDCTL_ENDPOINTS } : env
+      return accessWith(await ClientSettings.load(options, own))
     }
     // Unlike our own variables, that of etcdctl may have been set for another program.
     const isOfEtcdctl = service === KV_STORE && !profile && Boolean(env[service.variable])
@@ -73,7 +73,9 @@ export class ServiceAccess {
     const notes: string[] = []
     const ofCluster = accessWith(await settingsFor(options, { env, note: line => notes.push(line) }))
     if (!profile && !ofCluster.settings.hasClusterFromVariable) return ofCluster
-    const alone = accessWith(await ClientSettings.load(options, withoutClusterVariables(env)))
+    const isTokenOfCluster = ofCluster.settings.get('sasl.token')?.origin === 'LOGGERHEAD_TOKEN'
+    const rest = { ...withoutClusterVariables(env), ...(isTokenOfCluster && { LOGGERHEAD_TOKEN: undefined }) }
+    const alone = accessWith(await ClientSettings.load(options, rest))
     const identities = await ofCluster.#identities()
     if (!identities) return alone
     // The user has named a login for this address. It must not go to the cluster's brokers either.
@@ -104,7 +106,7 @@ export class ServiceAccess {
     try {
       return { urls: [await (await this.#discover()).find(this.#urlsOfVariable(outranked))], isGuess: false }
     } catch (error) {
-      const cannotAsk = [ConnectionError, KafkaError, NoDiscoveryError].some(type => error instanceof type)
+      const cannotAsk = error instanceof ConnectionError || error instanceof NoDiscoveryError
       if (cannotAsk && !settings.namesCluster) return { urls: [new URL(service.defaultUrl)], isGuess: true }
       if (outranked && error instanceof NoDiscoveryError)
         error.message += `. ${service.variable} is ignored, because it may belong to another cluster`
@@ -141,7 +143,9 @@ export class ServiceAccess {
   }
 
   #discover(): Promise<ServiceDiscovery> {
-    const patience = timeoutOptionsOf(this.#options)
+    const { timeoutMs, waitsForStart } = timeoutOptionsOf(this.#options)
+    // The default address of the service may work without any broker.
+    const patience = { timeoutMs, waitsForStart: waitsForStart && this.settings.namesCluster }
     this.#discovery ??= clientOptionsFrom(this.settings, this.#terminal, patience).then(
       brokers => new ServiceDiscovery(this.#service, brokers, () => this.tls()),
     )

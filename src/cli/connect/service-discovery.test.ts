@@ -16,6 +16,7 @@ import { nodeWorld } from '../../base/node/node-world.ts'
 import { type BrokerOptions, brokerConfigOf } from '../../embedded/broker-options.ts'
 import { createCluster } from '../../index.ts'
 import { startServedBroker } from '../../server/served-broker.ts'
+import { connectRegistry } from '../schemas/registry-client.ts'
 import { CLI_SERVICES } from './services.ts'
 
 const USERS = { users: { ann: 'secret' } }
@@ -176,6 +177,14 @@ test('the address of an option gets the login of a cluster only if it belongs to
   expect(stranger.seen.filter(line => !line.endsWith('without a login'))).toEqual([])
 })
 
+test('the token that a variable supplies for a profile goes to no other server', async () => {
+  const [stranger, cli] = [await openStranger(), await openShell()]
+  await cli('profile create p -b localhost:1 -X sasl.mechanism=OAUTHBEARER')
+  await cli(`schema list --profile p --schema-registry-url ${stranger.url}`, { LOGGERHEAD_TOKEN: 'a.b.c' })
+  expect(stranger.seen.length).toBeGreaterThan(1)
+  expect(stranger.seen.filter(line => !line.endsWith('without a login'))).toEqual([])
+})
+
 test('a login that needs TLS goes to a port without it only on this machine', async () => {
   const named = await open({ ...USERS, dataDir: await temporaryFolder(), config: TLS })
   const [stranger, cli] = [await openStranger(), await openShell()]
@@ -220,13 +229,15 @@ test('the remedies are settings with which a broker opens the port', () => {
   }
 })
 
-test('a watch goes on at another broker when the only one that it was given has ended', async () => {
-  await using cluster = await createCluster({ kv: true })
+test('long commands go on at another broker when the only one that they were given has ended', async () => {
+  await using cluster = await createCluster({ kv: true, schemaRegistry: true })
   const [first, second] = cluster.brokers
   let step = Promise.resolve()
   const put = (value: string) =>
     runCommand(['kv', 'put', 'a', value, '-b', `${first},${second}`, '--timeout', '30'])
   await put('one')
+  const terminal = { env: {}, note() {}, askSecret: async () => undefined }
+  const registry = await connectRegistry({ brokers: first!, timeout: '30' }, terminal)
   const { lines } = await runCommand(['kv', 'watch', 'a', '--rev', '1', '-b', first!], {
     wrote(sofar) {
       if (sofar.includes('two')) throw new Error('the test has seen enough')
@@ -235,4 +246,5 @@ test('a watch goes on at another broker when the only one that it was given has 
   })
   await step
   expect(lines).toEqual(['PUT', 'a', 'one', 'PUT', 'a', 'two'])
+  expect(await registry.send('GET', '/subjects')).toEqual([])
 })

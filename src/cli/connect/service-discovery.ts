@@ -103,7 +103,7 @@ export class ServiceDiscovery {
       const { title, flag, setting } = this.#service
       if (!first.supports(DescribeServices))
         throw new NoDiscoveryError(
-          `the broker at ${formatAddress(first.address)} is not Loggerhead, and cannot say where its ${title} is: name it with ${flag}, or with ${setting} in a profile`,
+          `the broker at ${formatAddress(first.address)} is Apache Kafka or an older Loggerhead, and cannot say where its ${title} is: name it with ${flag}, or with ${setting} in a profile`,
         )
       const brokers = [...client.view.brokers.values()]
       const others = brokers.map(({ nodeId }) => async () => {
