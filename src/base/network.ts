@@ -99,13 +99,19 @@ export interface Listener {
   close(): Promise<void>
 }
 
-/**
- * Decides whether a new connection may stay open. Returns undefined if not, and otherwise what to call when
- * the connection has closed.
- */
+/** Undefined if a new connection must be closed, and otherwise what to call when it has closed. */
+export type Admission = (() => void) | undefined
+
+/** The answer for a connection that must wait for a limit. */
+export interface DelayedAdmission {
+  /** Calls `decided` later, unless the returned function is called first. `decided` must not throw. */
+  wait(decided: (admission: Admission) => void): () => void
+}
+
+/** Decides whether a new connection may stay open. */
 export type AdmitConnection = (
   connection: Pick<Connection, 'remote' | 'descriptor'>,
-) => (() => void) | undefined
+) => Admission | DelayedAdmission
 
 export interface Network {
   /**

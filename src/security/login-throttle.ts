@@ -45,6 +45,8 @@ const WAITING_MAX = {
   client: 3,
   strangers: 500,
 } as const
+/** Number of clients of one network that `beginInTurn` lets wait. */
+const QUEUED_MAX = 1_000
 /** Time after which failures are forgotten. */
 const MEMORY_MS = 60_000
 const COUNTS = 4_096
@@ -85,6 +87,29 @@ export class LoginThrottle {
       failed: () => Math.max(...own.map(([attempts]) => this.#recordFailure(attempts))),
       end: occupy(all),
     }
+  }
+
+  /**
+   * Like `begin`, but waits if the client's network is only busy: its attempts fill the limit, and none has
+   * failed lately. That is how many users behind one proxy look when they all start.
+   */
+  beginInTurn(user: string, host: string): LoginAttempt | Promise<LoginAttempt> {
+    if (this.#familiarLimits(user, host)) return this.begin(user, host)
+    const network = this.#networks.of(networkOf(host))
+    const hasFailed = () => network.failures > 0 && this.#now() - network.failedMs <= MEMORY_MS
+    const isBusy = isFull([network, WAITING_MAX.network]) && !hasFailed()
+    if (!isBusy || (network.queue?.size ?? 0) >= QUEUED_MAX) return this.begin(user, host)
+    return new Promise((resolve, reject) => {
+      network.queue ??= new Set()
+      network.queue.add(() => {
+        try {
+          if (hasFailed()) throw new TooManyLoginsError()
+          resolve(this.begin(user, host))
+        } catch (error) {
+          reject(error)
+        }
+      })
+    })
   }
 
   /**

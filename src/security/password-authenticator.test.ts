@@ -3,7 +3,7 @@ import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Credentials, credentialFrom, ScramMechanism, saltPassword } from './credentials.ts'
 import { TooManyLoginsError } from './login-throttle.ts'
-import { PasswordAuthenticator, parseBasicAuth } from './password-authenticator.ts'
+import { findCredential, PasswordAuthenticator, parseBasicAuth } from './password-authenticator.ts'
 
 const DELAY_MS = 100
 const HOST = '10.0.0.1'
@@ -68,6 +68,22 @@ test('many clients with the same right password can log in at the same moment', 
   const { logins } = await loginsWith('alice', 'secret')
   const attempts = Array.from({ length: 50 }, () => logins.isRight('alice', 'secret', { host: HOST }))
   expect(new Set(await Promise.all(attempts))).toEqual(new Set([true]))
+})
+
+test('many different users behind one address wait for their turn, unless that address guesses', async () => {
+  const { clock, credentials, logins } = await loginsWith('alice', 'secret')
+  const [, credential] = findCredential(credentials, 'alice')!
+  const users = Array.from({ length: 200 }, (_, i) => `user ${i}`)
+  for (const user of users) credentials.replay(user, ScramMechanism.SHA_512, credential)
+  const tryAll = (password: string, host: string) =>
+    Promise.all(users.map(user => logins.isRight(user, password, { host }).catch(error => error.name)))
+  expect(new Set(await tryAll('secret', HOST))).toEqual(new Set([true]))
+  let outcomes: unknown[] | undefined
+  const guessing = tryAll('wrong', '10.6.6.6').then(done => {
+    outcomes = done
+  })
+  while (!outcomes) await Promise.race([guessing, clock.advance(DELAY_MS)])
+  expect(outcomes.filter(one => one === 'TooManyLoginsError')).toHaveLength(150)
 })
 
 test('a password that was right is wrong as soon as the user has another one', async () => {

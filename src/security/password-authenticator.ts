@@ -77,7 +77,9 @@ export class PasswordAuthenticator {
     const connection = `${connectionId} ${user}`
     if (this.#proved.get(connection) !== fingerprint) {
       this.#proved.delete(connection)
-      const guess = this.#throttle.begin(user, host)
+      const turn = this.#throttle.beginInTurn(user, host)
+      // Without a pause, clients with the same password do not fill the limit for their user.
+      const guess = 'then' in turn ? await turn : turn
       let check = this.#known.get(fingerprint) === compared || this.#checks.get(fingerprint)
       if (check) guess.end()
       else {

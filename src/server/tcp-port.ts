@@ -8,11 +8,12 @@
  * - The connections of another machine share their part of it. So one machine cannot hold up the others.
  */
 
+import { serveWhenAdmitted } from '../base/admitted-connection.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import { failConnection, logListenerError } from '../base/connection-fault.ts'
 import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
-import type { ConnectionEvents, Network } from '../base/network.ts'
+import type { Connection, Network } from '../base/network.ts'
 import { OwnerQuota } from '../base/owner-quota.ts'
 import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
 import { STALL_CHECK_MS } from '../base/stall-monitor.ts'
@@ -22,8 +23,6 @@ import type { Port, PortHandlers } from '../services/port.ts'
 import { ProtocolViolation } from '../services/tcp-client.ts'
 import { bindEndpoints, type OpenPort, type PortContext, textsOf } from './port.ts'
 import { TcpConnection, type TcpMemoryAccounts, type TcpPortContext } from './tcp-connection.ts'
-
-const REFUSED: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
 /** The parts of a service that its port uses. */
 interface TcpService {
@@ -42,25 +41,22 @@ export async function openTcpPort(
   const shared = sharedOf(context, port, memory)
   const admit = limiter.admitTo(port.name)
   const clients = new Set<TcpConnection>()
+  const waiting = new Set<Connection>()
   // Each export has its own list of addresses, so the port is not open to every client.
   const texts = { ...textsOf(port, config), isOpen: undefined }
   const bound = await bindEndpoints(context, port, texts, (address, tls) =>
     network.listen(
       address,
-      connection => {
-        const leave = admit(connection)
-        if (!leave) {
-          connection.destroy()
-          return REFUSED
-        }
-        const client = new TcpConnection(connection, shared, tls, () => {
-          clients.delete(client)
-          leave()
-        })
-        clients.add(client)
-        serve(client, service, shared).catch(error => failConnection(connection, error))
-        return client.events
-      },
+      connection =>
+        serveWhenAdmitted(connection, admit(connection), waiting, leave => {
+          const client = new TcpConnection(connection, shared, tls, () => {
+            clients.delete(client)
+            leave()
+          })
+          clients.add(client)
+          serve(client, service, shared).catch(error => failConnection(connection, error))
+          return client.events
+        }),
       error => logListenerError(logger, error),
     ),
   )
@@ -76,6 +72,7 @@ export async function openTcpPort(
     async close() {
       timer.cancel()
       await bound.close()
+      for (const connection of waiting) connection.destroy()
       for (const client of clients) client.close()
     },
   }

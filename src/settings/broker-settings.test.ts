@@ -106,7 +106,7 @@ test('defaults differ from Kafka’s only where `kafka` says so', () => {
     'log.flush.interval.messages 9223372036854775807 -> 1',
     'max.connection.creation.rate 2147483647 -> 200',
     'max.connections 2147483647 -> 10000',
-    'max.connections.per.ip 2147483647 -> 1000',
+    'max.connections.per.ip 2147483647 -> 5000',
     'node.id null -> 1',
     'offsets.topic.replication.factor 3 -> 1',
     'process.roles null -> broker,controller',

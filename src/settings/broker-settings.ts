@@ -288,7 +288,7 @@ export const kafkaSettings = {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of new connections per second. One address gets at most half. Loopback addresses are exempt.',
+    doc: 'Maximum number of new connections per second. Further ones wait. One address gets at most half. Loopback addresses are exempt.',
   }),
   'max.connections': int(10000, {
     kafka: 2_147_483_647,
@@ -296,11 +296,11 @@ export const kafkaSettings = {
     dynamic: true,
     doc: 'Maximum number of connections. Further ones are closed. With TLS and little memory, the default is lower.',
   }),
-  'max.connections.per.ip': int(1000, {
+  'max.connections.per.ip': int(5000, {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of connections from one address. Loopback addresses are exempt.',
+    doc: 'Maximum number of connections from one address. Further ones wait. Loopback addresses are exempt.',
   }),
   'max.connections.per.ip.overrides': string('', {
     pattern: addressLimits,

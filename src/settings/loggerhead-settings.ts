@@ -282,7 +282,7 @@ export const loggerheadSettings = {
   }),
   'loggerhead.logins.per.ip.max': int(100, {
     min: 1,
-    doc: 'Maximum connections from one address that have not logged in yet. Does not apply to loopback.',
+    doc: 'Maximum connections from one address that have not logged in yet. Further ones wait. Does not apply to loopback.',
   }),
   'loggerhead.metadata.voters': list('', {
     dynamic: true,

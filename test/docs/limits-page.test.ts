@@ -225,6 +225,10 @@ test('fixed limits have the values of the source', () => {
       'src/base/http/http.ts',
       'HTTP1_CONNECTIONS_MAX = 1_000',
     ],
+    'connections that wait for a limit, and for each full HTTP/1.1 port': [
+      'src/base/connection-queue.ts',
+      'QUEUED_CONNECTIONS_MAX = 4_096',
+    ],
     'time until a client of the key-value store with gRPC has made its first call': [
       'src/base/grpc/grpc-server.ts',
       'FIRST_CALL_MS = 60_000',

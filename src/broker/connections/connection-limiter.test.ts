@@ -21,7 +21,14 @@ const limiterWith = (gibibytes: number) =>
 
 function fillListeners(limiter: ConnectionLimiter): number {
   let count = 0
-  for (; limiter.findLimit(connection) === undefined; count++) limiter.enter(connection.remote.host)
+  while (
+    limiter.admitClient(
+      connection,
+      () => false,
+      () => {},
+    )
+  )
+    count++
   return count
 }
 

@@ -5,14 +5,23 @@
  * listeners together, and to the port of each service separately. File descriptors belong to the whole
  * process, so services get only a share of them; see `descriptors`. The same holds for TLS memory.
  *
- * The limits for each address and for new connections do not apply to loopback addresses. But
+ * A connection above a limit for each address or for new connections waits, because many clients may share an
+ * address. It counts towards no limit meanwhile. These limits do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
  */
 import type { Clock } from '../../base/clock.ts'
 import { adjustCount } from '../../base/collections/maps.ts'
-import { isLoopbackIp } from '../../base/ip-address.ts'
+import { ConnectionQueue, QUEUED_CONNECTIONS_MAX } from '../../base/connection-queue.ts'
+import { isLoopbackIp, networkOf } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { AdmitConnection, Connection, ConnectionEvents, Network } from '../../base/network.ts'
+import type {
+  Admission,
+  AdmitConnection,
+  Connection,
+  ConnectionEvents,
+  DelayedAdmission,
+  Network,
+} from '../../base/network.ts'
 import type { SettingsReader } from '../../settings/broker-settings.ts'
 import type { BrokerLimit, LimitHits } from '../../settings/limit-hits.ts'
 import { ConnectionRate } from './connection-rate.ts'
@@ -61,6 +70,7 @@ export class ConnectionLimiter {
   #settings: SettingsReader
   readonly #kafka: ConnectionCounts
   readonly #byPort = new Map<string, ConnectionCounts>()
+  readonly #waiting: ConnectionQueue
   /** The connections that services have opened to other servers, or are opening. */
   #outbound = 0
   #overrides: { text: string; byAddress: ReadonlyMap<string, number> } = { text: '', byAddress: new Map() }
@@ -69,6 +79,13 @@ export class ConnectionLimiter {
     this.#options = options
     this.#settings = options.settings
     this.#kafka = new ConnectionCounts(options.clock)
+    const waitingMax = Math.min(QUEUED_CONNECTIONS_MAX, options.descriptors.waitingMax)
+    this.#waiting = new ConnectionQueue(options.clock, waitingMax)
+  }
+
+  /** The number of connections to all ports that wait for a limit. */
+  get waitingCount(): number {
+    return this.#waiting.size
   }
 
   /** Returns the number of open connections to the port of a service. */
@@ -93,18 +110,62 @@ export class ConnectionLimiter {
   admitTo(port: string, streams = 0): AdmitConnection {
     const counts = new ConnectionCounts(this.#options.clock)
     this.#byPort.set(port, counts)
-    return connection => {
-      const { host } = connection.remote
-      const limit = this.#hasDescriptorFor(counts.total)
-        ? this.#findLimit(connection, counts, streams)
-        : 'loggerhead.open.files.reserve'
-      if (limit) {
-        this.refused(host, limit)
-        return undefined
-      }
+    return connection =>
+      this.#admit(connection, port, counts, () =>
+        this.#hasDescriptorFor(counts.total)
+          ? this.#findLimit(connection, counts, streams)
+          : 'loggerhead.open.files.reserve',
+      )
+  }
+
+  /** Admits a client to Kafka's listeners. `onRefused` is called at once, or after the client has waited. */
+  admitClient(
+    connection: NewConnection,
+    mustWaitForLogins: () => boolean,
+    onRefused: () => void,
+  ): Admission | DelayedAdmission {
+    const findLimit = () => this.#findLimit(connection, this.#kafka, 0, mustWaitForLogins)
+    return this.#admit(connection, '', this.#kafka, findLimit, onRefused)
+  }
+
+  #admit(
+    { remote: { host } }: NewConnection,
+    port: string,
+    counts: ConnectionCounts,
+    findLimit: () => BrokerLimit | undefined,
+    onRefused?: () => void,
+  ): Admission | DelayedAdmission {
+    const enter = () => {
       counts.add(host, 1)
       return () => counts.add(host, -1)
     }
+    const limit = findLimit()
+    if (!limit) return enter()
+    const refuse = () => {
+      this.#refused(host, limit)
+      onRefused?.()
+      return undefined
+    }
+    if (!this.#mayWait(host, limit)) return refuse()
+    return {
+      wait: decided =>
+        this.#waiting.add(`${port} ${networkOf(host)}`, {
+          tryAdmit() {
+            if (findLimit()) return false
+            decided(enter())
+            return true
+          },
+          drop: () => decided(refuse()),
+        }),
+    }
+  }
+
+  /** An operator who names an address, or allows no connections, wants to keep clients out. */
+  #mayWait(host: string, limit: BrokerLimit): boolean {
+    if (limit === 'max.connections.per.ip')
+      return !this.#addressLimits().has(host) && this.#settings.value(limit) > 0
+    if (limit === 'max.connection.creation.rate') return this.#settings.value(limit) > 0
+    return limit === 'loggerhead.logins.per.ip.max'
   }
 
   /** Returns the network on which services reach other servers, within their share of the descriptors. */
@@ -151,13 +212,8 @@ export class ConnectionLimiter {
   /** Admits clients even if others have used up the limits. Their port must limit their number itself. */
   readonly admitFromReserve: AdmitConnection = ({ remote, descriptor }) => {
     if (this.#options.descriptors.mayBeTakenByHttp(descriptor)) return () => {}
-    this.refused(remote.host, 'loggerhead.open.files.reserve')
+    this.#refused(remote.host, 'loggerhead.open.files.reserve')
     return undefined
-  }
-
-  /** Returns the limit that a new connection to a Kafka listener exceeds, or undefined if there is none. */
-  findLimit(connection: NewConnection): BrokerLimit | undefined {
-    return this.#findLimit(connection, this.#kafka, 0)
   }
 
   #hasDescriptorFor(own: number): boolean {
@@ -185,6 +241,7 @@ export class ConnectionLimiter {
     { remote: { host }, descriptor }: NewConnection,
     counts: ConnectionCounts,
     streams: number,
+    mustWaitForLogins?: () => boolean,
   ): BrokerLimit | undefined {
     const { descriptors } = this.#options
     const settings = this.#settings
@@ -196,25 +253,17 @@ export class ConnectionLimiter {
     if (isLoopbackIp(host)) return undefined
     if (own === undefined && count >= settings.value('max.connections.per.ip'))
       return 'max.connections.per.ip'
+    if (mustWaitForLogins?.()) return 'loggerhead.logins.per.ip.max'
     const isWithinRate = counts.rate.accepts(host, settings.value('max.connection.creation.rate'))
     return isWithinRate ? undefined : 'max.connection.creation.rate'
   }
 
   /** Notes that a connection is closed because it exceeds a limit. */
-  refused(host: string, limit: BrokerLimit): void {
+  #refused(host: string, limit: BrokerLimit): void {
     const { limitHits, logger } = this.#options
     limitHits.record(limit)
     const fields = { event: 'connection-limit', client: host, limit }
     logger.limited(`limit ${host}`, fields, 'too many connections: closing one')
-  }
-
-  /** Counts a connection to a Kafka listener. The caller calls `leave` when it has closed. */
-  enter(host: string): void {
-    this.#kafka.add(host, 1)
-  }
-
-  leave(host: string): void {
-    this.#kafka.add(host, -1)
   }
 
   /**

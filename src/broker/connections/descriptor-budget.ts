@@ -32,6 +32,7 @@ const SERVICES_SHARE = 0.6
 /** The part that one service may take of what the other services leave. */
 const SINGLE_SERVICE_SHARE = 0.9
 const HEALTH_PORT_SHARE = 0.1
+const WAITING_SHARE = 0.1
 /** The number of connections below which no share falls. */
 const SHARE_MIN = 4
 
@@ -67,6 +68,11 @@ export class DescriptorBudget {
   /** The number of connections that the port for health may keep, including those of the console. */
   get healthPortMax(): number {
     return shareOf(this.#connectionsMax, HEALTH_PORT_SHARE)
+  }
+
+  /** The number of connections that may wait for a limit. */
+  get waitingMax(): number {
+    return shareOf(this.#connectionsMax, WAITING_SHARE)
   }
 
   get #connectionsMax(): number {

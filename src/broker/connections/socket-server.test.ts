@@ -91,7 +91,12 @@ describe('connections', () => {
       random: new SeededRandom(1),
       logger: silentLogger,
     } as unknown as BrokerAuthenticatorOptions)
-    const descriptors = new DescriptorBudget({ max: 100, reserve: 16, filesMax: 20, unopenedFiles: () => 20 })
+    const descriptors = new DescriptorBudget({
+      max: 100_000,
+      reserve: 16,
+      filesMax: 20,
+      unopenedFiles: () => 20,
+    })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
     const limiter = new ConnectionLimiter({
       settings: config,
@@ -124,7 +129,9 @@ describe('connections', () => {
     const enter = (host: string, times = 1) => Array.from({ length: times }, () => door.enter(host))
     const refused = (entered: { connection: FakeConnection }[]) =>
       entered.filter(({ connection }) => connection.isDestroyed).length
-    return { server, door, clock, lines, limitHits, enter, refused, broken }
+    const waiting = (entered: { connection: FakeConnection }[]) =>
+      entered.filter(({ connection }) => connection.isPaused && !connection.isDestroyed).length
+    return { server, door, clock, lines, limitHits, enter, refused, waiting, broken }
   }
 
   test("of services do not fill the request memory of Kafka's clients", async () => {
@@ -149,55 +156,85 @@ describe('connections', () => {
     expect(refused(enter('127.0.0.1', 2))).toBe(1)
   })
 
-  test('are limited per address, except for loopback', async () => {
-    const { enter, refused, limitHits } = await open({ 'max.connections.per.ip': 2 })
-    const entered = enter('192.0.2.1', 3)
-    expect([refused(entered), refused(enter('192.0.2.2', 2))]).toEqual([1, 0])
-    expect([refused(enter('127.0.0.1', 9)), refused(enter('::1', 9))]).toEqual([0, 0])
+  test.each([
+    ['max.connections.per.ip', {}],
+    ['loggerhead.logins.per.ip.max', { 'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT' }],
+  ])('above %s wait for a place, at most for a minute, except from loopback', async (limit, settings) => {
+    const { server, clock, enter, refused, waiting, limitHits } = await open({
+      ...settings,
+      [limit]: 2,
+      'loggerhead.login.ms': 600_000,
+    })
+    const entered = enter('192.0.2.1', 4)
+    const others = [...enter('192.0.2.2', 2), ...enter('127.0.0.1', 9), ...enter('::1', 9)]
+    expect([waiting(entered), waiting(others), refused([...entered, ...others])]).toEqual([2, 0, 0])
     entered[0]!.events.close()
-    expect(refused(enter('192.0.2.1', 2))).toBe(1)
-    expect(new Map(limitHits).get('max.connections.per.ip')).toBe(2)
+    await clock.advance(100)
+    expect([waiting(entered), server.connectionCount, new Map(limitHits).get(limit)]).toEqual([1, 22, 0])
+    await clock.advance(60_000)
+    expect([
+      entered[2]!.connection.isDestroyed,
+      new Map(limitHits).get(limit),
+      server.counters.refused,
+    ]).toEqual([true, 1, 1])
+  })
+
+  test('that wait take no place of other clients, and are closed with the server', async () => {
+    const { server, enter, refused, waiting } = await open({
+      'max.connections': 3,
+      'max.connections.per.ip': 1,
+    })
+    const flood = enter('192.0.2.1', 5_000)
+    expect([waiting(flood), refused(flood)]).toEqual([4_096, 903])
+    const other = enter('192.0.2.2')
+    expect([waiting(other), refused(other)]).toEqual([0, 0])
+    void server.close(5_000)
+    await expect.poll(() => waiting(flood)).toBe(0)
   })
 
   test('have separate limits for listed addresses, including loopback', async () => {
     const overrides = '192.0.2.1:3, 127.0.0.1:1,::1:0'
     const { enter, refused } = await open({
-      'max.connections.per.ip': 1,
+      'max.connections.per.ip': 0,
       'max.connections.per.ip.overrides': overrides,
     })
-    expect([refused(enter('192.0.2.1', 4)), refused(enter('192.0.2.2', 4))]).toEqual([1, 3])
+    expect([refused(enter('192.0.2.1', 4)), refused(enter('192.0.2.2', 4))]).toEqual([1, 4])
     expect([refused(enter('127.0.0.1', 4)), refused(enter('::1', 4))]).toEqual([3, 4])
   })
 
-  test('that have not logged in are limited per address, except for loopback', async () => {
-    const { enter, refused, limitHits } = await open({
+  test('above the rate wait, so that 2,000 clients behind one address are all served', async () => {
+    const { server, clock, enter, refused, waiting } = await open({})
+    const entered = enter('192.0.2.1', 2_000)
+    expect([waiting(entered), waiting(enter('127.0.0.1', 200))]).toEqual([1_900, 0])
+    await clock.advance(1_500)
+    expect(waiting(entered)).toBe(1_800)
+    await clock.advance(18_000)
+    expect([waiting(entered), refused(entered), server.connectionCount]).toEqual([0, 0, 2_200])
+  })
+
+  test('that have waited too long count as a hit of the limit that made them wait', async () => {
+    const { clock, enter, limitHits } = await open({
       'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
-      'loggerhead.logins.per.ip.max': 2,
+      'loggerhead.login.ms': 600_000,
+      'loggerhead.logins.per.ip.max': 70,
+      'max.connection.creation.rate': 2,
     })
-    const entered = enter('192.0.2.1', 3)
-    expect([refused(entered), refused(enter('192.0.2.2', 2)), refused(enter('127.0.0.1', 9))]).toEqual([
-      1, 0, 0,
+    for (const times of [100, 30, 5]) {
+      enter('192.0.2.1', times)
+      await clock.advance(60_100)
+    }
+    const hits = new Map(limitHits)
+    expect([hits.get('max.connection.creation.rate'), hits.get('loggerhead.logins.per.ip.max')]).toEqual([
+      60, 5,
     ])
-    entered[0]!.events.close()
-    expect(refused(enter('192.0.2.1', 2))).toBe(1)
-    expect(new Map(limitHits).get('loggerhead.logins.per.ip.max')).toBe(2)
   })
 
-  test('are limited in new ones per second, except from loopback', async () => {
-    const { clock, enter, refused, limitHits } = await open({ 'max.connection.creation.rate': 6 })
-    await clock.advance(10_000)
-    expect([refused(enter('192.0.2.1', 5)), refused(enter('127.0.0.1', 9))]).toEqual([2, 0])
-    await clock.advance(1_000)
-    expect(refused(enter('192.0.2.1', 3))).toBe(0)
-    expect(new Map(limitHits).get('max.connection.creation.rate')).toBe(2)
-  })
-
-  test('from networks that open very many do not keep out the others', async () => {
-    const { enter, refused } = await open({ 'max.connection.creation.rate': 200 })
+  test('from networks that open very many do not hold up the others', async () => {
+    const { enter, waiting } = await open({ 'max.connection.creation.rate': 200 })
     const network = Array.from({ length: 1_000 }, (_, i) => `2001:db8::${i.toString(16)}`)
-    expect(refused(enter('192.0.2.1', 1_000))).toBe(900)
-    expect(refused(network.flatMap(host => enter(host)))).toBe(950)
-    expect(refused(enter('192.0.2.2', 20))).toBe(0)
+    expect(waiting(enter('192.0.2.1', 1_000))).toBe(900)
+    expect(waiting(network.flatMap(host => enter(host)))).toBe(950)
+    expect(waiting(enter('192.0.2.2', 20))).toBe(0)
   })
 
   test('above the quota of their address are closed after the throttle time, even from loopback', async () => {

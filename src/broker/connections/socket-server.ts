@@ -1,25 +1,25 @@
 /**
  * Listens for connections, and serves those that the limits allow.
  *
- * A connection above a limit is accepted and closed immediately. A connection above the quota of
- * its address (`connection_creation_rate`) is closed after a delay, so that the client gains nothing by
- * reconnecting immediately.
+ * A connection above a limit waits, or is closed immediately; `connection-limiter` decides. A connection
+ * above the quota of its address (`connection_creation_rate`) is closed after a delay, so that the client
+ * gains nothing by reconnecting immediately.
  */
 
+import { NO_EVENTS, serveWhenAdmitted } from '../../base/admitted-connection.ts'
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { EventRing } from '../../base/collections/event-ring.ts'
 import { adjustCount } from '../../base/collections/maps.ts'
 import { ConnectionFault, guardEvents, logListenerError } from '../../base/connection-fault.ts'
-import { isLoopbackIp } from '../../base/ip-address.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import type { ListenerTls } from '../../certificates/listener-tls.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
-import type { BrokerLimit, LimitHits } from '../../settings/limit-hits.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
 import { type ListenerConfig, SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
 import { announcedAddress } from '../../settings/quorum.ts'
@@ -44,8 +44,6 @@ import { SlowReaderEvictor } from './slow-readers.ts'
 const HELD_MAX = 1_000
 const LOGIN_MEMORY_BYTES = 8 << 20
 const FAILED_CONNECTIONS_MAX = 20
-
-const NO_EVENTS: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
 /** The events of a connection that can show a chunk before it hands it over. */
 export interface ServiceEvents extends ConnectionEvents {
@@ -106,6 +104,8 @@ export class SocketServer {
   readonly #ports: number[] = []
   /** Connections that exceed a quota, and are closed after a delay. */
   readonly #held = new Set<Connection>()
+  /** Connections that wait for a limit. */
+  readonly #waiting = new Set<Connection>()
   #isClosing = false
   #whenEmpty: (() => void) | undefined
   readonly #connectionLimits: ConnectionLimits
@@ -188,7 +188,7 @@ export class SocketServer {
     this.#ofListeners.evictor.close()
     this.#ofServices.evictor.close()
     await Promise.all(this.#listeners.map(listener => listener.close()))
-    for (const connection of this.#held) connection.destroy()
+    for (const connection of [...this.#held, ...this.#waiting]) connection.destroy()
     for (const connection of this.#connections) connection.end()
     if (this.#connections.size === 0) return
     const empty = new Promise<void>(resolve => (this.#whenEmpty = resolve))
@@ -210,23 +210,29 @@ export class SocketServer {
   }
 
   #accept(connection: Connection, listener: ListenerConfig): ConnectionEvents {
-    const { config, throttle, limiter } = this.#options
-    const host = connection.remote.host
-    const limit = this.#isClosing ? undefined : this.#findLimit(connection, listener.name)
-    if (this.#isClosing || limit) {
-      this.counters.refused++
-      if (limit) limiter.refused(host, limit)
-      connection.destroy()
-      return NO_EVENTS
+    const { limiter, logins } = this.#options
+    const mustWaitForLogins = () => logins.isFull(listener.name, connection.remote.host)
+    const onRefused = () => void this.counters.refused++
+    const admission = this.#isClosing
+      ? onRefused()
+      : limiter.admitClient(connection, mustWaitForLogins, onRefused)
+    return serveWhenAdmitted(connection, admission, this.#waiting, leave =>
+      this.#begin(connection, listener, leave),
+    )
+  }
+
+  #begin(connection: Connection, listener: ListenerConfig, leave: () => void): ConnectionEvents {
+    const { config, throttle } = this.#options
+    const heldMs = throttle.connected(connection.remote.host)
+    if (heldMs > 0 || this.#isClosing) {
+      leave()
+      return this.#closeLater(connection, heldMs)
     }
-    const heldMs = throttle.connected(host)
-    if (heldMs > 0) return this.#closeLater(connection, heldMs)
-    limiter.enter(host)
     const client = this.#serve(connection, {
       gate: this.#options.logins.gateFor(listener.name),
       listenerName: listener.name,
       advertised: announcedAddress(listener, config, connection.local),
-      onSettled: () => limiter.leave(host),
+      onSettled: leave,
     })
     return { secured: () => this.#nameUser(client, connection, listener), ...eventsOf(client) }
   }
@@ -325,7 +331,7 @@ export class SocketServer {
 
   #closeLater(connection: Connection, delayMs: number): ConnectionEvents {
     this.counters.refused++
-    if (this.#held.size >= HELD_MAX) {
+    if (this.#held.size >= HELD_MAX || this.#isClosing) {
       connection.destroy()
       return NO_EVENTS
     }
@@ -345,7 +351,7 @@ export class SocketServer {
   #halt(error: InvariantError): void {
     this.#isClosing = true
     for (const listener of this.#listeners.splice(0)) void listener.close()
-    for (const connection of [...this.#connections, ...this.#held]) connection.destroy()
+    for (const connection of [...this.#connections, ...this.#held, ...this.#waiting]) connection.destroy()
     this.#options.onBroken(error)
   }
 
@@ -360,14 +366,6 @@ export class SocketServer {
     if (error instanceof ConnectionFault) return
     this.counters.refused++
     if (/E[MN]FILE/.test(error.message)) this.#options.limitHits.record('loggerhead.open.files.reserve')
-  }
-
-  /** Returns the limit that a new connection exceeds, or undefined if the connection may stay open. */
-  #findLimit(connection: Connection, listener: string): BrokerLimit | undefined {
-    const { limiter, logins } = this.#options
-    const { host } = connection.remote
-    if (!isLoopbackIp(host) && logins.isFull(listener, host)) return 'loggerhead.logins.per.ip.max'
-    return limiter.findLimit(connection)
   }
 
   #forget(client: ClientConnection): void {

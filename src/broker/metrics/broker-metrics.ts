@@ -110,6 +110,11 @@ function registerConnections(metrics: Metrics, { context, server, limiter }: Bro
     limiter.connectionsTo('kv'),
   )
   metrics.gauge(
+    'loggerhead_connections_waiting',
+    'New connections to any port that wait for a limit on their address.',
+    () => limiter.waitingCount,
+  )
+  metrics.gauge(
     'loggerhead_connections_max',
     'The limit on connections of Kafka clients.',
     () => limiter.connectionsMax,

@@ -6,6 +6,7 @@
  * limits. HTTP/1.1 needs Node's sockets. So every port speaks HTTP/2 here, even one that has not asked for
  * it.
  */
+import { serveWhenAdmitted } from '../../../src/base/admitted-connection.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import { GrpcServer } from '../../../src/base/grpc/grpc-server.ts'
 import type { Http2Options, HttpServer, ServeOptions } from '../../../src/base/http/http.ts'
@@ -36,7 +37,7 @@ export class MemoryHttpServer implements HttpServer {
       server = new GrpcServer(methods, this.#clock, limits, options)
       return server
     }
-    const accept = (connection: Connection): ConnectionEvents => {
+    const serve = (connection: Connection, leave: () => void): ConnectionEvents => {
       let events: ConnectionEvents | undefined
       const begin = (opened: GrpcServer) => {
         if (!connections.has(connection)) return
@@ -44,27 +45,26 @@ export class MemoryHttpServer implements HttpServer {
         schedule?.cleanups.add(events.close)
         connection.resume()
       }
-      const leave = admit(connection)
-      if (leave) {
-        connections.add(connection)
-        connection.pause()
-        opening ??= open()
-        opening.then(begin, () => {
-          opening = undefined // the next client tries again
-          connection.destroy()
-        })
-      } else connection.destroy()
+      connections.add(connection)
+      connection.pause()
+      opening ??= open()
+      opening.then(begin, () => {
+        opening = undefined // the next client tries again
+        connection.destroy()
+      })
       return {
         data: bytes => events?.data(bytes),
         drain: () => events?.drain(),
         close() {
           connections.delete(connection)
-          leave?.()
+          leave()
           events?.close()
           if (events) schedule?.cleanups.delete(events.close)
         },
       }
     }
+    const accept = (connection: Connection) =>
+      serveWhenAdmitted(connection, admit(connection), connections, leave => serve(connection, leave))
     const listener = await this.#network.listen(address, accept, undefined, tls)
     const close = async () => {
       await listener.close()

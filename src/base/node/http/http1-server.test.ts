@@ -146,6 +146,29 @@ test.runIf(process.platform === 'linux')('one address cannot keep the others fro
   await oldest.closed
 })
 
+test('clients of a full port wait, and busy or idle connections of their address make room', async () => {
+  const { listener } = await serve(
+    () => hello,
+    { connectionsMax: 2 },
+    () => Promise.reject(),
+  )
+  const request = 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'
+  const ask = async () => {
+    const client = await dial(listener, request)
+    const [answer] = await Promise.race([once(client.socket, 'data'), client.closed.then(() => [''])])
+    return { ...client, status: String(answer).slice(9, 12) }
+  }
+  const [busy, idle] = [await ask(), await ask()]
+  busy.socket
+    .on('data', bytes => /connection: close/i.test(String(bytes)) || busy.socket.write(request))
+    .write(request)
+  const clients = await Promise.all(Array.from({ length: 40 }, ask))
+  expect(new Set(clients.map(({ status }) => status))).toEqual(new Set(['200']))
+  await busy.closed
+  await Promise.all([ask(), ask()])
+  await idle.closed
+})
+
 test('bodies in tiny chunks arrive whole, and take turns', async () => {
   const turn = { bytes: 0, bytesMax: 0 }
   let parts = 0

@@ -6,6 +6,9 @@
  * gets one answer at a time, because answers that nobody reads would fill the memory. One more request may
  * wait while that answer is sent; any other early request disconnects the client. The pieces of large answers
  * are made only when there is room for them.
+ *
+ * If the port is full, a new connection waits. The other connections of its address make room for it: they
+ * close after their next answer, or if they are idle.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -13,6 +16,7 @@ import type { Socket } from 'node:net'
 import { freeNow } from '../../buffer-pool.ts'
 import type { Clock } from '../../clock.ts'
 import { runGuarded } from '../../connection-fault.ts'
+import { ConnectionQueue } from '../../connection-queue.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
   type Http1Limits,
@@ -75,10 +79,14 @@ export interface LastRequest {
   readonly url: string
   /** Undefined when the request is answered. */
   response: ServerResponse | undefined
+  /** When the answer was complete. */
+  answeredMs: number
   /** Serves the request that waits for this answer. */
   next: (() => void) | undefined
 }
 
+/** Time after an answer from which a connection is idle. Earlier, its next request may be on the way. */
+const IDLE_MS = 1_000
 const HEADER_BYTES_MAX = 16 << 10
 /** Number of parts of refused bodies that are read in one turn of the event loop. Each has up to 128 KiB. */
 const DROPS_PER_TURN = 16
@@ -108,6 +116,7 @@ export class Http1Server {
   readonly #pieces: ChunkFloodLimiter
   /** The connections of each address, the oldest first. */
   readonly #byAddress = new Map<string | undefined, Set<Socket>>()
+  readonly #waiting: ConnectionQueue
   #server: Server | undefined
   #connections = 0
   /** The requests whose handler has not returned, including those whose client has gone. */
@@ -120,6 +129,7 @@ export class Http1Server {
     this.#bodies = { clock, requestMs, drops: new Semaphore(DROPS_PER_TURN), freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
+    this.#waiting = new ConnectionQueue(clock)
     this.#lanes = new HttpLanes(clock, this.#limits.isUrgent)
     this.#pieces = new ChunkFloodLimiter(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
@@ -144,9 +154,23 @@ export class Http1Server {
         'connections',
         () => socket.destroyed || runGuarded(() => this.accept(socket), faultHandlerOf(socket)),
       )
+    if (this.#findRoom(socket)) return void this.#begin(socket)
+    const cancel = this.#waiting.add(socket.remoteAddress ?? '', {
+      tryAdmit: () => {
+        if (socket.destroyed) return true
+        if (!this.#findRoom(socket)) return false
+        runGuarded(() => this.#begin(socket), faultHandlerOf(socket))
+        return true
+      },
+      drop: () => void socket.destroy(),
+      heldBytes: () => socket.readableLength,
+    })
+    socket.once('close', cancel)
+  }
+
+  #begin(socket: Socket): void {
     const address = socket.remoteAddress
     const own = this.#byAddress.get(address) ?? new Set()
-    if (this.#connections >= this.connectionsMax && !this.#makeRoom(own.size)) return void socket.destroy()
     this.#connections++
     this.#byAddress.set(address, own.add(socket))
     socket.once('close', () => {
@@ -165,10 +189,21 @@ export class Http1Server {
     this.#server?.closeAllConnections()
   }
 
-  /** Closes a connection of the address that has most, so that one machine cannot keep all others out. */
-  #makeRoom(ownCount: number): boolean {
-    const most = this.#byAddress.values().reduce((a, b) => (b.size > a.size ? b : a), new Set())
-    return most.size > ownCount + 1 && most.delete(most.values().next().value!.destroy())
+  /**
+   * Returns whether a new connection can be served. On a full port, closes a connection of the address that
+   * has most, so that one machine cannot keep all others out, or else an idle one of the same address.
+   */
+  #findRoom({ remoteAddress }: Socket): boolean {
+    if (this.#connections < this.connectionsMax) return true
+    const own = this.#byAddress.get(remoteAddress) ?? new Set()
+    const most = this.#byAddress.values().reduce((a, b) => (b.size > a.size ? b : a), own)
+    if (most.size > own.size + 1) return most.delete(most.values().next().value!.destroy())
+    const idleSinceMs = this.#limits.clock.mono() - IDLE_MS
+    const idle = own.values().find(socket => {
+      const last = this.#lastRequests.get(socket)
+      return last !== undefined && !last.response && last.answeredMs <= idleSinceMs
+    })
+    return idle !== undefined && own.delete(idle.destroy())
   }
 
   #open(): Server {
@@ -220,10 +255,11 @@ export class Http1Server {
   }
 
   #track({ socket, url = '' }: IncomingMessage, response: ServerResponse): void {
-    const last: LastRequest = { url, response, next: undefined }
+    const last: LastRequest = { url, response, answeredMs: 0, next: undefined }
     this.#lastRequests.set(socket, last)
     response.once('finish', () => {
       last.response = undefined
+      last.answeredMs = this.#limits.clock.mono()
       if (socket.writable) last.next?.()
     })
   }
@@ -268,6 +304,7 @@ export class Http1Server {
     this.#requests[kind]--
     // A stream may last for days, and does not need the body any more.
     body.release()
+    if (!lane.isUrgent && this.#waiting.has(clientHost)) response.shouldKeepAlive = false
     try {
       await this.#send(response, answer, body, lane.transfer, gone)
     } catch {

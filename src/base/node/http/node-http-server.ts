@@ -9,7 +9,7 @@ import type { Socket } from 'node:net'
 import type { Clock } from '../../clock.ts'
 import type { GrpcServer } from '../../grpc/grpc-server.ts'
 import type { Http2Options, HttpServer, ServeOptions } from '../../http/http.ts'
-import type { Address, Listener } from '../../network.ts'
+import type { Address, Admission, Listener } from '../../network.ts'
 import { runsOnNode } from '../../runtime.ts'
 import { admitSocket } from '../admitted-socket.ts'
 import { tuneHeapForHttp2 } from '../heap-tuning.ts'
@@ -91,10 +91,11 @@ export class NodeHttpServer implements HttpServer {
       }
     }
     const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
-    const begin = admission(options, http1, acceptor, accept)
+    const begin = admission(options, http1, acceptor, sockets, accept)
     const listener = await listenOnTcp(address, {
       accept: begin,
       failed: options.failed,
+      pauseOnConnect: true,
       hasRoom: () => http1.hasRoom,
       // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
       connectionsMax: http2 || evicts ? undefined : http1.connectionsMax,
@@ -119,11 +120,11 @@ function admission(
   { admit, evicts }: ServeOptions,
   http1: Http1Server,
   acceptor: TlsAcceptor | undefined,
+  waiting: Set<Socket>,
   accept: (socket: Socket, leave?: () => void) => Promise<void>,
 ): (accepted: Socket) => void {
   const evictions = evicts && new ConnectionEvictor(http1.connectionsMax, evicts.prefers)
-  return accepted => {
-    const leave = admitSocket(accepted, admit)
+  const begin = (accepted: Socket, leave: Admission) => {
     // The process has no descriptor to spare. This client has lost, but its next attempt finds one.
     if (!leave) return evictions?.evict()
     let served = accepted
@@ -135,6 +136,7 @@ function admission(
       void accept(secured)
     })
   }
+  return accepted => admitSocket(accepted, admit, waiting, leave => begin(accepted, leave))
 }
 
 /** Resolves when the first bytes of a client show which protocol it uses. They can be read again. */
@@ -153,7 +155,7 @@ function startsWithHttp2(socket: Socket, silenceMs: number): Promise<boolean> {
       resolve(isLikeHttp2)
     }
     socket.setTimeout(silenceMs)
-    socket.on('data', read).once('timeout', end).once('close', end)
+    socket.on('data', read).once('timeout', end).once('close', end).resume()
   })
 }
 
