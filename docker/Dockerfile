@@ -25,10 +25,12 @@ LABEL org.opencontainers.image.title="Loggerhead" \
       org.opencontainers.image.licenses="Apache-2.0"
 
 # Group 0 has the same permissions as the user `loggerhead`. Some platforms run a container with a random user
-# id, but always with group 0.
+# id, but always with group 0. A new volume gets the owner of the folder at which it is mounted, so the image has
+# the folders at which compose files for other images mount theirs.
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/loggerhead --no-create-home --shell /usr/sbin/nologin loggerhead \
  && mkdir -p /mnt/shared/config /etc/confluent /etc/kafka/docker \
- && for folder in /var/lib/loggerhead /var/lib/kafka/data /bitnami/kafka /opt/kafka; do \
+ && for folder in /var/lib/loggerhead /var/lib/kafka /var/lib/kafka/data /bitnami /bitnami/kafka /bitnami/kafka/data \
+      /tmp/kafka-logs /tmp/kraft-combined-logs /opt/kafka /opt/kafka/config /backups; do \
       mkdir -p "$folder" && chown loggerhead:0 "$folder" && chmod 775 "$folder" || exit 1; \
     done
 
@@ -37,18 +39,29 @@ COPY bin /opt/loggerhead/bin
 COPY --from=build /build/node_modules /opt/loggerhead/node_modules
 COPY --from=build /build/dist /opt/loggerhead/dist
 COPY docker/server.properties /etc/loggerhead/
-COPY docker/entrypoint docker/health docker/kafka-tool /opt/loggerhead/docker/
+COPY docker/entrypoint docker/health docker/kafka-tool docker/settings /opt/loggerhead/docker/
 # These scripts and tools have the same paths as in other images for Kafka. Software that was made for those
 # images can therefore use this image too.
 COPY docker/run /etc/kafka/docker/run
 COPY --chown=10001:0 docker/confluent /etc/confluent/docker
+# Health checks for Confluent's image expect that sh is bash, for example in `echo > /dev/tcp/localhost/9092`.
 RUN ln -s /opt/loggerhead/bin/loggerhead.js /usr/local/bin/loggerhead && loggerhead --version \
- && mkdir /opt/kafka/bin /backups && chown 10001:0 /backups \
- && for tool in kafka-storage kafka-topics kafka-cluster kafka-broker-api-versions; do \
-      for name in "/usr/local/bin/$tool" "/usr/local/bin/$tool.sh" "/opt/kafka/bin/$tool.sh"; do \
-        ln -s /opt/loggerhead/docker/kafka-tool "$name" || exit 1; \
+ && ln -sf bash /bin/sh \
+ && mkdir -p /opt/kafka/bin /opt/bitnami/kafka/bin /opt/bitnami/scripts/kafka \
+ && for tool in cub kafka-acls kafka-broker-api-versions kafka-cluster kafka-configs kafka-console-consumer \
+      kafka-console-producer kafka-consumer-groups kafka-metadata-quorum kafka-storage kafka-topics \
+      kafka-server-start; do \
+      for folder in /bin /usr/bin /opt/kafka/bin /opt/bitnami/kafka/bin; do \
+        ln -sf /opt/loggerhead/docker/kafka-tool "$folder/$tool" \
+          && ln -sf /opt/loggerhead/docker/kafka-tool "$folder/$tool.sh" || exit 1; \
       done; \
     done \
+ && for folder in /opt/bitnami/scripts/kafka ''; do \
+      ln -s /opt/loggerhead/docker/entrypoint "$folder/entrypoint.sh" \
+        && ln -s /etc/kafka/docker/run "$folder/run.sh" || exit 1; \
+    done \
+ && ln -s /etc/confluent/docker/ensure /opt/bitnami/scripts/kafka/setup.sh \
+ && ln -s /opt/loggerhead/docker/entrypoint /__cacert_entrypoint.sh \
  && { command -v nc || ln -s /opt/loggerhead/docker/kafka-tool /usr/local/bin/nc; }
 
 # With these thresholds, the C library returns freed memory to the system immediately. Containers often have

@@ -2,14 +2,16 @@
 #
 # Programs on this machine connect to localhost:9092, localhost:9093 or localhost:9094. Other containers of
 # the Compose project connect to kafka-1:19092, kafka-2:19092 or kafka-3:19092. The schema registry is on
-# localhost:8081, and on port 8081 of each broker. The ports are not published to other machines, because
-# the brokers have no authentication for clients.
+# localhost:8081, and on port 8081 of each broker. The console is at http://localhost:9644. The ports are not
+# published to other machines, because the brokers have no authentication for clients.
 #
 # The brokers recognize each other by a secret. Set LOGGERHEAD_CLUSTER_SECRET to your own one if programs that
 # you do not trust can reach the network of the project.
 #
 # With `--profile dashboards`, Grafana shows the cluster at http://localhost:3000 (user admin, password admin).
 # Only this machine can reach it.
+name: loggerhead-cluster
+
 x-broker: &broker
   image: ${LOGGERHEAD_IMAGE:-loggerhead}
   read_only: true
@@ -52,6 +54,7 @@ services:
       dockerfile: docker/Dockerfile
     ports:
       - 127.0.0.1:${LOGGERHEAD_PORT_1:-9092}:9092
+      - 127.0.0.1:${LOGGERHEAD_HTTP_PORT:-9644}:9644
       - 127.0.0.1:${LOGGERHEAD_SCHEMAS_PORT:-8081}:8081
     environment:
       <<: *environment

@@ -5,6 +5,8 @@
 # other machines, because the broker has no authentication.
 #
 # Add `-f docker/compose.kv.yaml` to serve clients of etcd on port 2379.
+name: loggerhead
+
 services:
   loggerhead:
     image: ${LOGGERHEAD_IMAGE:-loggerhead}

@@ -3,6 +3,7 @@
  * permissions.
  */
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
@@ -103,15 +104,63 @@ describeDocker('docker run', () => {
     expect(await answers('kafka-topics.sh', ...server, '--list')).toBe('orders\n')
     expect(await answers('kafka-topics', ...server, '--describe')).toContain('orders')
     expect(await answers('kafka-broker-api-versions', ...server)).toContain('9092')
-    expect(await answers('kafka-cluster.sh', 'cluster-id', ...server)).toContain('CLUSTER')
+    expect(await answers('kafka-cluster.sh', 'cluster-id', ...server)).toContain('Cluster ID: ')
     expect(await answers('kafka-storage', 'random-uuid')).toMatch(/^\w[\w-]{21}\n$/)
     await answers('nc', '-z', 'localhost', '9092')
+    await answers('nc', '-vz', 'localhost', '9092', '-w', '2')
     expect((await container.exec(['nc', '-z', 'localhost', '1'])).code).toBe(1)
-    expect(await container.exec(['kafka-topics', ...server, '--alter'])).toMatchObject({
+    expect(
+      await container.exec(['/bin/kafka-topics', ...server, '--list', '--zookeeper', 'a']),
+    ).toMatchObject({
       code: 1,
-      stderr: 'kafka-topics --alter is not in this image; `loggerhead --help` lists the available commands\n',
+      stderr: expect.stringContaining('kafka-topics --list does not support --zookeeper'),
     })
   })
+
+  test('serves 1,200 clients that connect at once through the proxy, on each kind of port', async () => {
+    const ports = ['9092', '8081'].flatMap(port => ['-p', `127.0.0.1:0:${port}`])
+    const container = await startContainer({ options: ports })
+    await container.waitReady()
+    const apiVersions = Buffer.from('0000000a00120000000000010000', 'hex')
+    const requests = { 9092: apiVersions, 8081: 'GET /subjects HTTP/1.1\r\nhost: localhost\r\n\r\n' }
+    const served = Object.entries(requests).map(async ([inside, request]) => {
+      const port = await container.port(Number(inside))
+      const answers = Array.from({ length: 1_200 }, () => {
+        const socket = connect(port, '127.0.0.1').on('error', () => {})
+        onTestFinished(() => void socket.destroy())
+        socket.write(request)
+        return new Promise(resolve =>
+          socket.on('data', () => resolve(true)).on('close', () => resolve(false)),
+        )
+      })
+      return (await Promise.all(answers)).filter(Boolean).length
+    })
+    expect(await Promise.all(served)).toEqual([1_200, 1_200])
+  })
+
+  test('the demo can be reached from this machine, but not by foreign web pages', async () => {
+    const port = await freePort()
+    const options = ['-p', '127.0.0.1:0:9644', '-p', `127.0.0.1:${port}:${port}`]
+    const container = await startContainer({ options, command: ['demo', '--port', String(port)] })
+    await until('the welcome', async () => (await container.logs()).includes('Ctrl-C stops'), 60_000)
+    expect(await container.logs()).toContain(`Brokers:  localhost:${port},`)
+    expect(await kcatOrThrow(`localhost:${port}`, ['-L'])).toContain(`broker 1 at localhost:${port}`)
+    const topics = `http://localhost:${await container.port(9644)}/api/v1/topics`
+    expect(await (await fetch(topics)).text()).toContain('orders')
+    expect((await fetch(topics, { headers: { origin: 'https://example.com' } })).status).toBe(403)
+    await container.end('TERM')
+  })
+
+  test.each(['/var/lib/loggerhead', '/var/lib/kafka', '/bitnami/kafka/data'])(
+    'names the user id if a folder of the host at %s is not writable',
+    async path => {
+      const folder = await mkdtemp(join(tmpdir(), 'loggerhead-docker-data-'))
+      folders.push(folder)
+      await chmod(folder, 0o555)
+      const { code, stderr } = await runContainer({ options: ['-v', `${folder}:${path}`] })
+      expect([code, stderr]).toEqual([1, expect.stringMatching(`no permission for ${path}.*chown -R 10001`)])
+    },
+  )
 
   test('is healthy even if Kubernetes sets variables for a service named loggerhead-http', async () => {
     const container = await startContainer({ options: ['-e', 'LOGGERHEAD_HTTP_PORT=tcp://10.0.0.1:9644'] })
@@ -224,6 +273,7 @@ describeDocker('docker run', () => {
     const { code, stderr } = await runContainer({ options: await mountedFile('node.id=7\n', 0o700) })
     expect(code).toBe(2)
     expect(stderr).toContain('/mnt/shared/config/server.properties cannot be read (EACCES)')
+    expect(stderr).toContain('user id 10001')
   })
 
   test.each([

@@ -12,8 +12,10 @@
  * Invariant: as long as `backup-cut` exists, retention and compaction have begun nothing since the cut. The
  * broker removes both files after `PIN_MS`, so a command that was killed cannot fill the disk.
  */
+
 import { type Clock, pause } from '../base/clock.ts'
 import { type Disk, hasCode, readIfExists, removeIfExists, replaceFile } from '../base/disk.ts'
+import { processUserId } from '../base/runtime.ts'
 import type { ReplicaCheckpoint } from '../storage/log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../storage/sealed-file.ts'
 
@@ -137,7 +139,10 @@ async function request(
   const ask = () =>
     // The broker must be able to read the request of root.
     replaceFile(disk, path, Buffer.from(requestId), { isPublic: true }).catch(error => {
-      const remedy = hasCode(error, 'ENOSPC') ? 'make room there' : "run the command as the broker's user"
+      const notThis = processUserId() === undefined ? '' : `, not with the user id ${processUserId()}`
+      const remedy = hasCode(error, 'ENOSPC')
+        ? 'make room there'
+        : `run the command as the broker's user${notThis}`
       throw new NoCutError(`${path} cannot be written (${error.code}); ${remedy}`)
     })
   await ask()

@@ -1,6 +1,11 @@
-/** Tells Node from the runtimes that imitate it. */
+/** Tells Node from the runtimes that imitate it, and which user runs it. */
 
 /** Bun and Deno have internals with the names of Node's, which need not behave the same. */
 export function runsOnNode(): boolean {
   return !('bun' in process.versions || 'deno' in process.versions)
+}
+
+/** Returns the user id of this process, for messages. Undefined on Windows. */
+export function processUserId(): number | undefined {
+  return process.getuid?.()
 }

@@ -159,6 +159,13 @@ describe('a JAAS file', () => {
     expect(usersOf(config, 'A')).toEqual({ alice: 'a' })
   })
 
+  test("may be missing if it is the one that Bitnami's image generates", async () => {
+    const KAFKA_OPTS = '-Djava.security.auth.login.config=/opt/bitnami/kafka/config/kafka_jaas.conf'
+    expect(usersOf(await load({ ...env, KAFKA_OPTS }), 'A')).toEqual({})
+    const mounted = { '/bitnami/kafka/config/kafka_jaas.conf': section('KafkaServer', 'user_alice="a"') }
+    expect(usersOf(await load({ ...env, KAFKA_OPTS }, mounted), 'A')).toEqual({ alice: 'a' })
+  })
+
   test('stops the start if it is missing or wrong, but only if a listener has PLAIN', async () => {
     await expect(load(env)).rejects.toThrow('/etc/jaas.conf (KAFKA_OPTS) cannot be read (ENOENT)')
     await expect(load(env, { '/etc/jaas.conf': 'KafkaServer;' })).rejects.toThrow(

@@ -12,9 +12,11 @@
  * A certificate that renews itself was checked by `certificate-renewer`. Until the first one arrives, the
  * listener uses its key store if it has one, and otherwise refuses handshakes.
  */
+
 import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
 import type { Clock } from '../base/clock.ts'
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
+import { findPermissionAdvice, unreadableText } from '../base/file-permission.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
 import type { TlsContext, TlsServer, TlsVersion } from '../base/tls.ts'
@@ -362,6 +364,7 @@ export async function readKeyStoreFile<T>(
   try {
     file = await readWhole(disk, path, STORE_BYTES_MAX)
   } catch (error) {
+    if (findPermissionAdvice(error)) throw new KeyStoreError(`${place} ${unreadableText(error)}`)
     throw new KeyStoreError(`${place}: ${hasCode(error, 'ENOENT') ? 'there is no such file' : error}`)
   }
   return explained(place, () => {

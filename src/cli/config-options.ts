@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { readWhole } from '../base/disk.ts'
+import { unreadableText } from '../base/file-permission.ts'
 import { formatAddress } from '../base/network.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { allSettings } from '../services/catalogue.ts'
@@ -92,7 +93,7 @@ async function readConfigFile(path: string): Promise<ConfigFile> {
   try {
     return { path, text: (await readWhole(new NodeDisk(), path)).toString('utf8') }
   } catch (error) {
-    throw new UsageError(`--config ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`)
+    throw new UsageError(`--config ${path} ${unreadableText(error)}`)
   }
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { unreadableText } from '../base/file-permission.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { cliFailureOf, kafkaText } from './failure.ts'
 
@@ -23,4 +24,12 @@ test.each([
 ])('names the file that should be a folder after a failed %s', (syscall, path, file) => {
   const error = Object.assign(new Error(), { code: 'ENOTDIR', syscall, path })
   expect(cliFailureOf(error).lines).toEqual([`${file} is not a folder: choose another path`])
+})
+
+test.skipIf(!process.getuid)('names the user id and a remedy if a permission is missing', () => {
+  const error = Object.assign(new Error(), { code: 'EACCES', syscall: 'open', path: '/data/.lock' })
+  const advice = `user id ${process.getuid!()}. Give that user access (chown -R ${process.getuid!()} PATH`
+  expect(cliFailureOf(error).lines).toEqual([expect.stringMatching(/^no permission for .data..lock: /)])
+  expect(cliFailureOf(error).lines[0]).toContain(advice)
+  expect(unreadableText(error)).toContain(advice)
 })

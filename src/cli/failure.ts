@@ -6,6 +6,7 @@
 import { dirname } from 'node:path'
 import { isError } from '../base/built-ins.ts'
 import { CorruptionError, hasCode, LockedError, UnlockableError } from '../base/disk.ts'
+import { findPermissionAdvice } from '../base/file-permission.ts'
 import { formatAddress } from '../base/network.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
@@ -162,9 +163,8 @@ function systemAdvice(
   if (hasCode(error, 'EACCES') && error.port !== undefined)
     return `no permission to listen on ${where}: choose a port above 1023 with --port`
   if (hasCode(error, 'ENOENT')) return `${where} does not exist`
-  if (hasCode(error, 'EACCES') || hasCode(error, 'EPERM')) {
-    return `no permission for ${where}: run the command as its owner, or choose another path`
-  }
+  const permission = findPermissionAdvice(error)
+  if (permission) return `no permission for ${where}: ${permission}`
   if (hasCode(error, 'ENOTDIR')) {
     // Only `scandir` names the file itself. Other calls name a path that would be inside it.
     const file = error.syscall === 'scandir' ? where : dirname(where)

@@ -105,8 +105,13 @@ export async function run(args: readonly string[], terminal?: Terminal): Promise
   }
   if (!terminal) process.once('beforeExit', endEarly)
   try {
-    words = await prepare(program, args, shown)
-    await program.parseAsync(words, { from: 'user' })
+    // Kafka's tools have a syntax of their own, and run our commands.
+    if (args[0] === 'kafka-tool')
+      await (await import('./kafka-tools/kafka-tools.ts')).runKafkaTool(args.slice(1), shown, run)
+    else {
+      words = await prepare(program, args, shown)
+      await program.parseAsync(words, { from: 'user' })
+    }
   } catch (error) {
     const { lines, exitCode } =
       error instanceof CommanderError ? usageError(error, namedCommand(program, words)) : cliFailureOf(error)

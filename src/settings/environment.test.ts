@@ -152,3 +152,14 @@ test('these variables are ignored outside a container', () => {
   const env = { CLUSTER_ID: 'x', KAFKA_ADVERTISED_HOST_NAME: 'h', KAFKA_CLUSTER_ID: 'y' }
   expect(loadConfig({ env }).given.size).toBe(0)
 })
+
+test('a file for KRaft without advertised listeners serves other containers, not only the host', () => {
+  const env = {
+    KAFKA_CFG_LISTENERS: 'PLAINTEXT://:9092,CONTROLLER://:9093',
+    KAFKA_CFG_CONTROLLER_LISTENER_NAMES: 'CONTROLLER',
+  }
+  expect(placesOf(env)).toEqual({ PLAINTEXT: [9092, null] })
+  expect(placesOf({ ...env, LOGGERHEAD_ADVERTISED_HOST: 'kafka' })).toEqual({
+    PLAINTEXT: [9092, 'kafka:9092'],
+  })
+})

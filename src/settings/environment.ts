@@ -11,6 +11,7 @@
  *     KAFKA_ADVERTISED_HOST_NAME, KAFKA_ADVERTISED_PORT       → advertised.listeners
  *     KAFKA_ADVERTISED_LISTENERS without KAFKA_LISTENERS      → listeners, with the same names and ports on
  *                                                               every address
+ *     KAFKA_LISTENERS with KAFKA_CONTROLLER_LISTENER_NAMES    → an empty loggerhead.advertised.host
  */
 
 /** A setting, and the environment variable that it comes from. */
@@ -39,6 +40,8 @@ const notSettings = [
   /^LOGGERHEAD_(CLUSTER_SECRET|CERTIFICATES_PASSPHRASE(_OLD)?)_FILE$/,
   /^KAFKA_TLS_(TYPE|TRUSTSTORE_FILE|(.+_)?CLIENT_AUTH)$/,
   /^KAFKA_(CERTIFICATE_PASSWORD|CLIENT_(USERS|PASSWORDS))(_FILE)?$/,
+  // These variables select KRaft in Bitnami's image, and the mechanism of its own tools.
+  /^KAFKA_(ENABLE_KRAFT|CLIENT_SASL_MECHANISMS?)$/,
   // With these variables, Bitnami's image prepares the logins of Kafka's own brokers and tools.
   /^KAFKA_((CONTROLLER|INTER_BROKER)_(USER|PASSWORD)(_FILE)?|CLIENT_LISTENER_NAME)$/,
 ]
@@ -121,7 +124,11 @@ export function containerSettings(env: NodeJS.ProcessEnv): EnvironmentSetting[] 
   const clusterId = clusterIds.find(variable => env[variable])
   if (clusterId !== undefined && !find('loggerhead.cluster.id'))
     settings.push({ name: 'loggerhead.cluster.id', text: env[clusterId]!, variable: clusterId })
-  if (find('listeners')) return settings
+  const listeners = find('listeners')
+  // Kafka then advertises the container's own name, so the clients are other containers.
+  if (listeners && find('controller.listener.names') && !find('loggerhead.advertised.host'))
+    settings.push({ ...listeners, name: 'loggerhead.advertised.host', text: '' })
+  if (listeners) return settings
 
   const advertised = find('advertised.listeners')
   const host = env.KAFKA_ADVERTISED_HOST_NAME

@@ -1,17 +1,47 @@
 /** Checks the settings for logins, for each listener with SASL. */
+import { namesFor } from './listener-settings.ts'
 import { hasSasl, isLoopback, type ListenerConfig } from './listeners.ts'
 import type { StartupSettings } from './startup-settings.ts'
 
 /** The mechanisms that the broker knows. */
 const KNOWN = ['OAUTHBEARER', 'PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
 
+/**
+ * Returns the mechanisms that a listener offers. In a container, these are not all that its settings name: a
+ * compose file for Kafka may enable Kerberos, or tokens without a signature, beside the logins that it is
+ * used for. Such a mechanism stays off, so that nobody gets in with it.
+ */
+export function offeredMechanisms(listener: string, settings: StartupSettings): readonly string[] {
+  const names = settings.valueFor(listener, 'sasl.enabled.mechanisms')
+  return names.filter(name => findReasonForOff(listener, name, settings) === undefined)
+}
+
+function findReasonForOff(
+  listener: string,
+  mechanism: string,
+  settings: StartupSettings,
+): string | undefined {
+  if (!settings.value('loggerhead.container')) return undefined
+  if (mechanism === 'GSSAPI') return `Kerberos is not supported. Use one of ${KNOWN.join(', ')}`
+  // Only Kafka needs this setting. Without it, the operator has more likely forgotten the keys.
+  const isForKafka = settings.given.has(namesFor(listener, 'sasl.jaas.config', mechanism)[0]!)
+  const isConfigured =
+    settings.valueFor(listener, 'sasl.oauthbearer.jwks.endpoint.url') ||
+    settings.valueFor(listener, 'loggerhead.oauthbearer.unsigned.enable')
+  if (mechanism !== 'OAUTHBEARER' || !isForKafka || isConfigured) return undefined
+  return 'set sasl.oauthbearer.jwks.endpoint.url. For development, LOGGERHEAD_OAUTHBEARER_UNSIGNED_ENABLE=true accepts tokens without a signature'
+}
+
 /** Returns what is wrong with the mechanisms of the listeners. */
 export function loginProblems(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
+  const servesSomeone = listeners.some(
+    one => !hasSasl(one) || offeredMechanisms(one.name, settings).length > 0,
+  )
   return listeners.filter(hasSasl).flatMap(({ name }) => {
     const names = settings.valueFor(name, 'sasl.enabled.mechanisms')
-    const unknown = names.filter(one => !KNOWN.includes(one))
-    if (names.length > 0 && unknown.length === 0)
-      return names.includes('OAUTHBEARER') ? tokenProblems(name, settings) : []
+    const checked = servesSomeone ? offeredMechanisms(name, settings) : names
+    if (names.length > 0 && checked.every(one => KNOWN.includes(one)))
+      return checked.includes('OAUTHBEARER') ? tokenProblems(name, settings) : []
     const given = `sasl.enabled.mechanisms=${names.join(',')}`
     return [`${given} for the listener ${name}: must be a list of ${KNOWN.join(', ')}`]
   })
@@ -49,7 +79,18 @@ function claimProblems(listener: string, settings: StartupSettings): string[] {
 
 /** Returns what is unsafe, but is not refused, because many compose files for Apache Kafka have it. */
 export function loginWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
-  return [...passwordWarnings(listeners, settings), ...audienceWarnings(listeners, settings)]
+  return [passwordWarnings, audienceWarnings, mechanismWarnings].flatMap(of => of(listeners, settings))
+}
+
+function mechanismWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {
+  return listeners.filter(hasSasl).flatMap(({ name }) =>
+    settings.valueFor(name, 'sasl.enabled.mechanisms').flatMap(mechanism => {
+      const reason = findReasonForOff(name, mechanism, settings)
+      return reason
+        ? `the listener ${name} refuses logins with ${mechanism} (sasl.enabled.mechanisms): ${reason}`
+        : []
+    }),
+  )
 }
 
 function audienceWarnings(listeners: readonly ListenerConfig[], settings: StartupSettings): string[] {

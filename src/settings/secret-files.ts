@@ -5,6 +5,7 @@
  *   KAFKA_SSL_KEYSTORE_FILENAME and KAFKA_SSL_KEYSTORE_CREDENTIALS name the files.
  * - Bitnami's image has stores under fixed names, and variables of its own for passwords and users.
  * - KAFKA_OPTS names a JAAS file with users.
+ * - `kafka-storage format --add-scram` leaves the first users in the data folder.
  *
  * A file is read only if a listener needs it. A setting that is given directly takes precedence.
  *
@@ -12,6 +13,7 @@
  */
 
 import { type Disk, hasCode, readWhole } from '../base/disk.ts'
+import { unreadableText } from '../base/file-permission.ts'
 import { environmentSettings } from './environment.ts'
 import { JaasError, parseJaasFile } from './jaas-file.ts'
 import { findMeantSetting, namesFor } from './listener-settings.ts'
@@ -40,6 +42,7 @@ const PASSWORD_FILES = {
 }
 /** The folders in which Bitnami's image looks for files. The first takes precedence. */
 const BITNAMI_FOLDERS = ['/bitnami/kafka/config', '/opt/bitnami/kafka/config']
+const BITNAMI_JAAS = 'kafka_jaas.conf'
 const BITNAMI = "default of Bitnami's image"
 const OWN_SECRETS = {
   LOGGERHEAD_CLUSTER_SECRET_FILE: 'loggerhead.cluster.secret',
@@ -68,6 +71,7 @@ export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): P
   }
   if (listeners.some(hasSasl)) {
     await secrets.addBitnamiUsers()
+    await secrets.addFormattedUsers()
     await secrets.addJaasUsers()
   }
   const { found } = secrets
@@ -86,6 +90,11 @@ async function withoutPasswordsOfApply(sources: ConfigSources, disk: Disk): Prom
   for (const { name, variable } of environmentSettings(env))
     if (named.includes(variable) && !findMeantSetting(name, sources.table)) delete env[variable]
   return env
+}
+
+/** Returns the file in which `kafka-storage format` leaves a value for `loggerhead.users`. */
+export function firstUsersPathOf({ logDirs }: Config): string {
+  return `${logDirs[0]}/first-users.json`
 }
 
 class SecretFiles {
@@ -161,6 +170,12 @@ class SecretFiles {
     this.#add('sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', BITNAMI)
   }
 
+  async addFormattedUsers(): Promise<void> {
+    const path = firstUsersPathOf(this.#config)
+    if (await this.#disk.exists(path))
+      this.#add('loggerhead.users', await readSecret(this.#disk, path, '--add-scram'), path)
+  }
+
   /** Adds for each listener the users of the section `NAME.KafkaServer`, or else of `KafkaServer`. */
   async addJaasUsers(): Promise<void> {
     const config = this.#config
@@ -176,7 +191,10 @@ class SecretFiles {
     const properties = systemPropertiesOf(this.#env.KAFKA_OPTS ?? '')
     // Java also takes a URL, and a second equals sign that means "only this file".
     const named = properties.get(JAAS_PROPERTY)?.replace(/^=?(?:file:(?:\/\/)?)?/, '')
-    const path = named ?? (await this.#findBitnamiFile('kafka_jaas.conf'))
+    // Bitnami's image generates its own file from the variables, unless one is mounted.
+    const isBitnami =
+      config.value('loggerhead.container') && named === `${BITNAMI_FOLDERS[1]}/${BITNAMI_JAAS}`
+    const path = named === undefined || isBitnami ? await this.#findBitnamiFile(BITNAMI_JAAS) : named
     if (path === undefined) return
     const origin = named === undefined ? BITNAMI : 'KAFKA_OPTS'
     try {
@@ -223,9 +241,8 @@ async function readSecret(disk: Disk, path: string, origin: string): Promise<str
   try {
     return String(await readWhole(disk, path)).replace(/[\r\n]+$/, '')
   } catch (error) {
-    const remedy = hasCode(error, 'ENOENT') ? 'put the file there' : 'let the user of the broker read it'
-    const { code } = error as NodeJS.ErrnoException
-    throw new ConfigError([`${path} (${origin}) cannot be read (${code}): ${remedy}`])
+    const remedy = hasCode(error, 'ENOENT') ? ': put the file there' : ''
+    throw new ConfigError([`${path} (${origin}) ${unreadableText(error)}${remedy}`])
   }
 }
 

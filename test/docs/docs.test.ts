@@ -70,7 +70,10 @@ test("no page and no message sends the reader to Kafka's tools, which need a JVM
     // These lines only say that the tools, or their names, work too.
     [/^docs\/guides\/authorization\.md$/, /ACLs are the same as in Apache Kafka/],
     [/^docs\/reference\/cluster\.md$/, /^\*\*Choosing voters yourself/],
-    [/^docs\/reference\/docker\.md$/, /^Health checks and start scripts find/],
+    // The image has aliases with these names, which need no JVM.
+    [/^docs\/reference\/docker\.md$/, /^\| `kafka-[a-z-]+` \|/],
+    [/^docs\/guides\/docker\.md$/, /^docker compose exec /],
+    [/^src\/cli\/kafka-tools\//, /./],
   ]
   const findings = listFiles()
     .filter(path => /\.md$|^src\/.*(?<!\.test)\.ts$/.test(path) && !/^compat-tests\/|\/testdata\//.test(path))

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { kafkaTools } from '../../src/cli/kafka-tools/kafka-tools.ts'
 import { loadConfig } from '../../src/settings/load.ts'
 import { registeredAddress } from '../../src/settings/quorum.ts'
 import { root } from '../support/harness/source-files.ts'
@@ -33,7 +34,11 @@ test('docker/compose.cluster.yaml describes three nodes of one cluster, which cl
     ports: [...service.matchAll(/^ +- 127\.0\.0\.1:(\d+:\d+)$/gm)].map(([, ports]) => ports),
     config: loadConfig({ files, env: { ...variablesIn(shared), ...variablesIn(service) } }),
   }))
-  expect(nodes.map(({ ports }) => ports)).toEqual([['9092:9092', '8081:8081'], ['9093:9092'], ['9094:9092']])
+  expect(nodes.map(({ ports }) => ports)).toEqual([
+    ['9092:9092', '9644:9644', '8081:8081'],
+    ['9093:9092'],
+    ['9094:9092'],
+  ])
   for (const [index, { config }] of nodes.entries()) {
     const { nodeId, quorum, listeners, notices } = config
     expect(nodeId).toBe(index + 1)
@@ -45,4 +50,18 @@ test('docker/compose.cluster.yaml describes three nodes of one cluster, which cl
     ])
     expect(notices.filter(({ level }) => level === 'warn')).toEqual([])
   }
+})
+
+test("the image links each of Kafka's tools, and the reference describes it", () => {
+  const [, linked = ''] = /for tool in ([^;]+);/.exec(read('docker/Dockerfile')) ?? []
+  const names = [...Object.keys(kafkaTools), 'kafka-server-start']
+  expect(linked.match(/[\w-]+/g)).toEqual(names)
+  for (const name of names) expect(read('docs/reference/docker.md')).toContain(`| \`${name}\` |`)
+})
+
+test('the compose files are projects of their own, so that they share no containers and no volumes', () => {
+  const names = ['compose.yaml', 'compose.cluster.yaml'].map(
+    file => /^name: (.+)$/m.exec(read(`docker/${file}`))?.[1],
+  )
+  expect(names).toEqual(['loggerhead', 'loggerhead-cluster'])
 })

@@ -8,7 +8,9 @@
  * missing root is therefore a volume that is not mounted. Such a store rejects every call. It neither reports
  * its objects as missing, nor writes files that the volume would hide when it comes back.
  */
+
 import { hasCode, isIgnoredFile, makeDurableDirectory, parentOf, removeIfExists } from '../disk.ts'
+import { findPermissionAdvice } from '../file-permission.ts'
 import { Semaphore } from '../semaphore.ts'
 import type { World } from '../world.ts'
 import { type ByteRange, type ListedObject, type ObjectStore, ObjectStoreError } from './object-store.ts'
@@ -139,7 +141,7 @@ export class FolderObjectStore implements ObjectStore {
       } catch (cause) {
         if (cause instanceof ObjectStoreError) throw cause
         const isRefused = ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].some(code => hasCode(cause, code))
-        const message = `${what}: ${(cause as Error).message}`
+        const message = [what, (cause as Error).message, findPermissionAdvice(cause) ?? []].flat().join(': ')
         throw new ObjectStoreError(isRefused ? 'refused' : 'unavailable', message, { cause })
       } finally {
         this.#unfinished--

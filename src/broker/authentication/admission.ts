@@ -7,6 +7,7 @@
  * - If these differ, the stricter ones count, because the others may be on a private network.
  * - A setting that changes at run time applies from the next request on.
  */
+
 import { canonicalIp } from '../../base/ip-address.ts'
 import {
   clientCertificatesOf,
@@ -17,6 +18,7 @@ import { ScramMechanism } from '../../security/credentials.ts'
 import { PrincipalRules } from '../../security/principal-rules.ts'
 import { hasSasl, hasTls, isLoopback, type ListenerConfig } from '../../settings/listeners.ts'
 import type { Config } from '../../settings/load.ts'
+import { offeredMechanisms } from '../../settings/login-settings.ts'
 
 /** The settings that decide how clients log in. Before the start, `config` serves as both. */
 export interface LoginSettings {
@@ -96,7 +98,7 @@ function admissionBy(
       listener =>
         hasSasl(listener) &&
         !needsCertificate(listener) &&
-        config.valueFor(listener.name, 'sasl.enabled.mechanisms').some(isWanted),
+        offeredMechanisms(listener.name, config).some(isWanted),
     )
   return {
     reachable,

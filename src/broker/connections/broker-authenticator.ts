@@ -10,6 +10,7 @@ import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
 import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
 import { hasSasl } from '../../settings/listeners.ts'
+import { offeredMechanisms } from '../../settings/login-settings.ts'
 import { FailureDelays } from '../authentication/failure-delays.ts'
 import { type MechanismParts, saslMechanisms } from '../authentication/sasl-mechanisms.ts'
 import { type LoginOutcomes, type RefusingDispatcher, SaslGate } from './sasl-gate.ts'
@@ -63,8 +64,8 @@ export class BrokerAuthenticator implements LoginOutcomes {
   }
 
   /**
-   * Returns whether too many connections from an address have not logged in yet, so that it cannot get
-   * another one.
+   * Returns whether too many connections from an address have not logged in yet, so that another one
+   * must wait.
    */
   isFull(listener: string, host: string): boolean {
     if (!this.#byListener.has(listener)) return false
@@ -104,6 +105,6 @@ export class BrokerAuthenticator implements LoginOutcomes {
 }
 
 function mechanismsOf(parts: MechanismParts, listener: string): ReadonlyMap<string, SaslMechanism> {
-  const names = parts.config.valueFor(listener, 'sasl.enabled.mechanisms')
+  const names = offeredMechanisms(listener, parts.config)
   return new Map(names.map(name => [name, saslMechanisms[name]!(parts, listener)]))
 }

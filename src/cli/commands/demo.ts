@@ -17,6 +17,7 @@ export function register(program: Command, terminal: Terminal): void {
     .description('run three brokers with example traffic, to try out the console')
     .addHelpText('after', examples)
     .option('-p, --port <port>', "the first broker's port for clients; the others count up")
+    .option('--host <host>', "listen on this address for Kafka's clients; 0.0.0.0 for all")
     .option('--http-port <port>', "the port of the first broker's console; the others count up")
     .option('-s, --set <name=value>', 'set one setting; may be repeated', collectSetting, [])
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent', 'error')

@@ -3,10 +3,11 @@
  * has the rules. The log goes to standard output, as plain lines on a terminal and otherwise as JSON.
  */
 import { type Command, Option } from 'commander'
-import { hasCode, LockedError } from '../../base/disk.ts'
+import { hasCode, LockedError, removeIfExists } from '../../base/disk.ts'
 import { UnsyncedDisk } from '../../base/disks/unsynced-disk.ts'
 import { skipsSyncsLocally } from '../../settings/load.ts'
 import { areAllLocal } from '../../settings/quorum.ts'
+import { firstUsersPathOf } from '../../settings/secret-files.ts'
 import {
   type ConfigOptions,
   collectSetting,
@@ -162,6 +163,12 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     })
     .finally(() => held.release())
   const { broker, http, ports } = served
+  // The cluster now stores these passwords with a salt.
+  if (
+    config.origin('loggerhead.users') === firstUsersPathOf(config) &&
+    broker.context.cluster.metadata.credentials.hasBeenUsed
+  )
+    await removeIfExists(disk, firstUsersPathOf(config))
   if (isSupervised) answerSupervisor(served.monitor, broker.context.certificates)
   const places: ReadyAddresses = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.

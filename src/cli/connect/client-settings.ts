@@ -11,7 +11,9 @@
  * and less than the file of an option. If an option names the brokers, the addresses of services from
  * variables do not count, because they may belong to another cluster.
  */
+
 import { readWhole } from '../../base/disk.ts'
+import { unreadableText } from '../../base/file-permission.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { PropertiesError, parseProperties } from '../../settings/properties-file.ts'
 import { UsageError } from '../failure.ts'
@@ -251,7 +253,7 @@ export async function readFileOf({ text: path, origin }: ClientSetting): Promise
   try {
     return await readWhole(new NodeDisk(), path)
   } catch (error) {
-    throw new UsageError(`${origin}: ${path} cannot be read (${(error as NodeJS.ErrnoException).code})`)
+    throw new UsageError(`${origin}: ${path} ${unreadableText(error)}`)
   }
 }
 

@@ -5,6 +5,7 @@
 import { formatAddress, type Network } from '../../base/network.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { temporaryFolder } from '../../base/node/terminal/temporary-folder.ts'
+import { isWildcard } from '../../settings/quorum.ts'
 import { type ConfigOptions, withSettings } from '../config-options.ts'
 import { areFree } from '../local-cluster/free-ports.ts'
 import { type RunningCluster, startCluster } from '../local-cluster/start-cluster.ts'
@@ -16,7 +17,7 @@ import { startProducers } from './producers.ts'
 import { registerSchemas } from './schemas.ts'
 import { setUpShop } from './setup.ts'
 
-export type DemoOptions = Pick<ConfigOptions, 'port' | 'httpPort' | 'set' | 'logLevel'>
+export type DemoOptions = Pick<ConfigOptions, 'host' | 'port' | 'httpPort' | 'set' | 'logLevel'>
 
 const NODES = 3
 /** The setup is not tried again, so it must outlast a busy machine. */
@@ -79,7 +80,10 @@ async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<voi
 }
 
 function welcome(cluster: RunningCluster, command: string): string {
-  const brokers = cluster.places().map(({ listeners }) => formatAddress(listeners[0]!))
+  const brokers = cluster
+    .places()
+    .map(({ listeners }) => listeners[0]!)
+    .map(one => formatAddress(isWildcard(one.host) ? { ...one, host: 'localhost' } : one))
   const { consoleUrl } = cluster
   const election = consoleUrl
     ? `\nKill a leader, and watch the election:\n  ${consoleUrl}/#/raft?topic=clicks&partition=0\n`

@@ -2,7 +2,9 @@
  * Translates the flags of etcd for certificates. A listener needs its certificate and its key in one file or
  * as text, and etcd has two files. So the files are read here, and new ones are used after a restart.
  */
+
 import { type Disk, readWhole } from '../../base/disk.ts'
+import { unreadableText } from '../../base/file-permission.ts'
 import { parseIdentity, readAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import type { SettingFlag } from '../../settings/load.ts'
@@ -75,7 +77,7 @@ async function settingsOfPort(
     try {
       return String(await readWhole(disk, path))
     } catch (error) {
-      throw new UsageError(`${originOf(flag)} ${path}: cannot be read (${(error as { code?: string }).code})`)
+      throw new UsageError(`${originOf(flag)} ${path}: ${unreadableText(error)}`)
     }
   }
   const [certificate, key] = [await read(files.certificate), await read(files.key)]
