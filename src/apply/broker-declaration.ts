@@ -4,6 +4,7 @@
  *
  * Users and ACLs are not created here, but by `bootstrap-users`, in one batch and only in a new cluster.
  */
+import type { DeclaredTopics } from '../broker/admin/topic-creation.ts'
 import type { DeclaredAccess } from '../broker/authentication/bootstrap-users.ts'
 import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ownClientOf } from '../broker/service-clients/own-client.ts'
@@ -21,6 +22,7 @@ import {
   configTextsOf,
   type Declaration,
   type DeclaredResource,
+  type DeclaredTopic,
   EMPTY_DECLARATION,
   placeOfSetting,
 } from './declaration.ts'
@@ -44,10 +46,11 @@ export interface CreationReport {
 
 const TIMEOUT_MS = 15_000
 
-export class BrokerDeclaration implements DeclaredAccess {
+export class BrokerDeclaration implements DeclaredAccess, DeclaredTopics {
   readonly declaration: Declaration
   /** The replication factors that were lowered. */
   readonly lowered: readonly DeclarationProblem[]
+  readonly #topics: ReadonlyMap<string, DeclaredTopic>
 
   /**
    * Throws a `DeclarationError` if a broker with this configuration would refuse a setting or a quota.
@@ -61,10 +64,22 @@ export class BrokerDeclaration implements DeclaredAccess {
       replicas: replicas && { ...replicas, value: Math.min(replicas.value, replicasMax) },
     }))
     this.declaration = { ...declaration, topics }
+    this.#topics = new Map(topics.map(topic => [topic.name, topic]))
     this.lowered = excessive.map(({ name, replicas }) => ({
       place: replicas!.place,
       message: `topic ${name} gets ${replicasMax} of ${replicas!.value} replicas, because there are no more brokers`,
     }))
+  }
+
+  findTopic(name: string): ReturnType<DeclaredTopics['findTopic']> {
+    const topic = this.#topics.get(name)
+    return (
+      topic && {
+        partitions: topic.partitions?.value ?? -1,
+        replicationFactor: topic.replicas?.value ?? -1,
+        configs: Array.from(topic.config, ([name, { value }]) => ({ name, value })),
+      }
+    )
   }
 
   readAccess(): ReturnType<DeclaredAccess['readAccess']> {

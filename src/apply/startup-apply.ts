@@ -56,7 +56,7 @@ export class StartupApply {
   run(broker: DeclaringBroker): Promise<void> {
     const { context } = broker
     const { clock, tasks, config } = context
-    // A dedicated controller must be ready before any broker can register.
+    // A dedicated controller leaves this to the brokers, which may be started only when it is ready.
     if (config.listeners.length === 0) this.#becomeReady()
     if (this.#isReady) return this.#ready.promise
     this.#logNotices(context)

@@ -63,7 +63,7 @@ import type { SnapshotParticipant } from '../tiering/snapshot-participant.ts'
 import { Tiering } from '../tiering/tiering.ts'
 import { openDiskSpace, openHousekeeping } from './admin/housekeeping.ts'
 import { reportAssignment } from './admin/replica-assignment.ts'
-import { type AskController, TopicCreation } from './admin/topic-creation.ts'
+import { type AskController, type DeclaredTopics, TopicCreation } from './admin/topic-creation.ts'
 import { TopicEncoder } from './admin/topic-encoder.ts'
 import { TopicKeyCounter } from './admin/topic-key-counter.ts'
 import { createBootstrapUsers, type DeclaredAccess } from './authentication/bootstrap-users.ts'
@@ -137,8 +137,8 @@ export interface BrokerStartOptions extends World {
   /** The network between the brokers of a cluster, if it is not the one for clients. */
   peerNetwork?: Network
   extensions?: BrokerExtensions
-  /** The users and ACLs with which a new cluster begins. */
-  declared?: DeclaredAccess | undefined
+  /** What a file for `apply` declares. */
+  declared?: (DeclaredAccess & DeclaredTopics) | undefined
   /** Whether the broker runs inside a program, which is usually a test. */
   isEmbedded?: boolean
   /** The feature levels that the broker supports. Only tests set them, to act as another build. */
@@ -421,7 +421,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   })
   await housekeeping.start(start.tasks)
   const ignored = new IgnoredSettings(logger)
-  const topicCreation = new TopicCreation(cluster, settings, ignored, protection, askAsBroker)
+  const topicCreation = new TopicCreation(cluster, settings, ignored, protection, askAsBroker, start.declared)
   const { credentials } = metadata
   const users = new Users({ config, settings, credentials, clusterId: cluster.clusterId, clock, random })
   const signedLogins = openSignedLogins(cluster, start)

@@ -3,6 +3,8 @@ import { rm, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
+import { nodeWorld } from '../base/node/node-world.ts'
+import { KafkaClient } from '../client/kafka-client.ts'
 import { type ClusterDeclaration, createBroker, createCluster } from '../index.ts'
 
 const config = {
@@ -114,6 +116,15 @@ test('a single broker takes the file of a cluster, and the option `topics` besid
   await using broker = await createBroker({ apply, topics: ['a', 'b'] })
   await broker.produce('a', { value: 'tea' })
   expect(broker.topics().map(({ partitions }) => partitions.length)).toEqual([2, 1])
+})
+
+test('a declared topic that a client creates by using it is as declared', async () => {
+  const apply = { topics: { a: { partitions: 3, config: { 'retention.ms': '1s' } } } } as const
+  await using broker = await createBroker({ apply })
+  await broker.deleteTopic('a')
+  const client = new KafkaClient({ bootstrap: broker.listeners, world: nodeWorld() })
+  const { partitions } = await client.requireTopic('a', { allowCreate: true }).finally(() => client.close())
+  expect([partitions.length, broker.topic('a')?.config]).toEqual([3, { 'retention.ms': '1000' }])
 })
 
 test('a broker that has lost its disk brings back no deleted user', { tags: 'system' }, async () => {

@@ -2,11 +2,12 @@
  * One broker of an embedded cluster. It can be killed or stopped, and started again with its data and on the
  * same port.
  */
+
+import type { BrokerDeclaration } from '../apply/broker-declaration.ts'
 import { UnsyncedDisk } from '../base/disks/unsynced-disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { MemoryNetwork } from '../base/memory/memory-network.ts'
 import type { World } from '../base/world.ts'
-import type { DeclaredAccess } from '../broker/authentication/bootstrap-users.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { type ServedBroker, startServedBroker } from '../server/served-broker.ts'
 import type { BrokerState, ControlledBroker, OutageControl } from '../services/outages.ts'
@@ -29,7 +30,7 @@ export interface EmbeddedNodeOptions {
   /** The key-value store of the cluster. */
   readonly kv: LiveKeyValues<string>
   readonly gaps: ResetGaps
-  readonly declared: DeclaredAccess | undefined
+  readonly declared: BrokerDeclaration | undefined
   readonly outages: OutageControl
   /** The network between the brokers. */
   readonly peers: MemoryNetwork

@@ -27,10 +27,17 @@ export type AskController = <A extends AnyApi>(
   owner?: QuotaOwner,
 ) => Promise<DecodedResponseOf<A>>
 
+/** The topics of a file for `apply`. */
+export interface DeclaredTopics {
+  /** Returns how a topic is declared, if it is. A count that is left to the broker is −1. */
+  findTopic(name: string): Pick<RequestedTopic, 'partitions' | 'replicationFactor' | 'configs'> | undefined
+}
+
 /** Creates topics that a client requests explicitly, and topics that a client uses before they exist. */
 export class TopicCreation implements TopicAdmin {
   readonly #cluster: Cluster
   readonly #askController: AskController
+  readonly #declared: DeclaredTopics | undefined
   readonly #settings: SettingsReader
   readonly #ignored: IgnoredSettings
   readonly protection: TopicProtection
@@ -41,7 +48,9 @@ export class TopicCreation implements TopicAdmin {
     ignored: IgnoredSettings,
     protection: TopicProtection,
     askController: AskController,
+    declared?: DeclaredTopics,
   ) {
+    this.#declared = declared
     this.#cluster = cluster
     this.#askController = askController
     this.#settings = settings
@@ -71,8 +80,8 @@ export class TopicCreation implements TopicAdmin {
   }
 
   /**
-   * Creates a topic because it is used before it exists. Without `options`, it has the broker's default
-   * settings. If another broker is the controller, asks that one. Throws if the topic cannot be created.
+   * Creates a topic because it is used before it exists. Without `options`, it is as declared, or else has
+   * the broker's defaults. Asks the controller, if that is another broker. Throws if the creation fails.
    */
   async createOnUse(name: string, options: Partial<RequestedTopic> = {}): Promise<TopicImage> {
     try {
@@ -86,7 +95,18 @@ export class TopicCreation implements TopicAdmin {
   }
 
   async createNew(name: string, options: Partial<RequestedTopic>): Promise<TopicImage> {
-    const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
+    // A client can be faster than the start that creates the declared topics.
+    const declared = this.#declared?.findTopic(name)
+    const countOf = (key: 'partitions' | 'replicationFactor') =>
+      (options[key] ?? -1) === -1 ? (declared?.[key] ?? -1) : options[key]!
+    const wanted = {
+      assignments: [],
+      ...options,
+      name,
+      partitions: countOf('partitions'),
+      replicationFactor: countOf('replicationFactor'),
+      configs: [...(options.configs ?? []), ...(declared?.configs ?? [])],
+    }
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
     const source = wanted.configs.find(one => isSourceSetting(one.name))
     if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)

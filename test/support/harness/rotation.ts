@@ -82,6 +82,7 @@ const SLOW_FILES = [
   'test/browser/schemas.test.ts',
   'test/integration/damaged-files.test.ts',
   'test/simulation/full-exports.test.ts',
+  'src/apply/startup-apply.test.ts',
 ]
 
 /**
