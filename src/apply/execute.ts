@@ -38,7 +38,7 @@ export async function validateSteps(
   steps: readonly ApplyStep[],
 ): Promise<StepOutcome[]> {
   const outcomes: StepOutcome[] = []
-  // All topics are in one request, because together they may exceed a limit.
+  // Validation creates nothing, so one request for all topics is quick.
   for (const batch of batchesOf(steps, Infinity)) outcomes.push(...(await runBatch(target, batch, true)))
   return outcomes.filter(({ error }) => error)
 }

@@ -2,6 +2,7 @@
  * Reads a declaration, together with the schemas and passwords that it refers to. Checks everything that does
  * not depend on a cluster, and reports all problems at once.
  */
+import { ensureEntry } from '../base/collections/maps.ts'
 import { type Disk, isSystemError, readWhole } from '../base/disk.ts'
 import { ipPrefixOf } from '../base/ip-address.ts'
 import { validateAcl } from '../cluster/controller/acl-alteration.ts'
@@ -83,6 +84,7 @@ class DeclarationLoader {
   readonly #inputs: DeclarationInputs
   readonly #folder: string
   readonly #problems: DeclarationProblem[] = []
+  readonly #topicNames = new Map<string, string>()
 
   constructor(source: DeclarationSource, inputs: DeclarationInputs, folder: string) {
     this.#source = source
@@ -119,6 +121,10 @@ class DeclarationLoader {
     const path = ['topics', name]
     const problem = name.startsWith('__') ? 'names that begin with __ are reserved' : validateTopicName(name)
     if (problem) this.#report(path, `topic ${name}: ${problem}`)
+    // Brokers validate each new topic only against those that exist.
+    const twin = ensureEntry(this.#topicNames, name.replaceAll('.', '_'), () => name)
+    if (twin !== name)
+      this.#report(path, `topic ${name} collides with ${twin}: Kafka treats . and _ as the same`)
     const countOf = (key: 'partitions' | 'replicas') =>
       written[key] === undefined
         ? undefined

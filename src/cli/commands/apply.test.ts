@@ -6,7 +6,7 @@ import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { setPassword } from '../../client/admin/users.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
-import type { BrokerOptions } from '../../index.ts'
+import { type BrokerOptions, createCluster } from '../../index.ts'
 import { ScramMechanism } from '../../security/credentials.ts'
 
 const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
@@ -187,4 +187,30 @@ test('names the line of the ACLs if the cluster has no authorizer', async () => 
   )
   expect([code, notes[0]]).toEqual([1, expect.stringMatching(/^cluster.yaml:3:5: ACLs: .*SECURITY_DISABLED/)])
   expect(broker.topics()).toEqual([])
+})
+
+test('works with three brokers that require TLS, a login and ACLs', { tags: 'system' }, async () => {
+  const config = { ...AUTHORIZER, 'super.users': 'User:admin' }
+  await using cluster = await createCluster({
+    tls: true,
+    users: { admin: 'secret' },
+    schemaRegistry: true,
+    config,
+  })
+  const folder = await temporaryFolder()
+  const files = { 'ca.pem': cluster.authority!, 'order.avsc': record([]), 'c.yaml': EVERYTHING }
+  for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text)
+  const runAs = (user: string, password: string, ...args: string[]) =>
+    runCommand([...args, '--tls-ca', join(folder, 'ca.pem'), '--user', user], {
+      env: { ...cluster.env, LOGGERHEAD_PASSWORD: password, APP_PASSWORD: 'hunter2' },
+    })
+  const apply = ['apply', join(folder, 'c.yaml')]
+  expect(await runAs('admin', 'secret', ...apply)).toMatchObject({ code: 0, notes: [] })
+  expect((await runAs('admin', 'secret', ...apply, '--check')).code).toBe(0)
+  expect((await runAs('app', 'hunter2', 'topic', 'list')).lines[1]).toMatch(/^007 +2 +3$/)
+  const refused = await runAs('app', 'hunter2', ...apply)
+  expect([refused.code, refused.notes[0]]).toEqual([
+    1,
+    expect.stringMatching(/c.yaml:\d+.*AUTHORIZATION_FAILED/),
+  ])
 })
