@@ -83,6 +83,9 @@ test('contains only the program and its documentation', () => {
   expect(files.filter(name => /\.(test|contract|fuzz)\.|testdata/.test(name))).toEqual([])
   expect(files).toContain(join('cli', 'main.js'))
   expect(files).toContain('index.d.ts')
+  expect(readdirSync(join(installed, 'node_modules/loggerhead/docs/reference'))).toContain(
+    'apply.schema.json',
+  )
 })
 
 test('has a bill of materials and the licences for all code that it has copied from other packages', () => {
