@@ -9,6 +9,7 @@ import { useStore } from './data/store.ts'
 import { theme, toggleTheme } from './data/theme.ts'
 import { href, useView } from './data/view.ts'
 import { Login, logOut, logo, Waiting } from './entrance.tsx'
+import { ClosedService } from './pages/closed-service.tsx'
 import { PAGES, type PageDefinition } from './pages/index.ts'
 import { FaultBanner } from './parts/fault-banner.tsx'
 import { Toasts } from './parts/forms.tsx'
@@ -32,6 +33,8 @@ function Console() {
   useLive('GET /session', {}, 60_000)
   const problem = useStore(interruption)
   const page = pagesOfBroker().get(path)
+  const listed = page?.under === undefined ? page : PAGES[page.under]
+  const service = serviceOf(listed)
   const identity = JSON.stringify([path, page?.identity?.map(name => parameters[name])])
   const main = useRef<HTMLElement>(null)
   useLayoutEffect(() => scrollTo(0, 0), [path])
@@ -55,7 +58,11 @@ function Console() {
           </Notice>
         )}
         {session.value!.routes.includes('GET /faults') && <FaultBanner />}
-        <Content key={identity} page={page} />
+        {service?.obstacle ? (
+          <ClosedService title={listed!.menu!.title} service={service} />
+        ) : (
+          <Content key={identity} page={page} />
+        )}
       </main>
       <Toasts />
     </>
@@ -67,10 +74,16 @@ function pagesOfBroker(): Map<string, PageDefinition> {
   return new Map(Object.entries(PAGES).filter(([, { needs }]) => !needs || routes.includes(needs)))
 }
 
+function serviceOf(page: PageDefinition | undefined) {
+  return session.value!.services.find(({ name }) => name === page?.service)
+}
+
 function Menu({ current }: { current: string }) {
   const { user, nodeId, isReadOnly } = session.value!
   const [isOpen, setOpen] = useState(false)
-  const entries = [...pagesOfBroker()].flatMap(([path, { menu }]) => (menu ? [{ path, ...menu }] : []))
+  const entries = [...pagesOfBroker()].flatMap(([path, page]) =>
+    page.menu && serviceOf(page)?.isOn !== false ? [{ path, ...page.menu }] : [],
+  )
   const otherTheme = useStore(theme) === 'dark' ? 'light' : 'dark'
   return (
     <aside class={isOpen ? 'menu open' : 'menu'}>

@@ -70,6 +70,8 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const siblingsFor = (asker: ServiceDefinition): SiblingServices => ({
     ...siblingsOf(name => services.find(({ port }) => port?.name === name), asker, options),
     blobs,
+    servicePorts: () =>
+      services.flatMap(({ port }) => (port ? { name: port.name, isOn: port.endpoints.length > 0 } : [])),
     httpPorts: () => [healthPort, ...services].flatMap(one => one?.addresses ?? []).map(({ port }) => port),
   })
   const services: HostedService[] = definitions.map(
@@ -204,7 +206,7 @@ function siblingsOf(
   find: (port: string) => HostedService | undefined,
   asker: ServiceDefinition,
   options: ServedBrokerOptions,
-): Omit<SiblingServices, 'httpPorts' | 'blobs'> {
+): Omit<SiblingServices, 'httpPorts' | 'blobs' | 'servicePorts'> {
   const requireReach: SiblingServices['requireReach'] = (name, { host }) => {
     const port = find(name)?.port
     const entrance = asker.port && find(asker.port.name)?.port?.endpoints

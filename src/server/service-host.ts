@@ -44,10 +44,13 @@ export interface HostOptions extends Omit<BrokerStartOptions, 'extensions'> {
   pastTopics?: PastTopics
   /** The control over the brokers of a local cluster, for `host.testing`. */
   outages?: OutageControl | undefined
+  isDemo?: boolean | undefined
 }
 
 /** The ways from one service to the others. */
-export interface SiblingServices extends Pick<HostAuth, 'requireReach'>, Pick<ServiceHost, 'use'> {
+export interface SiblingServices
+  extends Pick<HostAuth, 'requireReach'>,
+    Pick<ServiceHost, 'use' | 'servicePorts'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */
@@ -82,6 +85,7 @@ export function serviceHostOf(
       faultsFor: (operation, resource) => context.interceptor?.faultsFor?.(operation, resource),
       outages,
       pastTopics,
+      isDemo: options.isDemo === true,
     },
     unchecked: uncheckedAccessTo(broker),
     logger: context.logger,

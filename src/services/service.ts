@@ -187,6 +187,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly auth: HostAuth
   readonly topics: HostTopics
   readonly testing: HostTesting
+  /** Returns the ports of all services, and whether this broker serves them. */
+  servicePorts(): { name: string; isOn: boolean }[]
   readonly unchecked: UncheckedAccess
   /** Calls the service on a given broker. Its methods are named `SERVICE.method`, and `open` handles them. */
   readonly peers: Pick<Peers, 'call' | 'handle'>
@@ -297,6 +299,8 @@ export interface HostTesting {
   /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
   readonly outages: OutageControl | undefined
   readonly pastTopics: PastTopics
+  /** Whether `loggerhead demo` has started the broker. No setting makes it so. */
+  readonly isDemo: boolean
 }
 
 /** The parts of the broker that check no rights. A service must check those of its caller before each use. */

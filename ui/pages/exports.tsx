@@ -14,7 +14,6 @@ const KINDS = {
     noun: 'volume',
     icon: 'volumes',
     about: 'Replicated disks that one machine writes, over NBD.',
-    listener: 'loggerhead.volumes.listeners=nbd://localhost:10809',
     creation: 'volume create db --size 20G',
     columns: [
       {
@@ -30,7 +29,6 @@ const KINDS = {
     noun: 'file system',
     icon: 'folder',
     about: 'Replicated folders that many machines share, over NFS.',
-    listener: 'loggerhead.files.listeners=nfs://localhost:2049',
     creation: 'files create uploads',
     columns: [
       { title: 'Inodes', kind: 'number', isMinor: true, cell: row => row.inodes ?? '–' },
@@ -43,7 +41,7 @@ export const Volumes = () => <Exports port="volumes" />
 export const FileSystems = () => <Exports port="files" />
 
 function Exports({ port }: { port: keyof typeof KINDS }) {
-  const { title, noun, icon, about, listener, creation, columns: own } = KINDS[port]
+  const { title, noun, icon, about, creation, columns: own } = KINDS[port]
   const listing = useListing()
   const query = useLive('GET /exports', { port, ...listing }, 5_000)
   const { name } = useView().parameters
@@ -62,23 +60,14 @@ function Exports({ port }: { port: keyof typeof KINDS }) {
   return (
     <Page title={title} about={`${about} Sizes are those of one replica.`}>
       {chosen && <Details {...chosen} />}
-      {query.error?.error === 'PORT_NOT_REACHABLE' ? (
-        <Card>
-          <Empty icon={icon} title={`${title} are off, or out of your reach`}>
-            <p class="sentence">{query.error.message}.</p>
-            <Code>{`npx loggerhead start --set ${listener}`}</Code>
-          </Empty>
-        </Card>
-      ) : (
-        <Loaded query={query}>
-          {({ rows, total }) => (
-            <Card title={plural(total, noun)} actions={<Filter label={`Filter ${noun}s`} />}>
-              <Table label={title} {...{ rows, empty, columns }} keyOf={row => row.name} />
-              <Pager total={total} />
-            </Card>
-          )}
-        </Loaded>
-      )}
+      <Loaded query={query}>
+        {({ rows, total }) => (
+          <Card title={plural(total, noun)} actions={<Filter label={`Filter ${noun}s`} />}>
+            <Table label={title} {...{ rows, empty, columns }} keyOf={row => row.name} />
+            <Pager total={total} />
+          </Card>
+        )}
+      </Loaded>
     </Page>
   )
 }

@@ -11,6 +11,8 @@ export interface PageDefinition {
   readonly identity?: readonly string[]
   /** The page exists only if the broker has this route. */
   readonly needs?: RouteName
+  /** The port of the service that it shows. The menu leaves the page out while that is off. */
+  readonly service?: string
   load(): Promise<{ default: ComponentType }>
 }
 
@@ -37,6 +39,7 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
   group: { under: 'groups', identity: ['name'], load: () => import('./groups/group.tsx') },
   subscriptions: {
     menu: { section: 'Data', title: 'Subscriptions', icon: 'subscriptions' },
+    service: 'events',
     load: () => import('./subscriptions/list.tsx'),
   },
   subscription: {
@@ -46,21 +49,29 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
   },
   schemas: {
     menu: { section: 'Data', title: 'Schemas', icon: 'schemas' },
+    service: 'schemas',
     load: () => import('./schemas/subjects.tsx'),
   },
   subject: { under: 'schemas', identity: ['name'], load: () => import('./schemas/subject.tsx') },
-  keys: { menu: { section: 'Data', title: 'Keys', icon: 'keys' }, load: () => import('./keys/keys.tsx') },
+  keys: {
+    menu: { section: 'Data', title: 'Keys', icon: 'keys' },
+    service: 'kv',
+    load: () => import('./keys/keys.tsx'),
+  },
   buckets: {
     menu: { section: 'Data', title: 'Buckets', icon: 'buckets' },
+    service: 's3',
     load: () => import('./buckets/list.tsx'),
   },
   bucket: { under: 'buckets', identity: ['name'], load: () => import('./buckets/bucket.tsx') },
   volumes: {
     menu: { section: 'Data', title: 'Volumes', icon: 'volumes' },
+    service: 'volumes',
     load: async () => ({ default: (await import('./exports.tsx')).Volumes }),
   },
   files: {
     menu: { section: 'Data', title: 'File systems', icon: 'folder' },
+    service: 'files',
     load: async () => ({ default: (await import('./exports.tsx')).FileSystems }),
   },
   rebalances: {

@@ -51,6 +51,7 @@ interface StartOptions extends ConfigOptions, LogOptions {
   outages?: boolean
   /** The HTTP port of the supervisor of `--workers`. */
   sharedHttpPort?: number
+  demoNode?: boolean
   /** Settings that this process has chosen, and not the user. */
   default: ConfigOptions['set']
 }
@@ -103,6 +104,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addOption(new Option('--supervised').hideHelp())
     .addOption(new Option('--outages').hideHelp())
     .addOption(new Option('--shared-http-port <port>').hideHelp().argParser(Number))
+    .addOption(new Option('--demo-node').hideHelp())
     .addOption(new Option('--default <name=value>').hideHelp().default([]).argParser(collectSetting))
     .action(async ({ apply, ...given }: StartOptions) => {
       const options =
@@ -155,7 +157,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     ? (await import('../local-cluster/outage-channel.ts')).outagesOfSupervisor()
     : undefined
   const ofApply = apply && { declared: apply.declared, health: () => apply.health() }
-  const own = { disk, outages, onLocked, sharedHttpPort: options.sharedHttpPort }
+  const own = { disk, outages, onLocked, sharedHttpPort: options.sharedHttpPort, isDemo: options.demoNode }
   const served = await startServedBroker({ config, logger, ...world, ...own, ...ofApply })
     .catch(error => {
       if (hasCode(error, 'EADDRINUSE') || error instanceof LockedError) held.drop()

@@ -5,10 +5,12 @@
  * Invariant: when the cluster stops, no program keeps a connection or a timer that holds the process.
  */
 import { pause } from '../../base/clock.ts'
+import { HttpClient } from '../../base/http/http-client.ts'
 import { formatAddress } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import type { RunningCluster } from '../local-cluster/start-cluster.ts'
+import { toJson } from './shop.ts'
 
 /** One run of a program. */
 export interface DemoActor {
@@ -16,6 +18,8 @@ export interface DemoActor {
   readonly random: Random
   /** Returns the URLs of a service, such as `kv`, on the brokers that run. */
   urlsOf(service: string): string[]
+  /** Sends an HTTP request with a value as JSON. Rejects unless it succeeds. */
+  sendJson(method: string, url: string, value?: object, headers?: Record<string, string>): Promise<void>
   /** Waits. Rejects if the run has ended, which ends the caller's loop. */
   sleep(ms: number): Promise<void>
   /** Registers what to do when the run ends. */
@@ -61,7 +65,8 @@ export class DemoActors {
     const places = this.#cluster.places()
     const bootstrap = places.map(({ listeners }) => listeners[0]!)
     const client = new KafkaClient({ bootstrap, world, clientId: name, timeoutMs })
-    const deferred: (() => unknown)[] = [() => client.close()]
+    const http = new HttpClient({ ...world, bodyBytesMax: 4 << 10, idleMs: timeoutMs })
+    const deferred: (() => unknown)[] = [() => client.close(), () => http.close()]
     const end = () => {
       this.#runs.delete(end)
       void Promise.allSettled(deferred.splice(0).map(async close => close()))
@@ -71,7 +76,15 @@ export class DemoActors {
       client,
       random: world.random,
       urlsOf: service =>
-        places.flatMap(({ ports }) => ports[service]?.[0] ?? []).map(one => `http://${formatAddress(one)}`),
+        places
+          .flatMap(({ ports, http }) => (service === 'http' ? http : ports[service])?.[0] ?? [])
+          .map(one => `http://${formatAddress(one)}`),
+      async sendJson(method, url, value, more) {
+        const headers = Object.entries({ 'content-type': 'application/json', ...more })
+        const request = { method, url: new URL(url), headers, body: Buffer.from(value ? toJson(value) : '') }
+        const { status, body } = await http.send(request, timeoutMs)
+        if (status >= 300) throw new Error(`${method} ${url} has failed with ${status}: ${body}`)
+      },
       sleep: async ms => {
         await pause(world.clock, ms, 'demo')
         if (!this.#runs.has(end)) throw new Error(`${name} has ended`)

@@ -1,32 +1,12 @@
 /** @module-tag system */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { startDemo } from '../../../test/support/harness/demo.ts'
 
-const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const PATIENCE = { timeout: 40_000, interval: 300 }
-
-/** Starts the demo on any free ports, and returns the addresses that it prints. */
-async function startDemo(TMPDIR: string) {
-  const ports = ['kv', 'schemas'].flatMap(name => [
-    '--set',
-    `loggerhead.${name}.listeners=http://localhost:0`,
-  ])
-  const args = [bin, 'demo', '--port', '0', '--http-port', '0', ...ports]
-  const child = spawn(process.execPath, args, { env: { TMPDIR }, stdio: ['ignore', 'pipe', 'inherit'] })
-  onTestFinished(() => void child.kill('SIGTERM'))
-  let output = ''
-  child.stdout.on('data', text => {
-    output += text
-  })
-  await expect.poll(() => output, PATIENCE).toContain('Ctrl-C')
-  const [, url, brokers] = /Console: +(\S+)\s+Brokers: +(\S+)/.exec(output)!
-  return { child, url: url!, brokers: brokers! }
-}
 
 test('the shop fills the cluster, outlasts a lost majority, and leaves nothing at Ctrl-C', {
   timeout: 150_000,
@@ -46,6 +26,7 @@ test('the shop fills the cluster, outlasts a lost majority, and leaves nothing a
   }
   const states = async () => (await api('GET', '/faults')).brokers.map(({ state }) => state)
 
+  expect((await fetch(`${url}/metrics`)).status).toBe(200)
   expect(await cli('consume orders -o start -n 1')).toEqual([expect.stringMatching(/^{"id":\d{19},/)])
   expect(await cli('consume dlq.emails -o start -n 1')).toEqual([expect.not.stringContaining('@')])
   await expect

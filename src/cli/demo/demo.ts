@@ -16,6 +16,8 @@ import { startKeys } from './keys.ts'
 import { startProducers } from './producers.ts'
 import { registerSchemas } from './schemas.ts'
 import { setUpShop } from './setup.ts'
+import { createExports, type DemoAccessKey, startStorage } from './storage.ts'
+import { startWebhook } from './webhook.ts'
 
 export type DemoOptions = Pick<ConfigOptions, 'host' | 'port' | 'httpPort' | 'set' | 'logLevel'>
 
@@ -33,16 +35,23 @@ const SETTINGS = {
   'share.coordinator.state.topic.num.partitions': 3,
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'allow.everyone.if.no.acl.found': 'true',
+  // With ACLs, metrics would need a login, and the demo has none.
+  'loggerhead.http.metrics.public': 'true',
 }
 
 export async function runDemo(options: DemoOptions, terminal: Terminal): Promise<void> {
-  const { network } = nodeWorld()
+  const { network, random } = nodeWorld()
+  const accessKey = { id: 'invoicing', secret: random.bytes(16).toString('hex') }
   const settings = {
     ...SETTINGS,
     'loggerhead.kv.listeners': `http://localhost:${await freePortsFrom(2379, network)}`,
     'loggerhead.schemas.listeners': `http://localhost:${await freePortsFrom(8081, network, 100)}`,
     'loggerhead.events.listeners': `http://localhost:${await freePortsFrom(8082, network, 100)}`,
     'loggerhead.s3.listeners': `http://localhost:${await freePortsFrom(9000, network, 100)}`,
+    'loggerhead.s3.access.key.id': accessKey.id,
+    'loggerhead.s3.secret.access.key': accessKey.secret,
+    'loggerhead.volumes.listeners': `nbd://localhost:${await freePortsFrom(10809, network)}`,
+    'loggerhead.files.listeners': `nfs://localhost:${await freePortsFrom(2049, network)}`,
   }
   const { set } = withSettings({ config: [], set: [] }, settings, 'loggerhead demo')
   const cluster = {
@@ -55,9 +64,10 @@ export async function runDemo(options: DemoOptions, terminal: Terminal): Promise
     nodes: String(NODES),
     dev: true,
     pretty: true,
+    isDemo: true,
   }
   terminal.note('starting three brokers')
-  await startCluster(cluster, terminal, running => runShop(running, terminal))
+  await startCluster(cluster, terminal, running => runShop(running, accessKey, terminal))
 }
 
 /** Returns the first of three free ports. They are not left to the system, so that a restart keeps them. */
@@ -69,10 +79,13 @@ async function freePortsFrom(usual: number, network: Network, step = 1): Promise
   return '0'
 }
 
-async function runShop(cluster: RunningCluster, terminal: Terminal): Promise<void> {
+async function runShop(cluster: RunningCluster, accessKey: DemoAccessKey, terminal: Terminal): Promise<void> {
   const actors = new DemoActors(cluster)
   await actors.run('shop-setup', setUpShop, SETUP_MS)
   const encoders = await actors.run('shop-setup', registerSchemas)
+  await actors.run('shop-setup', actor => startWebhook(actor, cluster), SETUP_MS)
+  await actors.run('shop-setup', createExports, SETUP_MS)
+  startStorage(actors, accessKey)
   startProducers(actors, encoders)
   startConsumers(actors)
   startKeys(actors)

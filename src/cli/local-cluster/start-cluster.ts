@@ -58,6 +58,7 @@ interface ClusterOptions extends ConfigOptions, LogOptions {
   /** The log file of `--detach`. */
   detached?: string
   healthFile?: string
+  isDemo?: boolean
 }
 
 /** A cluster that has become ready. */
@@ -188,6 +189,7 @@ async function prepare(options: ClusterOptions, topology: ClusterTopology, world
     const args = ['start', '--supervised', '--json', ...nodeArguments(options, config, settings)]
     if (kind === 'nodes' && config.value('loggerhead.dev')) args.push('--outages')
     if (kind === 'workers') args.push(`--shared-http-port=${config.value('loggerhead.http.port')}`)
+    if (options.isDemo) args.push('--demo-node')
     const channel = new WorkerChannel(question => program.send(question), world.clock)
     const program = startOwnCommand(args, env, {
       output: line => log.write(nodeLine(nodeId, line, log)),

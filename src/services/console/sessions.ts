@@ -3,7 +3,8 @@
  * exchanges the password for the token of a session, and never keeps the password.
  */
 import * as v from 'valibot'
-import type { Caller, HostAuth } from '../service.ts'
+import { apiFailureOf } from '../api/failure.ts'
+import type { Caller, HostAuth, ServiceHost } from '../service.ts'
 import { type ConsoleCall, route } from './route.ts'
 
 const SESSION_MS = 8 * 3_600_000
@@ -48,7 +49,7 @@ export const sessionRoutes = {
   }),
 
   'GET /session': route({
-    summary: 'Returns the caller, this broker, and the routes that it has.',
+    summary: 'Returns the caller, this broker, and the routes and services that it has.',
     right: 'filtered',
     serve: (_, { host, principal, pipeline }) => ({
       user: principal.user,
@@ -56,6 +57,19 @@ export const sessionRoutes = {
       nodeId: host.membership.nodeId,
       isReadOnly: host.auth.isHttpPortReadOnly,
       routes: Object.keys(pipeline.existingRoutes),
+      services: host
+        .servicePorts()
+        .map(port => ({ ...port, obstacle: obstacleTo(port.name, principal, host) })),
     }),
   }),
+}
+
+/** Returns why a caller may not see the data of a service, with the remedy, or undefined if they may. */
+function obstacleTo(port: string, caller: Caller, host: ServiceHost): string | undefined {
+  try {
+    host.auth.requireReach(port, caller)
+    return undefined
+  } catch (error) {
+    return apiFailureOf(error, host).message
+  }
 }

@@ -11,9 +11,13 @@ import { readContent } from './store/blob-reader.ts'
 import { createBucket, requireBucket, requireBucketName } from './store/buckets.ts'
 import { awaitEvents } from './store/relay.ts'
 
+const NEEDS_KEY_TEXT =
+  'the object store demands an access key, and you have not logged in: use an S3 client with a key, or give the listeners a login'
+
 export function accessFor({ host, buckets }: S3Context, { principal, request }: ObjectCaller): ObjectAccess {
-  if (principal.proof === 'none' && !keyLookupFor(host, request).isOpen)
-    throw apiError(403, 'PORT_NOT_REACHABLE', 'the object store demands a key, and you have not logged in')
+  // The demo has ACLs but no logins, and only invented data. Its ACLs still apply.
+  if (principal.proof === 'none' && !keyLookupFor(host, request).isOpen && !host.testing.isDemo)
+    throw apiError(403, 'PORT_NOT_REACHABLE', NEEDS_KEY_TEXT)
   const require = (right: BucketRight, name: string) => {
     if (!allows(host, principal, right, name))
       throw apiError(

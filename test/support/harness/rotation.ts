@@ -83,6 +83,7 @@ const SLOW_FILES = [
   'test/integration/damaged-files.test.ts',
   'test/simulation/full-exports.test.ts',
   'src/apply/startup-apply.test.ts',
+  'test/browser/demo.test.ts',
 ]
 
 /**

@@ -3,7 +3,7 @@ import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { href } from '../../data/view.ts'
 import { formatBytes, plural } from '../../parts/format.ts'
-import { Card, Code, Empty, Loaded, Page } from '../../parts/layout.tsx'
+import { Card, Empty, Loaded, Page } from '../../parts/layout.tsx'
 import { type Column, Filter, Pager, Table, useListing } from '../../parts/table.tsx'
 
 const COLUMNS: Column<Output<'GET /buckets'>['rows'][number]>[] = [
@@ -36,23 +36,14 @@ export default function Buckets() {
   )
   return (
     <Page title="Buckets" about="The objects that clients of S3 have stored. Sizes are those of one replica.">
-      {query.error?.error === 'PORT_NOT_REACHABLE' ? (
-        <Card>
-          <Empty icon="buckets" title="S3 is off, or out of your reach">
-            <p class="sentence">{query.error.message}.</p>
-            <Code>npx loggerhead start --set loggerhead.s3.listeners=http://localhost:9000</Code>
-          </Empty>
-        </Card>
-      ) : (
-        <Loaded query={query}>
-          {({ rows, total }) => (
-            <Card title={plural(total, 'bucket')} actions={<Filter label="Filter buckets" />}>
-              <Table label="Buckets" {...{ rows, empty }} columns={COLUMNS} keyOf={row => row.name} />
-              <Pager total={total} />
-            </Card>
-          )}
-        </Loaded>
-      )}
+      <Loaded query={query}>
+        {({ rows, total }) => (
+          <Card title={plural(total, 'bucket')} actions={<Filter label="Filter buckets" />}>
+            <Table label="Buckets" {...{ rows, empty }} columns={COLUMNS} keyOf={row => row.name} />
+            <Pager total={total} />
+          </Card>
+        )}
+      </Loaded>
     </Page>
   )
 }

@@ -3,10 +3,10 @@ import type { Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { href } from '../../data/view.ts'
 import { formatCount, formatDuration, plural } from '../../parts/format.ts'
-import { Badge, Card, Empty, MeteredFigure, Page } from '../../parts/layout.tsx'
+import { Badge, Card, Empty, Loaded, MeteredFigure, Page } from '../../parts/layout.tsx'
 import { type Column, Filter, Pager, Table, useListing } from '../../parts/table.tsx'
 import { CreateSubscription } from './create.tsx'
-import { FromBus, STATES, type Subscription } from './state.tsx'
+import { STATES, type Subscription } from './state.tsx'
 
 export default function Subscriptions() {
   const listing = useListing()
@@ -25,7 +25,7 @@ export default function Subscriptions() {
       about="Webhooks: the topics that the broker pushes to other services, and how far it has come."
       actions={query.data && <CreateSubscription />}
     >
-      <FromBus query={query}>
+      <Loaded query={query}>
         {({ rows, total }) => (
           <>
             <Card title={plural(total, 'subscription')} actions={<Filter label="Filter subscriptions" />}>
@@ -40,7 +40,7 @@ export default function Subscriptions() {
             <Mirrors />
           </>
         )}
-      </FromBus>
+      </Loaded>
     </Page>
   )
 }

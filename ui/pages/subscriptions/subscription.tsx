@@ -6,7 +6,7 @@ import { formatCount, formatDuration, formatTime, plural } from '../../parts/for
 import { ChangeButton, DialogButton, toast } from '../../parts/forms.tsx'
 import { Badge, Card, Empty, Facts, Loaded, Meter, Notice, Page, Stats, Tabs } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
-import { FromBus, STATES, type Subscription } from './state.tsx'
+import { STATES, type Subscription } from './state.tsx'
 
 type Attempt = Output<'POST /subscription/test'>
 
@@ -18,7 +18,7 @@ export default function SubscriptionPage() {
   const parent = { title: 'Subscriptions', href: href('subscriptions') }
   return (
     <Page title={name.slice(0, 200)} parent={parent} actions={query.data && <Actions {...query.data} />}>
-      <FromBus query={query}>
+      <Loaded query={query}>
         {subscription => (
           <>
             <Troubles {...subscription} />
@@ -31,7 +31,7 @@ export default function SubscriptionPage() {
             />
           </>
         )}
-      </FromBus>
+      </Loaded>
     </Page>
   )
 }
