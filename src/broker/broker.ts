@@ -90,6 +90,7 @@ import { serveBrokerRequests } from './dispatch/forwarded-request.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
+import { RecentHistory } from './history/recent-history.ts'
 import { Introspection } from './introspection/introspection.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
@@ -98,6 +99,7 @@ import { healthOf, reasonsOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopMonitor } from './metrics/loop-monitor.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
+import { serveLags } from './metrics/partition-lags.ts'
 import { RecentLosses } from './metrics/recent-losses.ts'
 import { openThrottle } from './quotas/throttle.ts'
 import { AckDeadlines } from './requests/ack-deadlines.ts'
@@ -169,6 +171,8 @@ export interface Broker {
   readonly losses: RecentLosses
   /** Asks this broker and the others for the views that the console shows. */
   readonly introspection: Introspection
+  /** The samples for the console's charts. Whoever serves the console starts it. */
+  readonly history: Pick<RecentHistory, 'start' | 'clear'>
   /** Whether the console may inject faults: in development mode, and in an embedded broker. */
   readonly allowsFaults: boolean
   /** Returns all metrics in the Prometheus text format. */
@@ -309,7 +313,10 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     ...healthOf({ context, server: forClients, readiness, overtaken, disk, losses }),
     ...[tiering, start.certificates, start.extensions].flatMap(part => part?.health() ?? []),
   ]
-  const introspection = new Introspection({ context, health, allowsFaults, server, engines, housekeeping })
+  const history = new RecentHistory(context)
+  start.stops.push(() => history.close())
+  const parts = { context, health, allowsFaults, server, engines, housekeeping, history }
+  const introspection = new Introspection(parts)
   context.health = () => reasonsOf(health())
   context.problemsOf = nodeId => introspection.problemsOf(nodeId)
   return {
@@ -324,6 +331,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     losses,
     allowsFaults,
     introspection,
+    history,
     metrics: () => metrics.text(),
     health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
@@ -600,6 +608,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     parked.cancel()
   })
   serveBrokerRequests(context, dispatcher)
+  serveLags(context.cluster)
   if (config.quorum) {
     if (config.listeners.some(({ port }) => port === 0))
       await context.cluster.reregister(registrationOf(start, server.ports))

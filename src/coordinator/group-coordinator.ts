@@ -15,6 +15,7 @@ import type { QuotaOwner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { SchedulingGroup } from '../base/scheduling/scheduling-group.ts'
+import { Subscribers } from '../base/subscribers.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import type { DeleteGroups } from '../protocol/messages/delete-groups.ts'
@@ -129,6 +130,8 @@ export class GroupCoordinator {
   readonly memory: GroupMemory
   readonly describe: GroupDescriber
   readonly rebalances: RebalanceHistory
+  /** Notified with the id of each group that is deleted or expires here. */
+  readonly onGroupDeleted = new Subscribers<[groupId: string]>()
   readonly #partitions: () => number
   readonly #clock: Clock
   readonly #time: RetentionClock
@@ -160,6 +163,7 @@ export class GroupCoordinator {
       shareCalls: options.shareCalls,
       rebalances: this.rebalances,
       countGroups: () => this.size,
+      onDeleted: (groupId: string) => this.onGroupDeleted.notify(groupId),
     }
     const regexTime = new DutyCycle(REGEX_SHARE)
     const world = { clock, topics: options.topics, settings, memory: this.memory, regexTime }

@@ -1,5 +1,6 @@
 /** Tests the option `console` of `createBroker` and `createCluster`. */
 import { expect, test } from 'vitest'
+import { produce, startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 import { createBroker, createCluster } from '../index.ts'
 
 const statusOf = async (url: string) => (await fetch(`${url}/api/v1/session`)).status
@@ -26,3 +27,21 @@ test('a broker of a cluster keeps its console when it starts again', { tags: ['s
   await cluster.start(1)
   expect(await statusOf(first)).toBe(200)
 })
+
+test.for([false, true])(
+  'a reset with keepClients=%s empties the charts',
+  { tags: ['system'] },
+  async keepClients => {
+    const { broker, client } = await startLiveBroker({ console: true, topics: ['orders'] })
+    const hasTraffic = async () => {
+      const { points } = (await (await fetch(`${broker.consoleUrl}/api/v1/traffic`)).json()) as {
+        points: number[][]
+      }
+      return points.some(([, recordsIn]) => recordsIn)
+    }
+    await produce(client, 'orders', ['tea'])
+    await expect.poll(hasTraffic, { timeout: 20_000, interval: 200 }).toBe(true)
+    await broker.reset({ keepClients })
+    expect(await hasTraffic()).toBe(false)
+  },
+)

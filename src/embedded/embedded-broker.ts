@@ -126,7 +126,7 @@ export async function startEmbeddedBroker(
   const buckets = bucketsOf(options)
   if (options.dataDir !== undefined) await requireFolderOfBroker(world.disk, options.dataDir)
   const nodes: LiveNodes = new LiveNodes(world, () => [
-    { context, use, resetServices, whileRunning: work => work },
+    { context, use, history, resetServices, whileRunning: work => work },
   ])
   const config = brokerConfigOf(options, issued, world.services)
   const declared = await loadDeclared(options, inputs, config, 1)
@@ -139,7 +139,7 @@ export async function startEmbeddedBroker(
     isEmbedded: true,
   })
   const { use, resetServices } = served
-  const { context } = served.broker
+  const { context, history } = served.broker
   const gaps = new ResetGaps()
   const resets: Resets = new Resets({
     nodes,

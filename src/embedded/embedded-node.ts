@@ -185,6 +185,7 @@ export class EmbeddedNode {
     run.node = {
       context,
       use: served.use,
+      history: served.broker.history,
       resetServices: served.resetServices,
       whileRunning: work => run.world.outlive(work, () => killed(this.id)),
     }

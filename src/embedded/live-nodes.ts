@@ -20,6 +20,7 @@ import { ConsumerActivity } from './consumer-activity.ts'
 export interface LiveNode {
   readonly context: BrokerContext
   readonly use: ServedBroker['use']
+  readonly history: ServedBroker['broker']['history']
   readonly resetServices: () => Promise<void>
   /** Returns the result of the broker's work. Rejects with a temporary error if the broker dies first. */
   readonly whileRunning: <T>(work: Promise<T>) => Promise<T>

@@ -119,6 +119,8 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   try {
     const broker = await startBroker({ ...start, extensions })
     loadOnCalls(broker, services, blobs)
+    // Even if this broker's console is off, that of another one asks for the history.
+    if (healthPort || sharedHttpPort !== undefined) broker.history.start()
     routes.begin(broker)
     started.resolve(broker)
     return {

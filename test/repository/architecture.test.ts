@@ -104,7 +104,7 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['dispatch'],
       ['connections'],
       ['handlers', 'metrics', 'service-clients'],
-      ['faults'],
+      ['faults', 'history'],
       ['introspection'],
       ['.'],
     ],

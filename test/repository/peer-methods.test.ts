@@ -67,6 +67,7 @@ test('the list has every method', () => {
       "kv.callRegion",
       "kv.changeAccess",
       "kv.placeRegion",
+      "lags.read",
       "logins.record",
       "members.change",
       "metadata.readIndex",

@@ -5,42 +5,27 @@ import { useStore } from '../data/store.ts'
 import { theme } from '../data/theme.ts'
 import { formatBytes } from './format.ts'
 
-const KEPT_MS = 15 * 60_000
 /** A young chart shows this much time, so that its first points do not fill its width. */
 const SHOWN_MS_MIN = 30_000
-/** The line breaks at a longer pause, unless the readings of a large cluster are always that rare. */
-const PAUSE_MS_MAX = 5_000
 const HEIGHT = 168
 /** The steps of an axis whose labels are round in KiB and MiB. */
 const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power)
 
-/** A time in milliseconds, and one value for each series. Null is a gap. */
-export type Point = readonly [timeMs: number, ...values: (number | null)[]]
-
-const histories = new Map<string, Point[]>()
-
-/** Adds a point to the history with a name, if it is new. Returns the last 15 minutes since the first visit. */
-export function remember(name: string, point: Point | undefined): readonly Point[] {
-  const points = histories.get(name) ?? []
-  const lastMs = points.at(-1)?.[0] ?? 0
-  if (!point || point[0] <= lastMs) return points
-  const intervalMs = lastMs - (points.findLast(one => one.length > 1 && one[0] < lastMs)?.[0] ?? 0)
-  const gap: Point[] = point[0] - lastMs > Math.max(PAUSE_MS_MAX, 3 * intervalMs) ? [[lastMs + 1]] : []
-  const kept = [...points, ...gap, point].filter(([timeMs]) => timeMs > point[0] - KEPT_MS)
-  histories.set(name, kept)
-  return kept
-}
+/** A time in milliseconds, and one value for each series. A missing value is a gap. */
+export type Point = readonly [timeMs: number, ...values: (number | undefined)[]]
 
 interface ChartProps {
   label: string
   series: readonly string[]
   points: readonly Point[]
   format(value: number | null): string
+  /** A sentence about what the chart lacks. */
+  note?: string | false | undefined
 }
 
 /** Its caption has the latest values, or those under the pointer. */
 export function Chart(props: ChartProps) {
-  const { label, series, points, format } = props
+  const { label, series, points, format, note } = props
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot>(null)
   const [hovered, setHovered] = useState<number | null>(null)
@@ -72,11 +57,12 @@ export function Chart(props: ChartProps) {
         ))}
       </figcaption>
       <div ref={box} />
+      {note && <p class="muted">{note}</p>}
     </figure>
   )
 }
 
-function clockOf(ms: number): string {
+export function clockOf(ms: number): string {
   return new Date(ms).toLocaleTimeString('en-GB')
 }
 

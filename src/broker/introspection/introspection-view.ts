@@ -4,6 +4,7 @@ import type { Housekeeping } from '../admin/housekeeping.ts'
 import type { SocketServer } from '../connections/socket-server.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
+import type { RecentHistory } from '../history/recent-history.ts'
 
 /** The parts of the broker that views look at. */
 export interface ViewContext {
@@ -13,6 +14,7 @@ export interface ViewContext {
   health(): readonly HealthCheck[]
   readonly engines: StateEngines
   readonly housekeeping: Housekeeping
+  readonly history: RecentHistory
   readonly allowsFaults: boolean
 }
 

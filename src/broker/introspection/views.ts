@@ -9,6 +9,7 @@ import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
 import { addFault, faultChoices, faults, removeFaults } from './faults.ts'
 import { groupList, groupOffsets } from './group-lists.ts'
+import { lagHistory, trafficHistory } from './history.ts'
 import type { IntrospectionView } from './introspection-view.ts'
 import { problems } from './problems.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
@@ -36,6 +37,8 @@ export const VIEWS = {
   batchTime,
   groupList,
   groupOffsets,
+  trafficHistory,
+  lagHistory,
   rebalances,
   rebalancedGroups,
   recordCopy,

@@ -53,14 +53,23 @@ export interface BrokerMetricSources extends LimitMetricSources {
 
 export function registerBrokerMetrics(metrics: MetricRegistry, parts: BrokerMetricSources): void {
   const { context, host, server, dispatcher, rebalances } = parts
-  const { config, clock, cluster, directories, groups, shareGroups } = context
+  const { config, clock, cluster, directories, groups, shareGroups, backgroundWork } = context
   const isOffline = ({ log }: Partition) =>
     log.damage !== undefined || directories.some(({ root, isOffline }) => isOffline && root === log.root)
   const states = new ReplicaStates(cluster, isOffline)
   registerKafkaMetrics(metrics, { clock, cluster, server, dispatcher, directories, states, isOffline })
   const address = () => addressOf(config, server)
   const seriesMax = config.value('loggerhead.metrics.series.max')
-  registerExporterMetrics(metrics, { clock, cluster, groups, shareGroups, states, address, seriesMax })
+  registerExporterMetrics(metrics, {
+    clock,
+    cluster,
+    groups,
+    shareGroups,
+    backgroundWork,
+    states,
+    address,
+    seriesMax,
+  })
   registerGroupMetrics(metrics, { groups, rebalances })
   registerShareMetrics(metrics, shareGroups)
   registerConnections(metrics, parts)

@@ -10,15 +10,19 @@
  * If there are more offsets than the scrape can report, the rest is not read, and the sums do not include it.
  * The offset of a share group is its start offset, and `share-progress` finds it.
  */
-import type { MetricSample, Metrics } from '../../base/metrics.ts'
+import { ensureEntry } from '../../base/collections/maps.ts'
+import type { MetricLabels, MetricSample, Metrics } from '../../base/metrics.ts'
+import type { TopicImage } from '../../cluster/metadata/metadata-image.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { pastGap } from '../../protocol/offset-gaps.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { speaksForCluster } from './cluster-metrics.ts'
+import { type GroupPosition, lagsAt } from './partition-lags.ts'
 import type { ReplicaStates } from './replica-states.ts'
 import { ShareProgress, type ShareProgressParts, type TopicProgress } from './share-progress.ts'
 
-export interface ExporterMetricSources extends ShareProgressParts {
+export interface ExporterMetricSources extends ShareProgressParts, Pick<BrokerContext, 'backgroundWork'> {
   /** Returns the address to which clients should connect. */
   address: () => string
   states: ReplicaStates
@@ -144,54 +148,81 @@ function noSamples(): GroupSamples {
   return { members: [], generations: [], offsets: [], lags: [], offsetSums: [], lagSums: [], ages: [] }
 }
 
+/** A lag that is still to be computed, and the sum to which it belongs. */
+interface WantedLag {
+  readonly labels: MetricLabels
+  readonly position: GroupPosition
+  readonly sum: MetricSample
+}
+
 async function gatherGroups(
-  { cluster, groups, seriesMax }: ExporterMetricSources,
+  parts: ExporterMetricSources,
   shared: readonly TopicProgress[],
 ): Promise<GroupSamples> {
+  const { cluster, groups, seriesMax } = parts
+  const { metadata } = cluster
   const samples = noSamples()
-  const { partitions, metadata } = cluster
-  /** These lags come last, so that they never take the place of one with a committed offset. */
-  const uncommitted: MetricSample[] = []
+  const wanted: WantedLag[] = []
+  /** A consumer that fails at the first record of a partition would otherwise never show a lag. */
+  const uncommitted: WantedLag[] = []
   for (const { store, loaded } of loadedPartitions(groups)) {
     for (const { consumergroup, size, generation, subscribes } of loaded) {
       samples.members.push({ labels: { consumergroup }, value: size })
       samples.generations.push({ labels: { consumergroup }, value: generation })
-      const sums = new Map<string, { offset: number; lag: number; seen: Set<number> }>()
+      const sums = new Map<
+        string,
+        { image: TopicImage; offset: number; sum: MetricSample; seen: Set<number> }
+      >()
       for await (const { topic, partitionIndex, committed } of store.offsets(consumergroup)) {
         // Read one offset more than the limit allows, so that the registry notices that some are missing.
         if (samples.offsets.length > seriesMax) break
         // In Kafka's protocol, a negative offset means that there is none.
         if (committed.offset < 0) continue
-        const partition = partitions.find(topic, partitionIndex)
         const image = metadata.findTopic(topic)
         if (!image?.partitions[partitionIndex]) continue
-        const gaps = metadata.gaps.of(image.topicId, partitionIndex)
-        const offset = pastGap(gaps, committed.offset)
+        const offset = pastGap(metadata.gaps.of(image.topicId, partitionIndex), committed.offset)
         const labels = { consumergroup, topic, partition: String(partitionIndex) }
-        const lag = partition?.lagOf(offset, gaps) ?? 0
+        const ofTopic = ensureEntry(sums, topic, () => ({
+          image,
+          offset: 0,
+          sum: { labels: { consumergroup, topic }, value: 0 },
+          seen: new Set<number>(),
+        }))
+        ofTopic.offset += offset
+        ofTopic.seen.add(partitionIndex)
         samples.offsets.push({ labels, value: offset })
-        // Only a broker that has a replica of the partition knows its end.
-        if (partition) samples.lags.push({ labels, value: lag })
-        const sum = sums.get(topic) ?? { offset: 0, lag: 0, seen: new Set() }
-        sums.set(topic, {
-          offset: sum.offset + offset,
-          lag: sum.lag + lag,
-          seen: sum.seen.add(partitionIndex),
-        })
+        wanted.push({ labels, position: [image.topicId, partitionIndex, offset], sum: ofTopic.sum })
       }
-      for (const [topic, { offset, lag, seen }] of sums) {
-        const labels = { consumergroup, topic }
+      for (const { image, offset, sum, seen } of sums.values()) {
+        samples.offsetSums.push({ labels: sum.labels, value: offset })
+        samples.lagSums.push(sum)
         // Beyond a limit, a partition that was not seen may have an offset that was not read.
-        const isComplete = Math.max(samples.offsets.length, uncommitted.length) <= seriesMax
-        const unread = subscribes && isComplete ? lagsWithoutOffset(cluster, labels, seen) : []
-        for (const sample of unread) uncommitted.push(sample)
-        samples.offsetSums.push({ labels, value: offset })
-        samples.lagSums.push({ labels, value: unread.reduce((sum, { value }) => sum + value, lag) })
+        if (!subscribes || Math.max(samples.offsets.length, uncommitted.length) > seriesMax) continue
+        for (const index of image.partitions.keys()) {
+          if (seen.has(index)) continue
+          const labels = { ...sum.labels, partition: String(index) }
+          uncommitted.push({ labels, position: [image.topicId, index, 0], sum })
+        }
       }
     }
   }
+  const lags = await lagsAt(
+    parts,
+    wanted.concat(uncommitted).map(({ position }) => position),
+  )
+  const addLags = (some: readonly WantedLag[], from: number) => {
+    for (const [at, { labels, sum }] of some.entries()) {
+      const value = lags[from + at] ?? null
+      if (value === null) continue
+      samples.lags.push({ labels, value })
+      sum.value += value
+    }
+  }
+  addLags(wanted, 0)
   for (const topic of shared) addShared(samples, topic)
-  return { ...samples, lags: samples.lags.concat(uncommitted) }
+  // These lags come last, so that they never take the place of one with a committed offset.
+  addLags(uncommitted, wanted.length)
+  return samples
 }
 
 function addShared(samples: GroupSamples, { partitions, ...ofTopic }: TopicProgress): void {
@@ -204,24 +235,6 @@ function addShared(samples: GroupSamples, { partitions, ...ofTopic }: TopicProgr
   const sumOf = (field: 'startOffset' | 'lag') => partitions.reduce((sum, one) => sum + one[field], 0)
   samples.offsetSums.push({ labels: ofTopic, value: sumOf('startOffset') })
   samples.lagSums.push({ labels: ofTopic, value: sumOf('lag') })
-}
-
-/**
- * Returns the lags of a group in the partitions of a topic in which it has committed nothing. A consumer that
- * fails at the first record of a partition would otherwise never show a lag.
- */
-function lagsWithoutOffset(
-  { partitions, metadata }: ExporterMetricSources['cluster'],
-  labels: { consumergroup: string; topic: string },
-  committed: ReadonlySet<number>,
-): MetricSample[] {
-  return partitions
-    .ofTopic(labels.topic)
-    .filter(({ index }) => !committed.has(index))
-    .map(one => ({
-      labels: { ...labels, partition: String(one.index) },
-      value: one.lagOf(0, metadata.gaps.of(one.topicId, one.index)),
-    }))
 }
 
 /**

@@ -60,6 +60,7 @@ export interface GroupPartitionOptions {
   readonly rebalances: RebalanceHistory
   /** Returns the number of groups in all partitions that this broker coordinates. */
   countGroups(): number
+  onDeleted(groupId: string): void
 }
 
 /** The coordinator of one partition. */
@@ -72,6 +73,7 @@ export class GroupPartition implements PartitionCoordinator {
   readonly #context: PartitionContext
   readonly #rebalances: RebalanceHistory
   readonly #countGroups: () => number
+  readonly #onDeleted: (groupId: string) => void
   readonly #groups = new LongKeyMap<GroupEntry>()
   readonly #parked = new Map<number, Parked>()
   #lastRequestId = 0
@@ -86,6 +88,7 @@ export class GroupPartition implements PartitionCoordinator {
     this.#context = options.context
     this.#rebalances = options.rebalances
     this.#countGroups = options.countGroups
+    this.#onDeleted = options.onDeleted
   }
 
   /**
@@ -308,6 +311,7 @@ export class GroupPartition implements PartitionCoordinator {
     this.#forget(entry)
     this.#groups.delete(entry.group.id)
     this.#rebalances.forget(entry.group.id)
+    this.#onDeleted(entry.group.id)
   }
 
   /**

@@ -13,7 +13,7 @@ import type { GroupWorld } from './heartbeat/heartbeat-group.ts'
 export async function openGroupPartition(
   context: PartitionContext,
   shared: Omit<GroupWorld, 'appendMs'>,
-  parts: Pick<GroupPartitionOptions, 'countGroups' | 'shareCalls' | 'rebalances'>,
+  parts: Pick<GroupPartitionOptions, 'countGroups' | 'onDeleted' | 'shareCalls' | 'rebalances'>,
 ): Promise<GroupPartition> {
   const { log, engine, partitionIndex } = context
   const given = shared.settings

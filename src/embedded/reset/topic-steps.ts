@@ -22,6 +22,7 @@ export async function replaceTopics({ nodes, topics, gaps }: ResetTarget): Promi
     return Promise.all([deleteTopicsOnController(context, old), createTopicsOnController(context, topics)])
   })
   gaps.clear()
+  clearCharts(nodes)
 }
 
 export function createMissingTopics({ nodes, topics }: ResetTarget): Promise<void> {
@@ -49,6 +50,12 @@ export async function emptyTopics({ nodes, gaps }: ResetTarget): Promise<void> {
     ),
   )
   await Promise.all(emptying)
+  clearCharts(nodes)
+}
+
+/** The console's charts describe the records, so they go with them. */
+function clearCharts({ running }: ResetTarget['nodes']): void {
+  for (const { history } of running) history.clear()
 }
 
 async function emptyPartition(partition: Partition, gaps: ResetGaps): Promise<void> {

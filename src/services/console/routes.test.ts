@@ -40,6 +40,7 @@ const FOR_ALL_USERS: readonly string[] = [
   'GET /subjects',
   'GET /subscriptions',
   'GET /topics',
+  'GET /traffic',
   'GET /transactions',
   'POST /keys/logout',
   'POST /live',

@@ -1,4 +1,5 @@
 /** The list of all routes under `/api/v1`. The page imports its type. */
+import { chartRoutes } from './admin/charts.ts'
 import { configRoutes } from './admin/configs.ts'
 import { groupRoutes } from './admin/groups.ts'
 import { overviewRoutes } from './admin/overview.ts'
@@ -29,6 +30,7 @@ export const CONSOLE_ROUTES = {
   ...overviewRoutes,
   ...topicRoutes,
   ...groupRoutes,
+  ...chartRoutes,
   ...resetRoutes,
   ...configRoutes,
   ...bucketRoutes,

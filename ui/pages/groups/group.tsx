@@ -1,9 +1,10 @@
-/** One group: its lag in each partition, its members with their assignments, and its settings. */
+/** One group: its lag over time and in each partition, its members with their assignments, and its settings. */
 import { change, type Output } from '../../data/api.ts'
 import { useLive } from '../../data/hooks.ts'
 import { href, navigate, useView } from '../../data/view.ts'
+import { Chart } from '../../parts/chart.tsx'
 import { ConfigTable } from '../../parts/configs.tsx'
-import { formatCount, plural } from '../../parts/format.ts'
+import { formatCompact, formatCount, plural } from '../../parts/format.ts'
 import { DialogButton, toast } from '../../parts/forms.tsx'
 import { Icon } from '../../parts/icon.tsx'
 import { Badge, Card, Empty, Loaded, Page, Stats, Tabs } from '../../parts/layout.tsx'
@@ -35,6 +36,7 @@ export default function Group() {
         {group => (
           <>
             <Figures {...group} />
+            <LagChart name={name} />
             <Tabs
               tabs={{
                 partitions: { title: 'Partitions', show: () => <Partitions {...group} /> },
@@ -64,6 +66,23 @@ function Figures(group: Described) {
         { label: 'Behind by', value: timeLagText(group), note: 'age of the oldest unread record' },
       ]}
     />
+  )
+}
+
+function LagChart({ name }: { name: string }) {
+  const { data } = useLive('GET /group/lag', { name }, 2_500)
+  const note =
+    data?.isOverLimit && 'Not recorded: the coordinator has more groups than it keeps a history for.'
+  return (
+    <Card>
+      <Chart
+        label="Consumer lag"
+        series={['Records']}
+        points={data?.points ?? []}
+        format={formatCompact}
+        note={note}
+      />
+    </Card>
   )
 }
 

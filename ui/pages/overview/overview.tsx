@@ -33,7 +33,7 @@ export default function Overview() {
             ) : (
               <>
                 <Figures {...cluster} groups={groups.data} />
-                <Traffic history="in all" {...cluster} />
+                <Traffic />
               </>
             )}
             <div class="overview-brokers">

@@ -37,7 +37,7 @@ export default function Topic() {
           <>
             <SilentBrokers silent={topic.silent} />
             <Figures {...topic} />
-            <Traffic history={`of ${name}`} {...topic} />
+            <Traffic topic={name} />
             <Tabs
               tabs={{
                 partitions: { title: 'Partitions', show: () => <Partitions name={name} {...topic} /> },

@@ -1,22 +1,42 @@
 /** The charts of what clients write and read, for one topic or for all. */
-import type { Output } from '../../data/api.ts'
-import { Chart, remember } from '../../parts/chart.tsx'
+import { useMemo } from 'preact/hooks'
+import { useLive } from '../../data/hooks.ts'
+import { Chart, clockOf, type Point } from '../../parts/chart.tsx'
 import { formatBytes, formatCompact } from '../../parts/format.ts'
 import { Card } from '../../parts/layout.tsx'
 
-type Reading = Pick<Output<'GET /overview'>, 'load' | 'ratesAtMs'>
-
-/** `history` names the points that outlive the page. */
-export function Traffic({ history, load, ratesAtMs: at }: Reading & { history: string }) {
-  const bytes = remember(`bytes ${history}`, at === null ? undefined : [at, load.bytesIn, load.bytesOut])
-  const records = remember(`records ${history}`, at === null ? undefined : [at, load.recordsIn])
+export function Traffic({ topic }: { topic?: string }) {
+  const { data } = useLive('GET /traffic', topic === undefined ? {} : { topic }, 2_500)
+  const { bytes, records } = useMemo(() => {
+    const points = data?.points ?? []
+    return {
+      bytes: points.map(([timeMs, , bytesIn, bytesOut]): Point => [timeMs, bytesIn, bytesOut]),
+      records: points.map(([timeMs, recordsIn]): Point => [timeMs, recordsIn]),
+    }
+  }, [data])
+  const note = data?.isOverLimit
+    ? 'Incomplete: a broker has more topics with traffic than it keeps a history for.'
+    : data?.partialUntilMs != null &&
+      `Incomplete until ${clockOf(data.partialUntilMs)}: the history of a broker is missing.`
   return (
     <div class="columns">
       <Card>
-        <Chart label="Bytes per second" series={['Written', 'Read']} points={bytes} format={formatBytes} />
+        <Chart
+          label="Bytes per second"
+          series={['Written', 'Read']}
+          points={bytes}
+          format={formatBytes}
+          note={note}
+        />
       </Card>
       <Card>
-        <Chart label="Records per second" series={['Written']} points={records} format={formatCompact} />
+        <Chart
+          label="Records per second"
+          series={['Written']}
+          points={records}
+          format={formatCompact}
+          note={note}
+        />
       </Card>
     </div>
   )

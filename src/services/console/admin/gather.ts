@@ -44,7 +44,7 @@ function brokersOf({ membership }: ServiceHost): Set<number> {
   return new Set([membership.nodeId, ...started.map(({ nodeId }) => nodeId)])
 }
 
-/** The age up to which even a short list is used again. It is below the interval of the fastest chart. */
+/** The age up to which even a short list is used again. It is below the interval of the fastest page. */
 const FRESH_MS = 900
 
 /** A value that is loaded on demand. The more it has cost, the longer it is used again. */

@@ -40,7 +40,6 @@ export const overviewRoutes = {
         leaderless: sum('leaderless'),
         underReplicated: sum('underReplicated'),
         load: total,
-        ratesAtMs: loads.ratesAtMs,
       }
     },
   }),

@@ -18,8 +18,6 @@ type Load = TopicRates & { bytes: number; records: number }
 type Reading = ViewOutput<'topicLoads'>['rows'][number]
 
 interface Loads {
-  /** The time of the reading, or null if it has no rates. */
-  readonly ratesAtMs: number | null
   readonly byTopic: ReadonlyMap<string, Load>
   readonly byBroker: ReadonlyMap<number, TopicRates>
   readonly silent: Unavailable[]
@@ -63,7 +61,7 @@ export class TopicStats {
     })
     const restMs = rows.length * REST_MS_PER_ROW
     this.#last = { readings, expiresAt: clock.mono() + restMs + PAUSE_MS_MAX }
-    return { value: { ratesAtMs: last ? clock.wall() : null, byTopic, byBroker, silent }, restMs }
+    return { value: { byTopic, byBroker, silent }, restMs }
   }
 }
 

@@ -48,7 +48,7 @@ test('sizes and rates count each partition once, and a broker that is frozen or 
       const { cluster } = fixture
       await fixture.createTopic('orders', 3)
       await fixture.createTopic('audit')
-      expect((await fixture.call('GET /overview', {})).ratesAtMs).toBeNull()
+      expect((await fixture.call('GET /overview', {})).load.recordsIn).toBe(0)
       const beganMs = cluster.client.clock.mono()
       for (const partition of [0, 1, 2]) await fixture.produce('orders', ['a', 'b'], partition)
       await cluster.pause(beganMs + 2_000 - cluster.client.clock.mono())

@@ -75,7 +75,6 @@ export const topicRoutes = {
           records: all.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0),
           ...{ recordsIn, bytesIn, bytesOut },
         },
-        ratesAtMs: loads.ratesAtMs,
         rows: all.slice(skip, skip + limit),
         silent: loads.silent,
       }
