@@ -16,8 +16,13 @@ interface Fault {
   metrics: Readonly<Record<string, readonly [normal: string, faulty: string]>>
 }
 
+const DAY = 86_400
+
 const faults: Readonly<Record<string, Fault>> = {
-  BrokerDown: { after: 1, metrics: { up: ['1', '0'] } },
+  BrokerDown: {
+    after: 1,
+    metrics: { up: ['1', '0'], kafka_controller_kafkacontroller_activecontrollercount: ['1', '1'] },
+  },
   NoController: { after: 1, metrics: { kafka_controller_kafkacontroller_activecontrollercount: ['1', '0'] } },
   PartitionsWithoutLeader: {
     after: 1,
@@ -31,7 +36,7 @@ const faults: Readonly<Record<string, Fault>> = {
     after: 5,
     metrics: { kafka_server_replicamanager_underreplicatedpartitions: ['0', '3'] },
   },
-  BrokersSeparated: { after: 1, metrics: { up: ['1', '1'], loggerhead_peer_up: ['1', '0'] } },
+  BrokersSeparated: { after: 1, metrics: { loggerhead_peer_up: ['1', '0'] } },
   LogDirectoryOffline: { after: 0, metrics: { loggerhead_log_directory_offline: ['0', '1'] } },
   LogDamaged: { after: 0, metrics: { loggerhead_logs_damaged: ['0', '1'] } },
   TieredStorageFails: { after: 10, metrics: { loggerhead_remote_problem: ['0', '1'] } },
@@ -79,6 +84,17 @@ const faults: Readonly<Record<string, Fault>> = {
   BucketEventsLate: { after: 5, metrics: { loggerhead_s3_events_delay_seconds: ['0', '90'] } },
   SchemasNotWritable: { after: 5, metrics: { loggerhead_schemas_writable: ['1', '0'] } },
   CertificateNotRenewed: { after: 15, metrics: { loggerhead_tls_certificate_problem: ['0', '1'] } },
+  CertificateExpiring: {
+    after: 5,
+    metrics: {
+      loggerhead_tls_file_expiry_timestamp_seconds: [`${20 * DAY}`, `${10 * DAY}`],
+      loggerhead_tls_file_lifetime_seconds: [`${90 * DAY}`, `${90 * DAY}`],
+    },
+  },
+  CertificateExpired: {
+    after: 0,
+    metrics: { loggerhead_tls_file_expiry_timestamp_seconds: [`${DAY}`, '1'] },
+  },
   LimitReached: { after: 1, metrics: { loggerhead_limit_hits_total: ['0', '0+1'] } },
 }
 
@@ -87,7 +103,7 @@ const [BEGIN, LASTS] = [10, 30]
 
 /** Returns a test for promtool, which checks the alerts at four moments. */
 function timeline(alertname: string, { after, metrics }: Fault) {
-  const labels = '{job="loggerhead",instance="kafka-1:9644"}'
+  const labels = '{job="loggerhead",instance="kafka-1:9644",store="keystore"}'
   const alertsAt = (minute: number, names: readonly string[]) => ({
     expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
     eval_time: `${minute}m`,
@@ -144,6 +160,26 @@ function oldQueue(startOffset: string, firing: readonly object[]) {
   }
 }
 
+/** Returns a test in which exactly these alerts are ever pending or firing within 40 minutes. */
+function story(series: Readonly<Record<string, string>>, ...names: string[]) {
+  const exp_samples = names.map(name => ({ labels: `{alertname="${name}"}`, value: 1 }))
+  return {
+    interval: '1m',
+    input_series: Object.entries(series).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [
+      { expr: 'group by (alertname) (count_over_time(ALERTS[41m]))', eval_time: '40m', exp_samples },
+    ],
+  }
+}
+
+/** Returns the series of a group with one member and one partition. */
+function group(offset: string, lag: string) {
+  const series = { members: '1x40', current_offset: offset, current_offset_sum: offset, lag, lag_sum: lag }
+  return Object.fromEntries(Object.entries(series).map(([name, all]) => [`kafka_consumergroup_${name}`, all]))
+}
+
+const lostOn = (instance: string) => `loggerhead_events_push_lost_records_total{instance="${instance}"}`
+
 const timeoutMs = 150_000
 
 test.skipIf(prometheusMissing)(
@@ -160,6 +196,17 @@ test.skipIf(prometheusMissing)(
       withoutCommit('7+1x30', [{ labels: '{alertname="GroupStuck"}', value: 1 }]),
       oldQueue('50+5x30', []), // it works off a backlog
       oldQueue('50x30', [{ labels: '{alertname="QueueStuck"}', value: 1 }]),
+      story(group('5x20 9x19', '0x19 4 0x19')), // records arrive after a long pause, and are read
+      story(group('5x40', '1x40')), // only the marker of a transaction is left
+      story(group('_x19 5 9+4x19', '_x19 7x20')), // a new group works off a backlog
+      story({ 'up{job="loggerhead"}': '0x40' }, 'BrokerDown', 'NoController'),
+      // The broker that takes over finds the loss before its first scrape.
+      story({ [lostOn('1')]: '0x19 stale', [lostOn('2')]: '_x20 8x20' }, 'SubscriptionLosesRecords'),
+      // A certificate for one day is no reason for an alert.
+      story({
+        loggerhead_tls_file_expiry_timestamp_seconds: `${DAY / 2}x40`,
+        loggerhead_tls_file_lifetime_seconds: `${DAY}x40`,
+      }),
     ]
     // JSON is valid YAML.
     await writeFile(file, JSON.stringify({ rule_files: [rules], evaluation_interval: '1m', tests }))

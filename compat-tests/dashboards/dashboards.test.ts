@@ -2,7 +2,7 @@
  * Tests the dashboards and alerts of `docker/monitoring` with a real Prometheus, which watches three brokers
  * while clients write and read. First one broker is killed, then another one, so that no majority is left.
  *
- * Prometheus measures every second here, and alerts fire after two seconds. With --long, everything takes as
+ * Prometheus measures every two seconds here, and alerts wait as long. With --long, everything takes as
  * long as for users.
  */
 import { join } from 'node:path'
@@ -17,7 +17,7 @@ if (prometheusMissing) console.error(`SKIPPED the dashboards: ${prometheusMissin
 
 const isLong = process.env.COMPAT_LONG !== undefined
 const timeoutMs = isLong ? 900_000 : 120_000
-const rateInterval = isLong ? '20s' : '5s'
+const rateInterval = isLong ? '20s' : '10s'
 
 describe.skipIf(prometheusMissing)('dashboards of a cluster under load', () => {
   let cluster: Cluster
@@ -47,7 +47,7 @@ describe.skipIf(prometheusMissing)('dashboards of a cluster under load', () => {
       concurrency: 10,
     }
     worker = await work({ ...queue, onError() {} }, () => {})
-    prometheus = await Prometheus.start(addresses, { isFast: !isLong })
+    prometheus = await Prometheus.start({ loggerhead: addresses }, { isFast: !isLong })
   })
 
   afterAll(async () => {

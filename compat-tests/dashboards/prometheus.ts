@@ -7,6 +7,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { parse, stringify } from 'yaml'
 import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 
 export const monitoring = fileURLToPath(new URL('../../docker/monitoring', import.meta.url))
@@ -25,6 +26,21 @@ interface Answer {
   data: { result: { metric: Record<string, string>; value: [time: number, value: string] }[] }
 }
 
+/** The targets by the name of their job. */
+type Jobs = Readonly<Record<string, readonly string[]>>
+
+/** The seconds that a minute of the rules takes in a fast test. */
+const MINUTE_SECONDS = 2
+/** The thresholds of the rules that are ages in seconds. */
+const AGES = /(_seconds(?:\{[^}]*\}|\))? >=? )\d+/g
+
+function scaledDown(rules: string): string {
+  return rules
+    .replace(/for: \d+m/g, 'for: 2s')
+    .replace(/(\[|offset )(\d+)m/g, (_, before, minutes) => `${before}${(+minutes + 1) * MINUTE_SECONDS}s`)
+    .replace(AGES, (_, before) => `${before}8`)
+}
+
 export class Prometheus {
   readonly #address: string
   readonly #folder: string
@@ -36,15 +52,21 @@ export class Prometheus {
     this.#process = process
   }
 
-  /** Starts Prometheus. `targets` are the addresses of the brokers 1, 2 and 3. */
-  static async start(targets: readonly string[], { isFast }: { isFast: boolean }): Promise<Prometheus> {
+  /** Starts Prometheus. `jobs` has the addresses of the brokers of each cluster. */
+  static async start(jobs: Jobs, { isFast }: { isFast: boolean }): Promise<Prometheus> {
     const folder = await mkdtemp(join(tmpdir(), 'loggerhead-compat-prometheus-'))
-    for (const name of ['prometheus.yaml', 'alerts.yaml']) {
-      const text = await readFile(join(monitoring, name), 'utf8')
-      const local = text.replace(/kafka-(\d):9644/g, (_, nodeId) => targets[nodeId - 1]!)
-      const fast = local.replace(/interval: 5s/g, 'interval: 1s').replace(/for: \d+m/g, 'for: 2s')
-      await writeFile(join(folder, name), isFast ? fast : local)
-    }
+    const config = parse(await readFile(join(monitoring, 'prometheus.yaml'), 'utf8'))
+    if (isFast) config.global = { scrape_interval: `${MINUTE_SECONDS}s`, evaluation_interval: '1s' }
+    config.scrape_configs = Object.entries(jobs).map(([job_name, targets]) => ({
+      ...config.scrape_configs[0],
+      job_name,
+      static_configs: [{ targets }],
+    }))
+    await writeFile(join(folder, 'prometheus.yaml'), stringify(config))
+    // docs/guides/monitoring.md tells users to replace the name of the job.
+    const shipped = await readFile(join(monitoring, 'alerts.yaml'), 'utf8')
+    const rules = shipped.replaceAll('job="loggerhead"', `job=~"${Object.keys(jobs).join('|')}"`)
+    await writeFile(join(folder, 'alerts.yaml'), isFast ? scaledDown(rules) : rules)
     const address = `127.0.0.1:${await freePort()}`
     const log = join(folder, 'prometheus.log')
     const args = [
@@ -77,9 +99,17 @@ export class Prometheus {
   }
 
   /** Returns the names of the alerts that fire. */
-  async alerts(): Promise<string[]> {
-    const firing = await this.query('ALERTS{alertstate="firing"}')
-    return [...new Set(firing.map(({ labels }) => labels.alertname!))].toSorted()
+  alerts(job = 'loggerhead'): Promise<string[]> {
+    return this.#namesOf(`ALERTS{alertstate="firing",job="${job}"}`)
+  }
+
+  /** Returns the names of the alerts that have been pending or firing at any time since `sinceMs`. */
+  alertsSince(sinceMs: number, job = 'loggerhead'): Promise<string[]> {
+    return this.#namesOf(`count_over_time(ALERTS{job="${job}"}[${Date.now() - sinceMs + 1}ms])`)
+  }
+
+  async #namesOf(query: string): Promise<string[]> {
+    return [...new Set((await this.query(query)).map(({ labels }) => labels.alertname!))].toSorted()
   }
 
   async remove(): Promise<void> {

@@ -11,16 +11,29 @@ groups:
           summary: "{{ $labels.instance }} does not answer."
           description: The other brokers do its work. Start it again before a second one fails.
 
+      # If all brokers are down, nobody reports the count.
       - alert: NoController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+        expr: >-
+          (
+          sum by (job) (kafka_controller_kafkacontroller_activecontrollercount)
+          or 0 * sum by (job) (up{job="loggerhead"})
+          ) != 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: The cluster has {{ $value }} controllers instead of one.
           description: A majority of the brokers must run and reach each other. Start those that are down.
 
+      # A broker that is cut off knows no leaders. Its view counts only if there is no controller.
       - alert: PartitionsWithoutLeader
-        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        expr: >-
+          (
+          max by (job) (
+          kafka_controller_kafkacontroller_offlinepartitionscount
+          and kafka_controller_kafkacontroller_activecontrollercount == 1
+          )
+          or max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount)
+          ) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -123,13 +136,17 @@ groups:
           summary: The key-value store on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota.
           description: Delete keys and compact the history, or raise loggerhead.kv.quota.bytes.
 
-      # A group that began at the end has a lag where it has never committed. That counts only if it grows.
+      # The offsets have not moved, although records were waiting two minutes ago. A lag of 1 does not count:
+      # it is the commit marker after the last record of a transaction. A group that began at the end has a
+      # lag where it has never committed. That counts only if it grows.
       - alert: GroupStuck
         expr: >-
-          max by (job, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[10m])) == 0
-          and (
-          sum by (job, consumergroup, topic) (kafka_consumergroup_lag and kafka_consumergroup_current_offset) > 0
-          or sum by (job, consumergroup, topic) (delta(kafka_consumergroup_lag_sum[10m])) > 0
+          max by (job, consumergroup, topic) (kafka_consumergroup_current_offset_sum)
+          == max by (job, consumergroup, topic) (kafka_consumergroup_current_offset_sum offset 10m)
+          and on (job, consumergroup, topic) (
+          (kafka_consumergroup_lag offset 2m > 1 and kafka_consumergroup_current_offset offset 2m)
+          or max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum offset 2m)
+          > max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum offset 10m)
           )
           and on (job, consumergroup) kafka_consumergroup_members > 0
           unless on (job, consumergroup) loggerhead_share_group_oldest_unfinished_seconds
@@ -169,8 +186,13 @@ groups:
           summary: The subscription {{ $labels.subscription }} has been held up for 15 minutes.
           description: Usually its sink is down, and loggerhead subscription describe says why. Its events wait only as long as their topic keeps them.
 
+      # The count moves with the subscription. increase() would miss a loss that a broker finds as it takes over.
       - alert: SubscriptionLosesRecords
-        expr: sum by (job, subscription) (increase(loggerhead_events_push_lost_records_total[10m])) > 0
+        expr: >-
+          max by (job, subscription) (loggerhead_events_push_lost_records_total) > (
+          max by (job, subscription) (last_over_time(loggerhead_events_push_lost_records_total[60m] offset 10m))
+          or 0 * max by (job, subscription) (loggerhead_events_push_lost_records_total)
+          )
         labels: { severity: warning }
         annotations:
           summary: Records were deleted before the subscription {{ $labels.subscription }} had delivered them.
@@ -201,11 +223,38 @@ groups:
           summary: The certificate from {{ $labels.source }} is {{ $labels.problem }}.
           description: loggerhead certificate list says why. Clients cannot connect by a name without a valid certificate.
 
-      # A machine that is busy for a moment also reaches loggerhead.request.block.ms, which harms nobody.
+      # A short-lived certificate counts only in the last quarter of its life, when its renewal is overdue.
+      - alert: CertificateExpiring
+        expr: >-
+          loggerhead_tls_file_expiry_timestamp_seconds - time()
+          < clamp_max(loggerhead_tls_file_lifetime_seconds / 4, 14 * 86400)
+          unless loggerhead_tls_file_expiry_timestamp_seconds{store="keystore"} <= time()
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.listener }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+          description: Replace the file, or remove an authority that is no longer used. The broker needs no restart.
+
+      - alert: CertificateExpired
+        expr: loggerhead_tls_file_expiry_timestamp_seconds{store="keystore"} <= time()
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.subject }} in the keystore of {{ $labels.listener }} on {{ $labels.instance }} has expired."
+          description: New connections fail. Replace the file. The broker needs no restart.
+
+      # Well-behaved clients reach the limits that are left out, and lose nothing. In the order of the lines:
+      # timeouts after which a client reconnects, backpressure, caches, and limits that have their own alert.
       - alert: LimitReached
         expr: >-
-          sum by (job, instance, limit)
-          (increase(loggerhead_limit_hits_total{limit!="loggerhead.request.block.ms"}[10m])) > 0
+          sum by (job, instance, limit) (increase(loggerhead_limit_hits_total{
+          limit!~"connections.max.idle.ms|loggerhead.login.ms|loggerhead.response.stalled.ms",
+          limit!~"loggerhead.request.block.ms|loggerhead.requests.memory.bytes|loggerhead.responses.memory.bytes",
+          limit!~"loggerhead.connection.request.bytes|loggerhead.connection.requests.max|loggerhead.connection.response.bytes",
+          limit!~"loggerhead.kv.requests.memory.bytes|loggerhead.kv.connections.memory.bytes|loggerhead.kv.connection.streams.max",
+          limit!~"loggerhead.events.delivery.memory.bytes|loggerhead.events.push.connections.max",
+          limit!~"max.incremental.fetch.session.cache.slots|loggerhead.open.files.max|loggerhead.kv.watch.memory.bytes",
+          limit!~"loggerhead.disk.reserve.bytes"
+          }[10m])) > 0
         labels: { severity: warning }
         annotations:
           summary: Clients of {{ $labels.instance }} have reached {{ $labels.limit }}.

@@ -25,6 +25,7 @@ import {
   validateCertificateUse,
 } from '../security/key-store/certificate-validation.ts'
 import {
+  certificatesIn,
   type KeyStoreIdentity,
   parseAuthorities,
   parseIdentity,
@@ -82,6 +83,14 @@ interface Loaded {
   readonly identity: KeyStoreIdentity | undefined
 }
 
+/** The validity of a certificate that an operator must replace, in milliseconds since 1970. */
+export interface CertificateValidity {
+  readonly store: 'keystore' | 'truststore'
+  readonly subject: string
+  readonly startsAt: number
+  readonly endsAt: number
+}
+
 export class ListenerTls implements TlsServer {
   readonly listener: string
   readonly handshakeMs = HANDSHAKE_MS
@@ -97,6 +106,7 @@ export class ListenerTls implements TlsServer {
   /** The faults of the certificate in use that were logged last. */
   #warned = ''
   #task: BackgroundTask | undefined
+  #validities: { of: Loaded; list: readonly CertificateValidity[] } | undefined
   #rules: { text: string; parsed: PrincipalRules } | undefined
 
   private constructor(
@@ -136,6 +146,17 @@ export class ListenerTls implements TlsServer {
   /** Time in milliseconds at which the certificate ends. Undefined before the first one. */
   get endsAt(): number | undefined {
     return this.#loaded.identity?.endsAt
+  }
+
+  /** The certificates in use that do not renew themselves: the key store's chain, and the authorities. */
+  get validities(): readonly CertificateValidity[] {
+    const of = this.#loaded
+    if (this.#validities?.of !== of) {
+      const chain = this.#options.managed ? undefined : of.identity?.certificate
+      const list = [...validitiesOf('keystore', chain), ...validitiesOf('truststore', of.context.authorities)]
+      this.#validities = { of, list }
+    }
+    return this.#validities.list
   }
 
   /** The certificate in use, for operators. */
@@ -275,6 +296,17 @@ export class ListenerTls implements TlsServer {
     }
     this.#warned = reason
   }
+}
+
+/** Of certificates with one subject, such as an authority and its renewal, the last to expire counts. */
+function validitiesOf(store: CertificateValidity['store'], pem = ''): CertificateValidity[] {
+  const all = certificatesIn(pem).map(({ subject = '', validFromDate, validToDate }) => ({
+    store,
+    subject: subject.replaceAll('\n', ','),
+    startsAt: validFromDate.getTime(),
+    endsAt: validToDate.getTime(),
+  }))
+  return [...new Map(all.sort((a, b) => a.endsAt - b.endsAt).map(one => [one.subject, one])).values()]
 }
 
 /** Returns a text that changes whenever a setting for TLS or one of the files changes. */

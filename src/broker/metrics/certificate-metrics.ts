@@ -1,5 +1,6 @@
 /** Registers the metrics of certificates. A time that is not known has no series. */
 import type { Metrics } from '../../base/metrics.ts'
+import type { CertificateValidity } from '../../certificates/listener-tls.ts'
 import type { BrokerContext } from '../dispatch/broker-context.ts'
 
 export function registerCertificateMetrics(
@@ -15,6 +16,23 @@ export function registerCertificateMetrics(
       certificates.all.flatMap(({ listener, status, endsAt }) =>
         timeOf({ listener, source: status.source }, endsAt),
       ),
+  )
+  const ofFiles = (readMs: (validity: CertificateValidity) => number) => () =>
+    certificates.all.flatMap(({ listener, validities }) =>
+      validities.map(one => ({
+        labels: { listener, store: one.store, subject: one.subject },
+        value: readMs(one) / 1_000,
+      })),
+    )
+  metrics.gauge(
+    'loggerhead_tls_file_expiry_timestamp_seconds',
+    'Time at which a certificate in the key store or trust store of a listener or port expires, in seconds since 1970.',
+    ofFiles(({ endsAt }) => endsAt),
+  )
+  metrics.gauge(
+    'loggerhead_tls_file_lifetime_seconds',
+    'Length of the validity period of a certificate in a key store or trust store.',
+    ofFiles(({ startsAt, endsAt }) => endsAt - startsAt),
   )
   metrics.gauge(
     'loggerhead_tls_certificate_renewal_timestamp_seconds',
