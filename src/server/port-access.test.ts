@@ -20,6 +20,12 @@ test('a port on all addresses is reached from everywhere, and one on localhost o
   expect(obstacleOf('http://localhost:2379', REMOTE)).toMatch('loggerhead.kv.listeners=http://localhost:2379')
 })
 
+test('the visitor of the demo sees the services that listen only inside its container', () => {
+  const overrides = { 'loggerhead.http.host': '', 'loggerhead.kv.listeners': 'http://localhost:2379' }
+  const config = loadConfig({ overrides, table: allSettings() })
+  expect(validatePortAccess(portOf(etcd.port, config), REMOTE, { config, isDemo: true })).toBeUndefined()
+})
+
 test('a port on one address is reached from other machines only if the console has the same address', () => {
   expect(obstacleOf('http://10.0.0.1:2379', REMOTE)).toMatch('listens only on')
   expect(obstacleOf('http://10.0.0.1:2379', REMOTE, { 'loggerhead.http.host': '10.0.0.1' })).toBeUndefined()

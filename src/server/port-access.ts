@@ -27,10 +27,11 @@ export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'
 export function validatePortAccess(
   { name, title, setting, endpoints }: Port,
   clientHost: string,
-  { config, isEmbedded }: { config: Config; isEmbedded?: boolean },
+  { config, isEmbedded, isDemo }: { config: Config; isEmbedded?: boolean; isDemo?: boolean | undefined },
   entrance: readonly { host: string }[] = [],
 ): string | undefined {
-  const isLocal = isLoopback(canonicalIp(clientHost) ?? clientHost)
+  // The visitor of a demo in a container is not on its machine, and the shop's data is invented.
+  const isLocal = isDemo || isLoopback(canonicalIp(clientHost) ?? clientHost)
   if (endpoints.length === 0) {
     if (isEmbedded && isLocal) return undefined
     return notServedText({ title, setting })
