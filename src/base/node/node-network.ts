@@ -130,8 +130,6 @@ export class NodeNetwork implements Network {
     accept: (connection: Connection) => ConnectionEvents,
     first?: Buffer | null,
   ): void {
-    // A socket without a remote address belongs to a connection that has already been closed.
-    if (accepted.remoteAddress === undefined) return void accepted.destroy()
     this.#readBuffer ??= Buffer.allocUnsafeSlow(SOCKET_READ_BYTES_MAX)
     let events: ConnectionEvents | undefined
     let readBytes = SOCKET_READ_BYTES_MAX

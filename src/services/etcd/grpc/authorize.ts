@@ -14,7 +14,6 @@ import {
   TxnRequest,
 } from '../../../kv/messages.ts'
 import { checkTxn } from '../../../kv/mvcc/check.ts'
-import type { ReadConsistency } from '../../../kv/replica/read-barrier.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { waiterRangeOf } from '../../../kv/server/lock-waiters.ts'
 import {
@@ -92,12 +91,10 @@ async function checkLeased(
   lease: bigint,
   store: KvStore,
   check: (key: Buffer) => void,
-  reading: ReadConsistency = { level: 'index' },
-  pages?: AsyncIterable<Buffer[]>,
 ): Promise<void> {
   if (isRoot || lease === 0n) return
-  await store.region.whenReadable(reading)
-  for await (const keys of pages ?? store.keysOf(lease)) keys.forEach(check)
+  await store.region.whenReadable({ level: 'index' })
+  for await (const keys of store.keysOf(lease)) keys.forEach(check)
 }
 
 const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
@@ -108,8 +105,10 @@ const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, 
 /** A renewal must not wait until this broker has applied the log, or the lease could end meanwhile. */
 const renewal: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {
   rights.requireLogin()
-  const pages = store.region.leases.watermark.track(store.keysOf(id))
-  await checkLeased(rights, id, store, key => rights.requireWrite(key), { level: 'local' }, pages)
+  if (rights.isRoot || id === 0n) return
+  await store.region.whenReadable({ level: 'local' })
+  for await (const keys of store.region.leases.watermark.track(store.keysOf(id)))
+    for (const key of keys) rights.requireWrite(key)
 }
 
 const timeToLive: Rule = async (
