@@ -9,6 +9,6 @@ import { installLocked } from './install-locked.mjs'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 if (!installLocked(root, 'loggerhead: installing dependencies (once, about 20 s)')) {
-  console.error('loggerhead: `npm ci` failed; its message is above. Nothing was started.')
+  console.error('loggerhead: nothing was started')
   process.exit(1)
 }

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import packageJson from '../../package.json' with { type: 'json' }
+import lock from '../../package-lock.json' with { type: 'json' }
 import { installLocked } from '../../scripts/install-locked.mjs'
 import { root } from '../support/harness/source-files.ts'
 
@@ -18,6 +19,11 @@ test('every npm script begins with `node scripts/`, and has no syntax of only on
 test('every file that an npm script names exists', () => {
   const paths = commands.flatMap(command => command.split(' ')).filter(word => word.includes('/'))
   expect(paths.filter(path => !existsSync(join(root, path)))).toEqual([])
+})
+
+test('only the package `node` has an install script, because the set-up overrides `ignore-scripts`', () => {
+  const scripted = Object.entries(lock.packages).filter(([, entry]) => 'hasInstallScript' in entry)
+  expect(scripted.map(([path]) => path)).toEqual(['node_modules/node'])
 })
 
 test('the set-up leaves the dependencies of another checkout alone, if `node_modules` links to them', () => {
