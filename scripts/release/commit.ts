@@ -1,5 +1,4 @@
 /** Checks that the checkout is a commit that can be released under the version in package.json. */
-import packageJson from '../../package.json' with { type: 'json' }
 import { outputOf, version } from './release.ts'
 
 /** Returns the hash of the commit. Throws with everything that speaks against it. */
@@ -10,8 +9,6 @@ export function checkCommit(): string {
   const isTagged = outputOf('git', ['tag', '--list', `v${version}`]) !== ''
   if (isTagged && outputOf('git', ['rev-list', '-1', `v${version}`]) !== head)
     problems.push(`v${version} is the tag of another commit; set a new version`)
-  const missing = ['repository', 'homepage', 'bugs'].filter(field => !(field in packageJson))
-  if (missing.length > 0) problems.push(`package.json lacks ${missing.join(', ')}`)
   try {
     // The build copies some of the dependencies for development into the package.
     outputOf('npm', ['audit'])

@@ -20,7 +20,7 @@ export function buildPackage(): string {
     !installLocked(tools, 'release: installing linters and old versions of Node (once)', ['--no-bin-links'])
   )
     throw new Error('the tools could not be installed')
-  outputOf('npm', ['pack', '--pack-destination', folder])
+  outputOf('npm', ['pack', '--no-ignore-scripts', '--pack-destination', folder])
   const tarball = join(folder, `loggerhead-${version}.tgz`)
   lint(tarball)
   const project = mkdtempSync(join(tmpdir(), 'loggerhead-release-'))
