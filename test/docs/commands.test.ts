@@ -28,7 +28,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^loggerhead import /, 'needs a folder of Apache Kafka: compat-tests/import'],
   [/^npm test$|^npm run (?:check|test:system)$/, 'a step of .ci/run'],
   [
-    /^npm pack$|^npm install --save-dev /,
+    /^npm pack |^npm install .*\.tgz$/,
     'takes long; test/repository/package.test.ts installs the package this way',
   ],
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],

@@ -14,6 +14,12 @@ test('the image uses the same version of Node as the project', () => {
   expect(read('docker/Dockerfile')).toContain(`ARG NODE_IMAGE=node:${major}-slim\n`)
 })
 
+test('the unit for systemd tunes malloc as the image does', () => {
+  const variablesIn = (name: string) => read(name).match(/(?<=^(?:ENV |Environment=).*)MALLOC_\w+=\d+/gm)
+  expect(variablesIn('docker/Dockerfile')).not.toBeNull()
+  expect(variablesIn('systemd/loggerhead.service')).toEqual(variablesIn('docker/Dockerfile'))
+})
+
 test('docs/reference/docker.md shows the settings of the image, and links to existing pages', () => {
   const page = read('docs/reference/docker.md')
   const lines = read('docker/server.properties').replace(/^#.*\n/gm, '')
