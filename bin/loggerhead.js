@@ -29,26 +29,42 @@ function run() {
   const isCheckout = existsSync(source)
   // After `npm install -g .` in a clone of the repository, the command runs from this clone, and the
   // dependencies may not be installed yet.
-  if (isCheckout && !existsSync(path.join(root, 'node_modules')) && !setUp(root)) return
-  const mainIn = dist => path.join(dist, 'cli', 'main.js')
-  let main = mainIn(path.join(root, 'dist'))
+  if (isCheckout) require('../scripts/setup.mjs')
+  let dist = path.join(root, 'dist')
   if (isCheckout) {
     try {
-      main = mainIn(require('../scripts/current-build.mjs').currentBuild())
+      dist = require('../scripts/current-build.mjs').currentBuild()
     } catch (error) {
       console.error(
         `loggerhead: runs the sources, which is slower, because the build failed: ${error.message}`,
       )
-      main = source
+      return runCommand(source)
     }
   }
-  import(require('node:url').pathToFileURL(main).href).then(cli => cli.run(process.argv.slice(2)))
+  if (pinBuild(dist)) runCommand(path.join(dist, 'cli', 'main.js'))
 }
 
-/** Installs the dependencies, as `npm start` does. Returns false if the installation fails. */
-function setUp(root) {
-  const setup = require('node:path').join(root, 'scripts', 'setup.mjs')
-  const { status } = require('node:child_process').spawnSync(process.execPath, [setup], { stdio: 'inherit' })
-  if (status !== 0) process.exitCode = 1
-  return status === 0
+function runCommand(main) {
+  import(urlOf(main)).then(cli => cli.run(process.argv.slice(2)))
+}
+
+/** Lets the process keep its build if an upgrade replaces the files. Returns false if the build is unusable. */
+function pinBuild(dist) {
+  // Bun and Deno lack Node's module hooks.
+  if (process.versions.bun || process.versions.deno) return true
+  try {
+    require(`${dist}/build-loader.js`).pinBuild(`${urlOf(dist)}/`)
+    return true
+  } catch (error) {
+    console.error(`loggerhead: the installation in ${dist} is incomplete: ${error.message.split('\n')[0]}`)
+    console.error(
+      'Install the package again. If you pack it yourself, use `npm pack --ignore-scripts=false`.',
+    )
+    process.exitCode = 1
+    return false
+  }
+}
+
+function urlOf(path) {
+  return require('node:url').pathToFileURL(path).href
 }

@@ -16,12 +16,15 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { writeArchive } from './build-archive.mjs'
 import { bundleConsole } from './bundle-console.mjs'
 import { describeBundledPackages } from './bundled-packages.mjs'
 import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const { version, dependencies, peerDependencies } = JSON.parse(
+  readFileSync(join(root, 'package.json'), 'utf8'),
+)
 const libraries = Object.keys({ ...dependencies, ...peerDependencies })
 const belongsTo = (names, id) => names.some(name => id === name || id.startsWith(`${name}/`))
 
@@ -155,6 +158,15 @@ const lazyBuiltins = {
     }),
 }
 
+/** The sources import package.json only for the version. A build must not carry the rest of it. */
+const onlyVersion = {
+  name: 'only-version',
+  load: {
+    filter: { id: /package\.json$/ },
+    handler: id => (id === join(root, 'package.json') ? JSON.stringify({ version }) : null),
+  },
+}
+
 /** asn1js has only ES modules too. Its copy is a file of its own, because it is loaded by its name. */
 const withAsn1Copy = {
   name: 'with-asn1-copy',
@@ -207,13 +219,14 @@ export async function bundle(folder) {
   const [{ output }] = builds
   for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
+  writeArchive(folder, dependencies)
 }
 
 function bundleAlone(name, folder) {
   return build({
     ...options,
     input: sourcesOf([name]),
-    output: { dir: folder, format: 'esm', codeSplitting: false, ...lean },
+    output: { dir: folder, format: 'esm', codeSplitting: false, plugins: [lazyBuiltins], ...lean },
   })
 }
 
@@ -231,6 +244,7 @@ function bundlePackage({ output, ...inputs }) {
   return build({
     ...options,
     ...inputs,
+    plugins: [onlyVersion],
     output: {
       ...output,
       ...lean,

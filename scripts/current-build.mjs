@@ -24,6 +24,7 @@ const recipe = [
   'package.json',
   'package-lock.json',
   'tsconfig.json',
+  'scripts/build-archive.mjs',
   'scripts/bundle.mjs',
   'scripts/bundle-console.mjs',
   'scripts/entry-points.mjs',
@@ -47,8 +48,8 @@ export function currentBuild() {
 
 /** Returns false if a build is missing, or if a cleaning tool or a power cut has emptied it. */
 function isComplete(build) {
-  const main = fs.statSync(join(build, 'dist', 'cli', 'main.js'), { throwIfNoEntry: false })
-  return main?.size > 0 && fs.existsSync(join(build, 'users'))
+  const hasContent = path => fs.statSync(join(build, 'dist', path), { throwIfNoEntry: false })?.size > 0
+  return ['cli/main.js', 'archive-name'].every(hasContent) && fs.existsSync(join(build, 'users'))
 }
 
 function hold(build) {

@@ -21,4 +21,4 @@ export const entryPoints = Object.entries(manifest.exports)
 export const programs = ['cli/main', 'broker-thread', 'schema-worker']
 
 /** The package's own programs that need little code. Each is one file with a copy of what it imports. */
-export const standalonePrograms = ['worker']
+export const standalonePrograms = ['worker', 'build-loader']

@@ -272,8 +272,8 @@ suite('cli', scenario => {
       const brokers = info.brokers as { host: string; port: number }[]
       return {
         controller: info.controller,
-        // The numbers depend on the topics of other scenarios.
-        brokers: without(brokers, 'port', 'host', 'leads', 'replicas', 'inSync'),
+        // The numbers depend on the topics of other scenarios. Apache Kafka does not tell its version.
+        brokers: without(brokers, 'port', 'host', 'version', 'leads', 'replicas', 'inSync'),
         isOurs: brokers[0]!.host === host && brokers[0]!.port === port,
         healthy: health.healthy,
         away: health.unreachable,

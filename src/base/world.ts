@@ -20,6 +20,8 @@ export interface World {
   readDocument: ReadDocument
   /** Returns a file that the build has put into `dist/console`, or undefined if there is no such file. */
   readAsset?: ((name: string) => Promise<Buffer | undefined>) | undefined
+  /** Describes how the installed files have changed since the start. Returns undefined if they have not. */
+  findInstallationChange?: (() => Promise<string | undefined>) | undefined
   host: HostProcess
   /** Returns a new thread for long computations. Without this, they run on the event loop. */
   openThread?: (() => Thread) | undefined

@@ -96,6 +96,7 @@ import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-dir
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { healthOf, reasonsOf } from './metrics/health.ts'
+import { InstallationMonitor } from './metrics/installation-monitor.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopMonitor } from './metrics/loop-monitor.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
@@ -308,9 +309,12 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const { server } = open
   const overtaken = new OvertakenGroups(context, new InterBrokerClient(context.cluster))
   start.stops.push(() => overtaken.close())
+  const installation = new InstallationMonitor(start)
+  installation.registerMetrics(metrics)
+  start.stops.push(() => installation.close())
   const forClients = config.listeners.length > 0 ? server : undefined
   const health = () => [
-    ...healthOf({ context, server: forClients, readiness, overtaken, disk, losses }),
+    ...healthOf({ context, server: forClients, readiness, overtaken, installation, disk, losses }),
     ...[tiering, start.certificates, start.extensions].flatMap(part => part?.health() ?? []),
   ]
   const history = new RecentHistory(context)

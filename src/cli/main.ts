@@ -4,9 +4,9 @@
  *
  * Exit codes: 0 success, 1 failure or damage found, 2 invalid command line or setting.
  */
-import { createRequire } from 'node:module'
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
+import { LOGGERHEAD_VERSION } from '../base/version.ts'
 import type { Verbs } from './aliases/translate.ts'
 import { cliFailureOf } from './failure.ts'
 import { onBrokenPipe } from './output/output.ts'
@@ -214,6 +214,5 @@ function usageError(error: CommanderError, command: string): { lines: string[]; 
 }
 
 function versionLine(): string {
-  const { version } = createRequire(import.meta.url)('../../package.json') as { version: string }
-  return `loggerhead ${version} (Node ${process.versions.node})`
+  return `loggerhead ${LOGGERHEAD_VERSION} (Node ${process.versions.node})`
 }

@@ -43,8 +43,13 @@ export async function readClusterIdConflicts(connection: BrokerConnection) {
   return (await describe(connection)).twins
 }
 
+/** Returns the version of Loggerhead that a broker runs, such as `1.0.0`. Null for Apache Kafka. */
+export async function readBrokerVersion(connection: BrokerConnection): Promise<string | null> {
+  return (await describe(connection)).brokerVersion || null
+}
+
 async function describe(connection: BrokerConnection) {
-  if (!connection.supports(DescribeCluster)) return { members: [], twins: [] }
+  if (!connection.supports(DescribeCluster)) return { members: [], twins: [], brokerVersion: '' }
   const request = { includeClusterAuthorizedOperations: false, includeMembers: true }
   const answer = await connection.request(DescribeCluster, request)
   requireSuccess(answer.errorCode, answer.errorMessage)

@@ -12,6 +12,7 @@ import { HttpError, type HttpRequest, type HttpResponse } from '../base/http/htt
 import { responseTo } from '../base/http/http-exchange.ts'
 import { logBug } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
+import { isRestartRequired } from '../base/restart-required.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { blobTopicOf } from '../blob-log/node/blob-topic.ts'
 import type { Broker } from '../broker/broker.ts'
@@ -133,7 +134,7 @@ export class HostedService {
           { event: 'service-unavailable', service: name, error: this.#failure },
           text,
         )
-      return unavailable(text, port?.unavailable)
+      return unavailable(isRestartRequired(error) ? `${text}: ${error.message}` : text, port?.unavailable)
     })
     return this.#loading
   }
@@ -297,7 +298,8 @@ export class HostedService {
         const name = error.code === 'ETIMEDOUT' ? 'REQUEST_TIMED_OUT' : 'BROKER_NOT_AVAILABLE'
         return jsonResponse(503, { error: name, message: error.message })
       }
-      if (!(error instanceof HttpError) && !request.signal.aborted) this.#logBug(error)
+      if (!(error instanceof HttpError || isRestartRequired(error) || request.signal.aborted))
+        this.#logBug(error)
       throw error
     }
   }

@@ -49,6 +49,7 @@ test('a folder imports only from those below it', () => {
       findings.push(`${file.path}:1: src/${from} has no place in the order`)
     for (const { path, line } of file.imports) {
       if (path === undefined || from === undefined) continue
+      if (file.path === 'src/base/version.ts' && path === 'package.json') continue
       const to = path.startsWith('src/') ? folderOf(path) : 'outside'
       // A unit test is in the same folder as the code that it tests. Unlike this code, the test may also
       // import the package's entry points, and files outside `src` such as `test/support`.
@@ -183,7 +184,7 @@ function loadedWith(...entries: string[]): string[] {
     const file = product.find(one => one.path === loadedPath)!
     const lines = file.text.split('\n')
     for (const { path, line, isTypeOnly } of file.imports)
-      if (path && !isTypeOnly && !lines[line - 1]!.includes('import(')) loaded.add(path)
+      if (path?.endsWith('.ts') && !isTypeOnly && !lines[line - 1]!.includes('import(')) loaded.add(path)
   }
   return [...loaded]
 }
@@ -387,9 +388,12 @@ describe('the world outside is handed in:', () => {
       ],
     },
     // Compression is deterministic, so simulations do not need to replace it. So is CRC32.
-    { what: 'node:zlib', in: [/^src\/protocol\/compression\.ts$/, /\/s3\/payload\/checksums\.ts$/] },
-    // These files call `createRequire`: to load libraries on first use, and to read the package's version.
-    { what: 'node:module', in: [/^src\/base\/lazy-library\.ts$/, /^src\/cli\/main\.ts$/] },
+    {
+      what: 'node:zlib',
+      in: [/^src\/protocol\/compression\.ts$/, /\/build-archive\.ts$/, /\/s3\/payload\/checksums\.ts$/],
+    },
+    // These files load libraries on first use, and take our own modules from the build's archive.
+    { what: 'node:module', in: [/^src\/base\/lazy-library\.ts$/, /\/pin-build\.ts$/] },
     // It only checks that bytes are UTF-8.
     { what: 'node:buffer', in: [/^src\/(?:schemas|services\/(?:registry|bus|console))\//] },
     // Groups use it only to compare values.
@@ -506,7 +510,7 @@ describe('the world outside is handed in:', () => {
             path?.startsWith('src/base/node/') &&
             // The logger reads the real clock, because people read its timestamps.
             file.path !== 'src/base/json-logger.ts' &&
-            !/^src\/(base\/node|cli)\/|^src\/(index|store|queue|(schema-)?worker|broker-thread|global-setup)\.ts$/.test(
+            !/^src\/(base\/node|cli)\/|^src\/(index|store|queue|(schema-)?worker|broker-thread|build-loader|global-setup)\.ts$/.test(
               file.path,
             ),
         )

@@ -7,6 +7,7 @@
  * - A client never gets a complete response whose body has failed, or has another length than announced.
  */
 
+import { isRestartRequired } from '../restart-required.ts'
 import { SMALL_MESSAGE_BYTES } from '../rpc.ts'
 import type { SchedulingGroup } from '../scheduling/scheduling-group.ts'
 import {
@@ -41,6 +42,7 @@ export function refusalOf(status: keyof typeof REASONS): HttpResponse {
 
 /** Returns the response for what a handler has thrown. Other errors may have secrets in their messages. */
 export function responseTo(error: unknown): HttpResponse {
+  if (isRestartRequired(error)) return { ...refusalOf(503), body: `${error.message}\n` }
   return error instanceof HttpError ? error.response : refusalOf(500)
 }
 

@@ -9,6 +9,7 @@
  */
 import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync } from 'node:fs'
+import { findPinnedBuild } from './build/pinned-build.ts'
 import { OWNER_ONLY } from './file-calls.ts'
 
 /** How a program has ended. Exactly one of the fields is not null. */
@@ -39,16 +40,31 @@ export interface ChildProgram {
   readonly setFrozen?: ((isFrozen: boolean) => void) | undefined
 }
 
-/** Starts this command again, with other arguments. `env` is added to the environment of this process. */
+/** The child's descriptor of the build's archive. It follows the standard streams and the channel. */
+const ARCHIVE_DESCRIPTOR = 4
+/** Replaces `bin/loggerhead.js`. The loader is in a variable, because it is too long for a command line. */
+const PINNED_COMMAND =
+  "require('module').enableCompileCache(); import(process.env.PINNED_BUILD_LOADER).then(({ dist }) => import(dist + 'cli/main.js')).then(cli => cli.run(process.argv.slice(2)))"
+
+/**
+ * Starts this command again, with other arguments. `env` is added to the environment of this process. The
+ * child runs the same build as this process, even if the installed files have been replaced.
+ */
 export function startOwnCommand(
   args: readonly string[],
   env: NodeJS.ProcessEnv,
   events: ProgramEvents,
 ): ChildProgram {
-  const program = [...process.execArgv, process.argv[1]!, ...args]
+  const build = findPinnedBuild()
+  const program = [
+    ...process.execArgv,
+    ...(build ? ['--eval', PINNED_COMMAND] : []),
+    process.argv[1]!,
+    ...args,
+  ]
   const child = spawn(process.execPath, program, {
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    env: { ...process.env, ...env, PINNED_BUILD_LOADER: build?.loaderFor(ARCHIVE_DESCRIPTOR) },
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc', build?.descriptor ?? 'ignore'],
     detached: true,
     windowsHide: true,
   })

@@ -1,5 +1,6 @@
 /** Creates the `World` of a real process: its clock, disk, network and so on. */
 import type { World } from '../world.ts'
+import { findPinnedBuild } from './build/pinned-build.ts'
 import { NodeHttpServer } from './http/node-http-server.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
@@ -20,6 +21,7 @@ export function nodeWorld({ ownsProcess = false } = {}): World {
     http: new NodeHttpServer({ ownsProcess }),
     readDocument,
     readAsset,
+    findInstallationChange: findPinnedBuild()?.findChange,
     host: new NodeHostProcess(),
     openThread: () => new NodeThread(),
     openBucket,

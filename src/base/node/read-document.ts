@@ -4,6 +4,7 @@
  */
 import { hasCode } from '../disk.ts'
 import type { DocumentLimits } from '../documents.ts'
+import { findPinnedBuild } from './build/pinned-build.ts'
 import { nodeClock } from './node-clock.ts'
 import { NodeNetwork } from './node-network.ts'
 import { assetOf } from './threads/programs.ts'
@@ -28,6 +29,8 @@ export async function readDocument(
 
 /** Implements `World.readAsset`. The name has no folder. */
 export async function readAsset(name: string): Promise<Buffer | undefined> {
+  const build = findPinnedBuild()
+  if (build) return build.read(`console/${name}`)
   const url = /^\w[\w.-]{0,99}$/.test(name) ? assetOf(name, import.meta.url) : undefined
   const { readFile } = await import('node:fs/promises')
   try {

@@ -9,7 +9,7 @@ import type { DiskTask, WriteGuard } from '../disk.ts'
 import type { ThreadTask } from '../thread.ts'
 import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
-import { programOf } from './threads/programs.ts'
+import { pinnedProgramOf, programOf } from './threads/programs.ts'
 
 /** A busy engine merges several times a minute, and a new thread would compile that code each time. */
 const IDLE_MS = 60_000
@@ -149,7 +149,7 @@ export class TaskThread {
     // The module for worker threads is loaded on demand, because most processes never need it.
     const { Worker } = process.getBuiltinModule('node:worker_threads')
     const clients = nodeClock.scheduler.clients.lastMs
-    const worker = new Worker(program, {
+    const worker = new Worker(pinnedProgramOf(program), {
       workerData: { syncs: this.#syncs, served: this.#served, clients } satisfies ThreadStart,
       // The thread does not get the options of the process. Options such as `--input-type` may be valid only
       // for the main program.

@@ -2,8 +2,10 @@
  * DescribeCluster: returns the brokers. From v1, a client can ask for controllers instead. It then gets an
  * error, because only the listener of a controller returns controllers. From v2, a client can ask for fenced
  * brokers too, which are registered, but cannot be reached. Loggerhead's own client can also ask for the
- * members: what this broker knows of each node through its links and gossip.
+ * members: what this broker knows of each node through its links and gossip. It then also gets this broker's
+ * version.
  */
+import { LOGGERHEAD_VERSION } from '../../base/version.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeCluster, type DescribeClusterMember } from '../../protocol/messages/describe-cluster.ts'
@@ -45,6 +47,7 @@ export const describeCluster = handler(DescribeCluster, {
         ? membersOf(cluster, isAllowedOnCluster(context, AclOperation.DESCRIBE))
         : [],
       twins: request.includeMembers ? (cluster.quorum?.twins.all ?? []) : [],
+      brokerVersion: request.includeMembers ? LOGGERHEAD_VERSION : '',
     }
   },
 })

@@ -1,5 +1,6 @@
 /** Shows a broker as a member of its cluster: its disks, whom it sees, and the partitions that move. */
 import { formatAddress } from '../../base/network.ts'
+import { LOGGERHEAD_VERSION } from '../../base/version.ts'
 import { movingIn } from '../../cluster/balance/balancer.ts'
 import type { SwimStatus } from '../../cluster/gossip/swim-message.ts'
 import { drainedOf } from '../../cluster/metadata/metadata-image.ts'
@@ -29,6 +30,7 @@ export function member({ context: { cluster, directories, space, certificates } 
     logDir.bytes += log.sizeBytes
   }
   return {
+    version: LOGGERHEAD_VERSION,
     isController: cluster.isController,
     leaders,
     logDirs,

@@ -48,6 +48,7 @@ interface HealthSources extends Pick<HealthParts, 'server'> {
   disk: Disk
   losses: RecentLosses
   overtaken: { readonly problem: string | undefined }
+  installation: { readonly problem: string | undefined }
 }
 
 export function healthOf(parts: HealthSources): readonly HealthCheck[] {
@@ -84,6 +85,7 @@ function warningsOf(parts: HealthSources): [name: string, reason: string | undef
     ['syncs', findUnsynced(parts)],
     ['regions', store.problem],
     ['groups', parts.overtaken.problem],
+    ['installation', parts.installation.problem],
     ...parts.losses.warnings,
   ]
 }

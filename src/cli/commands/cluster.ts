@@ -6,8 +6,10 @@ import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
 import { formatAddress } from '../../base/network.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
+import { readBrokerVersion } from '../../client/cluster-members.ts'
 import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
+import type { KafkaClient } from '../../client/kafka-client.ts'
 import { ID_CONFLICT_REMEDY, idConflictText } from '../../cluster/membership/cluster-id-conflicts.ts'
 import { REMOVED_BROKERS } from '../../cluster/metadata/metadata-image.ts'
 import { readBrokerList } from '../balance/brokers.ts'
@@ -58,7 +60,9 @@ export function register(program: Command, terminal: Terminal): void {
     cluster
       .command('info')
       .alias('metadata')
-      .description('show brokers with what they lead, the controller, and the number of topics'),
+      .description(
+        'show brokers with their versions and what they lead, the controller, and the number of topics',
+      ),
     showCluster,
   )
   withClusterFlags(
@@ -87,11 +91,26 @@ async function showCluster(run: ClusterRun): Promise<void> {
   const { clusterId, controllerId } = client.view
   const controller = quorum?.leader ?? controllerId
   const partitions = topics.flatMap(topic => topic.partitions)
-  const brokers = nodes.map(({ nodeId: id, host, port, rack, isReached: reachable, misses }) => {
+  const versions = await Promise.all(
+    nodes.map(node => (node.isReached ? versionOf(client, node.nodeId) : null)),
+  )
+  const distinct = [...new Set(versions.filter(version => version !== null))]
+  const brokers = nodes.map(({ nodeId: id, host, port, rack, isReached: reachable, misses }, index) => {
     const leads = partitions.filter(({ leader }) => leader === id).length
     const replicas = partitions.filter(one => one.replicas.includes(id)).length
     const inSync = partitions.filter(one => one.inSync.includes(id)).length
-    return { id, host, port, rack, reachable, misses, leads, replicas, inSync }
+    return {
+      id,
+      host,
+      port,
+      rack,
+      version: versions[index] ?? null,
+      reachable,
+      misses,
+      leads,
+      replicas,
+      inSync,
+    }
   })
   const asked = nodes.find(({ isReached }) => isReached)
   const listed = asked ? await readBrokerList(client, REMOVED_BROKERS, asked.nodeId) : []
@@ -110,15 +129,17 @@ async function showCluster(run: ClusterRun): Promise<void> {
       ['CONTROLLER', controller < 0 ? { alert: 'none' } : controller],
       ['TOPICS', topics.length],
       ['PARTITIONS', partitions.length],
+      ...(distinct.length > 1 ? [['MIXED VERSIONS', { alert: distinct.join(', ') }] as const] : []),
       ...(removed.length > 0 ? [['REMOVED', namesText(removed)] as const] : []),
     ]),
     '',
     ...tableLines(
-      ['BROKER', 'ADDRESS', 'RACK', 'STATE', 'LEADS', 'REPLICAS', 'IN SYNC'],
-      brokers.map(({ id, host, port, rack, reachable, misses, leads, replicas, inSync }) => [
+      ['BROKER', 'ADDRESS', 'RACK', 'VERSION', 'STATE', 'LEADS', 'REPLICAS', 'IN SYNC'],
+      brokers.map(({ id, host, port, rack, version, reachable, misses, leads, replicas, inSync }) => [
         id,
         host === null || port === null ? null : formatAddress({ host, port }),
         rack,
+        version,
         stateOf(reachable, misses),
         leads,
         replicas,
@@ -126,6 +147,16 @@ async function showCluster(run: ClusterRun): Promise<void> {
       ]),
     ),
   ])
+}
+
+/** Returns null for Apache Kafka, and for a broker that has just stopped, as in a rolling upgrade. */
+async function versionOf(client: KafkaClient, nodeId: number): Promise<string | null> {
+  try {
+    return await readBrokerVersion(await client.toBroker(nodeId))
+  } catch (error) {
+    if (error instanceof ConnectionError) return null
+    throw error
+  }
 }
 
 function stateOf(isReached: boolean, misses: readonly number[]): TableCell {

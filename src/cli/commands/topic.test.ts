@@ -2,6 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import packageJson from '../../../package.json' with { type: 'json' }
 import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 
@@ -110,7 +111,7 @@ test('shows the cluster and its health', async () => {
   const { broker, cli } = await start()
   const cluster = json(await cli('cluster', 'info', '--json'))
   expect(cluster).toMatchObject({ clusterId: broker.clusterId, controller: 1, topics: 0 })
-  const place = { id: 1, host: '127.0.0.1', port: broker.port, rack: null }
+  const place = { id: 1, host: '127.0.0.1', port: broker.port, rack: null, version: packageJson.version }
   expect(cluster.brokers).toEqual([
     { ...place, reachable: true, misses: [], leads: 0, replicas: 0, inSync: 0 },
   ])

@@ -16,7 +16,7 @@ import {
   JsonNumber,
   parseLosslessJson,
 } from '../../base/json/json-parser.ts'
-import { LinearPattern } from '../../base/linear-pattern.ts'
+import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { RecordPart } from '../../schemas/wire-format.ts'
 import { type RecordCodec, RecordError } from './record-codec.ts'
@@ -44,6 +44,8 @@ export class CelFilter {
   readonly #sizes = new WeakMap<object, number>()
   #steps = 0
   #converted = 0
+  /** An error that is not the record's fault. The library would hide it, and so drop the record. */
+  #failure: unknown
 
   /**
    * Throws a `RecordError` if the expression is invalid. `variables` has the part of a record for each name
@@ -73,6 +75,7 @@ export class CelFilter {
     const result = this.#evaluate(Object.fromEntries(variables))
     this.#codec.steps += this.#steps + this.#converted + 10
     this.#converted = 0
+    if (this.#failure) throw this.#failure
     if (this.#steps > STEPS_MAX) return { fault: `the filter takes more than ${STEPS_MAX} steps` }
     if (typeof result === 'boolean') return result
     return { fault: cel.isCelError(result) ? result.message : 'the filter is neither true nor false' }
@@ -132,10 +135,19 @@ export class CelFilter {
 
   #matches(source: string, text: string): boolean {
     if (!patterns.has(source)) this.#spend(PATTERN_STEPS)
-    const pattern = patterns.get(source) ?? new LinearPattern(source)
+    const pattern = patterns.get(source) ?? this.#compile(source)
     patterns.set(source, pattern)
     this.#spend((pattern.steps * text.length) / 32)
     return pattern.occursIn(text)
+  }
+
+  #compile(source: string): LinearPattern {
+    try {
+      return new LinearPattern(source)
+    } catch (error) {
+      if (!(error instanceof PatternError)) this.#failure = error
+      throw error
+    }
   }
 
   /** Checks names and loops, and makes all operands count. `bound` has the variables of the loops around. */

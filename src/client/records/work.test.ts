@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { createRequire } from 'node:module'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { buildBatch } from '../../protocol/record.ts'
 import type { RecordInput } from '../../protocol/record-writer.ts'
 import type { RecordTaskOutcome } from './record-codec.ts'
@@ -58,6 +59,17 @@ describe('a text', () => {
       'before offset 1',
     )
   })
+})
+
+test('a filter fails as a whole, and passes over no record, if the library for patterns fails', async () => {
+  const compile = vi
+    .spyOn(createRequire(import.meta.url)('re2js').RE2JS, 'compile')
+    .mockImplementation(() => {
+      throw new Error('not installed')
+    })
+  onTestFinished(() => compile.mockRestore())
+  const finding = find([{ value: 'text' }], { filter: 'value.matches("^never compiled")' })
+  await expect(finding).rejects.toThrow('not installed')
 })
 
 describe('a filter', () => {

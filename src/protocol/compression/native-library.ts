@@ -7,6 +7,7 @@
  */
 
 import { lazyLibrary } from '../../base/lazy-library.ts'
+import { isRestartRequired } from '../../base/restart-required.ts'
 import { KafkaError } from '../errors.ts'
 
 /**
@@ -20,6 +21,8 @@ export function nativeLibrary<Library>(name: string): () => Library {
     try {
       if (failure === undefined) return load()
     } catch (error) {
+      // The library may be back when the upgrade is complete.
+      if (isRestartRequired(error)) throw new KafkaError('UNSUPPORTED_COMPRESSION_TYPE', error.message)
       failure = error
     }
     throw new KafkaError(

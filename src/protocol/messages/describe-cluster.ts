@@ -24,7 +24,7 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
     includeClusterAuthorizedOperations: bool,
     endpointType: int8.since(1).default(1),
     includeFencedBrokers: bool.since(2).default(false),
-    /** Only Loggerhead has this field, `members` and `twins`. */
+    /** Only Loggerhead has this field, `members`, `twins` and `brokerVersion`. */
     includeMembers: bool.tagged(OWN_TAGS),
   },
   response: {
@@ -59,6 +59,8 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
     }).tagged(OWN_TAGS),
     /** The nodes of other clusters with the same cluster id that the asked one has just met. */
     twins: arrayOf({ nodeId: int32, clusterUuid: string.nullable() }).tagged(OWN_TAGS + 1),
+    /** The version of Loggerhead that the asked node runs. Empty if it does not tell. */
+    brokerVersion: string.tagged(OWN_TAGS + 2),
   },
 })
 

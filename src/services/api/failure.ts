@@ -4,6 +4,7 @@ import { isError } from '../../base/built-ins.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../base/http/http.ts'
 import { logBug } from '../../base/logger.ts'
+import { isRestartRequired } from '../../base/restart-required.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, KvStatus } from '../../kv/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -66,6 +67,7 @@ export function apiFailureOf(
     return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log of the broker is damaged' }
   if (isError(error) && error.name === 'AbortError')
     return { status: 503, error: 'UNAVAILABLE', message: 'the request has ended' }
+  if (isRestartRequired(error)) return { status: 503, error: 'UNAVAILABLE', message: error.message }
   const culprit = `the service ${service}`
   logBug(logger, culprit, error)
   return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `${culprit} has a bug: see the log` }

@@ -68,6 +68,7 @@ const SLOW_FILES = [
   'src/storage/btree/tree.test.ts',
   'src/backup/kafka-import/kafka-import.test.ts',
   'src/services/console/records/records.test.ts',
+  'test/integration/replaced-files.test.ts',
   'test/limits/service-reserves.test.ts',
   'src/services/bus/core/delivery-memory.test.ts',
   'src/schemas/protobuf/protobuf.fuzz.test.ts',

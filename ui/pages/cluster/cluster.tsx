@@ -58,6 +58,7 @@ function Brokers() {
       {({ brokers, featureLevel, movingCount }) => {
         const answering = brokers.filter(({ state }) => state).length
         const controller = brokers.find(({ state }) => state?.isController)?.nodeId
+        const versions = [...new Set(brokers.flatMap(({ state }) => state?.version ?? []))]
         const logDirs = brokers.flatMap(
           ({ nodeId, state }) => state?.logDirs.map(one => ({ nodeId, ...one })) ?? [],
         )
@@ -76,6 +77,11 @@ function Brokers() {
                   tone: controller === undefined ? 'bad' : undefined,
                 },
                 { label: 'Moving partitions', value: formatCount(movingCount) },
+                {
+                  label: 'Version',
+                  value: versions.length > 1 ? 'Mixed' : (versions[0] ?? '–'),
+                  tone: versions.length > 1 ? 'warn' : undefined,
+                },
                 { label: 'Feature level', value: featureLevel },
               ]}
             />
@@ -117,6 +123,7 @@ const BROKER_COLUMNS: Column<Broker>[] = [
   },
   { title: 'Address', cell: ({ registration }) => <code>{registration?.addresses.join(', ') || '–'}</code> },
   { title: 'Rack', cell: ({ registration }) => registration?.rack ?? '–' },
+  { title: 'Version', cell: ({ state }) => state?.version ?? '–' },
   { title: 'Leads', kind: 'number', cell: ({ state }) => formatCount(state?.leaders) },
   {
     title: 'Replicas',

@@ -1,0 +1,1 @@
+export function writeArchive(folder: string, libraries: Readonly<Record<string, string>>): void
