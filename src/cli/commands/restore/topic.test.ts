@@ -107,7 +107,7 @@ test('keeps partitions, keys, headers, timestamps, codecs, large records and set
   }
   const original = await read('orders')
   expect(original.map(({ length }) => length)).toEqual([10, 5, 0])
-  const described = async () => (await cli('config get topic orders --changed')).lines
+  const described = async () => (await cli('config get topic orders')).lines
   const before = await described()
   await backUp()
   await cli('topic delete orders')
@@ -179,7 +179,7 @@ test('continues after an interruption without duplicates, even if two runs overl
   await Promise.all([restore(), restore()])
   expect((await restore()).code).toBe(0)
   expect(await read('copy')).toEqual(await read('orders'))
-  expect((await cli('config get topic copy --changed')).lines.join()).toContain('LogAppendTime')
+  expect((await cli('config get topic copy')).lines.join()).toContain('LogAppendTime')
 })
 
 test('never writes to a topic that has or had other records, or another number of partitions', async () => {
